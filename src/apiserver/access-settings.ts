@@ -23,7 +23,7 @@ export type AuthorizationMode =
 /** Answers TokenReviews. */
 export interface TokenWebhook {
   readonly server: ReviewServer;
-  /** The version of `authentication.k8s.io`. */
+  /** The version is that of `authentication.k8s.io`. */
   readonly version: string;
   /** `cacheMs` says how long an answer is valid, whether or not the token is. */
   readonly cacheMs: number;
@@ -38,7 +38,7 @@ export interface AccessWebhook {
   /** `authorizedMs` says how long an answer is valid; 0: for one request. */
   readonly authorizedMs: number;
   readonly unauthorizedMs: number;
-  /** The version of `authorization.k8s.io`. */
+  /** The version is that of `authorization.k8s.io`. */
   readonly version: string;
   /**
    * `deniesOnFailure` says whether a request is refused when the webhook does not answer; otherwise the next mode
@@ -48,7 +48,7 @@ export interface AccessWebhook {
   readonly matchConditions: readonly { readonly expression: string }[];
 }
 
-/** A server as the current context of a kubeconfig describes it. */
+/** A ReviewServer is a server as the current context of a kubeconfig describes it. */
 export interface ReviewServer {
   readonly url: string;
   readonly trust: {
@@ -58,7 +58,7 @@ export interface ReviewServer {
     /** The certificate and the key are PEM. */
     readonly client?: { readonly cert: string; readonly key: string } | undefined;
   };
-  /** The name in the certificate, if it is not that of the URL. */
+  /** `serverName` is the name in the certificate, if it is not that of the URL. */
   readonly serverName?: string | undefined;
   readonly token?: string | undefined;
 }

@@ -26,7 +26,7 @@ export interface AccessOptions {
   readonly findSecret: (name: string) => DeepReadonly<KubeObject> | undefined;
   readonly node: readonly AuthorizerMode[];
   readonly rbac: AuthorizerMode;
-  /** The names of the controllers' ServiceAccounts. */
+  /** `controllers` holds the names of the controllers' ServiceAccounts. */
   readonly controllers: Iterable<string>;
 }
 
@@ -74,7 +74,7 @@ export class Access {
     }
   }
 
-  /** The cheapest first. */
+  /** Returns the authenticators, the cheapest first. */
   #authenticators({ bootstrapTokens: hasBootstrap, jwt, webhook }: AccessSettings["authentication"]) {
     const { world, transport, serviceAccounts, findSecret } = this.#options;
     const audiences = [serviceAccounts.issuer];

@@ -32,7 +32,7 @@ export interface ChainOptions {
   readonly isAccepted: IsAccepted;
   readonly authorizer: Authorizer;
   readonly flowControl: FlowControl;
-  /** The number of objects of the resource: long lists take several seats. */
+  /** Returns the number of objects of the resource: long lists take several seats. */
   readonly countOf: (info: ResourceRequestInfo) => number;
   /** Returns false once the server is closing. */
   readonly isOpen: () => boolean;
@@ -58,7 +58,7 @@ export function chain(options: ChainOptions): readonly Middleware[] {
   ];
 }
 
-/** The middlewares for an item of a batch. The batch itself has passed authentication and flow control. */
+/** Returns the middlewares for an item of a batch. The batch itself has passed authentication and flow control. */
 export function itemChain({ world, metrics, audit, authorizer }: ChainOptions): readonly Middleware[] {
   return [
     answerErrors(world.log, metrics),
@@ -69,7 +69,7 @@ export function itemChain({ world, metrics, audit, authorizer }: ChainOptions): 
   ];
 }
 
-/** The middlewares for a request whose client certificate is not valid. */
+/** Returns the middlewares for a request whose client certificate is not valid. */
 export function refusalChain({ world, metrics, audit }: ChainOptions): readonly Middleware[] {
   return [
     setHeaders,
@@ -116,7 +116,7 @@ const setHeaders: Middleware = async (context, next) => {
   return response;
 };
 
-/** A quoted-string (RFC 9110). Replaces characters that a header cannot have. */
+/** Returns a quoted-string (RFC 9110). Replaces characters that a header cannot have. */
 function quoted(text: string): string {
   return `"${text.replace(/[\u0000-\u001f\u007f-\uffff]/g, "?").replace(/["\\]/g, "\\$&")}"`;
 }

@@ -13,9 +13,9 @@ export interface RequestContext {
   readonly request: Request;
   readonly url: URL;
   readonly id: string;
-  /** Wall time at arrival, ms: the one clock reading every timestamp of this request comes from. */
+  /** `nowMs` is the wall time at arrival. Every timestamp of this request comes from this one reading of the clock. */
   readonly nowMs: number;
-  /** The same on the monotonic clock, for durations. */
+  /** `arrivalMs` is the time of arrival on the monotonic clock, for durations. */
   readonly arrivalMs: number;
   /** The user comes from the client certificate or the component in this process. It is undefined without either. */
   readonly connectionUser: CertificateUser | undefined;
@@ -24,13 +24,13 @@ export interface RequestContext {
   /** The chain sets `info` first, then `user`. Later middlewares can rely on them. */
   info: RequestInfo;
   user: UserInfo;
-  /** The user before impersonation. Undefined until the request is authenticated. */
+  /** `authenticatedUser` is the user before impersonation. It is undefined until the request is authenticated. */
   authenticatedUser: UserInfo | undefined;
   /** `audit` is undefined if the request is not audited. */
   audit: AuditRecord | undefined;
   /** `seat` is set when flow control has dispatched the request. */
   seat: { readonly schema: string; readonly level: string } | undefined;
-  /** Texts for `Warning` headers, in order, without duplicates. */
+  /** `warnings` holds the texts for `Warning` headers, in order, without duplicates. */
   readonly warnings: string[];
   readonly bodyBytesMax: number;
   readonly size: BodySize;
@@ -53,14 +53,14 @@ export interface BodySize {
 
 /** Takes the place of body and response for an item of a batch. */
 export interface BatchItem {
-  /** Must not be changed: it can be the object of a client in this process. */
+  /** The content must not be changed: it can be the object of a client in this process. */
   readonly content: unknown;
   /** `answer` is set by a handler that succeeds. Its Response then has only a status code. */
   answer: ItemAnswer | undefined;
 }
 
 export interface ItemAnswer {
-  /** JSON in several chunks. */
+  /** Returns the JSON in several chunks. */
   bytes(): readonly Uint8Array[];
   /** Shared, so it must not be changed. */
   document(): object;
@@ -71,7 +71,7 @@ const yieldingBytesMin = 16 * 1024;
 
 const noParameters: Pick<URLSearchParams, "get" | "getAll" | "has"> = new URLSearchParams();
 
-/** The query parameters. Most writes have none, and then no URLSearchParams is created. */
+/** Returns the query parameters. Most writes have none, and then no URLSearchParams is created. */
 export function parametersOf({ url }: RequestContext): typeof noParameters {
   return url.search === "" ? noParameters : url.searchParams;
 }

@@ -8,7 +8,7 @@ const requestsPerTurn = 4;
 /** Work on this many bytes takes less than a millisecond, so the clock is not read more often. */
 const clockBytes = 16 * 1024;
 
-/** `bytes`: the size of the next object. */
+/** `bytes` is the size of the next object. */
 export type Pause = (bytes: number) => Promise<void> | undefined;
 
 export class EventLoop {
@@ -16,9 +16,9 @@ export class EventLoop {
   #last: Promise<void> = Promise.resolve();
   /** `#current` holds what has happened in this turn, if anything has. */
   #current: { readonly startMs: number; requests: number } | undefined;
-  /** Requests that wait for a later turn, oldest first. */
+  /** `#waiting` holds the requests that wait for a later turn, oldest first. */
   readonly #waiting: (() => void)[] = [];
-  /** Shared by all watches, because one event can go to many. */
+  /** This Pause is shared by all watches, because one event can go to many. */
   readonly pauseDelivery: Pause;
 
   constructor(clock: Clock) {

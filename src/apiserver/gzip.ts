@@ -10,14 +10,14 @@ export async function gzip(bytes: Uint8Array): Promise<Uint8Array<ArrayBuffer>> 
   return new Uint8Array(await compress(bytes, { level }));
 }
 
-/** RFC 1952: deflate, no flags, no time, an unknown operating system. */
+/** This header (RFC 1952) says: deflate, no flags, no time, an unknown operating system. */
 const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 /** A smaller chunk is not worth the way to another thread. */
 const deflatedBytesMin = 16 * 1024;
 
 /**
- * One gzip member, of which each chunk can be decoded as soon as it arrives. Chunks are deflated independently, so an
- * idle stream holds no compressor.
+ * Returns one gzip member, of which each chunk can be decoded as soon as it arrives. Chunks are deflated independently,
+ * so an idle stream holds no compressor.
  */
 export function gzipStream(source: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
   const reader = source.getReader();
@@ -54,7 +54,7 @@ async function blocksOf(chunk: Uint8Array): Promise<Uint8Array> {
 
 const storedHeader = (length: number): Uint8Array => Uint8Array.of(0, length, length >> 8, ~length, ~length >> 8);
 
-/** An empty last block, and the trailer. */
+/** Returns an empty last block, and the trailer. */
 function ending(checksum: number, size: number): Uint8Array {
   const bytes = Buffer.of(3, 0, 0, 0, 0, 0, 0, 0, 0, 0);
   bytes.writeUInt32LE(checksum, 2);

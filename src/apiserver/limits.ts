@@ -3,8 +3,8 @@ export interface Limits {
   /** Larger request bodies are refused with 413. */
   readonly bodyBytesMax: number;
   /**
-   * Seats for requests, shared out among priority levels. Long lists take up to ten; watches and streams only at their
-   * start.
+   * This many seats for requests are shared out among priority levels. Long lists take up to ten; watches and streams
+   * take seats only at their start.
    */
   readonly inFlightMax: number;
   /** A request that waits longer for a seat is refused with 429. */
@@ -13,9 +13,9 @@ export interface Limits {
   readonly requestTimeoutMs: number;
   /** `drainMs` says how long `close` waits for requests in flight. */
   readonly drainMs: number;
-  /** Events kept per resource, from which watches resume. Older resourceVersions get 410 Expired. */
+  /** This many events are kept per resource, and watches resume from them. Older resourceVersions get 410 Expired. */
   readonly watchWindowEvents: number;
-  /** The total size of the objects in these events. */
+  /** `watchWindowBytes` bounds the total size of the objects in these events. */
   readonly watchWindowBytes: number;
   /** Within these bounds, an event is kept for this time, and at most twice as long. The newest 100 stay. */
   readonly watchWindowMs: number;
@@ -26,7 +26,7 @@ export interface Limits {
   readonly bookmarkIntervalMs: number;
   /** `unreadableRetryMs` says how often objects are tried again that could not be decrypted. */
   readonly unreadableRetryMs: number;
-  /** Lifetime of a watch without timeoutSeconds: uniformly between this and twice this. */
+  /** A watch without timeoutSeconds lasts between this time and twice this time, uniformly distributed. */
   readonly watchTimeoutMinMs: number;
   /** Reads of the store behind one filtered, limited list fetch this many keys at a time. */
   readonly listPageKeys: number;

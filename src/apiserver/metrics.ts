@@ -3,7 +3,7 @@ import type { ResourceDefinition } from "#api/index.ts";
 import { formatLabels, Histogram, Registry } from "#lib/metrics/index.ts";
 import type { RequestInfo, ResourceRequestInfo } from "./request-info.ts";
 
-/** `failed open`: the call has failed, and the webhook has `failurePolicy: Ignore`. */
+/** `failed open` means that the call has failed, and the webhook has `failurePolicy: Ignore`. */
 export interface WebhookCallResult {
   readonly name: string;
   readonly type: "admit" | "validating";
@@ -50,7 +50,7 @@ export class Metrics {
   #inFlight = 0;
   #onIdle: (() => void) | undefined;
 
-  /** `isServed`: whether the resource and subresource exist. Clients can name any others. */
+  /** `isServed` says whether the resource and subresource exist. Clients can name any others. */
   constructor(isServed: (info: ResourceRequestInfo) => boolean) {
     this.#isServed = isServed;
     this.#panics.set(0);

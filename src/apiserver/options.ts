@@ -28,20 +28,22 @@ export interface ApiServerOptions {
   readonly storage: Storage;
   /** Earlier versions of objects, for reads with `?at=`. */
   readonly history?: History;
-  /** All kinds, in discovery order. Of several versions, the first definition is the storage version. */
+  /**
+   * `resources` holds all kinds, in discovery order. Of several versions, the first definition is the storage version.
+   */
   readonly resources: readonly ResourceDefinition[];
   readonly serviceAccounts: ServiceAccountKeys;
   /**
-   * E.g. `10.43.0.0/16`, or one range of each IP family with a comma, the primary one first. The first
-   * address is the `kubernetes` Service's, the tenth is kept for DNS.
+   * `serviceCidr` is a range such as `10.43.0.0/16`, or one range of each IP family with a comma, the primary one
+   * first. The first address is the `kubernetes` Service's, the tenth is kept for DNS.
    */
   readonly serviceCidr: string;
   readonly nodePortRange: { readonly first: number; readonly last: number };
-  /** The addresses by which pods and clients reach this API server. */
+  /** Pods and clients reach this API server by these addresses. */
   readonly advertise: { readonly addresses: readonly string[]; readonly port: number };
   /**
    * `isOneOfSeveral` says whether other API servers use the same store: their endpoints are then set by
-   * `publishEndpoints`. Default false.
+   * `publishEndpoints`. The default is false.
    */
   readonly isOneOfSeveral?: boolean;
   /**
@@ -49,45 +51,48 @@ export interface ApiServerOptions {
    * to `server`.
    */
   readonly extension?: (server: Pick<ApiServer, "handle">) => (request: ExtensionRequest) => Promise<Response>;
-  /** Static sites, which are served without credentials. */
+  /** These static sites are served without credentials. */
   readonly sites?: Sites;
   /** The default is `defaultAccess`. */
   readonly access?: AccessSettings;
   readonly version: VersionInfo;
   readonly kubelet: KubeletConnector;
   /**
-   * Resolves with whether a client certificate is still accepted. Undefined, or a promise of it: this option does not
-   * know, and the keys of kubelets decide. Asked at each request, since a certificate can be revoked while its
-   * connection is open.
+   * Resolves with whether a client certificate is still accepted. Undefined, or a promise of it, means that this option
+   * does not know, and the keys of kubelets decide. It is asked at each request, since a certificate can be revoked
+   * while its connection is open.
    */
   readonly isAccepted?: (user: CertificateUser) => Promise<boolean | undefined> | undefined;
   /**
    * `defaultTolerationSeconds` says how long pods without own tolerations stay on a node that is not ready or
-   * unreachable. Default 5.
+   * unreachable. The default is 5.
    */
   readonly defaultTolerationSeconds?: number;
   /**
    * The `externalIPs` of Services must be in these ranges. By default all addresses are allowed, as they are upstream.
    */
   readonly externalIpRanges?: readonly Cidr[];
-  /** The client certificate towards extension servers. Without it they cannot trust the headers that name the user. */
+  /**
+   * `frontProxy` is the client certificate towards extension servers. Without it they cannot trust the headers that
+   * name the user.
+   */
   readonly frontProxy?: FrontProxy;
-  /** The rules of each controller, which become the role of its ServiceAccount. */
+  /** `controllerRules` holds the rules of each controller, which become the role of its ServiceAccount. */
   readonly controllerRules?: ControllerRules;
-  /** Further checks of `/livez` and `/readyz`. */
+  /** `checks` holds further checks of `/livez` and `/readyz`. */
   readonly checks?: readonly HealthCheck[];
-  /** The parts that ComponentStatuses list besides the store. */
+  /** `components` holds the parts that ComponentStatuses list besides the store. */
   readonly components?: readonly Pick<HealthCheck, "name" | "check">[];
   /**
    * If `isPlain` is true, the cluster gets only upstream's first objects, without kubun's StorageClass and custom
    * resources.
    */
   readonly isPlain?: boolean;
-  /** Further metrics of the process for `/metrics`, as Prometheus text. */
+  /** Returns further metrics of the process for `/metrics`, as Prometheus text. */
   readonly moreMetrics?: () => Promise<string>;
   /** If `audit` is absent, requests are not audited. */
   readonly audit?: AuditLog;
-  /** Admission plugins to enable or disable, other than by default, and their configurations. */
+  /** `admission` holds admission plugins to enable or disable, other than by default, and their configurations. */
   readonly admission?: AdmissionSettings;
   /**
    * `fieldTracking` says whether all objects have managedFields (the default), or only those that were applied. The
@@ -95,13 +100,16 @@ export interface ApiServerOptions {
    */
   readonly fieldTracking?: FieldTracking;
   /**
-   * `templateCache` says whether pods of one template are copied from the first of them. Default true; false creates
-   * each step by step.
+   * `templateCache` says whether pods of one template are copied from the first of them. The default is true; with
+   * false, each is created step by step.
    */
   readonly templateCache?: boolean;
-  /** A thread for the work on large objects. Without it, this thread does everything, and yields between the parts. */
+  /**
+   * `workerThread` is a thread for the work on large objects. Without it, this thread does everything, and yields
+   * between the parts.
+   */
   readonly workerThread?: TaskRunner;
-  /** The size from which on objects are large. Tests lower it. */
+  /** `largeBytesMin` is the size from which on objects are large. Tests lower it. */
   readonly largeBytesMin?: number;
   /** Tests shrink these; production takes the defaults of `limits.ts`. */
   readonly limits?: Partial<Limits>;

@@ -5,7 +5,7 @@ export type RequestInfo = ResourceRequestInfo | PathRequestInfo;
 
 export interface ResourceRequestInfo extends GroupVersionResource {
   readonly type: "resource";
-  /** get, list, watch, create, update, patch, delete, deletecollection */
+  /** The verb is get, list, watch, create, update, patch, delete or deletecollection. */
   readonly verb: string;
   readonly path: string;
   /** `namespace` is empty for cluster scope and for requests over all namespaces. */
@@ -18,7 +18,7 @@ export interface ResourceRequestInfo extends GroupVersionResource {
 
 export interface PathRequestInfo {
   readonly type: "path";
-  /** The method in lower case. */
+  /** `verb` is the method in lower case. */
   readonly verb: string;
   readonly path: string;
 }
@@ -32,7 +32,10 @@ const verbOfMethod: Readonly<Record<string, string>> = {
   DELETE: "delete",
 };
 
-/** Parts of a namespace's own path that are not a resource inside it: `/namespaces/x/status`. */
+/**
+ * `namespaceSubresources` holds parts of a namespace's own path that are not a resource inside it:
+ * `/namespaces/x/status`.
+ */
 const namespaceSubresources: ReadonlySet<string> = new Set(["status", "finalize"]);
 
 /** Returns undefined for a path with broken percent-encoding. */
@@ -41,7 +44,7 @@ export function requestInfo(method: string, url: URL): RequestInfo | undefined {
   const parts = decodeParts(path);
   if (parts === undefined) return undefined;
   const isCore = parts[0] === "api";
-  /** Index of the next part to read. */
+  /** `at` is the index of the next part to read. */
   let at = isCore ? 2 : 3;
   if ((!isCore && parts[0] !== "apis") || parts.length <= at) return { type: "path", verb: method.toLowerCase(), path };
   const group = isCore ? "" : parts[1]!;
@@ -78,7 +81,10 @@ function resourceVerb(of: { method: string; url: URL; name: string; isLegacyWatc
   return of.isLegacyWatch ? "watch" : "get";
 }
 
-/** Query booleans as upstream reads them: all values but `0` and `false` are true. Python sends `True` and `False`. */
+/**
+ * Reads a boolean of the query as upstream does: all values but `0` and `false` are true. Python sends `True` and
+ * `False`.
+ */
 export function isTrue(value: string | null): boolean {
   return value !== null && value !== "0" && value.toLowerCase() !== "false";
 }
@@ -93,7 +99,7 @@ export function checkSegments({ resource, subresource, name, namespace }: Resour
 
 function decodeParts(path: string): string[] | undefined {
   const split = path.split("/");
-  // Fast path: most paths have no empty parts except the first.
+  // This is fast because most paths have no empty parts except the first.
   const parts = split.indexOf("", 1) < 0 ? split.slice(1) : split.filter((part) => part !== "");
   if (!path.includes("%")) return parts;
   try {

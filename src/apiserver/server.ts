@@ -209,7 +209,7 @@ function startCluster(
   return { ready, stop: () => stopConfig() };
 }
 
-/** The offset of the `kubernetes` Service's address in the range of ClusterIPs. */
+/** `kubernetesOffset` is the offset of the `kubernetes` Service's address in the range of ClusterIPs. */
 const kubernetesOffset = 1;
 
 function bootstrapOptions(

@@ -16,7 +16,7 @@ export function serveSites(sites: Sites): (context: RequestContext, next: Handle
   };
 }
 
-/** A browser without credentials that asks for `/`. Other clients get the list of paths, as upstream. */
+/** Recognizes a browser without credentials that asks for `/`. Other clients get the list of paths, as upstream. */
 const isVisitor = ({ url, request: { method, headers }, connectionUser }: RequestContext): boolean =>
   url.pathname === "/" &&
   method === "GET" &&

@@ -13,7 +13,7 @@ export const timeLimit =
       onTimeout(timeout("request did not complete within the allotted timeout")),
     );
 
-/** The parameter `timeout` of a request. Undefined if it is absent or zero. Throws BadRequest. */
+/** Returns the parameter `timeout` of a request, or undefined if it is absent or zero. Throws BadRequest. */
 export function wishedTimeoutMs(url: URL): number | undefined {
   const text = url.search.includes("timeout=") ? url.searchParams.get("timeout") : null;
   if (!text) return undefined;

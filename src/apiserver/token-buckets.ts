@@ -3,7 +3,6 @@ import { type Rate, TokenBucket } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
 export interface TokenBucketsOptions {
-  /** The name of the cache. */
   readonly name: string;
   readonly rate: Rate;
   readonly keysMax: number;

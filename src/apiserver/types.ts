@@ -11,31 +11,31 @@ export interface ExtensionRequest {
   readonly body: () => Promise<Uint8Array>;
 }
 
-/** All PEM. The fields change when certificates are renewed. */
+/** All certificates and keys are in PEM. The fields change when certificates are renewed. */
 export interface FrontProxy {
-  /** The authorities of client certificates. */
+  /** `clientCa` holds the authorities of client certificates. */
   readonly clientCa: string;
-  /** The authorities of front proxy certificates only: their holders can name any user in headers. */
+  /** `ca` holds the authorities of front proxy certificates only: their holders can name any user in headers. */
   readonly ca: string;
   /** Authorities that are no longer trusted. */
   readonly replaced?: readonly string[];
-  /** The certificate of this server. */
+  /** `cert` is the certificate of this server. */
   readonly cert: string;
   readonly key: string;
-  /** The common name in `cert`. */
+  /** `name` is the common name in `cert`. */
   readonly name: string;
 }
 
 export interface ServiceAccountKeys {
   readonly issuer: string;
-  /** PEM, an elliptic curve P-256 or an RSA key: tokens are then ES256 or RS256. */
+  /** The key is a P-256 or an RSA key in PEM: tokens are then ES256 or RS256. */
   readonly privateKeyPem: string;
   readonly publicKeyPem: string;
   /** Tokens of these keys are valid, too. */
   readonly otherKeyPems?: readonly string[] | undefined;
 }
 
-/** `/version`, see version.Info upstream. */
+/** VersionInfo is the answer of `/version`, like upstream's version.Info. */
 export interface VersionInfo {
   readonly major: string;
   readonly minor: string;
@@ -55,7 +55,7 @@ export interface UserInfo {
   readonly extra?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** The owner of a client certificate. */
+/** A CertificateUser is the owner of a client certificate. */
 export interface CertificateUser extends UserInfo {
   /** The key is SPKI in PEM. */
   readonly publicKey?: string;
@@ -83,17 +83,17 @@ export interface ApiServer {
   keepApiServices(leaderKey?: LeaderKey): () => void;
   /** Changes the settings for all requests from now on. */
   configureAccess(settings: AccessSettings): void;
-  /** Refuses new requests, waits for those in flight, then ends all watches. Idempotent. */
+  /** Refuses new requests, waits for those in flight, then ends all watches. The call is idempotent. */
   close(): Promise<void>;
 }
 
-/** The far end of an upgraded connection. `headers` belong to its 101 response. */
+/** A Tunnel is the far end of an upgraded connection. `headers` belong to its 101 response. */
 export interface Tunnel {
   readonly headers: Headers;
   readonly stream: ByteStream;
 }
 
-/** Where a kubelet listens: node InternalIP and `status.daemonEndpoints.kubeletEndpoint.Port`. */
+/** A KubeletTarget says where a kubelet listens: node InternalIP and `status.daemonEndpoints.kubeletEndpoint.Port`. */
 export interface KubeletTarget {
   readonly nodeName: string;
   readonly address: string;

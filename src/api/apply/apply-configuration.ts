@@ -13,13 +13,15 @@ import { apply } from "./ownership.ts";
 import type { ApplyVersions } from "./version.ts";
 
 interface ApplyRequest {
-  /** The stored object in the version of the request. For an object that does not exist yet: only its names. */
+  /**
+   * `live` is the stored object in the version of the request. An object that does not exist yet has only its names.
+   */
   readonly live: KubeObject;
   readonly configuration: JsonObject;
   readonly kind: KindName;
   readonly versions: ApplyVersions;
   readonly by: Writer;
-  /** RFC 3339, whole seconds. */
+  /** `time` follows RFC 3339, in whole seconds. */
   readonly time: string;
   readonly force: boolean;
 }

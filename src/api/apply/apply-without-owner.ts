@@ -22,7 +22,10 @@ export function applyWithoutOwner(object: KubeObject, configuration: JsonObject,
   return decodeMerged(mergeConfiguration(object, configuration, type), type);
 }
 
-/** Paths of atomic lists, maps and structs in the configuration. They would replace values that it does not mention. */
+/**
+ * Returns the paths of atomic lists, maps and structs in the configuration. They would replace values that it does not
+ * mention.
+ */
 function atomicPaths(value: unknown, type: Type, shape: Shape, path: string): readonly string[] {
   const items = Array.isArray(value) ? value : undefined;
   if (!items && !isJsonObject(value)) return [];

@@ -32,7 +32,7 @@ export function compare(old: object, next: object, type: StructType): Comparison
   return { removed, modified, added };
 }
 
-/** `comparison` without the fields in `trees` and everything below them. */
+/** Returns `comparison` without the fields in `trees` and everything below them. */
 export const without = ({ removed, modified, added }: Comparison, trees: FieldSet): Comparison => ({
   removed: withoutTrees(removed, trees),
   modified: withoutTrees(modified, trees),
@@ -51,7 +51,6 @@ class Comparer {
   readonly removed: MutableFieldSet = {};
   readonly modified: MutableFieldSet = {};
   readonly added: MutableFieldSet = {};
-  /** The path of the values that are being compared. */
   readonly #path: PathElement[] = [];
 
   /** `old` and `next` both exist. Null stands for an empty map, struct or list. */
@@ -123,8 +122,8 @@ class Comparer {
 }
 
 /**
- * Entries for structs without nested fields, such as conditions, addresses and ports. All values with the same fields
- * set share one entry. The key has one bit for each field that is set.
+ * `flatEntries` holds entries for structs without nested fields, such as conditions, addresses and ports. All values
+ * with the same fields set share one entry. The key has one bit for each field that is set.
  */
 const flatEntries = new WeakMap<StructShape, Map<number, FieldSet>>();
 
@@ -149,7 +148,7 @@ function everythingFlat(value: JsonMap | undefined, shape: StructShape): FieldSe
   return entry;
 }
 
-/** The entry for an added or removed value: the value itself and all fields in it. */
+/** Returns the entry for an added or removed value: the value itself and all fields in it. */
 function everything(value: unknown, shape: Shape): FieldSet {
   if (shape.kind === "struct" && shape.isFlat && shape.fields.size <= flatFieldsMax)
     return everythingFlat(asMap(value), shape);
@@ -186,7 +185,10 @@ function eachMember(old: JsonMap | undefined, next: JsonMap | undefined, shape: 
   }
 }
 
-/** Zero values included. A function is a method that the object inherits from Object.prototype, not a JSON value. */
+/**
+ * Returns the value of a field, also a zero value. A function is a method that the object inherits from
+ * Object.prototype, not a JSON value.
+ */
 function fieldValue(struct: JsonMap | undefined, { name, zero }: StructField): unknown {
   if (struct === undefined) return undefined;
   const value = struct[name];

@@ -20,7 +20,7 @@ export function textOfFields(fields: FieldSet): string {
   return text === "" ? "{}" : `${text}}`;
 }
 
-/** Path elements as JSON strings. Most are names of fields. */
+/** `keys` holds the path elements as JSON strings. Most are names of fields. */
 const keys = new Cache<PathElement, string>({
   name: "field-keys",
   bytesMax: 512 * 1024,

@@ -31,7 +31,10 @@ export function isEmpty(set: FieldSet): boolean {
 /** Returns whether the field of `entry` is itself a member, not only its children. */
 const isOwned = (entry: FieldSet): boolean => self in entry || isEmpty(entry);
 
-/** The entry with the children `below`, itself a member or not. Undefined if the entry would say nothing. */
+/**
+ * Returns the entry with the children `below`, itself a member or not. Returns undefined if the entry would say
+ * nothing.
+ */
 export function entryOf(owned: boolean, below: FieldSet): FieldSet | undefined {
   if (isEmpty(below)) return owned ? none : undefined;
   return owned ? { [self]: none, ...below } : below;
@@ -43,7 +46,7 @@ export function hasPath(set: FieldSet, path: Path): boolean {
   return path.length > 0 && isOwned(entry);
 }
 
-/** The members of `set` below `element`. */
+/** Returns the members of `set` below `element`. */
 export const below = (set: FieldSet, element: PathElement): FieldSet => set[element] ?? none;
 
 export const owns = (set: FieldSet, element: PathElement): boolean => {
@@ -59,21 +62,21 @@ export const hasBelow = (set: FieldSet, element: PathElement): boolean => {
 export const setOf = (...paths: readonly Path[]): FieldSet =>
   paths.reduce<FieldSet>((set, path) => union(set, nested(path, none)), none);
 
-/** The set whose only entry is `entry`, at `path`. */
+/** Returns the set whose only entry is `entry`, at `path`. */
 export const nested = (path: Path, entry: FieldSet): FieldSet =>
   path.reduceRight<FieldSet>((inner, element) => ({ [element]: inner }), entry);
 
 export const union = (a: FieldSet, b: FieldSet): FieldSet =>
   isEmpty(a) ? b : isEmpty(b) ? a : combine(a, b, (inA, inB) => inA || inB);
 
-/** In pairs, so that the time grows with the number of fields, and hardly with the number of sets. */
+/** Unites the sets in pairs, so that the time grows with the number of fields, and hardly with the number of sets. */
 export function unionOfAll(sets: readonly FieldSet[]): FieldSet {
   if (sets.length <= 2) return union(sets[0] ?? none, sets[1] ?? none);
   const middle = sets.length >> 1;
   return union(unionOfAll(sets.slice(0, middle)), unionOfAll(sets.slice(middle)));
 }
 
-/** Field by field: removing a map from the set keeps the keys of the map. */
+/** Subtracts field by field: removing a map from the set keeps the keys of the map. */
 export const difference = (a: FieldSet, b: FieldSet): FieldSet =>
   isEmpty(a) || isEmpty(b) ? a : combine(a, b, (inA, inB) => inA && !inB);
 
@@ -119,7 +122,7 @@ function withoutSelf(entry: FieldSet): FieldSet {
   return rest;
 }
 
-/** `set` without the members of `trees` and everything below them. */
+/** Returns `set` without the members of `trees` and everything below them. */
 export function withoutTrees(set: FieldSet, trees: FieldSet): FieldSet {
   if (isEmpty(trees)) return set;
   const result: MutableFieldSet = {};
@@ -143,7 +146,7 @@ export function leavesOf(set: FieldSet): FieldSet {
   return result;
 }
 
-/** The path of every member; all members of one level come before their children. */
+/** Yields the path of every member; all members of one level come before their children. */
 export function* pathsOf(set: FieldSet, from: Path = []): Generator<Path> {
   const elements = Object.keys(set).filter((element) => element !== self);
   for (const element of elements) if (isOwned(set[element]!)) yield [...from, element];

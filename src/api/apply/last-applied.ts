@@ -17,7 +17,7 @@ import type { ApplyVersion } from "./version.ts";
 const annotation = "kubectl.kubernetes.io/last-applied-configuration";
 const managerWithAnnotation = "kubectl";
 
-/** `conflicts` without the fields that client-side apply has set. */
+/** Returns `conflicts` without the fields that client-side apply has set. */
 export function withoutOwn(
   conflicts: readonly Conflict[],
   {

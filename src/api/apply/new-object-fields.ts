@@ -57,7 +57,7 @@ function fieldsByOutline(object: object, version: ApplyVersion): FieldSet {
   return fields;
 }
 
-/** Everything that the set of fields depends on. Lengths in front of names keep different outlines apart. */
+/** Returns everything that the set of fields depends on. Lengths in front of names keep different outlines apart. */
 function outlineOf(value: unknown, shape: Shape): string {
   if (shape.kind === "atomic" || isBlank(value)) return ".";
   if (Array.isArray(value)) {

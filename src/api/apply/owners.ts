@@ -4,7 +4,7 @@ import type { ManagedFieldsEntry } from "../types/meta.v1.ts";
 import { type FieldSet, isEmpty, none, readFieldSet, unionOfAll } from "./field-set.ts";
 import { textOfFields } from "./field-set-json.ts";
 
-/** A manager with its way of writing. */
+/** A Writer is a manager with its way of writing. */
 export interface Writer {
   readonly manager: string;
   readonly operation: "Apply" | "Update";
@@ -15,7 +15,7 @@ export interface Writer {
 
 export interface Owner extends Writer {
   readonly fields: FieldSet;
-  /** RFC 3339, whole seconds. */
+  /** `time` follows RFC 3339, in whole seconds. */
   readonly time: string | undefined;
 }
 
@@ -29,7 +29,7 @@ export function idOf({ manager, operation, apiVersion, subresource }: Writer): s
   return JSON.stringify([manager, operation, operation === "Apply" ? "" : apiVersion, subresource]);
 }
 
-/** From a stored object, whose field sets are normalized. */
+/** Reads the owners of a stored object, whose field sets are normalized. */
 export const ownersOf = (entries: readonly ManagedFieldsEntry[] | undefined): Owners =>
   new Map(
     entries?.map((entry) => {
@@ -65,8 +65,8 @@ export function readOwners(entries: readonly ManagedFieldsEntry[]): Owners {
 }
 
 /**
- * The owners before an update. An update may edit managedFields: `given` replaces the stored entries, and `[]` or
- * `[{}]` removes all. An update without managedFields, or with invalid ones, keeps the stored entries.
+ * Returns the owners before an update. An update may edit managedFields: `given` replaces the stored entries, and `[]`
+ * or `[{}]` removes all. An update without managedFields, or with invalid ones, keeps the stored entries.
  */
 export function ownersBefore(
   stored: readonly ManagedFieldsEntry[] | undefined,
@@ -98,7 +98,10 @@ export function managedFieldsOf(owners: Owners): ManagedFieldsEntry[] | undefine
     }));
 }
 
-/** JSON of the result of `managedFieldsOf`. Faster than JSON.stringify, because texts of shared field sets are kept. */
+/**
+ * Returns the JSON of the result of `managedFieldsOf`. It is faster than JSON.stringify, because texts of shared field
+ * sets are kept.
+ */
 export function managedFieldsText(entries: readonly ManagedFieldsEntry[]): string {
   const texts = entries.map(({ fieldsV1 = none, ...entry }) => {
     const fields = textOfFields(fieldsV1 as FieldSet);

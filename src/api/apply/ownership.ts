@@ -27,7 +27,7 @@ import { type ApplyVersions, neverOwned } from "./version.ts";
 interface Write {
   readonly owners: Owners;
   readonly by: Writer;
-  /** RFC 3339, whole seconds. */
+  /** `time` follows RFC 3339, in whole seconds. */
   readonly time: string;
   readonly versions: ApplyVersions;
 }
@@ -58,9 +58,8 @@ function ownersOfNew({ by, time, versions, next }: Omit<Update, "owners" | "old"
 }
 
 export interface Apply extends Write {
-  /** The decoded object. Has only names if it does not exist yet. */
+  /** `live` is the decoded object. It has only names if it does not exist yet. */
   readonly live: object;
-  /** The configuration as the client wrote it. */
   readonly configuration: object;
   readonly force: boolean;
 }
@@ -98,7 +97,7 @@ function ownersBeforeFirstApply({ live, by, time, versions }: Apply): Owners {
   return ownersOfNew({ by: unknown, time, versions, next: live });
 }
 
-/** The comparison of two objects, made once for each API version in which owners have fields. */
+/** `Changes` holds the comparison of two objects, made once for each API version in which owners have fields. */
 class Changes {
   readonly #versions: ApplyVersions;
   readonly #old: object;
@@ -118,7 +117,10 @@ class Changes {
     return this.#known.get(apiVersion);
   }
 
-  /** The fields that exist afterwards and have a new value. Made once, since there may be thousands of owners. */
+  /**
+   * Returns the fields that exist afterwards and have a new value. The set is made once, since there may be thousands
+   * of owners.
+   */
   written(change: Comparison): FieldSet {
     const known = this.#written.get(change);
     if (known !== undefined) return known;

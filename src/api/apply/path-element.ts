@@ -21,7 +21,9 @@ function goJson(value: unknown): string {
     : text;
 }
 
-/** Normalizes an element that a client wrote. Undefined for unknown kinds of elements. Throws on invalid JSON. */
+/**
+ * Normalizes an element that a client wrote. Returns undefined for unknown kinds of elements. Throws on invalid JSON.
+ */
 export function readElement(text: string): PathElement | undefined {
   switch (text.slice(0, 2)) {
     case "f:":
@@ -40,7 +42,7 @@ const sortedKeys = (keys: Record<string, unknown>): Record<string, unknown> =>
 
 const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
-/** Order: fields, then elements by key, then elements by value. */
+/** Sorts fields first, then elements by key, then elements by value. */
 export function sortElements(elements: readonly PathElement[]): readonly PathElement[] {
   for (let index = 1; index < elements.length; index++) {
     if (compareElements(elements[index - 1]!, elements[index]!) > 0) return elements.toSorted(compareElements);
@@ -91,7 +93,7 @@ function compareEntries(a: Entries, b: Entries): number {
   return a.length - b.length;
 }
 
-/** The form for messages: `.spec`, `[name="x"]`, `[="x"]`. */
+/** Returns the form for messages: `.spec`, `[name="x"]`, `[="x"]`. */
 export function printElement(element: PathElement): string {
   const text = element.slice(2);
   if (element.startsWith("f:")) return `.${text}`;

@@ -10,11 +10,11 @@ import { removeFields } from "./remove.ts";
 import type { ApplyVersions } from "./version.ts";
 
 interface Pruning {
-  /** The object with the new configuration merged in, in the version of the request. */
+  /** `merged` is the object with the new configuration merged in, in the version of the request. */
   readonly merged: JsonObject;
-  /** The applier and the fields that it owned before the request. */
+  /** `last` is the applier and the fields that it owned before the request. */
   readonly last: Owner;
-  /** All owners, the applier with its new fields. */
+  /** `owners` holds all owners, the applier with its new fields. */
   readonly owners: Owners;
   readonly versions: ApplyVersions;
 }
@@ -42,7 +42,7 @@ const allFields = (object: object, type: StructType): FieldSet => withNamedField
 interface PruneStep {
   readonly full: JsonObject;
   readonly pruned: JsonObject;
-  /** The apiVersion of both objects. */
+  /** `at` is the apiVersion of both objects. */
   readonly at: string;
 }
 

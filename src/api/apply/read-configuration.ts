@@ -8,7 +8,7 @@ import { badRequest } from "../meta/status.ts";
 
 export interface Configuration {
   readonly object: JsonObject;
-  /** The first duplicate key. Only requests with strict field validation refuse it. */
+  /** `problem` is the first duplicate key. Only requests with strict field validation refuse it. */
   readonly problem: string | undefined;
 }
 
@@ -32,8 +32,10 @@ export function readConfiguration(bytes: Uint8Array): Configuration {
   }
 }
 
-/** Programs send JSON, and parsing it as JSON is much faster than as YAML. Undefined for errors and duplicate keys: the
- * YAML parser describes them. */
+/**
+ * Programs send JSON, and parsing it as JSON is much faster than as YAML. Returns undefined for errors and duplicate
+ * keys: the YAML parser describes them.
+ */
 function parseJson(text: string): { readonly value: unknown; readonly problems: readonly string[] } | undefined {
   if (!text.startsWith("{")) return undefined;
   try {

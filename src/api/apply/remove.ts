@@ -17,11 +17,11 @@ import {
 export const removeFields = (object: object, fields: FieldSet, type: StructType): JsonObject =>
   (pick(object, fields, shapeOfType(type), "others") ?? {}) as JsonObject;
 
-/** The part of `object` that `fields` describes, for example what one manager has applied. */
+/** Returns the part of `object` that `fields` describes, for example what one manager has applied. */
 export const extractFields = (object: object, fields: FieldSet, type: StructType): JsonObject =>
   (pick(object, leavesOf(fields), shapeOfType(type), "named") ?? {}) as JsonObject;
 
-/** Whether the named fields stay, or all others. */
+/** A Selection says whether the named fields stay, or all others. */
 type Selection = "named" | "others";
 
 function pick(value: unknown, fields: FieldSet, shape: Shape, selection: Selection): unknown {

@@ -22,7 +22,10 @@ export interface MapShape {
 
 export interface ListShape {
   readonly kind: "list";
-  /** The fields that identify an element, sorted by name. Empty for a set, whose elements are identified by value. */
+  /**
+   * `keys` holds the fields that identify an element, sorted by name. It is empty for a set, whose elements are
+   * identified by value.
+   */
   readonly keys: readonly ListKey[];
   readonly element: Shape;
 }
@@ -32,7 +35,7 @@ interface ListKey {
   readonly default: unknown;
 }
 
-/** Values without a schema: maps merge by key, everything else is atomic. */
+/** An UntypedShape describes values without a schema: maps merge by key, everything else is atomic. */
 export interface UntypedShape {
   readonly kind: "untyped";
 }
@@ -73,7 +76,7 @@ export class StructShape {
       this.rest === undefined && this.fields.values().every(({ shape }) => shape.kind === "atomic"));
   }
 
-  /** The shape of fields that the type does not name. */
+  /** Returns the shape of fields that the type does not name. */
   get rest(): Shape | undefined {
     return this.type.rest && shapeOfType(this.type.rest);
   }
@@ -101,7 +104,8 @@ const structFieldOf = (field: Field): StructField => ({
 const known = new WeakMap<Type, Shape>();
 
 /**
- * For values that are not fields of a struct, and so have no markers: an object, values of a map, elements of a list.
+ * Returns the shape for values that are not fields of a struct, and so have no markers: an object, values of a map,
+ * elements of a list.
  */
 export function shapeOfType(type: Type): Shape {
   let shape = known.get(type);
@@ -177,14 +181,14 @@ function defaultOfKey(element: Type, name: string): unknown {
   return field && (field.default ?? zeroOf(field) ?? undefined);
 }
 
-/** The zero value of a struct, which Go always writes. */
+/** `emptyStruct` is the zero value of a struct, which Go always writes. */
 const emptyStruct = Object.freeze({});
 
 /** With omitempty, Go leaves out nil pointers and zero values, but never structs. Some scalars are structs in Go. */
 function zeroOf(field: Field): unknown {
   const { type, pointer, omitempty } = field;
   if (pointer) return omitempty ? undefined : null;
-  // The only struct field with `omitzero`.
+  // `creationTimestamp` is the only struct field with `omitzero`.
   if (field.name === "creationTimestamp") return undefined;
   switch (type.kind) {
     case "struct":
@@ -233,7 +237,10 @@ function elementOfSet(item: unknown): Indexed {
   return { element: valueElement(item) };
 }
 
-/** Elements of lists with one key, by the value of that key. The same few values come again and again. */
+/**
+ * `elementsByValue` holds elements of lists with one key, by the value of that key. The same few values come again and
+ * again.
+ */
 const elementsByValue = new Cache<string, { readonly name: string; readonly element: PathElement }>({
   name: "field-list-elements",
   bytesMax: 512 * 1024,

@@ -5,16 +5,18 @@ import { type StructType, typeOf } from "../schema/index.ts";
 import { fieldElement } from "./path-element.ts";
 import { type FieldSet, setOf } from "./field-set.ts";
 
-/** One API version of a kind, for one subresource. */
+/** An ApplyVersion is one API version of a kind, for one subresource. */
 export interface ApplyVersion {
   readonly apiVersion: string;
   readonly type: StructType;
-  /** Fields that a request cannot change, and therefore not own: the status, or everything but the status. */
+  /**
+   * `reset` holds the fields that a request cannot change, and therefore not own: the status, or everything but the
+   * status.
+   */
   readonly reset: FieldSet;
 }
 
 export interface ApplyVersions {
-  /** The version of the request. */
   readonly requested: ApplyVersion;
   /** Returns undefined for a version that is no longer served. Its field sets are dropped. */
   find(apiVersion: string): ApplyVersion | undefined;
@@ -35,7 +37,7 @@ export function applyVersionOf(definition: ResourceDefinition, subresource: stri
   return version;
 }
 
-/** The fields that the server resets after a write. */
+/** Returns the fields that the server resets after a write. */
 function pathsOf(definition: ResourceDefinition, subresource: string): readonly string[] {
   const { subresources, resetFields, prepareForStatusUpdate, type } = definition;
   if (subresource === "status") {
@@ -49,7 +51,7 @@ function pathsOf(definition: ResourceDefinition, subresource: string): readonly 
   return [...(hasStatus ? ["status"] : []), ...(resetFields?.main ?? [])];
 }
 
-/** Names, and fields that the server sets. No manager owns them. */
+/** No manager owns names, or fields that the server sets. */
 export const neverOwned = setOf(
   ...["apiVersion", "kind", "metadata"].map((name) => [fieldElement(name)]),
   ...[

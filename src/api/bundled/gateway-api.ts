@@ -159,7 +159,7 @@ interface Reference<T> {
   readonly kind: string;
   readonly plural: string;
   readonly namespaced: boolean;
-  /** Carries the type of the objects. Never set. */
+  /** The field carries the type of the objects, and is never set. */
   readonly object?: T;
 }
 

@@ -53,7 +53,7 @@ export interface Machine {
   readonly name: string;
   readonly state: (typeof machineStates)[number];
   readonly since: string;
-  /** Its address, for providers that have a fixed set of them. */
+  /** `host` is the machine's address, for providers that have a fixed set of them. */
   readonly host?: string;
 }
 
@@ -67,7 +67,7 @@ const amount = { "x-kubernetes-int-or-string": true, pattern: "^[0-9]+(\\.[0-9]+
 const labelValue = matching("^([A-Za-z0-9]([-\\w.]{0,61}[A-Za-z0-9])?)?$");
 const labelKey = matching("^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9]([-\\w.]{0,61}[A-Za-z0-9])?$");
 const effect = { ...text, enum: ["NoSchedule", "PreferNoSchedule", "NoExecute"] };
-/** No path, so that the API cannot be used to run or read other files of a server. */
+/** A name must not be a path, so that the API cannot be used to run or read other files of a server. */
 const file = (what: string) => described(`${what} in <data-dir>/providers of each server.`, matching("^\\w[-\\w.]*$"));
 const host = matching("^[A-Za-z0-9][-A-Za-z0-9.:]*$");
 const mac = described(

@@ -25,7 +25,7 @@ export interface OwnKind<T extends KubeObject> {
   readonly reference: Pick<OwnKindOptions, "kind" | "plural" | "namespaced"> & {
     readonly group: string;
     readonly version: string;
-    /** Carries the type of the objects. Never set. */
+    /** The field carries the type of the objects, and is never set. */
     readonly object?: T;
   };
   readonly definition: CustomResourceDefinition;

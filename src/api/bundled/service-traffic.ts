@@ -7,36 +7,39 @@ import { defineOwnKind, object, text } from "./own-kind.ts";
 
 export interface ServiceTraffic extends KubeObject {
   readonly spec: ServiceTrafficSpec;
-  /** `reports`: by `<node>/<proxy>`. TrafficReportAuthors keeps a worker to its own entries. */
+  /** `reports` is keyed by `<node>/<proxy>`. TrafficReportAuthors keeps a worker to its own entries. */
   readonly status?: { readonly reports?: Readonly<Record<string, TrafficReport>> };
 }
 
 export interface ServiceTrafficSpec {
   /** Requests wait while the Service has no endpoints, because an autoscaler will start a pod. */
   readonly holdRequests?: boolean;
-  /** The pods of a version that is on trial. */
+  /** `newPods` describes the pods of a version that is on trial. */
   readonly newPods?: {
     readonly addresses: readonly string[];
-    /** Their share of the HTTP requests. By default they get the same share as any other pods. */
+    /** `percent` is their share of the HTTP requests. By default they get the same share as any other pods. */
     readonly percent?: number;
   };
 }
 
-/** What a proxy has counted since its last report. */
+/** `TrafficCounts` holds what a proxy has counted since its last report. */
 export interface TrafficCounts {
-  /** HTTP requests, or new connections to the addresses of the Service. */
+  /** `requests` counts HTTP requests, or new connections to the addresses of the Service. */
   readonly requests: number;
-  /** Requests that pods have answered or failed, and those of them with a status from 500 on. Only for HTTP. */
+  /**
+   * `responses` counts the HTTP requests that pods have answered or failed, and `errors` those of them with a status
+   * from 500 on.
+   */
   readonly responses: number;
   readonly errors: number;
-  /** The part of these two that `newPods` have served. */
+  /** `newResponses` and `newErrors` are the part of these two that `newPods` have served. */
   readonly newResponses: number;
   readonly newErrors: number;
 }
 
 /** It exists while requests run or wait, and while connections carry packets. */
 export interface TrafficReport extends TrafficCounts {
-  /** With microseconds, so that no two reports are equal. Readers measure the age with their own clock. */
+  /** The time has microseconds, so that no two reports are equal. Readers measure the age with their own clock. */
   readonly time: string;
   readonly periodMs: number;
 }

@@ -35,7 +35,7 @@ export interface VolumeSnapshotContent extends KubeObject {
   };
   readonly status?: {
     readonly snapshotHandle?: string;
-    /** Nanoseconds since 1970. */
+    /** The time is in nanoseconds since 1970. */
     readonly creationTime?: number;
     readonly readyToUse?: boolean;
     /** The size is in bytes. */

@@ -15,7 +15,10 @@ export type Expr =
 
 interface Node {
   readonly at: number;
-  /** Depth of the tree from this node, at least 1. It limits the recursion of all code that walks the tree. */
+  /**
+   * `depth` is the depth of the tree from this node, at least 1. It limits the recursion of all code that walks the
+   * tree.
+   */
   readonly depth: number;
 }
 
@@ -37,7 +40,9 @@ export interface SelectExpr extends Node {
   readonly mode: "value" | "test" | "optional";
 }
 
-/** A function, method or operator. Operators have the names that cel-go uses in messages, such as `_+_`. */
+/**
+ * A CallExpr is a function, method or operator. Operators have the names that cel-go uses in messages, such as `_+_`.
+ */
 export interface CallExpr extends Node {
   readonly kind: "call";
   readonly name: string;
@@ -52,7 +57,7 @@ export interface ConditionalExpr extends Node {
   readonly no: Expr;
 }
 
-/** A chain of `&&` or `||` as a flat list, so that long chains are not deep. */
+/** A LogicalExpr is a chain of `&&` or `||` as a flat list, so that long chains are not deep. */
 export interface LogicalExpr extends Node {
   readonly kind: "logical";
   readonly operator: "&&" | "||";
@@ -66,7 +71,7 @@ export interface ListExpr extends Node {
 
 export interface Element {
   readonly value: Expr;
-  /** `?value`: the element is left out if the optional is empty. */
+  /** With `?value`, the element is left out if the optional is empty. */
   readonly optional: boolean;
 }
 
@@ -75,7 +80,7 @@ export interface MapExpr extends Node {
   readonly entries: readonly (Element & { readonly key: Expr })[];
 }
 
-/** An example is `Object.spec{replicas: 3}`. */
+/** A StructExpr looks like `Object.spec{replicas: 3}`. */
 export interface StructExpr extends Node {
   readonly kind: "struct";
   readonly name: string;

@@ -31,18 +31,18 @@ import {
 } from "./types.ts";
 import { Budget, type Scalar, TypeValue, Uint } from "./values.ts";
 
-/** The results that the evaluator needs besides the tree. */
+/** `Checked` holds the results that the evaluator needs besides the tree. */
 export interface Checked {
   readonly type: CelType;
   readonly issues: readonly Issue[];
   readonly overloads: ReadonlyMap<CallExpr, readonly Overload[]>;
   /**
-   * The variable or type that an identifier or selection refers to. A name can contain dots:
+   * `references` gives the variable or type that an identifier or selection refers to. A name can contain dots:
    * `google.protobuf.Duration`.
    */
   readonly references: ReadonlyMap<Expr, Reference>;
   readonly structs: ReadonlyMap<StructExpr, StructDeclaration>;
-  /** The slot of the first name that a macro binds. A second name has the next slot. */
+  /** `slots` gives the slot of the first name that a macro binds. A second name has the next slot. */
   readonly slots: ReadonlyMap<MacroExpr, number>;
 }
 
@@ -65,11 +65,14 @@ const types: Readonly<Record<string, CelType>> = {
   optional_type: optionalType(dynType),
   "google.protobuf.Timestamp": timestampType,
   "google.protobuf.Duration": durationType,
-  // The only library type that expressions can name, as in `type(x) == net.IP`.
+  // `net.IP` is the only library type that expressions can name, as in `type(x) == net.IP`.
   "net.IP": opaqueType("net.IP"),
 };
 
-/** Functions with an argument that is checked now if it is a literal: the first or the last one. */
+/**
+ * `literalArguments` holds functions with an argument that is checked now if it is a literal: the first or the last
+ * one.
+ */
 const literalArguments: Readonly<Record<string, "last" | "first">> = {
   matches: "last",
   duration: "last",
@@ -94,7 +97,7 @@ class Checker {
   readonly #references = new Map<Expr, Reference>();
   readonly #structs = new Map<StructExpr, StructDeclaration>();
   readonly #slots = new Map<MacroExpr, number>();
-  /** Names bound by the macros around the current node, innermost last. */
+  /** `#locals` holds the names bound by the macros around the current node, innermost last. */
   readonly #locals: Local[] = [];
   /**
    * `#allowsMixedTypes` says whether lists and maps can have elements of different types. This is so in the arguments
@@ -151,7 +154,7 @@ class Checker {
     }
   }
 
-  /** Resolves a name, which can contain dots. Undefined if nothing has this name. */
+  /** Resolves a name, which can contain dots. Returns undefined if nothing has this name. */
   #reference(expr: Expr, name: string): CelType | undefined {
     const slot = this.#locals.findLastIndex((local) => local.name === name);
     if (slot >= 0) {
@@ -192,7 +195,7 @@ class Checker {
     }
   }
 
-  /** `a.b.c` as one name. Undefined if `a` is bound by a macro or the expression is something else. */
+  /** Returns `a.b.c` as one name. Returns undefined if `a` is bound by a macro or the expression is something else. */
   #qualifiedName(expr: Expr): string | undefined {
     if (expr.kind === "identifier") {
       return this.#locals.some(({ name }) => name === expr.name) ? undefined : expr.name;
@@ -267,7 +270,7 @@ class Checker {
     return this.#report(value.at, `expected type 'optional_type(dyn)' but found '${formatType(type)}'`);
   }
 
-  /** The common type of all elements. Different types are an error unless they are marked with `dyn(x)`. */
+  /** Returns the common type of all elements. Different types are an error unless they are marked with `dyn(x)`. */
   #common(parts: readonly (readonly [expr: Expr, type: CelType])[]): CelType {
     let common: CelType | undefined;
     for (const [expr, type] of parts) {
@@ -333,7 +336,10 @@ class Checker {
     }
   }
 
-  /** The names that a macro binds. One name is a list element or a map key. Two names are index or key, and value. */
+  /**
+   * Returns the names that a macro binds. One name is a list element or a map key. Two names are index or key, and
+   * value.
+   */
   #bound({ macro, names, at }: MacroExpr, target: CelType): readonly Local[] {
     const [first = "", second] = names;
     const bind = (key: CelType, value: CelType, single: CelType): readonly Local[] =>

@@ -15,7 +15,7 @@ export const deviceEnvironment: Environment = {
     device: objectType(typeName, {
       driver: stringType,
       allowMultipleAllocations: boolType,
-      // Keys: the domain, then the name without the domain.
+      // The keys are the domain, then the name without the domain.
       attributes: mapType(stringType, mapType(stringType, dynType)),
       capacity: mapType(stringType, mapType(stringType, opaqueType("kubernetes.Quantity"))),
     }),
@@ -23,7 +23,7 @@ export const deviceEnvironment: Environment = {
   functions: kubernetesFunctions,
 };
 
-/** The value of the variable `device`. Names without a domain belong to the domain of the driver. */
+/** Returns the value of the variable `device`. Names without a domain belong to the domain of the driver. */
 export function deviceValue(driver: string, device: Device): StructValue {
   return new DeviceValue({
     driver,

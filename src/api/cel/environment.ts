@@ -4,10 +4,10 @@ import type { CelType } from "./types.ts";
 import type { Value } from "./values.ts";
 
 export interface Environment {
-  /** Types by name. A name can contain a dot: `authorizer.requestResource`. */
+  /** `variables` holds types by name. A name can contain a dot: `authorizer.requestResource`. */
   readonly variables: Readonly<Record<string, CelType>>;
   readonly functions: FunctionTable;
-  /** Looks up the struct for `Name{…}`. Undefined if there is no such struct. */
+  /** Looks up the struct for `Name{…}`. Returns undefined if there is no such struct. */
   readonly struct?: (name: string) => StructDeclaration | undefined;
 }
 

@@ -16,7 +16,7 @@ import {
   type Value,
 } from "./values.ts";
 
-/** CEL's `==`. Values of different types are not equal, except that 1, 1u and 1.0 are. */
+/** Implements CEL's `==`. Values of different types are not equal, except that 1, 1u and 1.0 are. */
 export function areEqual(a: Value, b: Value, budget: Budget): boolean {
   if (typeof a === "string") {
     if (typeof b !== "string" || a.length !== b.length) return false;

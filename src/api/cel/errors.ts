@@ -1,13 +1,12 @@
 /** Errors of expressions, at compilation and at evaluation. */
 
-/** An error in the text of an expression. */
 export interface Issue {
-  /** Offset in the expression. */
+  /** `at` is the offset in the expression. */
   readonly at: number;
   readonly message: string;
 }
 
-/** A syntax error. Parsing stops there. */
+/** Parsing stops at a syntax error. */
 export class CelSyntaxError extends Error {
   override readonly name = "CelSyntaxError";
   readonly at: number;
@@ -30,7 +29,7 @@ export class OutOfBudgetError extends Error {
   }
 }
 
-/** Each error with its line and a mark below the position, in the format of cel-go. */
+/** Returns each error with its line and a mark below the position, in the format of cel-go. */
 export function formatIssues(expression: string, issues: readonly Issue[]): string {
   return [...issues]
     .sort((a, b) => a.at - b.at)

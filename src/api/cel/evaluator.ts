@@ -18,12 +18,15 @@ import {
   type Value,
 } from "./values.ts";
 
-/** Values of the declared variables. They can be getters, which run when the expression uses the variable. */
+/**
+ * `Variables` holds the values of the declared variables. They can be getters, which run when the expression uses the
+ * variable.
+ */
 export type Variables = Readonly<Record<string, Value | undefined>>;
 
 export interface Frame {
   readonly variables: Variables;
-  /** Values bound by macros. The index is the slot. */
+  /** `locals` holds the values bound by macros. The index is the slot. */
   readonly locals: Value[];
   readonly budget: Budget;
 }
@@ -96,7 +99,7 @@ class Planner {
     }
   }
 
-  /** Evaluates an element of a list, map or struct. Undefined if it is an empty optional. */
+  /** Evaluates an element of a list, map or struct. Returns undefined if it is an empty optional. */
   #element({ value, optional }: Element): (frame: Frame) => Value | undefined {
     const evaluate = this.plan(value);
     if (!optional) return evaluate;
@@ -167,7 +170,7 @@ class Planner {
       }
     };
     const isWanted = (frame: Frame): boolean => args.length < 2 || asBool(first(frame));
-    /** The results of `make` for each element, without undefined. */
+    /** Returns the results of `make` for each element, without undefined. */
     const collect = <Made>(frame: Frame, make: (key: Value) => Made | undefined): Made[] => {
       const found: Made[] = [];
       each(frame, (key) => {
@@ -276,7 +279,7 @@ function areAccepted(accepts: Overload["accepts"], values: readonly Value[]): bo
   return true;
 }
 
-/** `optional.or(x)` and `optional.orValue(x)`. Evaluates x only if the optional is empty. */
+/** Implements `optional.or(x)` and `optional.orValue(x)`. Evaluates x only if the optional is empty. */
 function otherwise(target: Evaluate, other: Evaluate, name: "or" | "orValue"): Evaluate {
   return (frame) => {
     const optional = target(frame);

@@ -31,19 +31,21 @@ export interface Overload {
   readonly isMethod: boolean;
   readonly params: readonly CelType[];
   readonly result: CelType;
-  /** For each parameter, whether a value has its type. Does not check the elements of lists and maps. */
+  /**
+   * `accepts` says for each parameter whether a value has its type. It does not check the elements of lists and maps.
+   */
   readonly accepts: readonly ((value: Value) => boolean)[];
   readonly call: (...args: readonly unknown[]) => Value;
 }
 
-/** `define("size(string): int", …)`, `define("math.abs(int): int", …)`, `define("_+_(int, int): int", …)` */
+/** Defines a function by a signature such as `size(string): int`, `math.abs(int): int` or `_+_(int, int): int`. */
 export function define(signature: string, implementation: Implementation): Overload {
   const [, name, params, result] = /^(\S+?)\((.*)\): (.+)$/.exec(signature) ?? [];
   assert(name !== undefined && params !== undefined && result !== undefined, `no signature: ${signature}`);
   return overload(name, false, splitTypes(params), result, implementation);
 }
 
-/** `method("string.contains(string): bool", …)` */
+/** Defines a method by a signature such as `string.contains(string): bool`. */
 export function method(signature: string, implementation: Implementation): Overload {
   const [, receiver, name, params, result] = /^(.+?)\.(\w+)\((.*)\): (.+)$/.exec(signature) ?? [];
   assert(receiver && name && params !== undefined && result, `no signature: ${signature}`);
@@ -142,7 +144,7 @@ function acceptor(type: CelType): (value: Value) => boolean {
   }
 }
 
-/** All functions and methods of an environment by name. */
+/** A FunctionTable holds all functions and methods of an environment by name. */
 export class FunctionTable {
   readonly #functions = new Map<string, Overload[]>();
   readonly #methods = new Map<string, Overload[]>();

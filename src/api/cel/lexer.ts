@@ -92,7 +92,7 @@ function readString(source: string, at: number, [opening, prefix = "", mark = ""
   return { kind: "literal", at, text, value: isBytes ? joinBytes(pieces) : pieces.join("") };
 }
 
-/** The character of an escape sequence, or the value of a single byte in a bytes literal. */
+/** Returns the character of an escape sequence, or the value of a single byte in a bytes literal. */
 function readEscape(sequence: string, isBytes: boolean, at: number): string | number {
   const letter = sequence[1]!;
   const control = controls[letter];

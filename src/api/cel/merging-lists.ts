@@ -15,7 +15,8 @@ export function asMerging(list: List, keys: readonly string[]): List {
 }
 
 /**
- * Pairs each element of `other` with the element of `list` that has the same identity. Undefined for ordinary lists.
+ * Pairs each element of `other` with the element of `list` that has the same identity. Returns undefined for ordinary
+ * lists.
  */
 export function matches(
   list: List,
@@ -28,8 +29,8 @@ export function matches(
 }
 
 /**
- * The elements of `list` in their order, each replaced by the element of `other` with the same identity, then the
- * remaining elements of `other`. Undefined for ordinary lists.
+ * Returns the elements of `list` in their order, each replaced by the element of `other` with the same identity, then
+ * the remaining elements of `other`. Returns undefined for ordinary lists.
  */
 export function union(list: List, other: List): List | undefined {
   const keys = keysOfLists.get(list);

@@ -6,7 +6,7 @@ import type { Element, Expr, Macro, StructExpr } from "./ast.ts";
 import { CelSyntaxError } from "./errors.ts";
 import { type Token, tokenize } from "./lexer.ts";
 
-/** Limits for the expression. The depth is limited because all later code walks the tree recursively. */
+/** These constants limit the expression. The depth is limited because all later code walks the tree recursively. */
 const lengthMax = 100_000;
 const depthMax = 250;
 const int64Max = 2n ** 63n - 1n;

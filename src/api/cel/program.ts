@@ -48,7 +48,7 @@ export function evaluate(program: Program, variables: Variables, budget: Budget)
 
 const stepsPerPause = 300_000;
 
-/** A budget for several expressions together (about 1 s) and for each of them (about 0.1 s). */
+/** A SharedBudget is a budget for several expressions together (about 1 s) and for each of them (about 0.1 s). */
 export class SharedBudget {
   #left: number;
   #spent = 0;
@@ -73,7 +73,7 @@ export class SharedBudget {
     return true;
   }
 
-  /** Evaluates a program within the shared budget. Can be called while another expression is running. */
+  /** Evaluates a program within the shared budget. It can be called while another expression is running. */
   evaluate(program: Program, variables: Variables): Value {
     const steps = Math.min(this.#left, this.#each);
     const budget = new Budget(steps);

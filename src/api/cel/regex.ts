@@ -12,9 +12,9 @@ const workPerStep = 10;
 const stepsPerInstruction = 10;
 /** Unicode classes have several hundred ranges. */
 const stepsPerUnicodeClass = 1_000;
-/** `(?i)[a-\x{10ffff}]`: the other case of each character in the range is looked up. */
+/** In a pattern such as `(?i)[a-\x{10ffff}]`, the other case of each character in the range is looked up. */
 const stepsPerFoldedRange = 10_000;
-/** Keeps a compiled pattern below about 15 MB. Go allows more. */
+/** The limit keeps a compiled pattern below about 15 MB. Go allows more. */
 const compileStepsMax = 200_000;
 
 /** `test` uses a table that grows as texts are matched. The library would let it grow to 8 MB for each pattern. */
@@ -35,7 +35,7 @@ export class Regex {
   readonly #pattern: string;
   readonly #compiled: RE2JS;
   readonly #compileSteps: number;
-  /** Number of instructions. */
+  /** `size` counts the instructions. */
   readonly size: number;
 
   /** Throws PatternError. */
@@ -55,7 +55,7 @@ export class Regex {
     return this.#compiled.test(text);
   }
 
-  /** The leftmost match that starts at `from` or later. Prefers the same alternatives as Perl. */
+  /** Returns the leftmost match that starts at `from` or later. Prefers the same alternatives as Perl. */
   find(text: string, from: number, budget: Budget): Found | undefined {
     // Pays for the rest of the text, because even a short match can require reading it all: `a.*b|a`.
     this.#pay(text.length - from, budget);
@@ -86,12 +86,15 @@ function patternError(what: string, where: string): PatternError {
 
 const token = /\\Q(?:(?!\\E)[^])*|\\[^]|-(?:\\x\{|[^\0-\x7f])|\[\^?\]?|\{(\d+)(?:,(\d*))?\}|[^]/gu;
 
-/** An upper estimate of the cost to compile. Reads the pattern once, so it can reject `(?:a{900}…){1000}` quickly. */
+/**
+ * Returns an upper estimate of the cost to compile. Reads the pattern once, so it can reject `(?:a{900}…){1000}`
+ * quickly.
+ */
 export function patternCost(pattern: string): number {
   const isFolded = /\(\?\w*i/.test(pattern);
-  /** Number of instructions in each open group, outermost first. */
+  /** `groups` holds the number of instructions in each open group, outermost first. */
   const groups = [0];
-  /** Number of instructions that a following `{n}` would repeat. */
+  /** `last` is the number of instructions that a following `{n}` would repeat. */
   let last = 0;
   let tables = 0;
   let isInClass = false;

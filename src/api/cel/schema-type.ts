@@ -15,7 +15,6 @@ import {
 
 const objects = new WeakMap<StructType, ObjectType>();
 
-/** The CEL type for a type of the API. */
 export function celTypeOf(type: Type): CelType {
   switch (type.kind) {
     case "list":

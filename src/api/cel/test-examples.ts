@@ -4,7 +4,7 @@ import type { Value } from "./values.ts";
 
 const steps = 1_000_000;
 
-/** The result of an expression, `error: …` if it failed, or the first line of the compile error. */
+/** Returns the result of an expression, `error: …` if it failed, or the first line of the compile error. */
 export function run(expression: string, json: Readonly<Record<string, unknown>> = {}): Value {
   const variables = Object.fromEntries(Object.keys(json).map((name) => [name, dynType as CelType]));
   const { program, text } = compile(expression, { variables, functions: kubernetesFunctions });

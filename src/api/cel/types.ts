@@ -2,7 +2,7 @@
 
 export type CelType = DynType | SimpleType | ListType | MapType | OptionalType | TypeType | ObjectType | ParameterType;
 
-/** A type that is only known at evaluation. */
+/** A DynType is a type that is only known at evaluation. */
 export interface DynType {
   readonly kind: "dyn";
 }
@@ -31,13 +31,13 @@ export interface OptionalType {
   readonly element: CelType;
 }
 
-/** The type of a type: `type(1)` is a `type(int)`. */
+/** A TypeType is the type of a type: `type(1)` is a `type(int)`. */
 export interface TypeType {
   readonly kind: "type";
   readonly of: CelType;
 }
 
-/** A type with named fields. Types with the same name are the same. */
+/** An ObjectType is a type with named fields. Types with the same name are the same. */
 export interface ObjectType {
   readonly kind: "object";
   readonly name: string;
@@ -45,7 +45,6 @@ export interface ObjectType {
   field(name: string): CelType | undefined;
 }
 
-/** A type parameter in a signature. */
 export interface ParameterType {
   readonly kind: "parameter";
   readonly name: string;
@@ -54,7 +53,10 @@ export interface ParameterType {
 const simple = (name: string): SimpleType => ({ kind: "simple", name });
 
 export const dynType: DynType = { kind: "dyn" };
-/** The element type of an empty list. It is compatible with all types, and joining it with a type gives that type. */
+/**
+ * `unboundType` is the element type of an empty list. It is compatible with all types, and joining it with a type gives
+ * that type.
+ */
 export const unboundType: DynType = { kind: "dyn" };
 export const nullType = simple("null");
 export const boolType = simple("bool");
@@ -70,7 +72,6 @@ export const mapType = (key: CelType, value: CelType): MapType => ({ kind: "map"
 export const optionalType = (element: CelType): OptionalType => ({ kind: "optional", element });
 export const opaqueType = simple;
 
-/** An object type with a fixed set of fields. */
 export function objectType(name: string, fields: Readonly<Record<string, CelType>>): ObjectType {
   return { kind: "object", name, field: (field) => (Object.hasOwn(fields, field) ? fields[field] : undefined) };
 }
@@ -95,7 +96,7 @@ export function formatType(type: CelType): string {
   }
 }
 
-/** The types of the type parameters in one call. */
+/** `Bindings` holds the types of the type parameters in one call. */
 export type Bindings = Map<string, CelType>;
 
 /**
@@ -161,7 +162,7 @@ export function substitute(type: CelType, bindings: Bindings): CelType {
   }
 }
 
-/** The common type of two compatible types. Where one of them has `dyn`, the result has `dyn`. */
+/** Returns the common type of two compatible types. Where one of them has `dyn`, the result has `dyn`. */
 export function joinTypes(a: CelType, b: CelType): CelType {
   if (a === unboundType || b === unboundType) return a === unboundType ? b : a;
   if (a.kind === "dyn" || b.kind === "dyn") return dynType;

@@ -6,7 +6,7 @@ export type Scalar = null | boolean | bigint | number | string | Uint8Array | Ui
 export type Value =
   Scalar | Timestamp | Duration | readonly Value[] | MapValue | StructValue | Optional | TypeValue | Opaque;
 
-/** An unsigned integer. The class distinguishes it from a signed one. */
+/** The class distinguishes an unsigned integer from a signed one. */
 export class Uint {
   readonly value: bigint;
   constructor(value: bigint) {
@@ -15,9 +15,11 @@ export class Uint {
 }
 
 export class Timestamp {
-  /** Nanoseconds since 1970 in UTC. */
+  /** The time is in nanoseconds since 1970 in UTC. */
   readonly nanos: bigint;
-  /** The offset from UTC in the original text, which is used again when the timestamp is formatted. */
+  /**
+   * `offsetMinutes` is the offset from UTC in the original text, which is used again when the timestamp is formatted.
+   */
   readonly offsetMinutes: number;
   constructor(nanos: bigint, offsetMinutes = 0) {
     this.nanos = nanos;
@@ -37,19 +39,18 @@ export abstract class MapValue {
   /** Returns undefined if there is no such key. The keys 1, 1u and 1.0 are the same. */
   abstract get(key: Value): Value | undefined;
   abstract keys(): Iterable<Value>;
-  /** The result of `in`. A map can have values for keys that it does not contain. */
+  /** Returns the result of `in`. A map can have values for keys that it does not contain. */
   has(key: Value): boolean {
     return this.get(key) !== undefined;
   }
 }
 
-/** A value with declared fields. */
 export abstract class StructValue {
   abstract readonly typeName: string;
   /** Returns undefined if the field is not set. */
   abstract get(field: string): Value | undefined;
   abstract fields(): readonly string[];
-  /** Undeclared fields. Expressions cannot read them, but `==` compares them. */
+  /** Returns the undeclared fields. Expressions cannot read them, but `==` compares them. */
   get rest(): Value {
     return null;
   }
@@ -70,17 +71,18 @@ export class TypeValue {
   }
 }
 
-/** A value of a library type, such as a quantity. Only functions of the library can read it. */
+/** An Opaque is a value of a library type, such as a quantity. Only functions of the library can read it. */
 export abstract class Opaque {
   abstract readonly typeName: string;
   abstract equals(other: Opaque): boolean;
 }
 
-/** Number of characters read that cost one step. */
+/** Reading this many characters costs one step. */
 export const charactersPerStep = 10;
 
 /**
- * The number of steps that an expression can still use. The cost of a function depends on the size of its arguments.
+ * A Budget holds the number of steps that an expression can still use. The cost of a function depends on the size of
+ * its arguments.
  */
 export class Budget {
   #left: number;
@@ -99,7 +101,10 @@ export class Budget {
     if (this.#left < 0) throw new OutOfBudgetError();
   }
 
-  /** Pays only once per evaluation for each key. For cached results, so that the cost does not depend on the cache. */
+  /**
+   * Pays only once per evaluation for each key. It serves cached results, so that the cost does not depend on the
+   * cache.
+   */
   spendOnce(key: string, steps: number): void {
     this.#paid ??= new Set();
     if (this.#paid.has(key)) return;
@@ -108,7 +113,6 @@ export class Budget {
   }
 }
 
-/** A map created by an expression. */
 export class LiteralMap extends MapValue {
   readonly #entries: ReadonlyMap<unknown, readonly [key: Value, value: Value]>;
 
@@ -142,14 +146,14 @@ export class LiteralMap extends MapValue {
   }
 }
 
-/** The same value for equal keys: 1, 1u and 1.0 are the same key. */
+/** Returns the same value for equal keys: 1, 1u and 1.0 are the same key. */
 function mapKey(key: Value): string | boolean | bigint | undefined {
   if (typeof key === "string" || typeof key === "boolean" || typeof key === "bigint") return key;
   if (key instanceof Uint) return key.value;
   return typeof key === "number" && Number.isInteger(key) ? BigInt(key) : undefined;
 }
 
-/** The name of the type that `type()` returns. */
+/** Returns the name of the type that `type()` returns. */
 export function typeName(value: Value): string {
   switch (typeof value) {
     case "string":
@@ -173,7 +177,7 @@ export function typeName(value: Value): string {
   return (value as StructValue | Opaque).typeName;
 }
 
-/** The number in an int, uint or double. JavaScript can compare bigints and numbers exactly. */
+/** Returns the number in an int, uint or double. JavaScript can compare bigints and numbers exactly. */
 export function numberOf(value: Value): bigint | number | undefined {
   if (typeof value === "bigint" || typeof value === "number") return value;
   return value instanceof Uint ? value.value : undefined;
@@ -183,7 +187,10 @@ export function isList(value: Value): value is readonly Value[] {
   return Array.isArray(value);
 }
 
-/** Negative, zero or positive. NaN if one of the values is NaN. Strings are compared by code points. */
+/**
+ * Returns a negative number, zero or a positive number, and NaN if one of the values is NaN. Strings are compared by
+ * code points.
+ */
 export function compareValues(a: Value, b: Value): number {
   if (typeof a === "string" && typeof b === "string") return compareStrings(a, b);
   const numberA = numberOf(a);
@@ -196,7 +203,7 @@ export function compareValues(a: Value, b: Value): number {
   throw new EvaluationError("no such overload");
 }
 
-/** NaN if one of the numbers is NaN. */
+/** Returns NaN if one of the numbers is NaN. */
 export function compareNumbers(a: bigint | number, b: bigint | number): number {
   if (a < b) return -1;
   return a > b ? 1 : a >= b ? 0 : NaN;

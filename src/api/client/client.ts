@@ -27,12 +27,12 @@ import { createWatchDecoder } from "./watch-stream.ts";
 
 export interface ClientOptions {
   readonly transport: Transport;
-  /** `https://host:port`. In-memory transports use only path and query, so they need none. */
+  /** `baseUrl` has the form `https://host:port`. In-memory transports use only path and query, so they need none. */
   readonly baseUrl?: string;
   readonly userAgent: string;
   /**
-   * Sends all writes of one turn of the event loop as one request, see batcher.ts. Only for an API server in the same
-   * process.
+   * Sends all writes of one turn of the event loop as one request, see batcher.ts. It works only for an API server in
+   * the same process.
    */
   readonly batches?: AfterTurn;
 }

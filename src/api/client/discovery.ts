@@ -13,7 +13,7 @@ export interface DiscoveredResource extends ResourceReference<KubeObject> {
 export interface Discovery {
   /** The list has one entry for each resource and version, preferred versions first. Subresources are left out. */
   readonly resources: readonly DiscoveredResource[];
-  /** `group/version` of other API servers that do not answer. Their resources are unknown. */
+  /** `stale` holds the `group/version` of other API servers that do not answer. Their resources are unknown. */
   readonly stale: readonly string[];
 }
 

@@ -49,7 +49,10 @@ export class GatewayInformers {
     return () => void this.#handlers.delete(handler);
   }
 
-  /** Resolves when `objects` has what the server knows now. Never without the definitions of the Gateway API. */
+  /**
+   * Resolves when `objects` has what the server knows now. It never resolves without the definitions of the Gateway
+   * API.
+   */
   async synced(): Promise<void> {
     await Promise.all(Object.values(this.#first).map(({ synced }) => synced));
     await Promise.all(Object.values(this.#others ?? {}).map(({ synced }) => synced));

@@ -8,7 +8,7 @@ import type { Client, Transport } from "./types.ts";
 export interface HttpsTransportOptions {
   /** The certificates are PEM. The default is the authorities that the system trusts. */
   readonly ca?: string;
-  /** PEM client certificate (chain) and key. */
+  /** `cert` and `key` are the client certificate (or its chain) and its key, in PEM. */
   readonly cert?: string;
   readonly key?: string;
   readonly token?: string;
@@ -52,7 +52,7 @@ export function createLocalClient(options: { readonly transport: Transport; read
 export interface LoadedKubeconfig {
   readonly connection: KubeconfigConnection;
   readonly transport: Transport;
-  /** For WebSockets, which do not use the transport. */
+  /** WebSockets need the credentials, because they do not use the transport. */
   readonly credentials: HttpsTransportOptions;
 }
 
@@ -77,7 +77,6 @@ export async function loadKubeconfig(
   return { connection, transport: createHttpsTransport(credentials), credentials };
 }
 
-/** A client for the server and credentials of a kubeconfig file. */
 export async function createClientFromKubeconfig(
   path: string,
   options: { readonly context?: string; readonly userAgent: string },

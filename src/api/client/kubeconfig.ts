@@ -1,7 +1,7 @@
 /** Finds the server and the credentials in the text of a kubeconfig. Pure: io.ts reads the files that it names. */
 import { load } from "js-yaml";
 
-/** A certificate or key: in the file itself (PEM, decoded) or in another file. */
+/** A PemSource is a certificate or key: in the file itself (PEM, decoded) or in another file. */
 export type PemSource =
   { readonly type: "inline"; readonly pem: string } | { readonly type: "file"; readonly path: string };
 

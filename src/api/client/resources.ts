@@ -13,7 +13,7 @@ export const resourceReferences = Object.fromEntries(
   ]),
 ) as { readonly [Name in keyof Kinds]: ResourceReference<ObjectOf<Kinds[Name]>> };
 
-/** `apps/v1`, or `v1` for the core group: what goes into an object's `apiVersion`. */
+/** Returns what goes into an object's `apiVersion`: `apps/v1`, or `v1` for the core group. */
 export function apiVersionOf(resource: ResourceReference<KubeObject>): string {
   return resource.group === "" ? resource.version : `${resource.group}/${resource.version}`;
 }

@@ -3,17 +3,20 @@
  */
 import type { KubeList, KubeObject, WatchEventType } from "#api/index.ts";
 
-/** Either the API server in this process, or fetch with credentials. */
+/** A Transport is either the API server in this process, or fetch with credentials. */
 export type Transport = (request: Request) => Promise<Response>;
 
-/** A resource and the type of its objects. `resourceReferences` in resources.ts has one for each built-in kind. */
+/**
+ * A ResourceReference names a resource and the type of its objects. `resourceReferences` in resources.ts has one for
+ * each built-in kind.
+ */
 export interface ResourceReference<T extends KubeObject> {
   readonly group: string;
   readonly version: string;
   readonly plural: string;
   readonly kind: string;
   readonly namespaced: boolean;
-  /** Carries the type of the objects. Never set. */
+  /** The field carries the type of the objects, and is never set. */
   readonly object?: T;
 }
 
@@ -32,7 +35,7 @@ export interface ListOptions {
   readonly continueToken?: string;
   readonly resourceVersion?: string;
   readonly resourceVersionMatch?: "NotOlderThan" | "Exact";
-  /** Request PartialObjectMetadata: objects without spec and status. */
+  /** With `metadataOnly`, the client requests PartialObjectMetadata: objects without spec and status. */
   readonly metadataOnly?: boolean;
   /**
    * The caller does not change the items. A server in the same process then answers with shared objects, without
@@ -80,7 +83,7 @@ export interface Client {
   watch<T extends KubeObject>(resource: ResourceReference<T>, options?: WatchOptions): AsyncIterable<WatchEvent<T>>;
   /** The namespace is that of the object. */
   create<T extends KubeObject>(resource: ResourceReference<T>, object: T, options?: WriteOptions): Promise<T>;
-  /** POST to a subresource whose body and answer have other kinds (binding, token, eviction). */
+  /** Sends a POST to a subresource whose body and answer have other kinds (binding, token, eviction). */
   createSubresource<R>(
     resource: ResourceReference<KubeObject>,
     name: ObjectName,
@@ -104,19 +107,19 @@ export interface Client {
   raw(path: string, init?: RequestInit): Promise<Response>;
 }
 
-/** A local, eventually consistent copy of a resource. Objects are shared and must not be changed. */
+/** An Informer is a local, eventually consistent copy of a resource. Objects are shared and must not be changed. */
 export interface Informer<T extends KubeObject> {
   /** The key is `namespace/name`, or `name` for cluster-scoped kinds. */
   get(key: string): T | undefined;
   list(): Iterable<T>;
-  /** The objects for which `valuesOf` of the index includes `value`. */
+  /** Returns the objects for which `valuesOf` of the index includes `value`. */
   byIndex(index: string, value: string): readonly T[];
   addIndex(index: string, valuesOf: (object: T) => readonly string[]): void;
   /** The handler gets all present objects as `added`, and then all changes. Returns unsubscribe. */
   subscribe(handler: (change: InformerChange<T>) => void): () => void;
   /** The copy has all changes up to this version. Empty before the first list. */
   readonly resourceVersion: string;
-  /** Resolves when the first list is complete. Never if the informer is stopped before. */
+  /** Resolves when the first list is complete. It never resolves if the informer is stopped before. */
   readonly synced: Promise<void>;
   readonly hasSynced: boolean;
 }

@@ -15,14 +15,14 @@ import type { Cancel, World } from "#lib/base/index.ts";
 import { retryAfterMs } from "./informer/reflector.ts";
 import { backoffMs } from "./informer/reflector-state.ts";
 
-/** `requeueAfterMs`: the key is processed again after this time, if no event does so earlier. */
+/** The key is processed again after `requeueAfterMs`, if no event does so earlier. */
 export type ReconcileResult = void | { readonly requeueAfterMs?: number };
 
 export interface WorkQueueOptions {
   readonly world: World;
   readonly name: string;
   readonly reconcile: (key: string) => Promise<ReconcileResult>;
-  /** Keys that are processed at the same time. */
+  /** This many keys are processed at the same time. */
   readonly concurrency?: number;
   readonly backoffBaseMs?: number;
   readonly backoffMaxMs?: number;

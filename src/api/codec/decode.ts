@@ -17,16 +17,21 @@ import { parseYaml } from "./yaml.ts";
 
 export interface DecodeOptions {
   readonly bytes: Uint8Array;
-  /** The header of the request. The default is JSON. */
+  /** `contentType` is the header of the request. The default is JSON. */
   readonly contentType: string | null | undefined;
-  /** The expected type, e.g. `apps/v1.Deployment`. Without it, apiVersion and kind of the body decide, and objects of
-   * unknown kinds are not checked. */
+  /**
+   * `type` is the expected type, e.g. `apps/v1.Deployment`. Without it, apiVersion and kind of the body decide, and
+   * objects of unknown kinds are not checked.
+   */
   readonly type?: TypeReference;
 }
 
 export interface Decoded<T extends object = KubeObject> {
   readonly object: T;
-  /** `unknown field "spec.foo"`, `duplicate field "spec.x"`: the parts of upstream's `strict decoding error: …`. */
+  /**
+   * `problems` holds the parts of upstream's `strict decoding error: …`, such as `unknown field "spec.foo"` and
+   * `duplicate field "spec.x"`.
+   */
   readonly problems: readonly string[];
 }
 
@@ -58,9 +63,8 @@ export function decodeParsed<T extends object = KubeObject>(value: unknown, type
 
 interface ParsedBody {
   readonly value: unknown;
-  /** Problems that the parser found. */
   readonly problems: readonly string[];
-  /** The JSON text, if duplicate keys are still to be looked for. */
+  /** `text` is the JSON text, if duplicate keys are still to be looked for. */
   readonly text?: string;
 }
 
@@ -105,7 +109,7 @@ function orBadRequest<T>(options: DecodeOptions, read: () => T): T {
   }
 }
 
-/** The error for a body without readable apiVersion and kind. */
+/** Returns the error for a body without readable apiVersion and kind. */
 function unrecognized(options: DecodeOptions, why: string): Error {
   const message = `couldn't get version/kind; ${why}`;
   if (options.type === undefined) return badRequest(message);
@@ -118,7 +122,7 @@ const simpleName = (type: string): string => type.slice(type.lastIndexOf(".") + 
 
 const summaryBytesMax = 30;
 
-/** The start of a body, for error messages: text when it looks like JSON, hexadecimal otherwise. */
+/** Returns the start of a body, for error messages: text when it looks like JSON, hexadecimal otherwise. */
 function summary(bytes: Uint8Array): string {
   if (bytes.length === 0) return "<empty>";
   const start = bytes.subarray(0, summaryBytesMax);
@@ -150,7 +154,7 @@ function finish(options: DecodeOptions, body: ParsedBody): Decoded<object> {
   }
 }
 
-/** The 400 for a body with problems when the client asked for strict field validation. */
+/** Returns the 400 for a body with problems when the client asked for strict field validation. */
 export function strictDecodingError(object: KubeObject, problems: readonly string[]): Error {
   const given = givenKind(object as unknown as Record<string, unknown>);
   const why = `strict decoding error: ${problems.join(", ")}`;
@@ -166,7 +170,7 @@ export function decodePatched<T extends object>(options: {
   readonly type: TypeReference | undefined;
   /** Error messages quote this text. */
   readonly patchText: () => string;
-  /** Top-level fields that the patch may have changed. All others are decoded already. */
+  /** The patch may have changed these top-level fields. All others are decoded already. */
   readonly touched?: readonly string[];
 }): Decoded<T> {
   const { object, touched } = options;

@@ -6,7 +6,8 @@
 export const nestingMax = 1000;
 
 /**
- * Number of object keys in valid JSON text, duplicates included. More keys than the parsed object has mean duplicates.
+ * Returns the number of object keys in valid JSON text, duplicates included. More keys than the parsed object has mean
+ * duplicates.
  */
 export function countKeys(text: string): number {
   let count = 0;
@@ -22,7 +23,7 @@ export function countKeys(text: string): number {
   return count;
 }
 
-/** Index after the closing quote of the string that starts at `start`. */
+/** Returns the index after the closing quote of the string that starts at `start`. */
 function endOfString(text: string, start: number): number {
   let end = text.indexOf('"', start + 1);
   while (end > 0 && text.charCodeAt(end - 1) === 0x5c) {

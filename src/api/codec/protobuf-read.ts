@@ -12,7 +12,7 @@ import { formatMicroSeconds, formatSeconds, isEmptyScalar, zeroScalar } from "./
 export interface Envelope {
   readonly apiVersion: string;
   readonly kind: string;
-  /** The object's message. */
+  /** `raw` is the object's message. */
   readonly raw: Uint8Array;
 }
 
@@ -54,7 +54,7 @@ export function readMessage(bytes: Uint8Array, type: StructType): Record<string,
   return object;
 }
 
-/** Fields by their protobuf number, for each type. */
+/** `tables` holds the fields by their protobuf number, for each type. */
 const tables = new WeakMap<StructType, readonly (Field | undefined)[]>();
 
 function tableOf(type: StructType): readonly (Field | undefined)[] {
@@ -235,7 +235,7 @@ class MessageReader extends WireReader {
     }
   }
 
-  /** A message with seconds and nanoseconds. It is empty for Go's zero time. */
+  /** Reads a message with seconds and nanoseconds. It is empty for Go's zero time. */
   #timestamp(): { seconds: number | undefined; nanos: number } {
     let seconds: number | undefined;
     let nanos = 0;
@@ -262,7 +262,7 @@ class MessageReader extends WireReader {
     return isString ? text : int;
   }
 
-  /** The value of the only field of a message. */
+  /** Returns the value of the only field of a message. */
   #only<T>(expected: number, read: () => T): T | undefined {
     let value: T | undefined;
     this.message((number, wireType) => {

@@ -15,20 +15,22 @@ import {
 } from "../schema/index.ts";
 import { zeroScalar } from "./scalars.ts";
 
-/** An object with its envelope: a body of the type `application/vnd.kubernetes.protobuf`. */
+/** Encodes an object with its envelope: a body of the type `application/vnd.kubernetes.protobuf`. */
 export function encodeProtobuf(object: object, type: StructType): Uint8Array {
   const { apiVersion = "", kind = "" } = object as { readonly apiVersion?: string; readonly kind?: string };
   return concatBytes(enveloped({ apiVersion, kind }, [encodeMessage(object, type)]));
 }
 
-/** An object without envelope, as items of lists are encoded. It does not contain its kind. */
+/** Encodes an object without envelope, as items of lists are encoded. It does not contain its kind. */
 export function encodeMessage(object: object, type: StructType): Uint8Array {
   writer.clear();
   writer.struct(object as JsonObject, type);
   return writer.take();
 }
 
-/** `runtime.Unknown` around a message. The message and the result consist of several pieces, which are not copied. */
+/**
+ * Puts `runtime.Unknown` around a message. The message and the result consist of several pieces, which are not copied.
+ */
 export function enveloped(
   of: { readonly apiVersion: string; readonly kind: string },
   message: readonly Uint8Array[],
@@ -46,8 +48,8 @@ export function enveloped(
 }
 
 /**
- * A list made of the encoded items, in pieces. All list types have the same two fields. The envelope names the kind of
- * the list; the kind of the items is not written.
+ * Encodes a list made of the encoded items, in pieces. All list types have the same two fields. The envelope names the
+ * kind of the list; the kind of the items is not written.
  */
 export function encodeList(
   of: { readonly apiVersion: string; readonly kind: string; readonly metadata: object },
@@ -59,14 +61,14 @@ export function encodeList(
   return enveloped(of, pieces);
 }
 
-/** The tag and length in front of a message that is a field of another message. */
+/** Returns the tag and length in front of a message that is a field of another message. */
 function fieldHead(number: number, length: number): Uint8Array {
   writer.clear();
   writer.lengthOf(number, length);
   return writer.take();
 }
 
-/** One watch event, with its length in front. The object has an envelope, the event has none. */
+/** Encodes one watch event, with its length in front. The object has an envelope, the event has none. */
 export function encodeWatchFrame(type: string, object: readonly Uint8Array[]): Uint8Array {
   writer.clear();
   for (const piece of object.toReversed()) writer.raw(piece);
@@ -81,7 +83,7 @@ export function encodeWatchFrame(type: string, object: readonly Uint8Array[]): U
 type JsonObject = Readonly<Record<string, unknown>>;
 
 const MAGIC = Uint8Array.of(0x6b, 0x38, 0x73, 0x00);
-/** The fields 3 and 4 of the envelope. Go writes them although they are empty. */
+/** These bytes are the fields 3 and 4 of the envelope. Go writes them although they are empty. */
 const NO_ENCODING_NO_TYPE = Uint8Array.of(0x1a, 0x00, 0x22, 0x00);
 
 class ObjectWriter extends WireWriter {
@@ -182,13 +184,12 @@ const WHOLE_SECONDS = "2006-01-02T15:04:05Z".length;
 
 const writer = new ObjectWriter();
 
-/** What the writer needs to know about a field. */
 interface FieldInfo {
   readonly name: string;
   readonly number: number;
   readonly type: Type;
   readonly isInline: boolean;
-  /** `unset` is what Go writes for a field that is not set. Empty for pointers, lists and maps. */
+  /** `unset` is what Go writes for a field that is not set. It is empty for pointers, lists and maps. */
   readonly unset: Uint8Array;
 }
 
@@ -244,7 +245,7 @@ const SURROGATES = /[\ud800-\udfff]/;
 
 const NANOS: Readonly<Record<string, number>> = { h: 3.6e12, m: 6e10, s: 1e9, ms: 1e6, µs: 1e3, us: 1e3, ns: 1 };
 
-/** Nanoseconds of a duration in Go's format; 0 for other text. */
+/** Returns the nanoseconds of a duration in Go's format, or 0 for other text. */
 function parseDuration(text: string): number {
   let nanos = 0;
   for (const [, amount, unit] of text.matchAll(/(\d+(?:\.\d+)?)(h|ms|m|s|µs|us|ns)/g)) {

@@ -18,9 +18,9 @@ const partsMax = 50_000;
 export const problemsMax = 100;
 
 export interface ReadResult {
-  /** `unknown field "spec.foo"`, in order of appearance. */
+  /** `problems` holds texts such as `unknown field "spec.foo"`, in order of appearance. */
   readonly problems: string[];
-  /** Number of object keys at all depths, known and unknown. */
+  /** `keyCount` counts the object keys at all depths, known and unknown. */
   readonly keyCount: number;
 }
 
@@ -31,7 +31,7 @@ export function readObject(object: Record<string, unknown>, type: StructType, pa
   return reader;
 }
 
-/** Number of object keys at all depths of any JSON value. Throws DecodeError if it is nested too deeply. */
+/** Returns the number of object keys at all depths of any JSON value. Throws DecodeError if it is nested too deeply. */
 export function countKeysOf(value: unknown, depth = 0): number {
   if (typeof value !== "object" || value === null) return 0;
   if (depth > nestingMax) throw new DecodeError("exceeded max depth");

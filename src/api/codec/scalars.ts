@@ -6,7 +6,10 @@ import { formatQuantity, isCanonicalQuantity, quantityFormatMessage, tryParseQua
 import type { Scalar } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
 
-/** The result for a value that has the wrong type or is out of range. The caller knows the path and makes the error. */
+/**
+ * `MISMATCH` is the result for a value that has the wrong type or is out of range. The caller knows the path and makes
+ * the error.
+ */
 export const MISMATCH: unique symbol = Symbol("mismatch");
 
 /** `value` must not be null. The result undefined (for a zero time) means that the field is absent. */
@@ -41,7 +44,7 @@ export function readScalar(scalar: Scalar, value: unknown): unknown {
   }
 }
 
-/** Go's zero value in JSON. It replaces null elements of lists and maps. */
+/** Returns Go's zero value in JSON. It replaces null elements of lists and maps. */
 export function zeroScalar(scalar: Scalar): unknown {
   switch (scalar) {
     case "string":
@@ -88,7 +91,7 @@ export function isEmptyScalar(scalar: Scalar, value: unknown): boolean {
   }
 }
 
-/** The JSON type of a value, as Go's decoder names it in messages. */
+/** Returns the JSON type of a value, as Go's decoder names it in messages. */
 export function describeValue(value: unknown): string {
   switch (typeof value) {
     case "string":
@@ -104,7 +107,7 @@ export function describeValue(value: unknown): string {
 
 export const isInt32 = (value: unknown): value is number => typeof value === "number" && (value | 0) === value;
 
-/** The largest double that is an int64. */
+/** `int64Max` is the largest double that is an int64. */
 const int64Max = 2 ** 63 - 1024;
 
 /** As a double, the largest int64 is 2^63. A Go client could not read that, nor any list with the object. */
@@ -140,17 +143,17 @@ function readBase64(value: string): string {
 const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(Z|[+-]\d\d:\d\d)$/;
 const ZERO_TIME_SECONDS = -62_135_596_800;
 
-/** The last result of `readTime`. A status often has the same time in several fields. */
+/** `lastTime` is the last result of `readTime`. A status often has the same time in several fields. */
 let lastTime: string | undefined;
 
-/** metav1.Time: whole seconds, UTC. */
+/** Reads a metav1.Time, which has whole seconds and is in UTC. */
 function readTime(text: string): string | undefined {
   if (text === lastTime) return lastTime;
   const parsed = parseRfc3339(text, "2006-01-02T15:04:05Z07:00");
   return parsed.seconds === ZERO_TIME_SECONDS ? undefined : (lastTime = formatSeconds(parsed.seconds));
 }
 
-/** metav1.MicroTime: six digits of fraction, UTC. */
+/** Reads a metav1.MicroTime, which has six digits of fraction and is in UTC. */
 function readMicroTime(text: string): string | undefined {
   const parsed = parseRfc3339(text, "2006-01-02T15:04:05.000000Z07:00");
   if (parsed.seconds === ZERO_TIME_SECONDS && Number(parsed.fraction) === 0) return undefined;
@@ -176,9 +179,9 @@ function isCalendarDay([, year, month, day]: RegExpExecArray): boolean {
   return Number(day) <= new Date(Date.UTC(Number(year), Number(month), 0)).getUTCDate();
 }
 
-/** RFC 3339 in UTC without a fraction. */
+/** Formats as RFC 3339 in UTC without a fraction. */
 export const formatSeconds = (seconds: number): string => `${new Date(seconds * 1000).toISOString().slice(0, 19)}Z`;
 
-/** RFC 3339 in UTC with microseconds. */
+/** Formats as RFC 3339 in UTC with microseconds. */
 export const formatMicroSeconds = (seconds: number, micros: number): string =>
   `${new Date(seconds * 1000).toISOString().slice(0, 19)}.${String(micros).padStart(6, "0")}Z`;

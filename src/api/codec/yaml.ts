@@ -39,7 +39,7 @@ const schema = FAILSAFE_SCHEMA.withTags(nullYaml11Tag, boolYaml11Tag, intTag, fl
 export interface YamlDocument {
   /** `value` is undefined for an empty document. */
   readonly value: unknown;
-  /** Duplicate keys, in upstream's words. The last of several equal keys wins. */
+  /** `problems` names duplicate keys, in upstream's words. The last of several equal keys wins. */
   readonly problems: readonly string[];
 }
 
@@ -98,7 +98,9 @@ function duplicateProblem(error: YAMLException, text: string): string {
 
 const boundOf = (text: string): { nodesLeft: number } => ({ nodesLeft: text.length + aliasedNodesMax });
 
-/** A copy in which no node occurs twice. js-yaml gives all aliases the same node, which may even contain itself. */
+/**
+ * Returns a copy in which no node occurs twice. js-yaml gives all aliases the same node, which may even contain itself.
+ */
 function plain(value: unknown, bound: { nodesLeft: number }, depth = 0): unknown {
   if (typeof value === "number" && !Number.isFinite(value)) {
     throw new DecodeError("error converting YAML to JSON: json: unsupported value: NaN or infinity");
@@ -112,7 +114,7 @@ function plain(value: unknown, bound: { nodesLeft: number }, depth = 0): unknown
   return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, plain(each, bound, depth + 1)]));
 }
 
-/** Go's integer literals: 0x1f, 0b11, 0o17, and 017, which is octal. Underscores are ignored. */
+/** Reads Go's integer literals: 0x1f, 0b11, 0o17, and 017, which is octal. Underscores are ignored. */
 function readInteger(source: string): number | typeof NOT_RESOLVED {
   const match = /^([-+]?)(?:0x([0-9a-fA-F]+)|0b([01]+)|0o?([0-7]+)|(0|[1-9][0-9]*))$/.exec(source.replaceAll("_", ""));
   if (!match) return NOT_RESOLVED;

@@ -14,7 +14,7 @@ import {
 } from "#api/cel/index.ts";
 import { isEmbedded, isIntOrString, itemsOf, type Schema, valuesOf } from "./schema.ts";
 
-/** `isResource`: whether this is the schema of a whole object, which always has a kind and a name. */
+/** `isResource` says whether this is the schema of a whole object, which always has a kind and a name. */
 export function celTypeOf(schema: Schema, name: string, isResource = isEmbedded(schema)): CelType | undefined {
   if (isIntOrString(schema)) return dynType;
   switch (schema.type) {
@@ -42,7 +42,7 @@ export function celTypeOf(schema: Schema, name: string, isResource = isEmbedded(
   }
 }
 
-/** The fields that identify the elements of a map, none for a set. Undefined for ordinary lists. */
+/** Returns the fields that identify the elements of a map, none for a set. Returns undefined for ordinary lists. */
 function keysOf(schema: Schema): readonly string[] | undefined {
   const type = schema["x-kubernetes-list-type"];
   return type === "set" ? [] : type === "map" ? schema["x-kubernetes-list-map-keys"] : undefined;

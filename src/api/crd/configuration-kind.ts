@@ -11,7 +11,7 @@ import { typeOfSchema } from "./type.ts";
 export interface ConfigurationKind<T> {
   /** Reads YAML or JSON. Throws ConfigurationFileError. */
   parse(text: string): T;
-  /** The same for a document inside of another file. */
+  /** Does what `parse` does, for a document inside of another file. */
   read(document: unknown): T;
 }
 
@@ -22,12 +22,15 @@ export class ConfigurationFileError extends Error {
 
 export interface ConfigurationKindOptions<T> {
   readonly group: string;
-  /** All with the same fields. The first is the one that error messages recommend. */
+  /** All versions have the same fields. The first is the one that error messages recommend. */
   readonly versions: readonly [string, ...string[]];
   readonly kind: string;
   /** The schema describes an object without apiVersion, kind and metadata, which are added. */
   readonly schema: Schema;
-  /** Rules that a schema cannot express. Called only for documents that are valid by their schema. */
+  /**
+   * `validate` checks the rules that a schema cannot express. It is called only for documents that are valid by their
+   * schema.
+   */
   readonly validate?: (document: T) => readonly FieldError[];
 }
 

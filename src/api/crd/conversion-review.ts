@@ -7,7 +7,7 @@ import { type KubeObject, validateAnnotations, validateLabels } from "#api/index
 import { reviewVersions } from "./definition/validate-conversion.ts";
 
 export interface ConversionRequest {
-  /** The versions that the webhook supports, most preferred first. */
+  /** `reviewVersions` holds the versions that the webhook supports, most preferred first. */
   readonly reviewVersions: readonly string[];
   readonly uid: string;
   readonly objects: readonly KubeObject[];
@@ -23,7 +23,7 @@ export function conversionReview({ reviewVersions: known, uid, objects, apiVersi
   };
 }
 
-/** The converted objects of a response. Throws an Error if the response is not valid. */
+/** Returns the converted objects of a response. Throws an Error if the response is not valid. */
 export function convertedObjects(request: ConversionRequest, review: unknown): readonly KubeObject[] {
   const response = responseOf(request, review);
   const converted = Array.isArray(response["convertedObjects"]) ? (response["convertedObjects"] as unknown[]) : [];

@@ -2,9 +2,9 @@
 import { type Schema, valuesOf } from "./schema.ts";
 
 export interface FoundField {
-  /** The path in the notation of error messages: `spec.color`, `spec.labels[a/b]`. */
+  /** `path` is the path in the notation of error messages: `spec.color`, `spec.labels[a/b]`. */
   readonly path: string;
-  /** The keys on the way from the object to the field. */
+  /** `keys` holds the keys on the way from the object to the field. */
   readonly keys: readonly string[];
   readonly schema: Schema;
 }

@@ -100,7 +100,7 @@ const comparisons: Readonly<Record<string, (a: unknown, b: unknown) => boolean>>
   ">=": (a, b) => typeof a === typeof b && (a as number) >= (b as number),
 };
 
-/** A comparison such as `@.type=="Ready"`, or `@.port`, which means that the field exists. */
+/** Reads a comparison such as `@.type=="Ready"`, or `@.port`, which means that the field exists. */
 function readFilter(text: string): Step | undefined {
   const match = /^@(.*?)\s*(?:(==|!=|<=|>=|<|>)\s*(.+))?$/s.exec(text);
   const path = match && parseJsonPath(match[1]!);

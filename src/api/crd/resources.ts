@@ -17,11 +17,14 @@ import { validateNew, validateNextStatus, validateUpdated, warningsOf } from "./
 import { type Convert, StoredVersions } from "./versions.ts";
 
 export interface ResourceOptions {
-  /** Calls the conversion webhook. Undefined if versions only differ in `apiVersion`. */
+  /** Calls the conversion webhook. It is undefined if versions only differ in `apiVersion`. */
   readonly convert?: Convert | undefined;
   /** Reads the definition again with its schemas, which may be missing in `definition`. */
   readonly load?: () => CustomResourceDefinition;
-  /** A function, so that the resources do not have to be created again when the definition is deleted. */
+  /**
+   * `isTerminating` is a function, so that the resources do not have to be created again when the definition is
+   * deleted.
+   */
   readonly isTerminating?: () => boolean;
 }
 
@@ -100,7 +103,7 @@ function resourceOf(
       toStored: (object) => stored.toStored(object),
     },
   });
-  // A getter, because most custom kinds never have objects, and then their type is never needed.
+  // The type is a getter, because most custom kinds never have objects, and then their type is never needed.
   return Object.defineProperty(definition, "type", { get: () => versionSchema.type, enumerable: true });
 }
 

@@ -3,17 +3,14 @@ import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
 export type Schema = JSONSchemaProps;
 
-/** The schema of the elements of a list. */
 export function itemsOf({ items }: Schema): Schema | undefined {
   return Array.isArray(items) ? undefined : items;
 }
 
-/** The schema of the values of a map. */
 export function valuesOf({ additionalProperties }: Schema): Schema | undefined {
   return typeof additionalProperties === "object" ? additionalProperties : undefined;
 }
 
-/** The schema for a key of an object. */
 export function propertyOf(schema: Schema, key: string): Schema | undefined {
   const { properties } = schema;
   return properties !== undefined && Object.hasOwn(properties, key) ? properties[key] : valuesOf(schema);

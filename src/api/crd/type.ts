@@ -80,7 +80,7 @@ const stringFormats: Readonly<Record<string, ScalarType["scalar"]>> = {
 const scalar = (of: ScalarType["scalar"]): ScalarType => ({ kind: "scalar", scalar: of, name: of, values: undefined });
 const anyType = scalar("any");
 
-/** Fields of all objects, even if the schema does not contain them. */
+/** All objects have these fields, even if the schema does not contain them. */
 const commonFields = (): readonly Field[] => [
   plainField("apiVersion", scalar("string")),
   plainField("kind", scalar("string")),

@@ -8,7 +8,9 @@ import { typeOfSchema } from "./type.ts";
 /** Converts objects to one version with the conversion webhook. Keeps their order. */
 export type Convert = (objects: readonly KubeObject[], apiVersion: string) => Promise<readonly KubeObject[]>;
 
-/** The schema of one version. It is loaded on first use, because most versions never have objects. */
+/**
+ * A VersionSchema is the schema of one version. It is loaded on first use, because most versions never have objects.
+ */
 export class VersionSchema {
   readonly #kind: KindName;
   readonly #load: () => Schema;

@@ -28,7 +28,6 @@ export const createdAtColumn: TableColumn<KubeObject> = {
   value: (object) => object.metadata.creationTimestamp ?? null,
 };
 
-/** The columns of a kind that defines none. */
 export const fallbackColumns: readonly TableColumn<KubeObject>[] = [nameColumn, createdAtColumn];
 
 interface ColumnOptions {

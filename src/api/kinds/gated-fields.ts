@@ -66,7 +66,7 @@ const isOff = (gate: string | undefined): gate is string => gate !== undefined &
 
 const fieldsByType = new Map<StructType, readonly Field[]>();
 
-/** The fields that are gated or lead to a gated one. Most of an object is never visited. */
+/** Returns the fields that are gated or lead to a gated one. Most of an object is never visited. */
 function fieldsToVisit(type: StructType): readonly Field[] {
   const known = fieldsByType.get(type);
   if (known) return known;

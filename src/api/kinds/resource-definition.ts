@@ -19,13 +19,16 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly shortNames: readonly string[];
   readonly categories: readonly string[];
   readonly namespaced: boolean;
-  /** The name of the type, e.g. `core/v1.Pod`, or the type itself for custom resources. `typeOf` returns the type. */
+  /**
+   * `type` is the name of the type, e.g. `core/v1.Pod`, or the type itself for custom resources. `typeOf` returns the
+   * type.
+   */
   readonly type: TypeReference;
   readonly verbs: readonly Verb[];
   /**
-   * The first of upstream's roles `view`, `edit` and `admin` that may read objects of this kind (status and scale
-   * included), and the first that may write them. Each role has the rights of the one before it. If the field is
-   * absent, only `cluster-admin` has access.
+   * `roles` names the first of upstream's roles `view`, `edit` and `admin` that may read objects of this kind (status
+   * and scale included), and the first that may write them. Each role has the rights of the one before it. If the field
+   * is absent, only `cluster-admin` has access.
    */
   readonly roles?: { readonly read: "view" | "edit" | "admin"; readonly write?: "edit" | "admin" };
   readonly subresources: readonly Subresource[];
@@ -34,7 +37,10 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
    * storage key.
    */
   readonly storedAs?: { readonly group: string; readonly plural: string };
-  /** Convert an object to the resource in `storedAs`, and back. They do not change the argument. */
+  /**
+   * `toStored` and `fromStored` convert an object to the resource in `storedAs`, and back. They do not change the
+   * argument.
+   */
   readonly toStored?: (object: T) => KubeObject;
   readonly fromStored?: (stored: KubeObject) => T;
   /**
@@ -42,7 +48,7 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
    * not depend on the name of the object or on the time.
    */
   readonly isSameForAllNames?: (object: T) => boolean;
-  /** Sets missing fields of a decoded object, in place. Idempotent. */
+  /** Sets missing fields of a decoded object, in place. The call is idempotent. */
   readonly defaults?: (object: T) => void;
   /** Removes fields that a create may not set, e.g. the status, and sets fields of the server. Changes `object`. */
   readonly prepareForCreate?: (object: T, context: StrategyContext) => void;
@@ -56,8 +62,9 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   /** Validates everything but metadata. Callers use `validate.ts`, which adds the rules for metadata. */
   readonly validate?: (object: T) => FieldError[];
   /**
-   * Fields that `prepareForUpdate` and `prepareForStatusUpdate` reset, as dotted paths. Server-side apply does not give
-   * a manager ownership of them. Fields that follow from the subresources are not listed (see `apply/version.ts`).
+   * `resetFields` lists the fields that `prepareForUpdate` and `prepareForStatusUpdate` reset, as dotted paths.
+   * Server-side apply does not give a manager ownership of them. Fields that follow from the subresources are not
+   * listed (see `apply/version.ts`).
    */
   readonly resetFields?: { readonly main?: readonly string[]; readonly status?: readonly string[] };
   /** `validateCreate` is called in addition to `validate` for creates. */
@@ -65,7 +72,7 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   /** `validateUpdate` is called in addition to `validate` for updates: which changes are allowed. */
   readonly validateUpdate?: (next: T, old: T) => FieldError[];
   readonly validateStatusUpdate?: (next: T, old: T) => FieldError[];
-  /** The rule for names. Returns messages. The default is a DNS-1123 subdomain. */
+  /** Checks a name, and returns messages. The default is a DNS-1123 subdomain. */
   readonly validateName?: (name: string) => string[];
   /** If false, an update must contain the resourceVersion that it replaces. The default is true. */
   readonly allowsUnconditionalUpdate?: boolean;
@@ -74,14 +81,17 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   /** `hasGeneration` says whether metadata.generation is incremented when anything but metadata and status changes. */
   readonly hasGeneration: boolean;
   /**
-   * Fields for selectors, in addition to metadata.name and metadata.namespace. Returns all fields even for an empty
-   * object.
+   * Returns the fields for selectors, in addition to metadata.name and metadata.namespace. Returns all fields even for
+   * an empty object.
    */
   readonly selectableFields?: (object: T) => Record<string, string>;
-  /** The grace period for the first DELETE. If it is 0 or absent, an object without finalizers is removed at once. */
+  /**
+   * Returns the grace period for the first DELETE. If it is 0 or absent, an object without finalizers is removed at
+   * once.
+   */
   readonly deletionGraceSeconds?: (object: T, requested: number | undefined) => number;
   readonly columns: readonly TableColumn<T>[];
-  /** Texts for the `Warning:` headers of a successful create or update. */
+  /** Returns the texts for the `Warning:` headers of a successful create or update. */
   readonly warnings?: (object: T, old: T | undefined) => string[];
   /** Only custom resources have this field. */
   readonly custom?: CustomResource;
@@ -96,13 +106,12 @@ export interface CustomResource {
   readonly schema: () => JSONSchemaProps;
   /** Returns whether the definition is being deleted. Then no objects can be created. */
   readonly isTerminating: () => boolean;
-  /** The deprecation warning of the version. */
   readonly deprecation: string | undefined;
   readonly scale: ScalePaths | undefined;
-  /** The definition with its schemas. */
+  /** Returns the definition with its schemas. */
   source(): CustomResourceDefinition;
   readonly convertsByWebhook: boolean;
-  /** `group/version` in which objects are written. */
+  /** Objects are written in this `group/version`. */
   readonly storageApiVersion: string;
   /**
    * Makes objects of this version from stored objects of any version: converted, pruned and with defaults. Returns a
@@ -113,7 +122,7 @@ export interface CustomResource {
   toStored(object: KubeObject): KubeObject | Promise<KubeObject>;
 }
 
-/** Paths of the fields for the subresource `/scale`, e.g. `.spec.replicas`. */
+/** `ScalePaths` holds the paths of the fields for the subresource `/scale`, e.g. `.spec.replicas`. */
 export interface ScalePaths {
   readonly specReplicasPath: string;
   readonly statusReplicasPath: string;
@@ -121,7 +130,7 @@ export interface ScalePaths {
 }
 
 export interface StrategyContext {
-  /** ms since the epoch, chosen once per request. */
+  /** `nowMs` is the time since the epoch, chosen once per request. */
   readonly nowMs: number;
   readonly username: string;
   readonly uid?: string;
@@ -131,9 +140,9 @@ export interface StrategyContext {
 
 export interface Subresource {
   readonly name: string;
-  /** Kind in discovery, e.g. `Scale`, `Pod`, `Binding`, `PodExecOptions`. */
+  /** `kind` is the kind in discovery, e.g. `Scale`, `Pod`, `Binding`, `PodExecOptions`. */
   readonly kind: string;
-  /** Group and version of that kind when they differ from the parent's. */
+  /** `group` and `version` are those of that kind when they differ from the parent's. */
   readonly group?: string;
   readonly version?: string;
   readonly verbs: readonly Verb[];
@@ -143,7 +152,7 @@ export interface Subresource {
    */
   readonly prepareForUpdate?: (next: KubeObject, old: KubeObject, context: StrategyContext) => void;
   readonly validateUpdate?: (next: KubeObject, old: KubeObject) => FieldError[];
-  /** Fields that `prepareForUpdate` resets, as dotted paths. */
+  /** `resetFields` lists the fields that `prepareForUpdate` resets, as dotted paths. */
   readonly resetFields?: readonly string[];
 }
 
@@ -154,11 +163,11 @@ export interface TableColumn<T> {
   readonly description: string;
   /** A column with priority 0 is always shown, and others only with `-o wide`. */
   readonly priority: number;
-  /** The cell as kubectl prints it. `nowMs` is for ages such as `5m`. */
+  /** Returns the cell as kubectl prints it. `nowMs` is for ages such as `5m`. */
   readonly value: (object: T, nowMs: number) => string | number | boolean | null;
 }
 
-/** The verbs of a stored kind, in the order of discovery. */
+/** `allVerbs` holds the verbs of a stored kind, in the order of discovery. */
 export const allVerbs: readonly Verb[] = [
   "create",
   "delete",
@@ -172,7 +181,7 @@ export const allVerbs: readonly Verb[] = [
 
 export const statusVerbs: readonly Verb[] = ["get", "patch", "update"];
 
-/** The subresource that forwards requests to the pod, node or service. */
+/** Returns the subresource that forwards requests to the pod, node or service. */
 export function proxySubresource(kind: string): Subresource {
   return { name: "proxy", kind, verbs: ["create", "delete", "get", "patch", "update"] };
 }
@@ -212,14 +221,17 @@ export const separateStatus = {
   },
 };
 
-/** A `prepareForCreate` that replaces the status of the request. */
+/** Returns a `prepareForCreate` that replaces the status of the request. */
 export function initialStatus<T extends { status?: unknown }>(status: T["status"]): (object: T) => void {
   return (object) => {
     object.status = cloneJson(status);
   };
 }
 
-/** For kinds whose metadata cannot be written through `/status` either, which is the default of the registry. */
+/**
+ * These hooks serve kinds whose metadata cannot be written through `/status` either, which is the default of the
+ * registry.
+ */
 export const statusOnly = {
   prepareForCreate: separateStatus.prepareForCreate,
   prepareForUpdate: separateStatus.prepareForUpdate,
@@ -227,7 +239,10 @@ export const statusOnly = {
 
 type Optional = "categories" | "hasGeneration" | "shortNames" | "singular" | "subresources" | "type" | "verbs";
 
-/** A definition whose functions take any object. `object` is never set; it only has the type of the objects. */
+/**
+ * A ListedResource is a definition whose functions take any object. `object` is never set; it only has the type of the
+ * objects.
+ */
 export type ListedResource<T extends KubeObject> = ResourceDefinition & { readonly object?: T };
 
 /** Makes a definition, with defaults for missing properties. */

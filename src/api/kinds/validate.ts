@@ -29,7 +29,7 @@ export function validateForStatusUpdate(resource: ResourceDefinition, next: Kube
   ]);
 }
 
-/** Fields for selectors, in addition to metadata.name and metadata.namespace. */
+/** Returns the fields for selectors, in addition to metadata.name and metadata.namespace. */
 export function selectableFieldNames(resource: ResourceDefinition): ReadonlySet<string> {
   return new Set(Object.keys(resource.selectableFields?.({ metadata: {} }) ?? {}));
 }

@@ -16,7 +16,7 @@ import { percentOf } from "./intstr.ts";
 import type { IntOrString } from "./intstr.ts";
 import { validateNonnegative } from "./validate-meta.ts";
 
-/** One error per message. */
+/** Returns one error per message. */
 export function invalidEach(path: string, value: unknown, messages: readonly string[]): FieldError[] {
   return messages.map((message) => invalidValue(path, value, message));
 }
@@ -47,7 +47,7 @@ export function validateQualifiedName(value: string, path: string): FieldError[]
   return invalidEach(path, value, checkQualifiedName(value));
 }
 
-/** A required DNS label. */
+/** Requires a DNS label. */
 export function validateRequiredLabel(value: string | undefined, path: string): FieldError[] {
   return value ? validateDns1123Label(value, path) : [required(path)];
 }
@@ -64,7 +64,7 @@ export function validateDomainPrefixedPath(value: string, path: string): FieldEr
   return [...validateDns1123Subdomain(domain, path), ...invalidEach(path, rest, checkHttpPath(rest))];
 }
 
-/** A required name that is valid in URLs. */
+/** Requires a name that is valid in URLs. */
 export function validateRequiredSegment(value: string | undefined, path: string, missing = ""): FieldError[] {
   return value ? invalidEach(path, value, checkPathSegment(value)) : [required(path, missing)];
 }

@@ -110,7 +110,7 @@ export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
   "x-kubernetes-preserve-unknown-fields",
 ]);
 
-/** Fields that are maps. An empty map equals an absent one. An empty pointer to a struct (`emptyDir: {}`) does not. */
+/** These fields are maps. An empty map equals an absent one. An empty pointer to a struct (`emptyDir: {}`) does not. */
 export const mapFields: ReadonlySet<string> = new Set([
   "allocatable",
   "allocatedResourceStatuses",

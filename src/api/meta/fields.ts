@@ -41,7 +41,10 @@ export function escapeFieldValue(value: string): string {
   return value.replace(/[\\,=]/g, (character) => `\\${character}`);
 }
 
-/** The value that a field must have (`x` for `metadata.name=x`). With it, one object can be read instead of a list. */
+/**
+ * Returns the value that a field must have (`x` for `metadata.name=x`). With it, one object can be read instead of a
+ * list.
+ */
 export function exactFieldValue(selector: FieldSelector, field: string): string | undefined {
   return selector.find((each) => each.field === field && each.operator === "=")?.value;
 }

@@ -1,6 +1,6 @@
 /** Hashes for names and labels, such as `pod-template-hash`. */
 
-/** JSON with sorted keys and without undefined members. Equal values have equal text. */
+/** Returns JSON with sorted keys and without undefined members. Equal values have equal text. */
 export function canonicalJson(value: unknown): string {
   if (value === null || typeof value !== "object") return JSON.stringify(value) ?? "null";
   let text = "";
@@ -15,7 +15,7 @@ export function canonicalJson(value: unknown): string {
   return `{${text}}`;
 }
 
-/** FNV-1a, 32 bits, over UTF-8. */
+/** Computes FNV-1a with 32 bits over UTF-8. */
 export function fnv1a32(text: string): number {
   let hash = 0x811c9dc5;
   const bytes = new TextEncoder().encode(text);
@@ -24,7 +24,7 @@ export function fnv1a32(text: string): number {
   return hash >>> 0;
 }
 
-/** Upstream's alphabet, without vowels and similar characters, so that hashes do not spell words. */
+/** The alphabet is upstream's, without vowels and similar characters, so that hashes do not spell words. */
 const safeAlphabet = "bcdfghjklmnpqrstvwxz2456789";
 
 /** Maps each character of `text` to the safe alphabet. */
@@ -34,7 +34,7 @@ function safeEncode(text: string): string {
   return encoded;
 }
 
-/** A hash of any JSON value that is valid in labels. Another `collisionCount` gives another hash. */
+/** Returns a hash of any JSON value that is valid in labels. Another `collisionCount` gives another hash. */
 function safeHash(value: unknown, collisionCount?: number): string {
   const salt = collisionCount === undefined ? "" : `#${collisionCount}`;
   return safeEncode(String(fnv1a32(canonicalJson(value) + salt)));

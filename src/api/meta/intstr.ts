@@ -17,7 +17,7 @@ export function isZeroCount(value: IntOrString): boolean {
   return value === 0 || percentOf(value) === 0;
 }
 
-/** The number that `value` means for `total`. Undefined for a string that is not a percentage. */
+/** Returns the number that `value` means for `total`, or undefined for a string that is not a percentage. */
 export function resolveIntOrPercent(value: IntOrString, total: number, rounding: "up" | "down"): number | undefined {
   if (typeof value === "number") return value;
   const percentage = percentOf(value);

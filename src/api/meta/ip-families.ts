@@ -10,7 +10,7 @@ export function familiesOf({ spec }: Service): readonly IpFamily[] {
   return named.length > 0 ? (named as IpFamily[]) : [familyOf(spec?.clusterIP ?? "")];
 }
 
-/** The first address of this type and family, in its canonical form. */
+/** Returns the first address of this type and family, in its canonical form. */
 export function nodeAddressOf(
   { status }: Node,
   type: "InternalIP" | "ExternalIP",
@@ -21,8 +21,8 @@ export function nodeAddressOf(
 }
 
 /**
- * The prefix length of each node's part of the cluster's pod range: /24 or /64, as upstream has them. An IPv6 range that
- * is no larger than that is cut into 256 parts.
+ * Returns the prefix length of each node's part of the cluster's pod range: /24 or /64, as upstream has them. An IPv6
+ * range that is no larger than that is cut into 256 parts.
  */
 export function nodePrefixLength({ family, prefixLength }: Cidr): number {
   if (family === "IPv4") return Math.max(24, prefixLength);

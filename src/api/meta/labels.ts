@@ -31,12 +31,17 @@ export function selectorMatches(selector: Selector, labels: Labels): boolean {
   return true;
 }
 
-/** Labels as `key=value`, for an index in which objects are found by the labels that a selector requires. */
+/**
+ * Returns the labels as `key=value`, for an index in which objects are found by the labels that a selector requires.
+ */
 export function labelPairs(labels: Labels): readonly string[] {
   return Object.entries(labels ?? {}).map(([key, value]) => `${key}=${value}`);
 }
 
-/** The labels that every selected object has, as `key=value`. Empty if the selector requires no single value. */
+/**
+ * Returns the labels that every selected object has, as `key=value`. The result is empty if the selector requires no
+ * single value.
+ */
 export function requiredLabels(selector: Selector): readonly string[] {
   const isOne = ({ operator, values }: Selector[number]) =>
     (operator === "=" || operator === "==" || operator === "in") && values.length === 1;
@@ -70,7 +75,7 @@ function compareIntegers(requirement: Requirement, value: string | undefined): b
   return requirement.operator === "gt" ? left > right : left < right;
 }
 
-/** Returns undefined if the text is not a 64-bit integer. Also for the operators Gt and Lt of node affinity. */
+/** Returns undefined if the text is not a 64-bit integer. It also serves the operators Gt and Lt of node affinity. */
 export function parseInteger(text: string | undefined): bigint | undefined {
   if (text === undefined || !/^[+-]?[0-9]+$/.test(text)) return undefined;
   const value = BigInt(text.replace(/^\+/, ""));
@@ -82,7 +87,6 @@ export function parseLabelSelector(text: string): Selector {
   return new SelectorParser(text).parse();
 }
 
-/** The text form of a selector. */
 export function formatSelector(selector: Selector): string {
   return selector.map(formatRequirement).join(",");
 }
@@ -140,7 +144,7 @@ export function requirementFromExpression(expression: LabelSelectorRequirement):
   return { key: expression.key, operator, values: sortedSet(expression.values ?? []) };
 }
 
-/** The text for a selector in tables, e.g. in the column SELECTOR. */
+/** Returns the text for a selector in tables, e.g. in the column SELECTOR. */
 export function formatLabelSelector(selector: LabelSelector | undefined): string {
   if (!selector) return "<none>";
   const text = formatSelector(selectorFromLabelSelector(selector));
@@ -251,7 +255,7 @@ const operators: ReadonlyMap<string, SelectorOperator> = new Map([
   ["<", "lt"],
 ]);
 
-/** A recursive descent parser. `in` and `notin` can also be keys and values. */
+/** The parser works by recursive descent. `in` and `notin` can also be keys and values. */
 class SelectorParser {
   private readonly tokens: readonly Token[];
   private position = 0;

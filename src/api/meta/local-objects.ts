@@ -10,7 +10,10 @@ export interface LocalEvent {
   readonly object: KubeObject;
 }
 
-/** Requests that accept objects. This is not a header, so requests from other processes cannot set it. */
+/**
+ * `accepting` holds the requests that accept objects. This is not a header, so requests from other processes cannot set
+ * it.
+ */
 const accepting = new WeakSet<Request>();
 const sent = new WeakMap<Request, object>();
 const documents = new WeakMap<Response, object>();
@@ -28,19 +31,18 @@ export function sendLocalObject(request: Request, object: object): void {
   sent.set(request, object);
 }
 
-/** The object that was sent instead of a body, if any. */
 export function sentLocalObject(request: Request): object | undefined {
   return sent.get(request);
 }
 
-/** A response with an object instead of a body, for a request that accepts objects. */
+/** Returns a response with an object instead of a body, for a request that accepts objects. */
 export function localResponse(document: object, status = 200): Response {
   const response = new Response(null, { status });
   documents.set(response, document);
   return response;
 }
 
-/** The object of a response. Undefined if the response has a body instead. */
+/** Returns the object of a response, or undefined if the response has a body instead. */
 export function localDocument(response: Response): object | undefined {
   return documents.get(response);
 }

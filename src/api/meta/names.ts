@@ -62,7 +62,7 @@ export function checkDns1123Subdomain(value: string): string[] {
   return messages;
 }
 
-/** For search domains in the DNS configuration of pods, whose labels may have underscores. */
+/** Checks a search domain in the DNS configuration of a pod. Its labels may have underscores. */
 export function checkDns1123SubdomainWithUnderscore(value: string): string[] {
   const messages = checkLength(value, dns1123SubdomainLengthMax);
   if (!dns1123SubdomainUnderscoreRegex.test(value)) {
@@ -93,7 +93,7 @@ const labelKeyProblem = regexMessage(
   ["MyName", "my.name", "123-abc"],
 );
 
-/** `[prefix/]name`: keys of labels and annotations, finalizers, names of resources. */
+/** Checks the form `[prefix/]name`, which keys of labels and annotations, finalizers and names of resources have. */
 export function checkQualifiedName(value: string): string[] {
   const parts = value.split("/");
   if (parts.length > 2) {
@@ -134,7 +134,7 @@ export function checkLabelValue(value: string): string[] {
   return messages;
 }
 
-/** Keys of ConfigMaps and Secrets, which become file names. */
+/** Checks the keys of ConfigMaps and Secrets, which become file names. */
 export function checkConfigMapKey(value: string): string[] {
   const messages = checkLength(value, dns1123SubdomainLengthMax);
   if (!configMapKeyRegex.test(value)) {
@@ -151,14 +151,14 @@ export function checkConfigMapKey(value: string): string[] {
   return messages;
 }
 
-/** Printable ASCII without `=`. */
+/** Accepts printable ASCII without `=`. */
 export function checkEnvironmentName(value: string): string[] {
   if (value === "") return ["environment variable name must be non-empty"];
   if (/^[ -<>-~]+$/.test(value)) return [];
   return ["a valid environment variable name must consist only of printable ASCII characters other than '='"];
 }
 
-/** Names of container and service target ports (RFC 6335, lower case only). */
+/** Checks the names of container and service target ports (RFC 6335, lower case only). */
 export function checkPortName(value: string): string[] {
   const messages = checkLength(value, 15);
   if (!/^[-a-z0-9]+$/.test(value)) {
@@ -178,7 +178,7 @@ export function checkRange(value: number, min: number, max: number): string[] {
   return value >= min && value <= max ? [] : [`must be between ${min} and ${max}, inclusive`];
 }
 
-/** User and group ids. */
+/** Checks user and group ids. */
 export function checkUserId(value: number): string[] {
   return checkRange(value, 0, 2 ** 31 - 1);
 }
@@ -215,7 +215,7 @@ export function checkConditionReason(value: string): string[] {
   ];
 }
 
-/** For names that must only be valid in URLs, e.g. of roles and role bindings. */
+/** Checks names that must only be valid in URLs, e.g. of roles and role bindings. */
 export function checkPathSegment(value: string): string[] {
   if (value === "." || value === "..") return [`may not be '${value}'`];
   // No URL could name such an object. Upstream has no such names, because Go replaces half of a pair when it reads JSON.
@@ -228,12 +228,12 @@ export function checkHttpPath(value: string): string[] {
   return httpPathRegex.test(value) ? [] : [regexMessage("Invalid path", httpPath)];
 }
 
-/** For `generateName`, which may end with a dash, because characters are appended. */
+/** Prepares a `generateName` for a check. It may end with a dash, because characters are appended. */
 export function maskTrailingDash(prefix: string): string {
   return prefix.length > 1 && prefix.endsWith("-") ? `${prefix.slice(0, -2)}a` : prefix;
 }
 
-/** Length in UTF-8. The API's limits are in bytes. */
+/** Returns the length in UTF-8. The API's limits are in bytes. */
 export function byteLength(text: string): number {
   let bytes = text.length;
   for (let i = 0; i < text.length; i++) {

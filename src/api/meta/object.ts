@@ -1,6 +1,6 @@
 import type { ListMeta, ObjectMeta } from "../types/meta.v1.ts";
 
-/** Any object of the API in JSON. The types of single kinds are in `types/<group>.<version>.ts`. */
+/** A KubeObject is any object of the API in JSON. The types of single kinds are in `types/<group>.<version>.ts`. */
 export interface KubeObject {
   apiVersion?: string;
   kind?: string;
@@ -22,10 +22,13 @@ export interface GroupVersionResource {
   readonly resource: string;
 }
 
-/** `apps/v1`, or `v1` for the core group. */
+/** Returns `apps/v1`, or `v1` for the core group. */
 export function groupVersion(of: { readonly group: string; readonly version: string }): string {
   return of.group === "" ? of.version : `${of.group}/${of.version}`;
 }
 
-/** The group as types and operation ids name it: `rbac` for rbac.authorization.k8s.io, `core` for the core group. */
+/**
+ * Returns the group as types and operation ids name it: `rbac` for rbac.authorization.k8s.io, `core` for the core
+ * group.
+ */
 export const shortGroup = (group: string): string => (group === "" ? "core" : group.split(".")[0]!);

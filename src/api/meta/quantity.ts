@@ -25,7 +25,7 @@ const nanosPerMilli = 1_000_000n;
 /** Larger values are reduced to the largest int64. Upstream does so only for binary suffixes. */
 const nanosMax = (2n ** 63n - 1n) * nanosPerUnit;
 
-/** Power of ten of each decimal suffix. */
+/** `decimalSuffixes` holds the power of ten of each decimal suffix. */
 const decimalSuffixes: Readonly<Record<string, number>> = {
   n: -9,
   u: -6,
@@ -94,7 +94,7 @@ function parseSuffix(suffix: string): Scale | undefined {
   return { exponent: Number(exponent), shift: 0, format: "DecimalExponent" };
 }
 
-/** `digits × 10^power`, rounded away from zero. Extreme powers give the limit instead of a huge bigint. */
+/** Returns `digits × 10^power`, rounded away from zero. Extreme powers give the limit instead of a huge bigint. */
 function scaleToNanos(digits: bigint, power: number): bigint {
   if (digits === 0n) return 0n;
   if (power >= 0) return power > 60 ? nanosMax : digits * 10n ** BigInt(power);
@@ -174,11 +174,11 @@ function formatDecimal(nanos: bigint, asExponent: boolean): string {
   return `${rest}${decimalSuffixByExponent.get(exponent) ?? ""}`;
 }
 
-/** A fast test for common quantities that are canonical: up to three digits, and a suffix that cannot change. */
+/** Tests fast for common quantities that are canonical: up to three digits, and a suffix that cannot change. */
 export const isCanonicalQuantity = (text: unknown): text is string =>
   typeof text === "string" && /^[1-9]\d{0,2}(?:m|k|M|G|Ki|Mi|Gi)?$/.test(text);
 
-/** The canonical text of a quantity. Invalid text is returned unchanged; validation reports it. */
+/** Returns the canonical text of a quantity. Invalid text is returned unchanged; validation reports it. */
 export function canonicalQuantity(text: string | number): string {
   if (isCanonicalQuantity(text)) return text;
   const quantity = tryParseQuantity(text);

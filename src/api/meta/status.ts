@@ -24,7 +24,7 @@ export type StatusReason =
   | "ServerTimeout"
   | "Timeout";
 
-/** The resource in a message: plural name and API group (empty for core). */
+/** A ResourceName names the resource in a message: plural name and API group (empty for core). */
 export interface ResourceName {
   readonly group: string;
   readonly resource: string;
@@ -57,12 +57,12 @@ export function isNamespaceTerminating(error: unknown): boolean {
   );
 }
 
-/** An error in one field. Validation returns a list of them and never throws. */
+/** A FieldError is an error in one field. Validation returns a list of them and never throws. */
 export interface FieldError {
   readonly type: FieldErrorType;
-  /** An example is `spec.containers[0].image`. */
+  /** A path looks like `spec.containers[0].image`. */
   readonly field: string;
-  /** The invalid value. Some types of errors print it. */
+  /** `value` is the invalid value. Some types of errors print it. */
   readonly value?: unknown;
   readonly detail: string;
 }
@@ -132,7 +132,7 @@ export const tooMany = (field: string, actual: number, max: number): FieldError 
   detail: `must have at most ${max} items`,
 });
 
-/** `Invalid value: "x": must be …` without the field path, as in StatusCause.message. */
+/** Returns `Invalid value: "x": must be …` without the field path, as in StatusCause.message. */
 export function fieldErrorBody(error: FieldError): string {
   const prefix = fieldErrorPrefix[error.type];
   const showsValue =
@@ -160,7 +160,7 @@ function failure(code: number, reason: StatusReason, message: string, options: F
   return new ApiError(status, options.cause);
 }
 
-/** `pods` or `deployments.apps` */
+/** Returns a text such as `pods` or `deployments.apps`. */
 export function qualifiedResource(of: ResourceName): string {
   return of.group === "" ? of.resource : `${of.resource}.${of.group}`;
 }
@@ -215,7 +215,7 @@ export const modifiedConflict = (of: ResourceName, name: string): ApiError =>
 export const applyConflict = (causes: StatusCause[], message: string): ApiError =>
   failure(409, "Conflict", message, { details: { causes } });
 
-/** 410: the resourceVersion or continue token is too old. Clients list again. */
+/** The code 410 says that the resourceVersion or continue token is too old. Clients list again. */
 export const expired = (message: string): ApiError => failure(410, "Expired", message);
 
 export interface InvalidObject {

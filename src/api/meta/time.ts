@@ -5,17 +5,17 @@ const minuteMs = 60 * secondMs;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
 
-/** The last result of `formatTime`: within one second all calls have the same result. */
+/** `latest` is the last result of `formatTime`: within one second all calls have the same result. */
 let latest = { second: Number.NaN, text: "" };
 
-/** RFC 3339 in whole seconds (metav1.Time): `2026-11-22T10:00:00Z`. */
+/** Formats as RFC 3339 in whole seconds (metav1.Time): `2026-11-22T10:00:00Z`. */
 export function formatTime(ms: number): string {
   const second = Math.floor(ms / secondMs);
   if (second !== latest.second) latest = { second, text: `${new Date(ms).toISOString().slice(0, 19)}Z` };
   return latest.text;
 }
 
-/** RFC 3339 with microseconds (metav1.MicroTime): `2026-11-22T10:00:00.123000Z`. */
+/** Formats as RFC 3339 with microseconds (metav1.MicroTime): `2026-11-22T10:00:00.123000Z`. */
 export function formatMicroTime(ms: number): string {
   const iso = new Date(ms).toISOString();
   const micros = Math.floor((ms - Math.floor(ms)) * 1000);
@@ -29,7 +29,7 @@ export function parseTime(text: string | undefined | null): number | undefined {
   return Number.isNaN(ms) ? undefined : ms;
 }
 
-/** The age in the format of `kubectl get`. `<unknown>` if the time is not set. */
+/** Returns the age in the format of `kubectl get`. Returns `<unknown>` if the time is not set. */
 export function formatAge(time: string | undefined, nowMs: number): string {
   const ms = parseTime(time);
   return ms === undefined ? "<unknown>" : formatHumanDuration(nowMs - ms);

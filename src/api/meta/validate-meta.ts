@@ -18,7 +18,7 @@ export interface MetaRules {
   readonly namespaced: boolean;
   /** See ResourceDefinition.validateName. */
   readonly validateName?: (name: string) => string[];
-  /** Present for custom resources. Their finalizers need no domain. */
+  /** `custom` is present for custom resources. Their finalizers need no domain. */
   readonly custom?: object;
 }
 
@@ -160,7 +160,7 @@ function validateFinalizers(finalizers: readonly string[] | undefined, path: str
 const validateQualifiedFinalizer = (name: string, path: string): FieldError[] =>
   checkQualifiedName(name).map((message) => invalidValue(path, name, message));
 
-/** Finalizers have a domain, except for standard ones. Also for the spec of namespaces. */
+/** Finalizers have a domain, except for standard ones. The rule also holds for the spec of namespaces. */
 export function validateFinalizerName(name: string, path: string): FieldError[] {
   const errors = validateQualifiedFinalizer(name, path);
   if (!name.includes("/") && !standardFinalizers.includes(name)) {

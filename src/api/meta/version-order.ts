@@ -11,7 +11,7 @@ export function compareVersions(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** [stability, major, minor]. Names in another form come last. */
+/** Returns [stability, major, minor]. Names in another form come last. */
 function parseVersion(version: string): readonly [number, number, number] {
   const match = /^v(\d+)(?:(alpha|beta)(\d+))?$/.exec(version);
   if (match === null) return [-1, 0, 0];

@@ -7,9 +7,9 @@ export function tokenProtocol(token: string): string {
 }
 
 export interface OfferedProtocols {
-  /** `token` is absent if none was offered. Empty if it cannot be decoded, or if there are several. */
+  /** `token` is absent if none was offered. It is empty if it cannot be decoded, or if there are several. */
   readonly token?: string;
-  /** The other protocols. */
+  /** `protocols` holds the other protocols. */
   readonly protocols: readonly string[];
 }
 

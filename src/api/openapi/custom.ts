@@ -7,7 +7,7 @@ import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { Dialect, Schema } from "./dialect.ts";
 
 export interface CommonParts {
-  /** The schemas of `apiVersion` and `kind`. */
+  /** `typeMeta` holds the schemas of `apiVersion` and `kind`. */
   readonly typeMeta: Schema;
   /** Returns a new reference to ObjectMeta. */
   readonly metadata: () => Schema;

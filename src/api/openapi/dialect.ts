@@ -9,8 +9,8 @@ export type Schema = Record<string, unknown>;
 export interface Dialect {
   reference(componentName: string): Schema;
   /**
-   * The schema of a field or element. Other keywords may be added. `typeText` is the description of the type, for a
-   * field without description.
+   * Returns the schema of a field or element. Other keywords may be added. `typeText` is the description of the type,
+   * for a field without description.
    */
   property(reference: Schema, typeText?: string): Schema;
   readonly quantity: Schema;
@@ -39,7 +39,7 @@ export type Method = "get" | "put" | "post" | "delete" | "patch";
 export interface Operation {
   readonly id: string;
   readonly tag: string;
-  /** The value of `x-kubernetes-action`. */
+  /** `action` is the value of `x-kubernetes-action`. */
   readonly action?: string;
   readonly kind?: GroupVersionKind;
   readonly parameters: readonly Parameter[];
@@ -57,7 +57,7 @@ export interface Parameter {
   readonly description: string;
 }
 
-/** The responses of an operation. `ok` describes a success. */
+/** Returns the responses of an operation. `ok` describes a success. */
 export function responsesOf({ creates }: Operation, ok: Schema): Schema {
   return {
     "200": { description: "OK", ...ok },

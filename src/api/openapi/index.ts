@@ -19,10 +19,11 @@ export { type ForeignOpenApi, mergeOpenApiV2 } from "./merge.ts";
 export type { OpenApiV2 } from "./parts.ts";
 
 export interface OpenApiV3 {
-  /** JSON body of `/openapi/v3`. */
+  /** Returns the JSON body of `/openapi/v3`. */
   index(): Uint8Array;
   /**
-   * The body of `/openapi/v3/<path>`. `path` is `api/v1`, `apis/apps/v1`, `version`, … Undefined if it is not served.
+   * Returns the body of `/openapi/v3/<path>`. `path` is `api/v1`, `apis/apps/v1`, `version`, and so on. Returns
+   * undefined if it is not served.
    */
   document(path: string): OpenApiDocument | undefined;
 }
@@ -30,11 +31,13 @@ export interface OpenApiV3 {
 export interface OpenApiDocument {
   /** The bytes are JSON. */
   readonly bytes: Uint8Array;
-  /** Changes with the content. Responses to requests with `?hash=` can be cached without expiry. */
+  /** The hash changes with the content. Responses to requests with `?hash=` can be cached without expiry. */
   readonly hash: string;
 }
 
-/** Must be incremented when the documents change without a change of the types: clients cache them by hash. */
+/**
+ * The number must be incremented when the documents change without a change of the types: clients cache them by hash.
+ */
 const FORMAT = 4;
 
 /**
@@ -103,16 +106,13 @@ export function buildOpenApiV2(
   return joinOpenApiV2({ version, hash, parts });
 }
 
-/** The paths in one document. */
 interface Contents {
   readonly resources: readonly ResourceDefinition[];
   readonly discovery: readonly DiscoveryPath[];
 }
 
-/** What a document needs to know about the whole API. */
 interface ServedApi {
   readonly version: string;
-  /** All built-in group versions. */
   readonly groupVersions: readonly GroupVersion[];
 }
 
@@ -151,7 +151,9 @@ function buildDocument(dialect: Dialect, contents: Contents, { groupVersions, ve
   return dialect.document({ version, paths: Object.fromEntries(paths), schemas: schemas.schemas() });
 }
 
-/** A hash of the definitions, not of the document, so that the index can be made without making all documents. */
+/**
+ * Returns a hash of the definitions, not of the document, so that the index can be made without making all documents.
+ */
 function hashOf({ resources, discovery }: Contents, version: string): string {
   const facts = resources.map(factsOf);
   facts.push(...discovery.map(({ path }) => path));

@@ -4,9 +4,9 @@ import { joinOpenApiV2, type OpenApiV2, OpenApiV2Part, type Sections, withoutKno
 import { encodeOpenApiV2 } from "./protobuf.ts";
 
 export interface ForeignOpenApi {
-  /** The path of the group version that the server serves: `/apis/metrics.k8s.io/v1beta1`. */
+  /** `path` is the path of the group version that the server serves: `/apis/metrics.k8s.io/v1beta1`. */
   readonly path: string;
-  /** The JSON of its `/openapi/v2`, which may also have other group versions. */
+  /** `text` is the JSON of its `/openapi/v2`, which may also have other group versions. */
   readonly text: string;
 }
 
@@ -25,7 +25,10 @@ export function mergeOpenApiV2(own: OpenApiV2, foreign: readonly ForeignOpenApi[
 
 const methods = ["get", "put", "post", "delete", "patch", "parameters"];
 
-/** The paths of the group version, and the definitions they refer to. Empty if they cannot be encoded. */
+/**
+ * Returns the paths of the group version, and the definitions they refer to. The result is empty if they cannot be
+ * encoded.
+ */
 function sectionsOf({ path, text }: ForeignOpenApi): Sections {
   try {
     const found = JSON.parse(text) as Sections;
@@ -47,7 +50,7 @@ function pick<T>(from: Readonly<Record<string, T>> = {}, names: Iterable<string>
   return Object.fromEntries([...names].flatMap((name) => (Object.hasOwn(from, name) ? [[name, from[name]!]] : [])));
 }
 
-/** Names of all definitions and parameters that `start` refers to, directly or indirectly. */
+/** Returns the names of all definitions and parameters that `start` refers to, directly or indirectly. */
 function referredTo(start: unknown, { definitions = {}, parameters = {} }: Sections): ReadonlySet<string> {
   const names = new Set<string>();
   const waiting = [start];

@@ -14,7 +14,7 @@ export type Sections = { readonly [section in Section]?: Readonly<Record<string,
 
 export interface OpenApiV2 {
   readonly version: string;
-  /** The same hash for both encodings. */
+  /** Both encodings have the same hash. */
   readonly hash: string;
   /** The API server makes them one by one in idle time, before the document is requested. */
   readonly parts: readonly OpenApiV2Part[];
@@ -36,7 +36,7 @@ export class OpenApiV2Part {
     this.#build = build;
   }
 
-  /** The members of each section, without braces. */
+  /** Returns the members of each section, without braces. */
   get json(): Readonly<Record<Section, string>> {
     return (this.#json ??= eachSection(this.#make(), (members) => JSON.stringify(members).slice(1, -1)));
   }

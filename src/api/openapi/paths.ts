@@ -224,7 +224,10 @@ class OperationBuilder {
   }
 }
 
-/** `listCoreV1NamespacedPod`, `deleteAppsV1CollectionNamespacedDeployment`, `connectCoreV1PostNamespacedPodExec` */
+/**
+ * Returns an id such as `listCoreV1NamespacedPod`, `deleteAppsV1CollectionNamespacedDeployment` or
+ * `connectCoreV1PostNamespacedPodExec`.
+ */
 function operationId(resource: ResourceDefinition, verb: string, suffix: string): string {
   const [, main, rest] = /^([a-z]+)(.*)$/.exec(verb)!;
   const home = `${upperFirst(shortGroup(resource.group))}${upperFirst(resource.version)}`;

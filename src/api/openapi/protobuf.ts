@@ -19,7 +19,7 @@ type Write = (out: WireWriter, number: number, value: unknown) => void;
 interface Message {
   /** The key is the name in JSON. The fields are in the order of their numbers. */
   readonly fields: Readonly<Record<string, readonly [number: number, Write]>>;
-  /** The field for members whose names begin with `x-`. */
+  /** `extensions` is the field for members whose names begin with `x-`. */
   readonly extensions?: number;
 }
 
@@ -53,13 +53,13 @@ const list =
     for (const each of (value as readonly unknown[]).toReversed()) element(out, number, each);
   };
 
-/** A message with the single field `inner`. The format also encodes alternatives in this way. */
+/** Returns a writer for a message with the single field `inner`. The format also encodes alternatives in this way. */
 const wrapped =
   (inner: number, write: Write): Write =>
   (out, number, value) =>
     out.block(number, () => write(out, inner, value));
 
-/** An entry `[name, value]` of a map. */
+/** Returns a writer for an entry `[name, value]` of a map. */
 const named =
   (write: Write): Write =>
   (out, number, entry) => {
@@ -70,7 +70,7 @@ const named =
     });
   };
 
-/** A map: a message whose field `inner` is a list of entries. */
+/** Returns a writer for a map: a message whose field `inner` is a list of entries. */
 const map = (inner: number, write: Write): Write => {
   const entries = wrapped(inner, list(named(write)));
   return (out, number, value) => entries(out, number, Object.entries(value as Schema));
@@ -107,7 +107,7 @@ const SCHEMA: Message = {
   extensions: 31,
 };
 
-/** A function, because schemas contain schemas. */
+/** `schema` is a function, because schemas contain schemas. */
 function schema(out: WireWriter, number: number, value: unknown): void {
   message(SCHEMA)(out, number, value);
 }

@@ -20,7 +20,7 @@ import type { Dialect, Schema } from "./dialect.ts";
 export class SchemaCollector {
   readonly #dialect: Dialect;
   readonly #schemas = new Map<string, Schema>();
-  /** The group versions in which kinds such as DeleteOptions are served. */
+  /** `#sharedKinds` holds the group versions in which kinds such as DeleteOptions are served. */
   readonly #sharedKinds: readonly GroupVersionKind[];
 
   constructor(dialect: Dialect, groupVersions: readonly { readonly group: string; readonly version: string }[]) {
@@ -77,7 +77,6 @@ export class SchemaCollector {
     };
   }
 
-  /** The schema for the bodies of all PATCH requests. */
   patch(): Schema {
     return this.#ref("meta/v1.Patch", () => ({
       type: "object",
@@ -85,7 +84,7 @@ export class SchemaCollector {
     }));
   }
 
-  /** The schema of the response of `/version`, which is not a kind. */
+  /** Returns the schema of the response of `/version`, which is not a kind. */
   versionInfo(): Schema {
     const names = ["buildDate", "compiler", "gitCommit", "gitTreeState", "gitVersion", "goVersion", "major", "minor"];
     const required = [...names, "platform"];
@@ -93,7 +92,7 @@ export class SchemaCollector {
     return this.#ref("version.Info", () => ({ type: "object", required, properties }));
   }
 
-  /** All schemas by component name, sorted. */
+  /** Returns all schemas by component name, sorted. */
   schemas(): Record<string, Schema> {
     return Object.fromEntries([...this.#schemas].toSorted(([a], [b]) => (a < b ? -1 : 1)));
   }
@@ -153,7 +152,8 @@ export class SchemaCollector {
   }
 
   /**
-   * Returns a new object, to which the caller adds keywords. `isBare`: the caller adds no description and no markers.
+   * Returns a new object, to which the caller adds keywords. With `isBare`, the caller adds no description and no
+   * markers.
    */
   #value(type: Type, isBare = false): Schema {
     switch (type.kind) {
@@ -220,7 +220,7 @@ const COMPONENTS: Readonly<Partial<Record<ScalarType["scalar"], Component>>> = {
   json: component("apiextensions/v1.JSON", {}),
 };
 
-/** The default from the markers, or else Go's zero value for fields that are always written. */
+/** Returns the default from the markers, or else Go's zero value for fields that are always written. */
 function defaultOf(field: Field): unknown {
   if (field.default !== undefined) return field.default;
   if (field.pointer) return undefined;
@@ -236,11 +236,11 @@ function zeroOf(type: Type): unknown {
 
 const kindNameOf = ({ group, version, kind }: GroupVersionKind): GroupVersionKind => ({ group, version, kind });
 
-/** `stable.example.com/v1` and `CronTab` → `com.example.stable.v1.CronTab` */
+/** Turns `stable.example.com/v1` and `CronTab` into `com.example.stable.v1.CronTab`. */
 const customName = ({ group, version, kind }: GroupVersionKind): string =>
   [...group.split(".").toReversed(), version, kind].join(".");
 
-/** The component name of a type, from its package upstream: `core/v1.Pod` → `io.k8s.api.core.v1.Pod` */
+/** Returns the component name of a type, from its package upstream: `core/v1.Pod` becomes `io.k8s.api.core.v1.Pod`. */
 export function componentName(typeName: string): string {
   const dot = typeName.indexOf(".");
   const home = typeName.slice(0, dot);

@@ -23,17 +23,17 @@ export const mergePatchMediaType = "application/merge-patch+json";
 export const strategicMergePatchMediaType = "application/strategic-merge-patch+json";
 
 export interface PatchRequest {
-  /** The header of the request, with parameters. */
+  /** `contentType` is the header of the request, with parameters. */
   readonly contentType: string | null | undefined;
   /** Stays unchanged. */
   readonly original: object;
-  /** JSON text, or the parsed patch, which stays unchanged. */
+  /** `patch` is JSON text, or the parsed patch, which stays unchanged. */
   readonly patch: Uint8Array | { readonly parsed: unknown };
   /** Fields that the patch does not name are shared with `original`, not copied. The caller must not change them. */
   readonly sharesRest?: boolean;
   /**
-   * An example is `apps/v1.Deployment`. The field is absent if the type is unknown. Strategic merge needs a built-in
-   * type.
+   * A name looks like `apps/v1.Deployment`. The field is absent if the type is unknown. Strategic merge needs a
+   * built-in type.
    */
   readonly type?: TypeReference;
 }
@@ -60,7 +60,6 @@ export function applyPatch<T extends object = KubeObject>(request: PatchRequest)
 
 interface ReadPatch {
   readonly patch: unknown;
-  /** The text of the patch, for error messages. */
   readonly text: () => string;
   readonly duplicates: readonly string[];
 }
@@ -149,14 +148,14 @@ function orStatus<T>(apply: () => T): T {
     return apply();
   } catch (error) {
     if (error instanceof DecodeError) throw badRequest(`error decoding patch: ${error.message}`);
-    // Stack overflow: `copy` operations can nest a document more deeply than any text that the parser accepts.
+    // The stack can overflow: `copy` operations can nest a document more deeply than any text that the parser accepts.
     if (error instanceof RangeError) throw unprocessable(tooDeep);
     if (!(error instanceof PatchError)) throw error;
     throw error.code === 400 ? badRequest(error.message) : unprocessable(error.message);
   }
 }
 
-/** The error for a well-formed patch that cannot be applied to this object. */
+/** Returns the error for a well-formed patch that cannot be applied to this object. */
 function unprocessable(why: string): ApiError {
   return new ApiError({
     kind: "Status",
@@ -182,8 +181,8 @@ export interface CreatedPatch {
 }
 
 /**
- * The patch that client-side `apply` sends; `threeWayPatch` has the rules. It is a strategic merge patch for built-in
- * types, and a JSON merge patch for others. It is empty if nothing has to change.
+ * Returns the patch that client-side `apply` sends; `threeWayPatch` has the rules. It is a strategic merge patch for
+ * built-in types, and a JSON merge patch for others. It is empty if nothing has to change.
  */
 export function threeWayMerge(input: Record<keyof ThreeWayInput, object>, type?: string): CreatedPatch {
   const known = type === undefined ? undefined : findType(type);
@@ -193,6 +192,6 @@ export function threeWayMerge(input: Record<keyof ThreeWayInput, object>, type?:
   };
 }
 
-/** The patch that `edit` and `set` send: the difference between two states of one object. */
+/** Returns the patch that `edit` and `set` send: the difference between two states of one object. */
 export const twoWayMerge = (original: object, modified: object, type?: string): CreatedPatch =>
   threeWayMerge({ original, modified, current: original }, type);

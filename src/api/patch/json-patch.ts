@@ -6,7 +6,7 @@ import { cloneJson, equalJson, getKey, isJsonObject, type JsonObject, setKey } f
 import { FailedTest, PatchError } from "./errors.ts";
 
 export const operationsMax = 10_000;
-/** Limit for the values of all `copy` operations together, as JSON text. */
+/** `copiedBytesMax` is the limit for the values of all `copy` operations together, as JSON text. */
 const copiedBytesMax = 3 * 1024 * 1024;
 
 export interface JsonPatchOperation {
@@ -30,14 +30,14 @@ export function parseJsonPatch(patch: unknown): readonly JsonPatchOperation[] {
   return patch as JsonPatchOperation[];
 }
 
-/** Returns the patched document. May change `document`. Throws PatchError 422. */
+/** Returns the patched document. The function may change `document`. Throws PatchError 422. */
 export function applyJsonPatch(document: unknown, operations: readonly JsonPatchOperation[]): unknown {
   const target = new PatchedDocument(document);
   for (const operation of operations) target.apply(operation);
   return target.document;
 }
 
-/** The target of a JSON pointer: a container and a key in it. */
+/** A Location is the target of a JSON pointer: a container and a key in it. */
 interface Location {
   readonly container: JsonObject | unknown[];
   readonly key: string;
@@ -138,7 +138,7 @@ function remove({ container, key }: Location, path: string): void {
   }
 }
 
-/** The index that `key` means in a list of length `size`. Negative indexes count from the end. */
+/** Returns the index that `key` means in a list of length `size`. Negative indexes count from the end. */
 function indexIn(key: string, size: number, path: string): number {
   const index = /^[-+]?\d+$/.test(key) ? Number(key) : Number.NaN;
   const absolute = index < 0 ? index + size : index;

@@ -16,7 +16,7 @@ export const RETAIN_KEYS = "$retainKeys";
 export const SET_ORDER = "$setElementOrder/";
 export const DELETE_FROM = "$deleteFromPrimitiveList/";
 
-/** Returns the result. May change `target`. `type` is the type of `target`, if known. */
+/** Returns the result. The function may change `target`. `type` is the type of `target`, if known. */
 export function applyStrategicMergePatch(target: JsonObject, patch: JsonObject, type: Type | undefined): JsonObject {
   switch (getKey(patch, PATCH)) {
     case undefined:
@@ -41,7 +41,6 @@ export function applyStrategicMergePatch(target: JsonObject, patch: JsonObject, 
   return target;
 }
 
-/** How one field merges. */
 export interface MergeRule {
   readonly type: Type | undefined;
   readonly mergeKey: string | undefined;
@@ -179,7 +178,7 @@ function mergeObjects(existing: readonly JsonObject[], patch: readonly JsonObjec
   return sortElements({ merged, order: plain, serverOrder: existing, mergeKey: key });
 }
 
-/** The identity of an element of the patch, which must have the merge key. */
+/** Returns the identity of an element of the patch, which must have the merge key. */
 function idOf(element: JsonObject, key: string): string {
   if (getKey(element, key) === undefined) {
     throw new PatchError(400, `map: ${JSON.stringify(element)} does not contain declared merge key: ${key}`);
@@ -189,9 +188,9 @@ function idOf(element: JsonObject, key: string): string {
 
 interface Sorting {
   readonly merged: readonly unknown[];
-  /** The wanted order of the elements that it contains. */
+  /** `order` is the wanted order of the elements that it contains. */
   readonly order: readonly unknown[];
-  /** The order before the patch. All other elements keep it. */
+  /** `serverOrder` is the order before the patch. All other elements keep it. */
   readonly serverOrder: readonly unknown[];
   readonly mergeKey: string | undefined;
 }
@@ -216,7 +215,7 @@ function sortElements({ merged, order, serverOrder, mergeKey: key }: Sorting): u
   return result;
 }
 
-/** The index of each element. For equal elements: the first index. */
+/** Returns the index of each element, and the first index for equal elements. */
 function ranks(list: readonly unknown[], key: string | undefined): ReadonlyMap<string, number> {
   const ranks = new Map<string, number>();
   for (let index = list.length - 1; index >= 0; index--) ranks.set(identity(list[index], key), index);
@@ -249,7 +248,10 @@ function deleteFromPrimitives(target: JsonObject, key: string, values: unknown):
   setKey(target, key, left);
 }
 
-/** The value that a patch adds where there was none: without directives and nulls. Undefined if nothing is left. */
+/**
+ * Returns the value that a patch adds where there was none: without directives and nulls. Returns undefined if nothing
+ * is left.
+ */
 function withoutDirectives(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutDirectives).filter((each) => each !== undefined);
   if (!isJsonObject(value)) return value;

@@ -7,11 +7,11 @@ import type { Type } from "../schema/index.ts";
 import { DELETE_FROM, elementType, type MergeRule, mergeRule, PATCH, RETAIN_KEYS, SET_ORDER } from "./strategic.ts";
 
 export interface ThreeWayInput {
-  /** The configuration that was applied last. Fields that it lacks do not belong to the user. */
+  /** `original` is the configuration that was applied last. Fields that it lacks do not belong to the user. */
   readonly original: JsonObject;
-  /** The configuration to apply now. */
+  /** `modified` is the configuration to apply now. */
   readonly modified: JsonObject;
-  /** The object on the server. */
+  /** `current` is the object on the server. */
   readonly current: JsonObject;
 }
 

@@ -6,7 +6,7 @@ import { getKey, isJsonObject, setKey } from "#lib/base/index.ts";
 import type { StructType, Type } from "../schema/index.ts";
 import { applyJsonPatch, type JsonPatchOperation } from "./json-patch.ts";
 
-/** As `applyJsonPatch`, after adding the empty structs that the operations name. */
+/** Works like `applyJsonPatch`, after adding the empty structs that the operations name. */
 export function applyTypedJsonPatch(
   document: unknown,
   operations: readonly JsonPatchOperation[],

@@ -18,7 +18,6 @@ const typeName = "kubernetes.variables";
 
 export interface Composition {
   readonly variables: ReadonlyMap<string, Expression>;
-  /** The scope of the policy, with its variables. */
   readonly scope: Scope;
 }
 
@@ -43,7 +42,10 @@ export function withComposition({ variables }: Composition, outside: Variables, 
   return all;
 }
 
-/** The value of the CEL variable `variables`. `outside` returns all CEL variables, including this one. */
+/**
+ * `ComposedVariables` is the value of the CEL variable `variables`. `outside` returns all CEL variables, including this
+ * one.
+ */
 class ComposedVariables extends StructValue {
   readonly typeName = typeName;
   readonly #variables: Composition["variables"];

@@ -13,7 +13,10 @@ import { compileValidatingPolicy, validatingPolicyProblems } from "./validating.
 
 type Rules = Pick<ResourceDefinition, "validateCreate" | "validateUpdate">;
 
-/** The end of the names of policies, bindings and webhook configurations that come from files (KEP-5793). */
+/**
+ * `staticNameSuffix` is the end of the names of policies, bindings and webhook configurations that come from files
+ * (KEP-5793).
+ */
 export const staticNameSuffix = ".static.k8s.io";
 
 function validateName({ metadata: { name = "" } }: KubeObject): FieldError[] {

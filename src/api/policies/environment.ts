@@ -30,7 +30,7 @@ const resourceType = objectType("kubernetes.GroupVersionResource", {
   resource: stringType,
 });
 
-/** The request of an AdmissionReview, without its objects, which are separate variables. */
+/** `requestType` describes the request of an AdmissionReview, without its objects, which are separate variables. */
 export const requestType = objectType("kubernetes.AdmissionRequest", {
   kind: kindType,
   resource: resourceType,
@@ -51,7 +51,7 @@ export const requestType = objectType("kubernetes.AdmissionRequest", {
   options: dynType,
 });
 
-/** The fields that upstream declares: without owners and managers, and with `UID` for the uid. */
+/** The type has the fields that upstream declares: without owners and managers, and with `UID` for the uid. */
 export const namespaceType = objectType("kubernetes.Namespace", {
   metadata: objectType("kubernetes.NamespaceMetadata", {
     name: stringType,
@@ -83,11 +83,11 @@ export const namespaceType = objectType("kubernetes.Namespace", {
 });
 
 export interface Scope {
-  /** The type of `params`. Absent if the policy has no parameters. */
+  /** `params` is the type of the variable of that name. It is absent if the policy has no parameters. */
   readonly params?: CelType;
-  /** The type of `variables`. */
+  /** `variables` is the type of the variable of that name. */
   readonly variables?: ObjectType;
-  /** The type of `object` and `oldObject`, if known. */
+  /** `object` is the type of the variables `object` and `oldObject`, if known. */
   readonly object?: CelType;
   /** `hasAuthorizer` is false for message expressions, which cannot use `authorizer`. */
   readonly hasAuthorizer?: boolean;

@@ -49,10 +49,10 @@ export function run({ text, program, problem }: Expression, variables: Variables
   }
 }
 
-/** A calculation that yields when other work should be done in between. */
+/** `Paused` is a calculation that yields when other work should be done in between. */
 export type Paused<T> = Generator<void, T>;
 
-/** Without pauses, for calculations that are always short. */
+/** Runs a calculation without pauses. The calculation must always be short. */
 export function atOnce<T>(calculation: Paused<T>): T {
   for (;;) {
     const { done, value } = calculation.next();
@@ -65,6 +65,6 @@ export class ExpressionError extends Error {
   override readonly name = "ExpressionError";
 }
 
-/** The message when a policy has used up its budget. */
+/** `outOfBudgetMessage` is the message when a policy has used up its budget. */
 export const outOfBudgetMessage =
   "validation failed due to running out of cost budget, no further validation rules will be run";

@@ -12,7 +12,7 @@ import {
 
 export type MatchConditions = readonly Expression[];
 
-/** A quarter of the budget of a policy. */
+/** The limit is a quarter of the budget of a policy. */
 const stepsMax = 2_500_000;
 
 export const compileMatchConditions = (

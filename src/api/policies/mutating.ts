@@ -83,7 +83,6 @@ export function mutatingPolicyProblems({
 
 export interface Mutated {
   readonly object: KubeObject;
-  /** Messages of mutations that failed. */
   readonly failures: readonly string[];
 }
 

@@ -80,17 +80,19 @@ export function validatingPolicyProblems(policy: CompiledValidatingPolicy): read
 }
 
 export interface Denial {
-  /** The index of the validation. 0 for errors of the whole policy. */
+  /** `index` is that of the validation, or 0 for errors of the whole policy. */
   readonly index: number;
   readonly message: string;
-  /** The reason in the Status. */
   readonly reason: string | undefined;
 }
 
 export interface PolicyResult {
   readonly denials: readonly Denial[];
   readonly annotations: readonly { readonly key: string; readonly value: string }[];
-  /** Messages of audit annotations that failed. They deny the request whatever the actions of the binding are. */
+  /**
+   * `annotationFailures` holds the messages of audit annotations that failed. They deny the request whatever the
+   * actions of the binding are.
+   */
   readonly annotationFailures: readonly string[];
 }
 

@@ -5,22 +5,24 @@ import type { ClusterState, LocalState } from "./state.ts";
 import type { ProblemCode } from "./texts.ts";
 
 export interface Problem {
-  /** Unique in a list, and the same as long as the problem lasts. */
+  /** `id` is unique in a list, and the same as long as the problem lasts. */
   readonly id: string;
   readonly code: ProblemCode;
-  /** `critical`: something does not work at all, or data is at risk. */
+  /** `critical` means that something does not work at all, or data is at risk. */
   readonly severity: "critical" | "warning";
   /** The problem of a pod names its workload, such as the Deployment. */
   readonly object: ProblemObject;
-  /** RFC 3339. Absent if no object records it. */
+  /** `since` follows RFC 3339. It is absent if no object records it. */
   readonly since?: string | undefined;
-  /** The values for the placeholders of the texts. */
   readonly parameters: Readonly<Record<string, string | number>>;
-  /** A message of the scheduler, a kubelet or a controller, in English. It can contain text that a user has written. */
+  /**
+   * `detail` is a message of the scheduler, a kubelet or a controller, in English. It can contain text that a user has
+   * written.
+   */
   readonly detail?: string | undefined;
-  /** The pods that have this problem, and the first names. They are in the namespace of `object`. */
+  /** `pods` counts the pods that have this problem, and has the first names. They are in the namespace of `object`. */
   readonly pods?: { readonly count: number; readonly names: readonly string[] };
-  /** The next command to type. */
+  /** `command` is the next command to type. */
   readonly command?: string;
 }
 
@@ -39,13 +41,13 @@ export interface Finding extends Omit<Problem, "id" | "parameters"> {
 export type Rule = (state: ClusterState & LocalState, context: RuleContext) => Iterable<Finding>;
 
 export interface RuleContext {
-  /** Milliseconds since a time of an object. 0 if the time is absent. */
+  /** Returns the time since a timestamp of an object, or 0 if that is absent. */
   ageMs(time: string | undefined): number;
   /** Returns true if a state that began at `time` has lasted too long to be an ordinary delay. */
   isOverdue(time: string | undefined): boolean;
-  /** The newest Warning about an object. */
+  /** Returns the newest Warning about an object. */
   warningOf(metadata: ObjectMeta): Event | undefined;
-  /** All Warnings about an object, the newest first. */
+  /** Returns all Warnings about an object, the newest first. */
   warningsOf(metadata: ObjectMeta): readonly Event[];
 }
 
@@ -53,12 +55,12 @@ export function objectOf(kind: string, { name = "", namespace }: ObjectMeta): Pr
   return { kind, name, ...(namespace ? { namespace } : {}) };
 }
 
-/** `agent WORDS`, in the namespace of `object`. */
+/** Returns `agent WORDS`, in the namespace of `object`. */
 export function commandFor({ namespace }: ProblemObject, words: string): string {
   return `agent ${words}${namespace && namespace !== "default" ? ` -n ${namespace}` : ""}`;
 }
 
-/** The fields `object` and `command` of a finding about which `agent describe` tells more. */
+/** Returns the fields `object` and `command` of a finding about which `agent describe` tells more. */
 export function described(kind: string, metadata: ObjectMeta): Pick<Finding, "object" | "command"> {
   const object = objectOf(kind, metadata);
   return { object, command: commandFor(object, `describe ${kind.toLowerCase()}/${object.name}`) };
@@ -69,6 +71,9 @@ export const lastSeen = (event: Event): string | undefined =>
 
 export const identityOf = ({ namespace, uid }: ObjectMeta): string => `${namespace}/${uid}`;
 
-/** The identity of the object of an Event. It has the Event's own namespace, because users can write any uid into one. */
+/**
+ * Returns the identity of the object of an Event. It has the Event's own namespace, because users can write any uid
+ * into one.
+ */
 export const subjectOf = ({ metadata, involvedObject }: Event): string =>
   identityOf({ namespace: metadata.namespace, uid: involvedObject?.uid });

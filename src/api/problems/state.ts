@@ -22,7 +22,7 @@ export interface ClusterState {
   readonly secrets?: readonly { readonly metadata: ObjectMeta }[];
   /** Warnings are enough. */
   readonly events?: readonly Event[];
-  /** All Events of Ingresses: a Normal one ends the failure of a certificate. */
+  /** `ingressEvents` holds all Events of Ingresses: a Normal one ends the failure of a certificate. */
   readonly ingressEvents?: readonly Event[];
   readonly members?: readonly StoreMember[];
   readonly certificates?: { readonly warnings: readonly CertificateWarning[] };
@@ -37,7 +37,7 @@ export interface LocalState {
   };
 }
 
-/** A line of `agent member list`. */
+/** A StoreMember is a line of `agent member list`. */
 export interface StoreMember {
   readonly name: string;
   readonly role: string;
@@ -56,7 +56,7 @@ export interface ProblemSource {
   readonly path: string;
   /** The answer is a list of the Kubernetes API, and the state wants its `items`. Otherwise it wants the whole answer. */
   readonly isList: boolean;
-  /** Ask for a PartialObjectMetadataList. */
+  /** The request asks for a PartialObjectMetadataList. */
   readonly metadataOnly?: true;
 }
 

@@ -171,7 +171,6 @@ export interface ProblemText {
   readonly remedy: string;
 }
 
-/** The texts of one language. */
 export type ProblemTexts = Readonly<Record<ProblemCode, ProblemText>>;
 
 interface Explainable {

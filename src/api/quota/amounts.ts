@@ -52,7 +52,7 @@ export function withoutZeros(amounts: Amounts): Amounts {
   return new Map([...amounts].filter(([, { nanos }]) => nanos !== 0n));
 }
 
-/** Names whose amount is greater than in `limit`. */
+/** Returns the names whose amount is greater than in `limit`. */
 export function exceedingNames(amounts: Amounts, limit: Amounts): ReadonlySet<string> {
   return new Set(
     [...amounts].flatMap(([name, quantity]) => {

@@ -23,7 +23,6 @@ import { isInScope } from "./scopes.ts";
 export { addAmounts, formatAmounts, parseAmounts, type Amounts } from "./amounts.ts";
 export { podAmounts } from "./pod-usage.ts";
 
-/** An object and its resource. */
 export interface CountedObject {
   readonly group: string;
   readonly plural: string;
@@ -31,7 +30,7 @@ export interface CountedObject {
 }
 
 const one = parseQuantity(1);
-/** Resources that quotas can also name without the prefix `count/`, which is newer. */
+/** `plainlyCounted` holds resources that quotas can also name without the prefix `count/`, which is newer. */
 const plainlyCounted: ReadonlySet<string> = new Set([
   "configmaps",
   "persistentvolumeclaims",
@@ -76,7 +75,7 @@ function addClaim(usage: Map<string, Quantity>, { metadata, spec }: PersistentVo
 
 const deviceGroup = "resource.k8s.io";
 const deviceClassSuffix = `.deviceclass.${deviceGroup}/devices`;
-/** The maximum number of devices for the allocation mode All. */
+/** `devicesMax` is the maximum number of devices for the allocation mode All. */
 const devicesMax = 32;
 
 /** Counts devices by class. If a request has alternatives, the one with the most devices counts. */
@@ -115,23 +114,22 @@ function isPodResource(name: string): boolean {
   return name.startsWith("requests.") && plain.includes("/") && !plain.includes(`${storageClassSuffix}/`);
 }
 
-/** The resource that `count/<name>` refers to. */
+/** Returns the resource that `count/<name>` refers to. */
 export function countedResource(name: string): { readonly group: string; readonly plural: string } | undefined {
   if (!name.startsWith("count/")) return undefined;
   const [plural = "", ...group] = name.slice("count/".length).split(".");
   return { plural, group: group.join(".") };
 }
 
-/** Returns what the object uses of the quota. Empty if the quota does not apply to the object. */
+/** Returns what the object uses of the quota. The result is empty if the quota does not apply to the object. */
 export function usageIn(spec: ResourceQuotaSpec | undefined, counted: CountedObject, nowMs: number): Amounts {
   if (!isInScope(spec ?? {}, counted)) return new Map();
   return onlyNames(usageOf(counted, nowMs), parseAmounts(spec?.hard));
 }
 
-/** A write that a quota may limit. */
 export interface QuotaRequest {
   readonly counted: CountedObject;
-  /** The object before an update. Undefined for a create. */
+  /** `old` is the object before an update. It is undefined for a create. */
   readonly old: KubeObject | undefined;
   readonly nowMs: number;
 }

@@ -25,7 +25,7 @@ function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
   return nowMs > (parseTime(deletionTimestamp) ?? nowMs) + deletionGracePeriodSeconds * 1000;
 }
 
-/** The sum of the containers or the pod-level resources, and the overhead of the RuntimeClass. */
+/** Returns the sum of the containers or the pod-level resources, and the overhead of the RuntimeClass. */
 export function podAmounts({ spec }: Pod, kind: "requests" | "limits"): Amounts {
   if (spec === undefined) return new Map();
   const own = new Map<string, Quantity>(aggregateResources(spec, (container) => container.resources?.[kind]));
@@ -61,7 +61,7 @@ const requiredAmounts: ReadonlySet<string> = new Set([
   "limits.memory",
 ]);
 
-/** The error for containers that do not specify required amounts. Undefined if there are none. */
+/** Returns the error for containers that do not specify required amounts, or undefined if there are none. */
 export function missingPodAmounts({ spec }: Pod, limited: Iterable<string>): string | undefined {
   const wanted = [...limited].filter((name) => requiredAmounts.has(name)).sort();
   const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])];

@@ -1,7 +1,9 @@
 /** Which Secrets have the certificates of an Ingress. Pure. */
 import type { Ingress } from "#api/types/networking.v1.ts";
 
-/** The end of the names of Secrets that the cluster fills with certificates without being asked. */
+/**
+ * `automaticSuffix` is the end of the names of Secrets that the cluster fills with certificates without being asked.
+ */
 export const automaticSuffix = "-kubun-tls";
 
 /** Names the Secret for a host that has no certificate of its user. */

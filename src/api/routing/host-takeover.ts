@@ -20,7 +20,7 @@ export interface HostObjects {
 
 export interface HostClaim extends HostOwner {
   readonly host: string;
-  /** The key of the Gateway. Undefined for an Ingress. */
+  /** `gateway` is the key of the Gateway. It is undefined for an Ingress. */
   readonly gateway?: string;
   /**
    * `isAdmitted` is false for a route whose namespace the listener does not admit. Any namespace can write such a
@@ -58,7 +58,10 @@ export function addedClaims(before: readonly HostClaim[], after: readonly HostCl
   return after.filter((claim) => !known.has(idOf(claim)));
 }
 
-/** The present claim that would lose its host. Routes of one Gateway share its hosts, as the Gateway API requires. */
+/**
+ * Returns the present claim that would lose its host. Routes of one Gateway share its hosts, as the Gateway API
+ * requires.
+ */
 export function displacedClaim(present: readonly HostClaim[], added: readonly HostClaim[]): HostClaim | undefined {
   const owners = new Map<string, HostClaim>();
   for (const claim of present.filter(({ isAdmitted }) => isAdmitted)) {

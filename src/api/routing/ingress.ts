@@ -11,13 +11,15 @@ import { secretsOf } from "./certificates.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import type { HostOwner, PathMatch, Route, RouteBackend, RouteCertificate, RouteProblem, Routes } from "./route.ts";
 
-/** `spec.controller` of the IngressClasses that kubun serves. */
+/** `ingressController` is the `spec.controller` of the IngressClasses that kubun serves. */
 export const ingressController = "kubun.dev/ingress";
-/** The IngressClass that the cluster creates. */
+/** `ownClassName` is the IngressClass that the cluster creates. */
 export const ownClassName = "kubun";
 /** This annotation of the IngressClass proves to an ACME server that a node belongs to the cluster's account. */
 export const thumbprintAnnotation = "kubun.dev/acme-thumbprint";
-/** At that class, while an ACME server validates a host by TLS-ALPN-01: `HOST=TOKEN`. */
+/**
+ * The same class has this annotation, `HOST=TOKEN`, while an ACME server validates a host by TLS-ALPN-01.
+ */
 export const challengeAnnotation = "kubun.dev/acme-tls-challenge";
 const classAnnotation = "kubernetes.io/ingress.class";
 const redirectAnnotations = ["kubun.dev/ssl-redirect", "nginx.ingress.kubernetes.io/ssl-redirect"] as const;
@@ -36,13 +38,13 @@ export function servedIngresses(
   return [...ingresses.list()].filter((each) => isServed(each, (name) => classes.get(name)));
 }
 
-/** `Ingress shop/web` → `shop/web`. */
+/** Turns `Ingress shop/web` into `shop/web`. */
 export const keyOfOwner = (owner: string): string => owner.slice(owner.indexOf(" ") + 1);
 
 const timeoutAnnotation = "kubun.dev/timeout";
 const rewriteAnnotation = "kubun.dev/rewrite-prefix";
 
-/** `ingresses`: those that kubun serves. `taken`: hosts that Gateways have. */
+/** `ingresses` are those that kubun serves. `taken` holds the hosts that Gateways have. */
 export function planIngresses(ingresses: readonly Ingress[], taken?: ReadonlyMap<string, HostOwner>): Routes {
   const routes = new Map<string, Route>();
   const problems: RouteProblem[] = [];
@@ -127,7 +129,7 @@ function rulesOf({ spec }: Ingress): readonly Rule[] {
     return http.paths.map((each) => ({ host: lower, path: pathOf(each), backend: each.backend }));
   });
   if (spec?.defaultBackend === undefined) return rules;
-  // For requests that match the host of a rule and none of its paths, and for those to other hosts.
+  // The default backend serves requests that match the host of a rule and none of its paths, and those to other hosts.
   const hosts = new Set(["", ...rules.map(({ host }) => host)]);
   return [...rules, ...[...hosts].map((host) => ({ host, path: anyPath, backend: spec.defaultBackend! }))];
 }

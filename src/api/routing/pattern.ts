@@ -4,7 +4,7 @@
  */
 import { Budget, patternCost, PatternError, Regex } from "#api/cel/index.ts";
 
-/** Some 500 instructions; `[0-9a-f]{32}` has 32. */
+/** The limit allows some 500 instructions; `[0-9a-f]{32}` has 32. */
 const costMax = 5_000;
 /** The limit applies to all expressions that one request is compared with. It takes 10 ms in the worst case. */
 const workMax = 200_000;
@@ -14,7 +14,7 @@ export class TooMuchWorkError extends Error {
   override readonly name = "TooMuchWorkError";
 }
 
-/** What the expressions have used for one request. */
+/** `Work` counts what the expressions have used for one request. */
 export interface Work {
   done: number;
 }
@@ -28,7 +28,7 @@ export class Pattern {
   constructor(text: string) {
     this.cost = patternCost(text);
     if (this.cost > costMax) throw new PatternError(`the regular expression is too large: ${text}`);
-    // Alone first: `a)|(b` would be valid between parentheses.
+    // The text is compiled alone first: `a)|(b` would be valid between parentheses.
     void new Regex(text);
     this.#regex = new Regex(`^(?:${text})$`);
   }

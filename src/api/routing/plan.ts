@@ -10,7 +10,7 @@ export interface RoutingPlan {
   readonly gateways: GatewayPlan | undefined;
 }
 
-/** `ingresses`: those that kubun serves. `facts` undefined: the cluster has no Gateways. */
+/** `ingresses` are those that kubun serves. `facts` is undefined if the cluster has no Gateways. */
 export function planRouting(
   ingresses: readonly Ingress[],
   facts: Omit<GatewayFacts, "ownerOfHost"> | undefined,

@@ -1,9 +1,9 @@
 import type { SecretForHosts } from "./certificates.ts";
 import type { Pattern } from "./pattern.ts";
 
-/** What an HTTP proxy does with a request, whichever object says so. */
+/** A Route says what an HTTP proxy does with a request, whichever object says so. */
 export interface Route {
-  /** `Ingress shop/web`, for messages. */
+  /** Messages name the owner by a text such as `Ingress shop/web`. */
   readonly owner: string;
   /**
    * The host is in lower case. `*.example.com` matches all names with one more label, and `**.example.com` those with
@@ -31,7 +31,7 @@ export type PathMatch =
   | { readonly type: "exact" | "prefix" | "suffix"; readonly value: string }
   | { readonly type: "pattern"; readonly value: string; readonly pattern: Pattern };
 
-/** A header, with its name in lower case, or a parameter of the query. */
+/** A ValueMatch is a header, with its name in lower case, or a parameter of the query. */
 export interface ValueMatch {
   readonly name: string;
   readonly value: string;
@@ -42,7 +42,7 @@ export interface ValueMatch {
 export interface RouteBackend {
   readonly namespace: string;
   readonly service: string;
-  /** Number or name of a port of the Service. */
+  /** `port` is the number or the name of a port of the Service. */
   readonly port: number | string;
   /** Whatever the Service says about its protocol. */
   readonly isHttp2?: boolean;
@@ -57,7 +57,6 @@ export interface WeightedBackend extends RouteBackend {
   readonly isInvalid?: boolean;
 }
 
-/** What the proxy changes. */
 export interface RouteFilters {
   readonly requestHeaders?: HeaderChange | undefined;
   readonly responseHeaders?: HeaderChange | undefined;
@@ -91,20 +90,20 @@ export interface Redirect {
 }
 
 export interface Mirror extends RouteBackend {
-  /** The share of the requests, from 0 to 1. */
+  /** `fraction` is the share of the requests, from 0 to 1. */
   readonly fraction: number;
 }
 
 /** The certificate for some hosts is in a Secret. */
 export interface RouteCertificate extends SecretForHosts {
-  /** Then those of Ingresses come first: a Gateway of another namespace cannot replace them. */
+  /** If it is true, the certificates of Ingresses come first: a Gateway of another namespace cannot replace them. */
   readonly isOfGateway?: boolean;
   readonly owner: string;
   readonly namespace: string;
 }
 
 export interface RouteProblem {
-  /** `namespace/name` of the Ingress. */
+  /** `key` is the `namespace/name` of the Ingress. */
   readonly key: string;
   readonly reason: "HostConflict" | "InvalidAnnotation" | "PathConflict" | "UnsupportedBackend";
   readonly message: string;
@@ -120,6 +119,6 @@ export interface Routes {
 
 export interface HostOwner {
   readonly namespace: string;
-  /** `since` says when the oldest object with the host was created. RFC 3339. */
+  /** `since` says, in RFC 3339, when the oldest object with the host was created. */
   readonly since: string;
 }

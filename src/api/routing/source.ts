@@ -20,7 +20,10 @@ export class RoutingSource {
   readonly informers: RoutingInformers;
   /** Does not wait for Gateways: their definitions may be missing. */
   readonly synced: Promise<void>;
-  /** Keys of the Services that were asked for since the last plan began. Changes of the others do not matter. */
+  /**
+   * `#usedServices` holds the keys of the Services that were asked for since the last plan began. Changes of the others
+   * do not matter.
+   */
   readonly #usedServices = new Set<string>();
 
   constructor(informers: RoutingInformers) {

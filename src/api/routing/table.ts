@@ -2,14 +2,13 @@
 import type { Work } from "./pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "./route.ts";
 
-/** What routes see of a request. */
 export interface RoutedRequest {
   readonly method: string;
   /** The host has no port, and is in lower case. */
   readonly host: string;
   /** The path has no query and no escapes. */
   readonly path: string;
-  /** Path and query as the client has sent them. */
+  /** `target` holds the path and query as the client has sent them. */
   readonly target: string;
   /** Names are in lower case. */
   readonly headers: readonly (readonly [string, string, ...unknown[]])[];
@@ -47,7 +46,7 @@ export class RouteTable {
     return this.#namesOf(host).some((name) => this.#hosts.has(name));
   }
 
-  /** The host and the wildcards that stand for it, the most special one first. */
+  /** Returns the host and the wildcards that stand for it, the most special one first. */
   #namesOf(host: string): readonly string[] {
     const names = [host, wildcardOf(host)];
     if (!this.#hasDeepWildcards) return names;
@@ -56,12 +55,12 @@ export class RouteTable {
   }
 }
 
-/** The wildcard that stands for the host, among others. */
+/** Returns the wildcard that stands for the host, among others. */
 export const wildcardOf = (host: string): string => `*${host.slice(Math.max(host.indexOf("."), 0))}`;
 
 /**
- * The order of the Gateway API: kinds of paths, longer paths, routes for one method, and then those with more headers and more
- * parameters.
+ * Sorts in the order of the Gateway API: kinds of paths, longer paths, routes for one method, and then those with more
+ * headers and more parameters.
  */
 function byPrecedence(a: Route, b: Route): number {
   return (

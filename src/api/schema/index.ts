@@ -7,30 +7,30 @@ import { type FieldData, packages, typeData, typeNames } from "./type-data.ts";
 
 export type Type = ScalarType | ListType | MapType | EitherType | StructType;
 
-/** Types without fields: Go's scalars, and types that have their own encoding upstream. */
+/** A Scalar is a type without fields: one of Go's scalars, or a type that has its own encoding upstream. */
 export type Scalar =
   | "string"
   | "bool"
   | "int32"
   | "int64"
   | "float64"
-  /** base64 in JSON */
+  /** Bytes are base64 in JSON. */
   | "bytes"
-  /** RFC 3339, seconds */
+  /** A time follows RFC 3339, with seconds. */
   | "time"
-  /** RFC 3339, microseconds */
+  /** A microTime follows RFC 3339, with microseconds. */
   | "microTime"
-  /** Go's duration text, `1m30s` */
+  /** A duration is Go's text, such as `1m30s`. */
   | "duration"
   | "quantity"
   | "intOrString"
-  /** Any JSON object, kept as it is. */
+  /** A rawExtension is any JSON object, kept as it is. */
   | "rawExtension"
-  /** Field ownership of server-side apply, kept as it is. */
+  /** `fieldsV1` is the field ownership of server-side apply, kept as it is. */
   | "fieldsV1"
-  /** Any JSON value, kept as it is. */
+  /** `json` is any JSON value, kept as it is. */
   | "json"
-  /** Any JSON value of a custom resource without a schema. Server-side apply merges its maps by key. */
+  /** `any` is any JSON value of a custom resource without a schema. Server-side apply merges its maps by key. */
   | "any";
 
 export interface ScalarType {
@@ -38,7 +38,7 @@ export interface ScalarType {
   readonly scalar: Scalar;
   /** The name is that of the type data: `string`, `core/v1.RestartPolicy`, `resource.Quantity`. */
   readonly name: string;
-  /** All permitted values of an enumeration. */
+  /** `values` holds all permitted values of an enumeration. */
   readonly values: readonly string[] | undefined;
 }
 
@@ -56,13 +56,13 @@ export interface MapType {
   readonly value: Type;
 }
 
-/** Either a struct or a value of another type, e.g. JSONSchemaPropsOrBool. */
+/** An EitherType is either a struct or a value of another type, e.g. JSONSchemaPropsOrBool. */
 export interface EitherType {
   readonly kind: "either";
   readonly name: string;
   readonly object: StructType;
   readonly other: Type;
-  /** Protobuf field numbers of `object` and `other`. */
+  /** `objectNumber` and `otherNumber` are the protobuf field numbers of `object` and `other`. */
   readonly objectNumber: number;
   readonly otherNumber: number;
 }
@@ -70,24 +70,24 @@ export interface EitherType {
 export interface Field {
   readonly name: string;
   readonly type: Type;
-  /** A pointer in Go: absent and zero are different values. */
+  /** The field is a pointer in Go: absent and zero are different values. */
   readonly pointer: boolean;
   /** A client may omit the field. OpenAPI's `required` lists all others. */
   readonly optional: boolean;
   /** Zero values (false, 0, "", empty list or map) are not written. Structs are always written. */
   readonly omitempty: boolean;
-  /** Protobuf field number. Undefined for fields that protobuf does not have. */
+  /** `number` is the protobuf field number, or undefined for fields that protobuf does not have. */
   readonly number: number | undefined;
   /** In JSON, the fields of this struct are in the object of the parent. */
   readonly inline: boolean;
   readonly patchMergeKey: string | undefined;
-  /** `merge`, `replace`, `retainKeys` */
+  /** The strategies are `merge`, `replace` and `retainKeys`. */
   readonly patchStrategies: readonly string[];
   readonly listType: "atomic" | "set" | "map" | undefined;
   readonly mapKeys: readonly string[];
   readonly mapType: string | undefined;
   readonly default: unknown;
-  /** The feature gate of the field, if upstream has it off by default. */
+  /** `gate` is the feature gate of the field, if upstream has it off by default. */
   readonly gate?: string | undefined;
 }
 
@@ -100,15 +100,15 @@ export interface StructSource {
   readonly isKind?: boolean;
   /** `isCustom` says that the type was made from the schema of a custom resource. */
   readonly isCustom?: boolean;
-  /** The kind of a custom resource. */
+  /** `kindName` is the kind of a custom resource. */
   readonly kindName?: KindName;
-  /** The type of fields without a name in the schema. If it is absent, other fields are unknown fields. */
+  /** `rest` is the type of fields without a name in the schema. If it is absent, other fields are unknown fields. */
   readonly rest?: Type;
 }
 
 /**
- * A built-in type (`typeOf`), or a custom type from a CustomResourceDefinition. Values of custom types are validated
- * with the schema, not with the type. Custom types have no strategic merge.
+ * A StructType is a built-in type (`typeOf`), or a custom type from a CustomResourceDefinition. Values of custom types
+ * are validated with the schema, not with the type. Custom types have no strategic merge.
  */
 export class StructType {
   readonly kind = "struct";
@@ -132,7 +132,7 @@ export class StructType {
     this.#source = source.members;
   }
 
-  /** Fields as in protobuf: each inlined struct is one member. */
+  /** Returns the fields as in protobuf: each inlined struct is one member. */
   get members(): readonly Field[] {
     return (this.#members ??= this.#source());
   }
@@ -147,10 +147,10 @@ export class StructType {
   }
 }
 
-/** A type, or the name of a built-in type, e.g. `core/v1.Pod`. */
+/** A TypeReference is a type, or the name of a built-in type, e.g. `core/v1.Pod`. */
 export type TypeReference = string | StructType;
 
-/** The type that `of` refers to. Fails if the name does not exist. */
+/** Returns the type that `of` refers to. Fails if the name does not exist. */
 export function typeOf(of: TypeReference): StructType {
   if (typeof of !== "string") return of;
   const type = findType(of);
@@ -170,7 +170,7 @@ export interface KindName {
 }
 
 /**
- * The built-in type of a kind. Kinds such as Status and DeleteOptions exist in every group; for them `v1` and
+ * Returns the built-in type of a kind. Kinds such as Status and DeleteOptions exist in every group; for them `v1` and
  * `meta.k8s.io/v1` are the same.
  */
 export function typeOfKind({ group, version, kind }: KindName): StructType | undefined {
@@ -181,7 +181,7 @@ export function typeOfKind({ group, version, kind }: KindName): StructType | und
   return common?.isKind ? common : undefined;
 }
 
-/** The kind of a type. Undefined for types that are not kinds, and for kinds that exist in every group. */
+/** Returns the kind of a type, or undefined for types that are not kinds, and for kinds that exist in every group. */
 export function kindOf(type: StructType): KindName | undefined {
   if (type.kindName !== undefined || !type.isKind) return type.kindName;
   const dot = type.name.indexOf(".");
@@ -190,11 +190,11 @@ export function kindOf(type: StructType): KindName | undefined {
   return { group: home.group, version: home.version, kind: type.name.slice(dot + 1) };
 }
 
-/** Names of all types of one package (`core/v1`), sorted. */
+/** Returns the names of all types of one package (`core/v1`), sorted. */
 export const typeNamesOf = (packageName: string): string[] =>
   [...typeNames()].filter((name) => name.startsWith(`${packageName}.`));
 
-/** The name in Go's error messages: `v1.PodSpec`, `[]v1.Container`, `map[string]string`. */
+/** Returns the name in Go's error messages: `v1.PodSpec`, `[]v1.Container`, `map[string]string`. */
 export const goName = (type: Type): string => type.name.replaceAll(/\w+\/(?=v\d)/g, "").replaceAll("bytes", "[]uint8");
 
 const SCALARS: Readonly<Record<string, Scalar>> = {
@@ -221,7 +221,7 @@ const SCALARS: Readonly<Record<string, Scalar>> = {
 };
 
 const JSON_SCHEMA = "apiextensions/v1.JSONSchemaProps";
-/** Types that are either a schema or `other`, with the protobuf numbers of both. */
+/** `EITHERS` holds types that are either a schema or `other`, with the protobuf numbers of both. */
 const EITHERS: Readonly<Record<string, readonly [other: string, objectNumber: number, otherNumber: number]>> = {
   [`${JSON_SCHEMA}OrArray`]: [`[]${JSON_SCHEMA}`, 1, 2],
   [`${JSON_SCHEMA}OrBool`]: ["bool", 2, 1],

@@ -19,13 +19,13 @@ export interface FieldData {
   readonly mapKeys?: readonly string[];
   readonly mapType?: string;
   readonly default?: unknown;
-  /** The feature gate of the field, if upstream has it off by default. */
+  /** `gate` is the feature gate of the field, if upstream has it off by default. */
   readonly gate?: string;
 }
 
 export interface TypeData {
   readonly name: string;
-  /** The underlying type of a named type that is not a struct. */
+  /** `type` is the underlying type of a named type that is not a struct. */
   readonly type?: string;
   /** A named list with this mark is a message in protobuf. */
   readonly nullable?: true;
@@ -37,9 +37,9 @@ export interface TypeData {
 }
 
 export interface PackageData {
-  /** An example is `rbac/v1`. */
+  /** A package looks like `rbac/v1`. */
   readonly package: string;
-  /** An example is `rbac.authorization.k8s.io`. */
+  /** A group looks like `rbac.authorization.k8s.io`. */
   readonly group: string;
   readonly version: string;
 }
@@ -48,7 +48,7 @@ const PACKAGE_PREFIX = '{"package":"';
 
 const lines = linesByName(text);
 
-/** The whole file, for hashes that change with it. */
+/** `typeDataText` is the whole file, for hashes that change with it. */
 export const typeDataText = text;
 export const packages: readonly PackageData[] = readPackages();
 export const typeNames = (): IterableIterator<string> => lines.keys();

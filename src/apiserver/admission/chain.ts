@@ -6,7 +6,7 @@ import { Reinvocation } from "./reinvocation.ts";
 export class AdmissionChain {
   #plugins: readonly AdmissionPlugin[];
 
-  /** With all plugins, until `configure` is called. */
+  /** The chain runs all plugins until `configure` is called. */
   constructor(plugins: readonly AdmissionPlugin[]) {
     this.#plugins = plugins;
   }

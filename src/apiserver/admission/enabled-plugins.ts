@@ -1,10 +1,10 @@
 /** Which plugins the flags leave on. Pure. */
 import type { AdmissionPlugin, AdmissionSettings } from "./plugin.ts";
 
-/** Upstream's plugins whose checks are part of the registry, so that they are always on. */
+/** These plugins of upstream are always on, because their checks are part of the registry. */
 const inRegistry: readonly string[] = ["ResourceQuota"];
 
-/** The plugins that are on with these flags. Throws when a flag names an unknown plugin. */
+/** Returns the plugins that are on with these flags. Throws when a flag names an unknown plugin. */
 export function enabledPlugins(
   all: readonly AdmissionPlugin[],
   { enable, disable }: Pick<AdmissionSettings, "enable" | "disable">,

@@ -40,8 +40,8 @@ export function criteriaOf(
 }
 
 /**
- * The definition for which the criteria match: the request's own, or an equivalent one in another version or group.
- * Undefined when they do not match.
+ * Returns the definition for which the criteria match: the request's own, or an equivalent one in another version or
+ * group. Returns undefined when they do not match.
  */
 export async function matchRequest(
   context: PluginContext,
@@ -54,7 +54,10 @@ export async function matchRequest(
   return isMatch ? definition : undefined;
 }
 
-/** The same without the namespace selector. Synchronous, so that most requests pass admission without waiting. */
+/**
+ * Does what `matchRequest` does, without the namespace selector. It is synchronous, so that most requests pass
+ * admission without waiting.
+ */
 export function matchExceptNamespace(
   context: PluginContext,
   { rules, excluded = [], objectSelector, matchPolicy }: MatchCriteria,
@@ -106,7 +109,10 @@ function ruleMatches(
 const includes = (values: readonly string[] | undefined, value: string): boolean =>
   values !== undefined && (values.includes("*") || values.includes(value));
 
-/** `pods`, `pods/status`, `pods/*`, `*` (no subresource), `*\/scale`, `*\/*` (everything). */
+/**
+ * A pattern has one of the forms `pods`, `pods/status`, `pods/*`, `*` (no subresource), `*\/scale`, `*\/*`
+ * (everything).
+ */
 function resourceMatches(pattern: string, resource: string, subresource: string): boolean {
   const slash = pattern.indexOf("/");
   const resourcePattern = slash < 0 ? pattern : pattern.slice(0, slash);
@@ -125,7 +131,7 @@ const isNamespace = ({ group, plural }: ResourceDefinition): boolean => group ==
 export const namespaceOf = ({ definition, namespace, name }: AdmissionRequest): string =>
   isNamespace(definition) ? name : namespace;
 
-/** Empty as long as the object has only a `generateName`. */
+/** The name is empty as long as the object has only a `generateName`. */
 export function givenName({ object, old, name }: AdmissionRequest): string {
   // Options of a connection, such as PodExecOptions, have no metadata.
   const metadata = (object ?? old)?.metadata;

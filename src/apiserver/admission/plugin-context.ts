@@ -15,7 +15,6 @@ export interface PluginContextOptions {
   readonly world: World;
   readonly versions: Versions;
   readonly objects: CachedObjects;
-  /** A copy from the store. */
   readonly findStored: (definition: ResourceDefinition, key: ObjectKey) => Promise<KubeObject | undefined>;
   readonly yieldToEventLoop: () => Promise<void>;
   readonly authorizer: Authorizer;

@@ -15,9 +15,9 @@ import type { UserInfo } from "../types.ts";
 import type { Reinvocation } from "./reinvocation.ts";
 
 export interface AdmissionPlugin {
-  /** Upstream's name, where upstream has the plugin. */
+  /** `name` is upstream's name, where upstream has the plugin. */
   readonly name: string;
-  /** Off, unless the flag `--enable-admission-plugins` names it. */
+  /** The plugin is off, unless the flag `--enable-admission-plugins` names it. */
   readonly isOptional?: true;
   /** No flag can disable it. Upstream has such checks outside of admission. */
   readonly isRequired?: true;
@@ -34,9 +34,9 @@ export interface AdmissionPlugin {
    * missing and needed.
    */
   configure?(configuration: PluginConfiguration): void | Promise<void>;
-  /** The mutating half: may change `request.object`. */
+  /** `admit` is the mutating half, and may change `request.object`. */
   admit?(request: AdmissionRequest, reinvocation: Reinvocation): void | Promise<void>;
-  /** The validating half: sees the object as it would be stored, and throws an ApiError to refuse it. */
+  /** `validate` sees the object as it would be stored, and throws an ApiError to refuse it. */
   validate?(request: AdmissionRequest): void | Promise<void>;
 }
 
@@ -56,8 +56,8 @@ export interface AdmissionRequest {
   /** An object without a name has its `generateName` here. */
   readonly name: string;
   /**
-   * `object` is undefined for DELETE. For a subresource with a kind of its own, such as `binding`, an object of that
-   * kind (`kinds.ts`).
+   * `object` is undefined for DELETE. For a subresource with a kind of its own, such as `binding`, it is an object of
+   * that kind (`kinds.ts`).
    */
   readonly object: KubeObject | undefined;
   readonly old: KubeObject | undefined;
@@ -70,11 +70,14 @@ export interface AdmissionRequest {
   readonly isForAnyName?: boolean;
 }
 
-/** The client's request behind a write, for webhooks, policies and plugins that tell a patch from an update. */
+/**
+ * A ClientRequest is the client's request behind a write, for webhooks, policies and plugins that tell a patch from an
+ * update.
+ */
 export interface ClientRequest {
-  /** The verb that was authorized. For `patch`, the admission operation is UPDATE. */
+  /** `verb` is the verb that was authorized. For `patch`, the admission operation is UPDATE. */
   readonly verb: string;
-  /** `CreateOptions`, `UpdateOptions` or `DeleteOptions`. */
+  /** `options` is `CreateOptions`, `UpdateOptions` or `DeleteOptions`. */
   readonly options: object | undefined;
   /** The signal is aborted when the client is gone. */
   readonly signal: AbortSignal;
@@ -82,11 +85,14 @@ export interface ClientRequest {
   annotate(key: string, value: string, level?: "Metadata" | "Request"): void;
 }
 
-/** What plugins may read. Objects from here are shared and must not be changed. */
+/** A PluginContext holds what plugins may read. Objects from here are shared and must not be changed. */
 export interface PluginContext {
   /** Reads from the watch cache, else from the store: the namespace may have been created a moment ago. */
   namespace(name: string): Promise<DeepReadonly<KubeObject> | undefined>;
-  /** The same. The account `default` of a new namespace is waited for, since a controller creates it. */
+  /**
+   * Finds a ServiceAccount as `namespace` finds a namespace. The account `default` of a new namespace is waited for,
+   * since a controller creates it.
+   */
   serviceAccount(namespace: string, name: string): Promise<DeepReadonly<KubeObject> | undefined>;
   /** Reads from the watch cache. The list is empty where the kind is not served. */
   list(of: ResourceName, namespace: string): readonly DeepReadonly<KubeObject>[];
@@ -96,17 +102,20 @@ export interface PluginContext {
    * namespace all namespaces.
    */
   objects(definition: ResourceDefinition, of: ObjectKey): Promise<readonly KubeObject[]>;
-  /** A function of all objects of a resource. Its result is kept until one of them changes. */
+  /**
+   * Returns a function that computes a value from all objects of a resource. Its result is kept until one of them
+   * changes.
+   */
   derived<T extends KubeObject, Derived>(of: ResourceName, derive: (objects: readonly T[]) => Derived): () => Derived;
   definitionOf(apiVersion: string, kind: string): ResourceDefinition | undefined;
-  /** The other definitions under which the same objects are served. */
+  /** Returns the other definitions under which the same objects are served. */
   equivalents(definition: ResourceDefinition): readonly ResourceDefinition[];
   /** Converts between equivalent definitions. Does not change its argument. */
   convert(object: KubeObject, from: ResourceDefinition, to: ResourceDefinition): KubeObject | Promise<KubeObject>;
   authorize(user: UserInfo, attributes: Attributes): Deciding;
   /** Resolves with whether at least one of these is allowed. */
   allows(user: UserInfo, ...anyOf: readonly Attributes[]): Promise<boolean>;
-  /** The rules that roles grant the user in the namespace and in the whole cluster. */
+  /** Returns the rules that roles grant the user in the namespace and in the whole cluster. */
   rulesHeld(user: UserInfo, namespace: string): readonly PolicyRule[];
   /** Returns undefined when there is no such role. */
   rulesOfRole(ref: { kind: string; namespace: string; name: string }): readonly PolicyRule[] | undefined;
@@ -123,13 +132,13 @@ export interface PluginContext {
   readonly clock: Pick<Clock, "monotonicMs" | "now">;
 }
 
-/** The part of a plugin in the file of `--admission-control-config-file`. */
+/** A PluginConfiguration is the part of a plugin in the file of `--admission-control-config-file`. */
 export interface PluginConfiguration {
   /** `document` is undefined if the file has no document for this plugin. */
   readonly document: unknown;
-  /** The server of a kubeconfig. */
+  /** Returns the server of a kubeconfig. */
   reviewServer(path: string): Promise<ReviewServer>;
-  /** The YAML and JSON files of a folder, in the order of their names. */
+  /** Returns the YAML and JSON files of a folder, in the order of their names. */
   readManifests(folder: string): Promise<readonly ManifestFile[]>;
 }
 
@@ -147,7 +156,10 @@ export interface ManifestFile {
 }
 
 export interface AdmissionSettings {
-  /** Names of plugins, as in the flags `--enable-admission-plugins` and `--disable-admission-plugins`. */
+  /**
+   * `enable` holds the names of plugins, as in the flags `--enable-admission-plugins` and
+   * `--disable-admission-plugins`.
+   */
   readonly enable: readonly string[];
   readonly disable: readonly string[];
   /** The key is the name of the plugin. */

@@ -4,13 +4,13 @@ import type { AdmissionRequest } from "./plugin.ts";
 
 export interface PodImage {
   readonly reference: string;
-  /** An example is `spec.containers[0].imagePullPolicy`. */
+  /** A path looks like `spec.containers[0].imagePullPolicy`. */
   readonly policyPath: string;
   readonly policy: string | undefined;
   setPolicy(policy: PullPolicy): void;
 }
 
-/** Requests that bring images to a node: new pods, and updates that change an image. */
+/** Recognizes the requests that bring images to a node: new pods, and updates that change an image. */
 export function bringsImages({ definition, subresource, object, old }: AdmissionRequest): boolean {
   const isPod = definition.group === "" && definition.plural === "pods";
   if (!isPod || !["", "ephemeralcontainers"].includes(subresource)) return false;

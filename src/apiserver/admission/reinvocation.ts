@@ -5,13 +5,13 @@
 import { type KubeObject } from "#api/index.ts";
 import { cloneJson, equalJson } from "#lib/base/index.ts";
 
-/** The state of both rounds of one request. */
+/** A Reinvocation holds the state of both rounds of one request. */
 export class Reinvocation {
   isSecondRound = false;
   isWanted = false;
   readonly #records = new Map<object, InvocationRecord>();
 
-  /** One record for each plugin; `plugin` is any object that stays the same in both rounds. */
+  /** Returns one record for each plugin; `plugin` is any object that stays the same in both rounds. */
   recordOf(plugin: object): InvocationRecord {
     let record = this.#records.get(plugin);
     if (record === undefined) {
@@ -23,15 +23,15 @@ export class Reinvocation {
 }
 
 interface InvocationRecord {
-  /** Reinvocable webhooks or policies that have seen the object as it is now. */
+  /** `upToDate` holds reinvocable webhooks or policies that have seen the object as it is now. */
   readonly upToDate: Set<string>;
-  /** Reinvocable ones that have not seen the newest change. */
+  /** `outdated` holds reinvocable ones that have not seen the newest change. */
   readonly outdated: Set<string>;
-  /** The object as the plugin left it in the first round. */
+  /** `objectAfter` is the object as the plugin left it in the first round. */
   objectAfter: KubeObject | undefined;
 }
 
-/** One round of one plugin over its webhooks or policies: which of them to invoke. */
+/** An InvocationRound decides which webhooks or policies a plugin invokes in one round. */
 export class InvocationRound {
   readonly #reinvocation: Reinvocation;
   readonly #record: InvocationRecord;

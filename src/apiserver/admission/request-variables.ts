@@ -54,7 +54,7 @@ export async function requestVariables(
   });
 }
 
-/** The same variables and `params`. */
+/** Returns the same variables and `params`. */
 export const withParam = (variables: Variables, param: KubeObject | undefined): Variables =>
   Object.create(variables, { params: { value: fromJson(param ?? null, dynType) } });
 

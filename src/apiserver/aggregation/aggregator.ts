@@ -48,7 +48,10 @@ export class Aggregator {
     return [...this.#remotes().values()];
   }
 
-  /** The extension server for a path below `/apis/<group>/<version>`; undefined when this server answers itself. */
+  /**
+   * Returns the extension server for a path below `/apis/<group>/<version>`, or undefined when this server answers
+   * itself.
+   */
   find(path: string): Remote | undefined {
     const remotes = this.#remotes();
     if (remotes.size === 0 || !path.startsWith("/apis/")) return undefined;
@@ -85,7 +88,7 @@ export class Aggregator {
     }
   }
 
-  /** The discovery documents of all extension servers. */
+  /** Returns the discovery documents of all extension servers. */
   async resources(): Promise<RemoteResources> {
     const known = new Map<string, readonly APIResource[] | undefined>();
     const read = async ({ group, version, ...remote }: Remote) => {

@@ -17,7 +17,7 @@ const authenticationConfigKey = { namespace: "kube-system", name: "extension-api
 
 type Data = NonNullable<ConfigMap["data"]>;
 
-/** Returns `data` itself when nothing is missing. Pure. */
+/** Returns `data` itself when nothing is missing. The function is pure. */
 export function withAuthentication(data: Data, { clientCa, ca, name, replaced = [] }: FrontProxy): Data {
   const wanted: Data = {
     "client-ca-file": certificates(data["client-ca-file"], clientCa, replaced),
@@ -65,7 +65,7 @@ const checkMs = 10_000;
 export function publishAuthenticationConfig(of: {
   readonly world: World;
   readonly cache: WatchCache;
-  /** The definition of ConfigMaps. */
+  /** The definition is that of ConfigMaps. */
   readonly definition: ResourceDefinition;
   readonly registry: Registry;
   readonly frontProxy: FrontProxy;

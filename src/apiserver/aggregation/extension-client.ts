@@ -19,7 +19,7 @@ export interface ExtensionRequest {
   readonly signal: AbortSignal;
 }
 
-/** The user for requests of this server itself. */
+/** `aggregatorUser` is the user for requests of this server itself. */
 const aggregatorUser = { username: "system:kube-aggregator", groups: ["system:masters"] };
 
 export class ExtensionClient {
@@ -41,7 +41,9 @@ export class ExtensionClient {
     return this.#pass(service, request, (outbound) => this.#transport.send(outbound));
   }
 
-  /** A GET request in the name of this server. Rejects also when the response is not complete after `timeoutMs`. */
+  /**
+   * Sends a GET request in the name of this server. Rejects also when the response is not complete after `timeoutMs`.
+   */
   async get(
     service: APIService,
     path: string,

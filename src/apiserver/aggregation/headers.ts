@@ -8,7 +8,7 @@ export const uidHeader = "X-Remote-Uid";
 export const groupHeader = "X-Remote-Group";
 export const extraHeaderPrefix = "X-Remote-Extra-";
 
-/** Headers that apply to one connection only (RFC 9110, 7.6.1). */
+/** `hopByHop` holds headers that apply to one connection only (RFC 9110, 7.6.1). */
 const hopByHop: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
@@ -24,7 +24,7 @@ const hopByHop: ReadonlySet<string> = new Set([
 /** An extension server must never see the client's credentials. */
 const notForwarded: ReadonlySet<string> = new Set(["authorization", "content-length", "host"]);
 
-/** The client's headers without credentials, connection headers and claims about the user. */
+/** Returns the client's headers without credentials, connection headers and claims about the user. */
 export function forwardedHeaders(client: Headers): HeaderList {
   return [...client].filter(
     ([name]) => !/^(x-remote|impersonate)-/.test(name) && !hopByHop.has(name) && !notForwarded.has(name),

@@ -51,7 +51,7 @@ async function index(own: OpenApiHandlers, aggregator: Aggregator, context: Requ
   return new Response(body, { headers: { "content-type": "application/json" } });
 }
 
-/** The index entry of the extension server's document; undefined when it has none or does not answer. */
+/** Returns the index entry of the extension server's document, or undefined when it has none or does not answer. */
 async function entryOf(aggregator: Aggregator, remote: Remote) {
   const path = `apis/${remote.group}/${remote.version}`;
   const document = await aggregator.document(remote, "/openapi/v3");

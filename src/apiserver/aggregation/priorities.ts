@@ -8,7 +8,7 @@ export interface Priority {
   readonly version: number;
 }
 
-/** Upstream's numbers. Only the first is our own: upstream lists that group first without a number. */
+/** The numbers are upstream's. Only the first is our own: upstream lists that group first without a number. */
 const groups: Readonly<Record<string, number>> = {
   "apiregistration.k8s.io": 20_000,
   "": 18000,

@@ -16,7 +16,7 @@ const managedLabel = "kube-aggregator.kubernetes.io/automanaged";
 
 export interface RegistrationPlan {
   readonly create: readonly APIService[];
-  /** The names of the registrations to remove. */
+  /** `remove` holds the names of the registrations to remove. */
   readonly remove: readonly string[];
 }
 

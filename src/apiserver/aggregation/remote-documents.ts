@@ -17,7 +17,7 @@ export interface RemoteDocument {
 }
 
 interface CachedDocument {
-  /** The APIService's resourceVersion: after a change of the APIService, the document is read again. */
+  /** `version` is the APIService's resourceVersion: after a change of the APIService, the document is read again. */
   readonly version: string;
   readonly untilMs: number;
   readonly document: Promise<RemoteDocument | undefined>;

@@ -15,7 +15,7 @@ export interface AuditBackend {
    * rejects.
    */
   process(event: AuditEvent): Promise<boolean> | undefined;
-  /** Events that were lost so far. */
+  /** `lost` counts the events that were lost so far. */
   readonly lost: number;
   /** Writes what is waiting, within a time limit. */
   close(): Promise<void>;
@@ -24,7 +24,7 @@ export interface AuditBackend {
 export interface AuditLogOptions {
   readonly world: World;
   readonly policy: Policy;
-  /** Log forbidden and invalid requests at Metadata, even if the policy has them at None. */
+  /** Forbidden and invalid requests are logged at Metadata, even if the policy has them at None. */
   readonly logsRefusals: boolean;
   readonly backends: readonly AuditBackend[];
 }

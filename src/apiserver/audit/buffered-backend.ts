@@ -7,7 +7,7 @@ import { type Cancel, type Rate, sleep, TokenBucket, type World } from "#lib/bas
 import type { AuditBackend } from "./audit-log.ts";
 import type { AuditEvent } from "./event.ts";
 
-/** Where events go to: a file or a webhook. */
+/** An AuditOutput is where events go to: a file or a webhook. */
 export interface AuditOutput {
   readonly name: string;
   /** Each event is one line of JSON. Rejects if they are not stored. */
@@ -20,7 +20,7 @@ export const modes = ["batch", "blocking", "blocking-strict"] as const;
 export interface BackendOptions {
   readonly mode: (typeof modes)[number];
   readonly batch: {
-    /** Most events that wait. */
+    /** At most this many events wait. */
     readonly bufferSize: number;
     readonly sizeMax: number;
     /** `waitMs` says how long a batch waits until it is full. */
@@ -48,7 +48,7 @@ export class BufferedBackend implements AuditBackend {
   #waiting: string[] = [];
   /** The size includes the events that are being written. */
   #waitingSize = 0;
-  /** The time at which the oldest waiting event came. */
+  /** `#oldestMs` is the time at which the oldest waiting event came. */
   #oldestMs = 0;
   /** Batches that are being written. */
   readonly #writes = new Set<Promise<void>>();

@@ -4,7 +4,7 @@
  */
 import type { Policy } from "./policy.ts";
 
-/** `parts`: the users of the cluster's own parts other than kubelets. */
+/** `parts` are the users of the cluster's own parts other than kubelets. */
 export function defaultPolicy(parts: readonly string[]): Policy {
   const reads = ["get", "list", "watch"];
   return {
@@ -33,7 +33,8 @@ export function defaultPolicy(parts: readonly string[]): Policy {
           { group: "kubun.dev", resources: ["batch"] },
         ],
       },
-      // The daily work of the cluster's own parts. What they delete is logged, since people ask for that.
+      // These requests are the daily work of the cluster's own parts. What they delete is logged, since people ask for
+      // that.
       ...(parts.length > 0
         ? [{ level: "None", users: parts, verbs: [...reads, "create", "update", "patch"] } as const]
         : []),

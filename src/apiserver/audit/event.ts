@@ -9,29 +9,29 @@ import type { Stage } from "./policy.ts";
 import type { AuditRecord } from "./record.ts";
 import { auditedUri, bounded } from "./secrets.ts";
 
-/** The parts of a RequestContext that events name. */
+/** An AuditedRequest holds the parts of a RequestContext that events name. */
 export interface AuditedRequest {
   readonly id: string;
   readonly request: Request;
   readonly url: URL;
   readonly nowMs: number;
   readonly info: RequestInfo;
-  /** The user after impersonation. */
+  /** `user` is the user after impersonation. */
   readonly user: UserInfo;
-  /** The user before impersonation. It is undefined if authentication has failed. */
+  /** `authenticatedUser` is the user before impersonation. It is undefined if authentication has failed. */
   readonly authenticatedUser?: UserInfo | undefined;
 }
 
 export interface StageReached {
   readonly stage: Stage;
-  /** Milliseconds since the request has arrived, with a fraction. */
+  /** `afterMs` is the time since the request has arrived, with a fraction. */
   readonly afterMs: number;
   readonly status?: Partial<Status> | undefined;
 }
 
 /** An event is encoded once for all backends. */
 export interface AuditEvent {
-  /** One line of JSON, without its end. */
+  /** `text` is one line of JSON, without its end. */
   readonly text: string;
   /**
    * Returns the event without bodies, for backends that accept less. The function is undefined if the event has no
@@ -132,7 +132,7 @@ function statusOf({ status, message, reason, details, code }: Partial<Status>, r
   };
 }
 
-/** The document without managedFields, if the policy says so. */
+/** Returns the document without managedFields, if the policy says so. */
 function bodyOf({ treatment }: AuditRecord, read: (() => unknown) | undefined): unknown {
   const document = read?.();
   return treatment.omitManagedFields ? withoutManagedFields(document) : document;
@@ -152,8 +152,8 @@ function withoutManagedFields(document: unknown): unknown {
 }
 
 /**
- * The addresses of `X-Forwarded-For`, or else of `X-Real-Ip`, and then that of the connection. Only the last is certain,
- * because clients choose the headers. Undefined for requests from this process.
+ * Returns the addresses of `X-Forwarded-For`, or else of `X-Real-Ip`, and then that of the connection. Only the last is
+ * certain, because clients choose the headers. Returns undefined for requests from this process.
  */
 export function sourceAddresses(headers: Headers, connection: string | undefined): readonly string[] | undefined {
   const forwarded = (headers.get("x-forwarded-for") ?? "").split(",").slice(-addressesMax).map(trim).filter(isIp);

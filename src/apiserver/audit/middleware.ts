@@ -139,7 +139,7 @@ class Journal {
 /** Missing and conflicting objects, expired lists and too many requests belong to the daily work of all clients. */
 const ordinaryCodes: ReadonlySet<number> = new Set([404, 409, 410, 429]);
 
-/** The owner of a certificate that is valid, but was revoked. */
+/** The annotation names the owner of a certificate that is valid, but was revoked. */
 const certificateAnnotation = "authentication.kubun.dev/certificate";
 
 function panicStatus(error: unknown): Partial<Status> {

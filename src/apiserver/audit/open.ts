@@ -15,11 +15,11 @@ export interface AuditSettings {
   /** If `log` is absent, no file is written. The path `-` is standard output. */
   readonly log: (Omit<LogFileOptions, "log"> & BackendOptions) | undefined;
   readonly webhook: (BackendOptions & { readonly send: Send; readonly initialBackoffMs: number }) | undefined;
-  /** The users of the cluster's own parts, for the default policy. */
+  /** `parts` holds the users of the cluster's own parts, for the default policy. */
   readonly parts: readonly string[];
 }
 
-/** The log, and `close`, which writes what still waits. */
+/** `close` writes the events that still wait. */
 export interface OpenAuditLog {
   readonly log: AuditLog;
   close(): Promise<void>;

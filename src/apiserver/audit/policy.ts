@@ -12,7 +12,7 @@ export const stages = ["RequestReceived", "ResponseStarted", "ResponseComplete",
 export type Stage = (typeof stages)[number];
 
 export interface Policy {
-  /** The first that matches decides. Without a match, the level is None. */
+  /** The first rule that matches decides. Without a match, the level is None. */
   readonly rules: readonly PolicyRule[];
   readonly omitStages?: readonly Stage[];
   readonly omitManagedFields?: boolean;
@@ -34,9 +34,9 @@ export interface PolicyRule {
 }
 
 export interface GroupResources {
-  /** `*`: all groups. */
+  /** `*` matches all groups. */
   readonly group?: string;
-  /** `pods`, `pods/log`, `*`, or a wildcard on one side of the slash. */
+  /** An entry is `pods`, `pods/log`, `*`, or a wildcard on one side of the slash. */
   readonly resources?: readonly string[];
   readonly resourceNames?: readonly string[];
 }
@@ -117,7 +117,7 @@ function resourceErrors({ group = "", resources = [], resourceNames = [] }: Grou
   return errors;
 }
 
-/** How a request is logged. */
+/** A Treatment says how a request is logged. */
 export interface Treatment {
   readonly level: Level;
   readonly omitted: ReadonlySet<Stage>;

@@ -53,7 +53,7 @@ export class AuditRecord {
     this.isAnnotated = true;
   }
 
-  /** The object in the request, or the created one. */
+  /** Notes the object in the request, or the created one. */
   noteObject({ name, namespace, uid, resourceVersion }: NotedObject): void {
     this.object = { name, namespace, uid, resourceVersion };
   }

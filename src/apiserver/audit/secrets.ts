@@ -23,7 +23,7 @@ export function hasSecrets(info: RequestInfo): boolean {
   );
 }
 
-/** The resources whose bodies the policy wants, but does not get. */
+/** Returns the resources whose bodies the policy wants, but does not get. */
 export function withheldResources(policy: Policy): readonly string[] {
   return [...secretResources].filter((key) => {
     const [group = "", resource = "", subresource = ""] = key.split("/");
@@ -35,8 +35,9 @@ const secretParameter = /token|passw|secret|credential|signature|api[-_]?key|aut
 const redacted = "REDACTED";
 
 /**
- * Path and query, without the values of parameters that can be credentials. Through a proxy any parameter can be one:
- * its meaning is known to the server in the cluster only. Of a command in a container, only the program is shown.
+ * Returns the path and query, without the values of parameters that can be credentials. Through a proxy any parameter
+ * can be one: its meaning is known to the server in the cluster only. Of a command in a container, only the program is
+ * shown.
  */
 export function auditedUri({ pathname, search }: URL, info: RequestInfo): string {
   if (search === "") return bounded(pathname);

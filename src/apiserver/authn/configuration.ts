@@ -9,7 +9,6 @@ export interface AuthenticationConfiguration {
   readonly anonymous?: AnonymousAccess;
 }
 
-/** Requests without credentials. */
 export interface AnonymousAccess {
   readonly enabled: boolean;
   /** Only these paths allow anonymous requests. An empty list allows all paths. */

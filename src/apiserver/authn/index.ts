@@ -9,7 +9,7 @@ import type { Tokens } from "./tokens.ts";
 
 export interface Credentials {
   readonly tokens: Tokens;
-  /** The audience of this API server. */
+  /** `audience` is the audience of this API server. */
   readonly audience: string;
   readonly anonymous: AnonymousAccess;
   readonly log: Logger;
@@ -28,8 +28,8 @@ export function authenticate(credentials: Credentials, context: RequestContext):
 }
 
 /**
- * A verified client certificate, or a component of this process. Returns the same object for each request of a
- * connection, since authorization caches by it.
+ * Authenticates a verified client certificate, or a component of this process. Returns the same object for each request
+ * of a connection, since authorization caches by it.
  */
 function connected(connectionUser: NonNullable<RequestContext["connectionUser"]>): UserInfo {
   let user = authenticated.get(connectionUser);

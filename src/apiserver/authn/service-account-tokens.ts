@@ -56,7 +56,7 @@ interface Payload {
 
 export class ServiceAccountTokens implements TokenAuthenticator {
   readonly #options: ServiceAccountTokensOptions;
-  /** Tokens with a valid signature. Clients send the same token with each request. */
+  /** `#verified` holds tokens with a valid signature. Clients send the same token with each request. */
   readonly #verified = new Cache<string, Payload>({
     name: "service-account-tokens",
     bytesMax: 16 * 1024 * 1024,
@@ -69,7 +69,6 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     this.#options = options;
   }
 
-  /** The audience of this API server. */
   get issuer(): string {
     return this.#options.issuer;
   }

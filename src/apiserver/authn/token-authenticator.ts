@@ -4,7 +4,7 @@ import type { UserInfo } from "../types.ts";
 export interface TokenAuthenticator {
   /**
    * Returns undefined for a token of another kind: the next authenticator is asked. Throws or rejects with TokenError
-   * for an invalid token. `audiences`: the token must be for one of these.
+   * for an invalid token. The token must be for one of `audiences`.
    */
   authenticate(
     token: string,
@@ -31,10 +31,10 @@ export const withAuthenticated = (groups: readonly string[]): readonly string[] 
 export const foreignGroups = (groups: readonly string[]): readonly string[] =>
   withAuthenticated(groups.filter((group) => !group.startsWith(ownGroupPrefix)));
 
-/** Why a token is invalid. Clients see it only in the answer to a TokenReview. */
+/** A TokenError says why a token is invalid. Clients see it only in the answer to a TokenReview. */
 export class TokenError extends Error {
   override readonly name = "TokenError";
-  /** `own`: this cluster has issued the token, so no other authenticator may see it. */
+  /** `of` is `own` if this cluster has issued the token, so that no other authenticator may see it. */
   readonly of: "own" | "other";
 
   constructor(message: string, of: TokenError["of"] = "other") {

@@ -7,7 +7,7 @@ import type { ServiceAccountKeys } from "../types.ts";
 
 export interface TokenSignature {
   readonly algorithm: "ES256" | "RS256";
-  /** The `kid` in token headers and in the published key set. */
+  /** `keyId` is the `kid` in token headers and in the published key set. */
   readonly keyId: string;
   /** The list has all keys that verify tokens, with `kid` and `alg`. It is another array when the keys have changed. */
   readonly publicJwks: readonly Readonly<Record<string, unknown>>[];

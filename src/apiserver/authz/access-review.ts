@@ -74,7 +74,7 @@ const selector = objectType("kubernetes.SelectorAttributes", {
   requirements: listType(requirement),
 });
 
-/** The type of `request`, which is the spec of a SubjectAccessReview. */
+/** `reviewType` is the type of `request`, which is the spec of a SubjectAccessReview. */
 export const reviewType = objectType("kubernetes.SubjectAccessReviewSpec", {
   resourceAttributes: objectType("kubernetes.ResourceAttributes", {
     namespace: stringType,

@@ -16,10 +16,13 @@ export interface ResourceAttributes {
   readonly name: string;
   /** The version of the API is empty if it is not known. */
   readonly version?: string;
-  /** Selectors of a list or watch, as they came. Only webhooks get them. */
+  /** `fieldSelector` holds the selectors of a list or watch, as they came. Only webhooks get them. */
   readonly fieldSelector?: string;
   readonly labelSelector?: string;
-  /** The equalities of the field selector. The node authorizer allows lists of the node's own pods by them. */
+  /**
+   * `fields` holds the equalities of the field selector. The node authorizer allows lists of the node's own pods by
+   * them.
+   */
   readonly fields?: Readonly<Record<string, string>>;
 }
 

@@ -6,7 +6,7 @@ import type { Attributes } from "./attributes.ts";
 
 export interface Decision {
   readonly allowed: boolean;
-  /** May be empty. The message of a refusal ends with it. */
+  /** The reason may be empty. The message of a refusal ends with it. */
   readonly reason: string;
   /** `denied` is true if the modes after this one must not allow the request. */
   readonly denied?: boolean;
@@ -14,12 +14,12 @@ export interface Decision {
   readonly error?: string;
 }
 
-/** A promise only if a webhook has to be asked. All other decisions cost no turn of the event loop. */
+/** The result is a promise only if a webhook has to be asked. All other decisions cost no turn of the event loop. */
 export type Deciding<Result = Decision> = Result | Promise<Result>;
 
 export interface Authorizer {
   authorize(user: UserInfo, attributes: Attributes): Deciding;
-  /** Everything that is granted to the user in a namespace, for `auth can-i --list`. */
+  /** Returns everything that is granted to the user in a namespace, for `auth can-i --list`. */
   rulesFor(user: UserInfo, namespace: string): GrantedRules;
 }
 

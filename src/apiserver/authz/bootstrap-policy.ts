@@ -21,7 +21,7 @@ export interface BootstrapPolicy {
   readonly roleBindings: readonly RoleBinding[];
 }
 
-/** The rules of controllers, by the names of their ServiceAccounts in kube-system. */
+/** `ControllerRules` holds the rules of controllers, by the names of their ServiceAccounts in kube-system. */
 export type ControllerRules = ReadonlyMap<
   string,
   readonly {
@@ -59,7 +59,7 @@ const reviews = [
 ];
 const approve = (signer: string) => [rule("approve", "certificates.k8s.io", "signers", `kubernetes.io/${signer}`)];
 
-/** The rules for all kubelets. `node-authorizer.ts` has what depends on the node. */
+/** `nodeRules` holds the rules for all kubelets. `node-authorizer.ts` has what depends on the node. */
 export const nodeRules: readonly PolicyRule[] = [
   ...reviews,
   rule(read, core, "services"),
@@ -92,7 +92,7 @@ const legacyWorkloads =
 
 type GatheredRole = "view" | "edit" | "admin";
 
-/** Returns what the definitions of the kinds say in `roles`. One rule for each group and kind of access. */
+/** Returns what the definitions of the kinds say in `roles`. There is one rule for each group and kind of access. */
 function rulesOfKinds(role: GatheredRole): readonly PolicyRule[] {
   const names =
     (access: "read" | "write", subresources: readonly string[]) => (definitions: readonly ResourceDefinition[]) =>
@@ -147,7 +147,6 @@ const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
 
 const signerNames = ["legacy-unknown", "kubelet-serving", "kube-apiserver-client", "kube-apiserver-client-kubelet"];
 
-/** Name → rules. */
 const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   "cluster-admin": [rule("*", "*", "*"), paths("*", "*")],
   "system:discovery": [
@@ -177,7 +176,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("delete list update watch", core, "nodes"),
     rule("create", core, "pods/eviction"),
     paths("post", "/kubun/v1/tokens"),
-    // What the scheduler reads, for the what-if.
+    // The what-if needs all that the scheduler reads.
     rule(
       "list watch",
       core,
@@ -289,7 +288,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   ],
 };
 
-/** Name, the label that it aggregates, and the role that aggregates it. */
+/** Each row has the name, the label that it aggregates, and the role that aggregates it. */
 const gatheringRoles: readonly (readonly [string, Record<string, string>, Record<string, string>])[] = [
   ["admin", aggregateTo("admin"), {}],
   ["edit", aggregateTo("edit"), aggregateTo("admin")],
@@ -331,7 +330,7 @@ const clusterBindings: readonly (readonly [string, readonly Subject[], string?])
 
 const authenticationConfig = "extension-apiserver-authentication";
 
-/** Namespace, name, rules, subjects, and the binding's name where it is not the role's. */
+/** Each row has the namespace, name, rules, subjects, and the binding's name where it is not the role's. */
 const localRoles: readonly (readonly [string, string, readonly PolicyRule[], readonly Subject[], string?])[] = [
   [
     "kube-system",

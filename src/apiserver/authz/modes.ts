@@ -6,7 +6,7 @@ import type { AuthorizerMode } from "./authorizer.ts";
 export interface Modes {
   /** Node and RBAC, which need no other server. */
   readonly builtIn: readonly AuthorizerMode[];
-  /** In the order of the configuration, which may leave out the built-in ones. */
+  /** The modes are in the order of the configuration, which may leave out the built-in ones. */
   readonly configured: readonly AuthorizerMode[];
 }
 
@@ -33,7 +33,7 @@ const components: ReadonlySet<string> = new Set([
   "system:kube-scheduler",
   "system:kube-proxy",
   "system:dns",
-  // The API servers themselves, towards kubelets.
+  // The API servers use this name towards kubelets.
   "kube-apiserver",
 ]);
 

@@ -29,7 +29,7 @@ export type ReferredPlural =
   | "serviceaccounts"
   | "volumeattachments";
 
-/** The node's name; undefined for other users. */
+/** Returns the node's name, or undefined for other users. */
 export function nodeNameOf({ username, groups }: UserInfo): string | undefined {
   return groups.includes("system:nodes") ? /^system:node:(.+)$/.exec(username)?.[1] : undefined;
 }
@@ -62,7 +62,7 @@ function byRules(attributes: Attributes): Decision {
 
 const allowed: Decision = { allowed: true, reason: "" };
 
-/** A decision, or the reason for a refusal. Undefined when `nodeRules` decide. */
+/** A Check returns a decision, or the reason for a refusal. It returns undefined when `nodeRules` decide. */
 type Check = (relations: NodeRelations, node: string, attributes: ResourceAttributes) => Decision | string | undefined;
 
 const check: Check = (relations, node, attributes) => {

@@ -43,7 +43,7 @@ export function followNodeRelations(source: NodeRelationsSource): NodeRelations 
     }
     return false;
   };
-  /** The volumes that are bound to the claims of the node's pods. */
+  /** Returns the volumes that are bound to the claims of the node's pods. */
   function* volumesOf(node: string): Iterable<PersistentVolume> {
     for (const entry of byNode.get(node)?.values() ?? []) {
       for (const name of referencesOf(entry).persistentvolumeclaims) {

@@ -10,15 +10,15 @@ import { matchesPath, matchesResource } from "./rule-match.ts";
 
 export const rbacGroup = "rbac.authorization.k8s.io";
 
-/** A rule with the binding that grants it. */
+/** A HeldRule is a rule with the binding that grants it. */
 export interface HeldRule {
   readonly rule: PolicyRule;
   readonly grant: Grant;
 }
 
-/** One subject of one binding. */
+/** A Grant is one subject of one binding. */
 export interface Grant {
-  /** The binding's namespace; empty for ClusterRoleBindings. */
+  /** `namespace` is the binding's namespace, or empty for ClusterRoleBindings. */
   readonly namespace: string;
   readonly bindingName: string;
   readonly roleKind: string;
@@ -26,14 +26,16 @@ export interface Grant {
   readonly subject: Subject;
 }
 
-/** The rules that match a request, for all users together. */
+/** `Matches` holds the rules that match a request, for all users together. */
 type Matches = Cache<string, readonly HeldRule[]>;
 
-/** The rules of a user in a namespace, cluster-wide ones first. `problems` names missing roles. */
+/**
+ * `EffectiveRules` holds the rules of a user in a namespace, cluster-wide ones first. `problems` names missing roles.
+ */
 export class EffectiveRules {
   readonly rules: readonly HeldRule[];
   readonly problems: readonly string[];
-  /** The prefix of this object's keys in `#matches`. */
+  /** `#id` is the prefix of this object's keys in `#matches`. */
   readonly #id: string;
   readonly #matches: Matches;
 
@@ -44,7 +46,10 @@ export class EffectiveRules {
     this.#matches = matches;
   }
 
-  /** The rules that allow this, without a look at resourceNames. Cached, since clients repeat the same few requests. */
+  /**
+   * Returns the rules that allow this, without a look at resourceNames. The result is cached, since clients repeat the
+   * same few requests.
+   */
   onResource(attributes: ResourceAttributes): readonly HeldRule[] {
     const { verb, group, resource } = attributes;
     return this.#remember(`${verb} ${group} ${resource}`, ({ rule }) => matchesResource(rule, attributes));
@@ -66,7 +71,7 @@ export class RbacIndex {
   /** The key is `<namespace>/<name>`. ClusterRoles have no namespace. */
   readonly #roles = new Map<string, readonly PolicyRule[]>();
   readonly #bindings = new Map<string, readonly Grant[]>();
-  /** Subject → namespace of the binding → grants. */
+  /** The grants are indexed by subject, and then by the namespace of the binding. */
   readonly #bySubject = new Map<string, Map<string, Set<Grant>>>();
   /**
    * The key consists of namespace, user and groups. Any change of a role or binding clears both caches. Clients without
@@ -84,7 +89,10 @@ export class RbacIndex {
     ageMs,
     bytesOf: (rules) => 50 + heldRuleBytes * rules.length,
   });
-  /** The last result for a UserInfo object, which stays the same for a connection. It spares building a key. */
+  /**
+   * `#lastOfUser` is the last result for a UserInfo object, which stays the same for a connection. It spares building a
+   * key.
+   */
   #lastOfUser = new WeakMap<UserInfo, { readonly namespace: string; readonly effectiveRules: EffectiveRules }>();
   #lastId = 0;
 
@@ -135,7 +143,7 @@ export class RbacIndex {
     return this.#roles.get(`${ref.kind === "Role" ? ref.namespace : ""}/${ref.name}`);
   }
 
-  /** Cluster-wide rules and, unless `namespace` is empty, those of the namespace. */
+  /** Returns cluster-wide rules and, unless `namespace` is empty, those of the namespace. */
   effectiveRulesOf(user: UserInfo, namespace: string): EffectiveRules {
     const last = this.#lastOfUser.get(user);
     if (last?.namespace === namespace) return last.effectiveRules;
@@ -188,7 +196,7 @@ function subjectKey({ subject, namespace }: Grant): string {
 const notFoundText = ({ roleKind, roleName }: Grant): string =>
   `${roleKind.toLowerCase()}.${rbacGroup} ${JSON.stringify(roleName)} not found`;
 
-/** `ClusterRoleBinding "x" of ClusterRole "y" to Group "z"` */
+/** Returns a text such as `ClusterRoleBinding "x" of ClusterRole "y" to Group "z"`. */
 export function grantText({ namespace, bindingName, roleKind, roleName, subject }: Grant): string {
   const kind = namespace === "" ? "ClusterRoleBinding" : "RoleBinding";
   const binding = namespace === "" ? bindingName : `${bindingName}/${namespace}`;

@@ -2,13 +2,16 @@
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
 
-/** The single rights in `wanted` that no rule of `owned` covers. */
+/** Returns the single rights in `wanted` that no rule of `owned` covers. */
 export function missingRules(owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] {
   const singles = wanted.flatMap(breakDown);
   return singles.filter((single) => !owned.some((rule) => covers(rule, single)));
 }
 
-/** One verb on one resource of one group with at most one name, or one verb on one path. */
+/**
+ * Splits a rule into single rights: one verb on one resource of one group with at most one name, or one verb on one
+ * path.
+ */
 function breakDown(rule: PolicyRule): PolicyRule[] {
   const singles: PolicyRule[] = [];
   for (const verb of rule.verbs) {
@@ -61,7 +64,7 @@ function simpleKey({ apiGroups = [], resources = [], resourceNames = [], nonReso
   return JSON.stringify([apiGroups, resources, resourceNames]);
 }
 
-/** `{APIGroups:[""], Resources:["pods"], Verbs:["get" "list"]}`, as in upstream's messages. */
+/** Returns a text such as `{APIGroups:[""], Resources:["pods"], Verbs:["get" "list"]}`, as in upstream's messages. */
 export function ruleText(rule: PolicyRule): string {
   const parts = [
     ["APIGroups", rule.apiGroups],

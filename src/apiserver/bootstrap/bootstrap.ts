@@ -93,7 +93,7 @@ const priorityClasses: readonly PriorityClass[] = [
   },
 ];
 
-/** Volumes on the disks of the nodes. To have another default class, remove the annotation. */
+/** The class provides volumes on the disks of the nodes. To have another default class, remove the annotation. */
 const localClass: StorageClass = {
   metadata: { name: "local", annotations: { "storageclass.kubernetes.io/is-default-class": "true" } },
   provisioner: localVolumeDriver,

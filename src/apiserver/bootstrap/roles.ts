@@ -16,7 +16,7 @@ import type { Versions } from "../registry/versions.ts";
 export interface BootstrapRolesOptions {
   readonly registry: Registry;
   readonly versions: Versions;
-  /** Must be filled: a role that it does not have is created. */
+  /** The cache must be filled: a role that it does not have is created. */
   readonly cache: WatchCache;
   readonly policy: BootstrapPolicy;
   readonly request: WriteRequest;

@@ -17,7 +17,7 @@ export class CachedObjects {
     this.#versions = versions;
   }
 
-  /** The storage version; undefined where the kind is not served. */
+  /** Returns the storage version, or undefined where the kind is not served. */
   definition({ group, resource }: ResourceName): ResourceDefinition | undefined {
     const definition = this.#versions.groups.get(group)?.find((each) => each.plural === resource);
     return definition && this.#versions.storageOf(definition);
@@ -45,7 +45,7 @@ export class CachedObjects {
     return resource.list(namespace).map((entry) => this.#versions.read(definition, entry));
   }
 
-  /** Copies in the definition's version. Without a name, all objects of the namespace. */
+  /** Returns copies in the definition's version. Without a name, returns all objects of the namespace. */
   async copies(definition: ResourceDefinition, { namespace, name }: ObjectKey): Promise<readonly KubeObject[]> {
     const resource = this.#cache.resource(definition);
     const one = name === "" ? undefined : resource.get(objectKey(resource.prefix, { namespace, name }));
@@ -53,13 +53,16 @@ export class CachedObjects {
     return (await convertEntries(definition, entries)).map((entry) => this.#versions.decode(definition, entry));
   }
 
-  /** A function of all objects of a resource. Its result is kept until one of them changes. */
+  /**
+   * Returns a function that computes a value from all objects of a resource. Its result is kept until one of them
+   * changes.
+   */
   derived<T extends KubeObject, Derived>(of: ResourceName, derive: (objects: readonly T[]) => Derived): () => Derived {
     const resource = this.resource(of);
     return resource === undefined ? () => derive([]) : derivedFrom(resource, derive);
   }
 
-  /** A number that increases with each change of an object of these resources. */
+  /** Returns a function whose result increases with each change of an object of these resources. */
   changes(resources: readonly ResourceName[]): () => number {
     let count = 0;
     const changed = () => void (count += 1);

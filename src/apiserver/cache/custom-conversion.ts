@@ -63,7 +63,7 @@ function eventOf(event: CacheEvent, converted: ReadonlyMap<CacheEntry, CacheEntr
   return entry === event.entry && previous === event.previous ? event : new CacheEvent(event.type, entry, previous);
 }
 
-/** Events that may wait for a conversion webhook. A watcher with more is ended. */
+/** This many events may wait for a conversion webhook. A watcher with more is ended. */
 const waitingMax = 10_000;
 
 /** Stands between the cache and one watcher of a custom resource: converts events and keeps their order. */

@@ -8,10 +8,10 @@ import { decodeShared } from "../registry/shortcuts/shared-objects.ts";
 import type { Stored } from "../registry/stored.ts";
 
 export interface Selectable {
-  /** The definition that the fields were read with. The definition of a custom resource may change. */
+  /** `definition` is the definition that the fields were read with. The definition of a custom resource may change. */
   readonly definition: ResourceDefinition;
   readonly labels: Readonly<Record<string, string>>;
-  /** metadata.name, metadata.namespace and the kind's own selectable fields. */
+  /** `fields` holds metadata.name, metadata.namespace and the kind's own selectable fields. */
   readonly fields: Readonly<Record<string, string>>;
 }
 
@@ -40,7 +40,7 @@ export class CacheEntry implements Stored {
     return new CacheEntry({ key: kv.key, namespace, name, value: kv.value, revision: kv.modRevision });
   }
 
-  /** The entry after a change of the object. */
+  /** Returns the entry after a change of the object. */
   next({ value, modRevision: revision }: HistoryKeyValue): CacheEntry {
     const { key, namespace, name } = this;
     return new CacheEntry({ key, namespace, name, value, revision });
@@ -53,7 +53,7 @@ export class CacheEntry implements Stored {
     return this.#selectable;
   }
 
-  /** The same object under the revision of its deletion. */
+  /** Returns the same object under the revision of its deletion. */
   at(revision: number): CacheEntry {
     const entry = new CacheEntry({ ...this, revision });
     entry.#selectable = this.#selectable;
@@ -68,7 +68,7 @@ export function selectableOf(definition: ResourceDefinition, object: KubeObject)
   return { definition, labels, fields: { ...fields, ...definition.selectableFields?.(object) } };
 }
 
-/** An encoded event: bytes for a connection, or the event itself for a watcher in this process. */
+/** `Encoded` is an encoded event: bytes for a connection, or the event itself for a watcher in this process. */
 export type Encoded = Uint8Array | LocalEvent;
 
 /** Encodes events for a watcher. There is one encoder for each combination of served version, form and encoding. */
@@ -78,7 +78,7 @@ export interface EventEncoder {
   encode(type: WatchEventType, entry: CacheEntry): Encoded;
 }
 
-/** One change of one object. `previous` is absent when the object is new. */
+/** A CacheEvent is one change of one object. `previous` is absent when the object is new. */
 export class CacheEvent {
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
   readonly entry: CacheEntry;
@@ -91,7 +91,7 @@ export class CacheEvent {
     this.previous = previous;
   }
 
-  /** The encoded event. Made once for all watchers with the same encoder. */
+  /** Returns the encoded event. It is made once for all watchers with the same encoder. */
   encoded(encoder: EventEncoder, type: WatchEventType, entry: CacheEntry): Encoded {
     const key = `${type} ${encoder.key}`;
     const known = this.#encoded?.get(key);

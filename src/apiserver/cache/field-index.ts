@@ -2,11 +2,11 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import type { CacheEntry, CacheFollower } from "./entry.ts";
 
-/** An equality in a selector: one object, or `spec.nodeName` as in a kubelet's watch. */
+/** A Trigger is an equality in a selector: one object, or `spec.nodeName` as in a kubelet's watch. */
 export interface Trigger {
   readonly field: string;
   readonly value: string;
-  /** The same for all triggers of the field. */
+  /** `valueOf` is the same for all triggers of the field. */
   readonly valueOf: (entry: CacheEntry) => string;
 }
 
@@ -20,7 +20,7 @@ export const nodeNameOf =
   (entry: CacheEntry): string =>
     entry.selectable(definition).fields[nodeNameField] ?? "";
 
-/** Entries by the value of a field. Entries where it is empty are left out. */
+/** A FieldIndex holds entries by the value of a field. Entries where it is empty are left out. */
 export class FieldIndex implements CacheFollower {
   readonly #valueOf: Trigger["valueOf"];
   readonly #entries = new Map<string, Map<string, CacheEntry>>();

@@ -11,8 +11,8 @@ import { CacheEntry, CacheEvent, type CacheFollower } from "./entry.ts";
 import { FieldIndex, keyField, type Trigger } from "./field-index.ts";
 
 /**
- * Where the entry of a key is kept. It is mutable, so that a change of the object replaces nothing in the long-lived
- * index.
+ * A Slot is where the entry of a key is kept. It is mutable, so that a change of the object replaces nothing in the
+ * long-lived index.
  */
 interface Slot {
   readonly key: string;
@@ -41,7 +41,10 @@ export class ResourceCache {
   readonly #windowMax: number;
   #slots = new Table<Slot>(isOf);
   #sorted = new OrderedIndex<Slot>();
-  /** Objects whose newest value cannot be decrypted. Their last readable value, if there was one, stays in the cache. */
+  /**
+   * `#unreadable` holds objects whose newest value cannot be decrypted. Their last readable value, if there was one,
+   * stays in the cache.
+   */
   readonly #unreadable = new Map<string, KeyValue>();
   readonly #windowBytesMax: number;
   #window: CacheEvent[] = [];
@@ -53,7 +56,7 @@ export class ResourceCache {
   readonly #untriggered = new Set<CacheWatcher>();
   readonly #triggered = new Map<string, TriggeredWatchers>();
 
-  /** `floor`: up to this revision nothing was stored here, or `reset` and `load` will follow. */
+  /** Up to the revision `floor`, nothing was stored here, or `reset` and `load` will follow. */
   constructor(prefix: string, window: { readonly events: number; readonly bytes: number }, floor: number) {
     this.#floor = floor;
     this.prefix = prefix;
@@ -120,7 +123,7 @@ export class ResourceCache {
     this.#dispatch(new CacheEvent(previous === undefined ? "ADDED" : "MODIFIED", entry, previous));
   }
 
-  /** Keys of objects that cannot be decrypted. */
+  /** Returns the keys of objects that cannot be decrypted. */
   get unreadable(): Iterable<string> {
     return this.#unreadable.keys();
   }
@@ -187,7 +190,7 @@ export class ResourceCache {
     return [...(index.get(trigger!.value)?.values() ?? [])].sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  /** Events after `revision`. Undefined if the window does not reach back so far. */
+  /** Returns the events after `revision`, or undefined if the window does not reach back so far. */
   since(revision: number): readonly CacheEvent[] | undefined {
     if (revision < this.#floor) return undefined;
     let low = 0;

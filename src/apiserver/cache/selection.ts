@@ -31,7 +31,7 @@ export interface Selection {
   readonly trigger: Trigger | undefined;
 }
 
-/** The entries that match. Each is parsed when it is first looked at, so there are pauses. */
+/** Returns the entries that match. Each is parsed when it is first looked at, so there are pauses. */
 export async function select(
   selection: Selection,
   entries: readonly CacheEntry[],
@@ -91,8 +91,8 @@ function keyOfOne(definition: ResourceDefinition, fields: FieldSelector, namespa
 }
 
 /**
- * The most selective equality: a name or a node has fewer objects than a namespace. Only `spec.nodeName` needs a parsed
- * object.
+ * Returns the most selective equality: a name or a node has fewer objects than a namespace. Only `spec.nodeName` needs
+ * a parsed object.
  */
 function triggerOf(definition: ResourceDefinition, fields: FieldSelector, namespace: string): Trigger | undefined {
   const name = exactFieldValue(fields, "metadata.name");

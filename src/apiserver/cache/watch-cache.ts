@@ -23,7 +23,7 @@ interface Waiter {
   readonly cancelTimer: Cancel;
 }
 
-/** Keys per request to the store while the cache is filled. */
+/** While the cache is filled, each request to the store asks for this many keys. */
 const fillPageKeys = 5_000;
 const refillDelayMs = 200;
 /** At most this many objects of a resource are tried before it is listed again. */
@@ -40,7 +40,7 @@ export class WatchCache {
   #watch: WatchHandle | undefined;
   #waiters: Waiter[] = [];
   #isClosed = false;
-  /** Events of resources that are being listed again. */
+  /** `#missed` holds the events of resources that are being listed again. */
   readonly #missed = new Map<ResourceCache, StorageEvent[]>();
   /** Resolves when the cache is filled for the first time. Rejects if it is closed before. */
   readonly ready: Promise<void>;

@@ -20,22 +20,23 @@ export interface WatchEncoders {
   readonly first: EventEncoder;
   readonly rest: EventEncoder;
   bookmark(object: KubeObject): Encoded;
-  /** The last event of a stream that ends with an error. */
+  /** Encodes the last event of a stream that ends with an error. */
   error(status: Status): Encoded;
 }
 
-/** The beginning of a watch: present objects, sent as ADDED, or the events that the client has missed. */
+/**
+ * A WatchStart is the beginning of a watch: present objects, sent as ADDED, or the events that the client has missed.
+ */
 export type WatchStart = readonly CacheEntry[] | readonly CacheEvent[];
 
 export interface WatchStreamOptions {
-  /** The source of the events. */
   readonly cache: Pick<ResourceCache, "add" | "remove">;
   readonly selection: Selection;
   readonly encoders: WatchEncoders;
   /** `marksInitialEnd` says whether a bookmark marks the end of the initial events. */
   readonly marksInitialEnd: boolean;
   readonly wantsBookmarks: boolean;
-  /** The revision of the cache when the watch begins. */
+  /** `revision` is that of the cache when the watch begins. */
   readonly revision: number;
   readonly bufferBytesMax: number;
   /** `pause` is called while the initial events are encoded. */
@@ -45,10 +46,10 @@ export interface WatchStreamOptions {
   readonly onClose: (why: "client" | "slow" | "ended") => void;
 }
 
-/** Bytes, or events for a watcher in this process. A stream has only one of the two. */
+/** A WatchChunk holds bytes, or events for a watcher in this process. A stream has only one of the two. */
 export type WatchChunk = Uint8Array | readonly LocalEvent[];
 
-/** Bytes encoded per pull while the initial events are sent. */
+/** One pull encodes this many bytes while the initial events are sent. */
 const startChunkBytes = 256 * 1024;
 const bytesPerStartByte = 2;
 /** Smaller ones do not wait for others: thousands of them take some milliseconds. */
@@ -58,12 +59,12 @@ export class WatchStream implements CacheWatcher {
   readonly trigger: Trigger | undefined;
   readonly stream: ReadableStream<WatchChunk>;
   readonly #options: WatchStreamOptions;
-  /** Emptied after it was sent. A long watch would otherwise keep old versions of objects in memory. */
+  /** The start is emptied after it was sent. A long watch would otherwise keep old versions of objects in memory. */
   #start: WatchStart;
   #startIndex = 0;
   #isFirst = true;
   #isCancelled = false;
-  /** Events after the initial ones. Bounded by `bufferBytesMax`. */
+  /** `#buffer` holds the events after the initial ones. `bufferBytesMax` bounds it. */
   #buffer: Encoded[] = [];
   #bufferedBytes = 0;
   #state: "open" | "ending" | "closed" = "open";
@@ -116,7 +117,7 @@ export class WatchStream implements CacheWatcher {
     this.#close("client");
   }
 
-  /** The event for this watcher. An object that starts or stops matching the selector is ADDED or DELETED. */
+  /** Returns the event for this watcher. An object that starts or stops matching the selector is ADDED or DELETED. */
   #classify(event: CacheEvent): { readonly type: WatchEventType; readonly entry: CacheEntry } | undefined {
     const { selection } = this.#options;
     const { entry, previous } = event;
@@ -216,14 +217,16 @@ export class WatchStream implements CacheWatcher {
     this.#state = "closed";
     this.#buffer = [];
     this.#options.cache.remove(this);
-    // Also a slow reader gets a clean end. The client watches again from the last resourceVersion that it has read.
+    // Even a slow reader gets a clean end. The client watches again from the last resourceVersion that it has read.
     if (!this.#isCancelled) this.#controller?.close();
     this.#notify();
     this.#options.onClose(why);
   }
 }
 
-/** Estimated memory of a buffered event for a watcher in this process. The object is shared. */
+/**
+ * `localEventBytes` is the estimated memory of a buffered event for a watcher in this process. The object is shared.
+ */
 const localEventBytes = 128;
 
 const sizeOf = (event: Encoded): number => (event instanceof Uint8Array ? event.length : localEventBytes);

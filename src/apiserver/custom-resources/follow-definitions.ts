@@ -27,7 +27,7 @@ export function followDefinitions(source: DefinitionsSource): void {
     resource: "customresourcedefinitions",
   });
   if (definition === undefined) return;
-  /** `fingerprintOf` each definition whose resources are served, by name. */
+  /** `served` holds `fingerprintOf` each definition whose resources are served, by name. */
   const served = new Map<string, string>();
   const leaving = new Set<string>();
   let unconfirmed = new Set<string>();

@@ -10,9 +10,9 @@ export interface DiscoverySource {
     readonly groups: ReadonlyMap<string, readonly ResourceDefinition[]>;
     storageOf(definition: ResourceDefinition): ResourceDefinition;
   };
-  /** `host:port` by which clients reach this server. */
+  /** `serverAddress` is the `host:port` by which clients reach this server. */
   readonly serverAddress: string;
-  /** Group versions of extension servers. They replace own definitions of the same version. */
+  /** `remotes` holds the group versions of extension servers. They replace own definitions of the same version. */
   readonly remotes: readonly RemoteVersion[];
 }
 
@@ -20,7 +20,7 @@ export interface RemoteVersion extends GroupVersion {
   readonly priority: Priority;
 }
 
-/** The resources of an extension server; undefined when it does not answer. */
+/** Returns the resources of an extension server, or undefined when it does not answer. */
 export type RemoteResources = (of: RemoteVersion) => readonly APIResource[] | undefined;
 
 export function apiVersions({ serverAddress }: DiscoverySource): APIVersions {
@@ -48,7 +48,7 @@ export function apiResourceList(source: DiscoverySource, of: GroupVersion): APIR
   return { kind: "APIResourceList", apiVersion: "v1", groupVersion: groupVersion(of), resources };
 }
 
-/** `/api` (core) or `/apis` (all others) in one document. */
+/** Returns `/api` (core) or `/apis` (all others) in one document. */
 export function aggregated(
   source: DiscoverySource,
   which: "core" | "groups",
@@ -68,7 +68,7 @@ interface GroupVersion {
   readonly version: string;
 }
 
-/** By priority, since kubectl takes the first group that has a resource of the given name. */
+/** Returns the groups by priority, since kubectl takes the first group that has a resource of the given name. */
 function groupNames({ catalogue, remotes }: DiscoverySource, which: "core" | "groups"): readonly string[] {
   const priorities = new Map([...catalogue.groups.keys()].map((group) => [group, groupPriority(group)]));
   for (const { group, priority } of remotes) {

@@ -1,6 +1,6 @@
 /** `storageVersionHash` of discovery. It changes with the storage version, which tells migrators to begin. */
 import { createHash } from "node:crypto";
 
-/** Upstream's formula: the first 8 bytes of the SHA-256 of `group/version/kind`. */
+/** Follows upstream's formula: the first 8 bytes of the SHA-256 of `group/version/kind`. */
 export const storageVersionHash = (text: string): string =>
   createHash("sha256").update(text).digest().toString("base64", 0, 8);

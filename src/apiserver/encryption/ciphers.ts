@@ -21,7 +21,10 @@ const boxNonceBytes = 24;
 const gcmName = (key: Uint8Array) => `aes-${key.length * 8}-gcm` as "aes-256-gcm";
 const cbcName = (key: Uint8Array) => `aes-${key.length * 8}-cbc`;
 
-/** AES-GCM with a random nonce: at most 2^32 values for each key. Nonce, cipher text, tag. */
+/**
+ * Encrypts with AES-GCM and a random nonce, which allows at most 2^32 values for each key. A value consists of nonce,
+ * cipher text and tag.
+ */
 export function aesGcm(key: Uint8Array): Cipher {
   const name = gcmName(key);
   return {
@@ -43,7 +46,7 @@ export function aesGcm(key: Uint8Array): Cipher {
   };
 }
 
-/** AES-CBC with PKCS#7 padding. Nothing is authenticated, so a changed value can go unnoticed. */
+/** Encrypts with AES-CBC with PKCS#7 padding. Nothing is authenticated, so a changed value can go unnoticed. */
 export function aesCbc(key: Uint8Array): Cipher {
   const name = cbcName(key);
   return {
@@ -60,7 +63,9 @@ export function aesCbc(key: Uint8Array): Cipher {
   };
 }
 
-/** NaCl's secretbox, XSalsa20 and Poly1305, which `node:crypto` lacks. The context is not authenticated. */
+/**
+ * Encrypts with NaCl's secretbox, XSalsa20 and Poly1305, which `node:crypto` lacks. The context is not authenticated.
+ */
 export function secretbox(key: Uint8Array): Cipher {
   return {
     seal(plain, head) {
@@ -78,12 +83,13 @@ export function secretbox(key: Uint8Array): Cipher {
 }
 
 const infoBytes = 32;
-/** Values that one derived key encrypts. With random nonces, 2^32 would be safe. */
+/** One derived key encrypts this many values. With random nonces, 2^32 would be safe. */
 const valuesPerInfo = 2 ** 24;
 
 /**
- * AES-GCM for any number of values: the seed never encrypts. Each value names, by 32 random bytes before its nonce, the
- * key that HKDF derives from the seed. Upstream derives a key for each value, and reads values that share one.
+ * Encrypts any number of values with AES-GCM: the seed itself never encrypts. Each value names, by 32 random bytes
+ * before its nonce, the key that HKDF derives from the seed. Upstream derives a key for each value, and reads values
+ * that share one.
  */
 export function seededGcm(seed: Uint8Array): Cipher {
   // Each start of a server derives one key for writing, so few keys serve all values that are read.
@@ -116,12 +122,15 @@ export function seededGcm(seed: Uint8Array): Cipher {
   };
 }
 
-/** HKDF-Expand with SHA-256 (RFC 5869), for one block of output. The seed is random, so nothing has to be extracted. */
+/**
+ * Computes HKDF-Expand with SHA-256 (RFC 5869), for one block of output. The seed is random, so nothing has to be
+ * extracted.
+ */
 function expand(seed: Uint8Array, info: Uint8Array): Uint8Array {
   return createHmac("sha256", seed).update(info).update(Uint8Array.of(1)).digest();
 }
 
-/** 32 bytes for one purpose from a secret that has others. */
+/** Returns 32 bytes for one purpose from a secret that has others. */
 export function deriveKey(secret: string, purpose: string): Uint8Array {
   return new Uint8Array(hkdfSync("sha256", secret, "", purpose, 32));
 }

@@ -13,7 +13,7 @@ import {
 import { isJsonObject, type JsonObject, parseDuration } from "#lib/base/index.ts";
 
 export interface EncryptionRule {
-  /** `secrets`, `deployments.apps`, `*.apps`, `*.` (the core group), `*.*`. */
+  /** Entries look like `secrets`, `deployments.apps`, `*.apps`, `*.` (the core group), `*.*`. */
   readonly resources: readonly string[];
   /** The first encrypts, all decrypt. */
   readonly providers: readonly ProviderConfiguration[];
@@ -32,7 +32,7 @@ export interface NamedKey {
 export interface KmsConfiguration {
   readonly type: "kms";
   readonly name: string;
-  /** Path of the plugin's Unix socket. */
+  /** `socket` is the path of the plugin's Unix socket. */
   readonly socket: string;
   readonly timeoutMs: number;
 }
@@ -103,7 +103,7 @@ function readResources(value: unknown, at: string, errors: FieldError[]): readon
   return names;
 }
 
-/** Resources of upstream's API server that have keys in the store and no path in the API. */
+/** `withoutPath` holds resources of upstream's API server that have keys in the store and no path in the API. */
 const withoutPath = ["apiserveripinfo", "serviceipallocations", "servicenodeportallocations"];
 
 function nameProblem(name: string): string | undefined {
@@ -122,7 +122,9 @@ export interface GroupResource {
   readonly resource: string;
 }
 
-/** `deployments.apps` → apps, deployments. `secrets` has the core group, whose name is empty. */
+/**
+ * Splits a name such as `deployments.apps` into group and resource. `secrets` has the core group, whose name is empty.
+ */
 export function groupResourceOf(name: string): GroupResource {
   const dot = name.indexOf(".");
   return dot < 0 ? { group: "", resource: name } : { resource: name.slice(0, dot), group: name.slice(dot + 1) };
@@ -218,7 +220,7 @@ function readKms(settings: JsonObject, { at, errors, kmsNames }: ProviderPlace):
   kmsNames.add(text);
   const timeoutMs = timeout === undefined ? kmsTimeoutMs : (parseDuration(String(timeout)) ?? 0);
   if (timeoutMs <= 0) errors.push(invalidValue(`${at}.timeout`, timeout, "timeout should be a positive value"));
-  // unix:///run/kms.sock, or unix:///@name for an abstract socket.
+  // The endpoint is unix:///run/kms.sock, or unix:///@name for an abstract socket.
   const [, socket = ""] = /^unix:\/\/(\/.+)$/.exec(String(endpoint)) ?? [];
   if (socket === "") {
     const detail = "must be the path of a Unix socket, such as unix:///run/kms.sock";

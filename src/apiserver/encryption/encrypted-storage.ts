@@ -23,7 +23,7 @@ import { unreadableValue } from "./unreadable.ts";
 export interface EncryptedStorageOptions {
   readonly world: Pick<World, "clock">;
   readonly storage: Storage;
-  /** Asked for each value, because the rules can change. */
+  /** The function is asked for each value, because the rules can change. */
   readonly transformers: () => ResourceTransformers;
 }
 
@@ -57,7 +57,7 @@ export function encryptedStorage({ world, storage, transformers }: EncryptedStor
   };
 }
 
-/** The same for the history, which records the values of the store as they are. */
+/** Decrypts the history, which records the values of the store as they are. */
 export function encryptedHistory(
   { world, transformers }: Omit<EncryptedStorageOptions, "storage">,
   history: History,
@@ -94,7 +94,7 @@ class ValueCodec {
     return success === request.success && failure === request.failure ? request : { ...request, success, failure };
   }
 
-  /** The same array if nothing has to be encrypted. */
+  /** Returns the same array if nothing has to be encrypted. */
   #writeOps(ops: readonly Op[]): readonly Op[] {
     let written: Op[] | undefined;
     for (const [i, op] of ops.entries()) {
@@ -143,7 +143,7 @@ class ValueCodec {
     return kvs === response.kvs ? response : { ...response, kvs };
   }
 
-  /** The same array if nothing was encrypted. Keys that are fetched are fetched at the same time. */
+  /** Returns the same array if nothing was encrypted. Keys that are fetched are fetched at the same time. */
   async readAll<KV extends Value>(kvs: readonly KV[]): Promise<readonly KV[]> {
     let read: KV[] | undefined;
     const fetched: Promise<void>[] = [];

@@ -17,7 +17,10 @@ export interface EncryptionOptions extends ClusterKeysOptions {
   readonly definitions: readonly ResourceDefinition[];
   /** `keepKeysMs` says how long keys are kept that only old versions of objects need. */
   readonly keepKeysMs: number;
-  /** An EncryptionConfiguration. Secrets that it does not mention are encrypted with the keys of the cluster. */
+  /**
+   * `configuration` is an EncryptionConfiguration. Secrets that it does not mention are encrypted with the keys of the
+   * cluster.
+   */
   readonly configuration?: ConfigurationFile;
 }
 
@@ -33,7 +36,7 @@ export interface EncryptionStatus {
   readonly differing: readonly string[];
   /** `isSettled` says whether every value is stored as the settings demand. */
   readonly isSettled: boolean;
-  /** Keys in the store whose values cannot be decrypted: the first hundred. */
+  /** `unreadable` holds the keys in the store whose values cannot be decrypted: the first hundred. */
   readonly unreadable: readonly string[];
   /** The leader reports here the progress of the values that are being written again. */
   readonly progress: RewriteProgress | undefined;
@@ -68,12 +71,12 @@ export class Encryption {
     return encryption;
   }
 
-  /** Health checks of KMS plugins. */
+  /** Returns the health checks of KMS plugins. */
   get checks(): readonly KmsCheck[] {
     return this.#settings.checks;
   }
 
-  /** Text for `/metrics`, with upstream's names. */
+  /** Returns text for `/metrics`, with upstream's names. */
   metrics(): string {
     const registry = new Registry();
     const reloads = registry.counter(

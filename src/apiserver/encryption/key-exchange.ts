@@ -9,7 +9,7 @@ import { aesGcm, deriveKey, fingerprint } from "./ciphers.ts";
 const none = new Uint8Array(0);
 
 export class KeyExchange {
-  /** Base64. Another one after each start. */
+  /** `publicKey` is in base64. Each start makes a new one. */
   readonly publicKey: string;
   /** Names the shared secret. Servers with different secrets cannot exchange keys. */
   readonly secretName: string;
@@ -24,7 +24,7 @@ export class KeyExchange {
     this.secretName = fingerprint(this.#shared);
   }
 
-  /** Base64. `context` is authenticated and not stored. */
+  /** Returns base64. `context` is authenticated and not stored. */
   seal(plain: Uint8Array, to: string, context: string): string {
     return this.#cipherWith(to).seal(plain, none, context).toBase64();
   }

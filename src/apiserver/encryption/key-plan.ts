@@ -11,18 +11,18 @@ import { type EncryptionRecords, handoverId, type RingRecord, type ServerRecord 
 
 export interface ServerView {
   readonly records: EncryptionRecords;
-  /** The names of all servers of the cluster. */
+  /** `servers` holds the names of all servers of the cluster. */
   readonly servers: readonly string[];
   /** This server. Its keys may differ from what its record says. */
   readonly own: ServerRecord & { readonly name: string };
 }
 
 export interface ServerSteps {
-  /** Keys that this server takes over from the store. */
+  /** This server takes these keys over from the store. */
   readonly accept: readonly string[];
-  /** Keys that this server writes to the store, each for one other server. */
+  /** This server writes these keys to the store, each for one other server. */
   readonly offer: readonly { readonly key: string; readonly server: string; readonly to: string }[];
-  /** Keys that this server deletes. */
+  /** This server deletes these keys. */
   readonly drop: readonly string[];
   /** `isRecordOld` says whether the record of this server is not what it has. */
   readonly isRecordOld: boolean;
@@ -63,7 +63,7 @@ export function serversUnlike(
   return servers.filter((name) => records.servers.get(name)?.writeConfiguration !== writeConfiguration);
 }
 
-/** Servers without the key. Those that run a version of kubun without encryption have never reported. */
+/** Returns servers without the key. Those that run a version of kubun without encryption have never reported. */
 export function waitsFor(records: EncryptionRecords, servers: readonly string[], key: string): readonly string[] {
   return servers.filter((name) => !records.servers.get(name)?.keys.includes(key));
 }
@@ -74,7 +74,7 @@ export type LeaderStep =
   | { readonly type: "forgetHandovers"; readonly ids: readonly string[] }
   /** Every value that does not follow the present write configuration is written again. */
   | { readonly type: "rewrite" }
-  /** Nothing before that time. */
+  /** Nothing is due before that time. */
   | { readonly type: "wait"; readonly untilMs: number };
 
 export interface LeaderView extends ServerView {
@@ -130,7 +130,7 @@ function doneHandovers({ records, servers }: ServerView): readonly string[] {
   return [...records.handovers.keys()].filter((id) => !awaited.has(id));
 }
 
-/** The ring with keys that were lost. They only decrypt, and all values are looked at again. */
+/** Returns the ring with keys that were lost. They only decrypt, and all values are looked at again. */
 export function withImported(
   ring: RingRecord | undefined,
   names: readonly string[],

@@ -17,11 +17,13 @@ export interface RingRecord {
   readonly format: 1;
   /** The oldest key is first. */
   readonly keys: readonly KeyRecord[];
-  /** Encrypts new values. Absent until all servers have a key. */
+  /** The key encrypts new values. It is absent until all servers have a key. */
   readonly writeKey?: string;
-  /** The last time that every value was found to follow the write configuration which the settings demand. */
+  /**
+   * `settled` is the last time that every value was found to follow the write configuration which the settings demand.
+   */
   readonly settled?: Settled;
-  /** Keys that no value needs any more. The servers delete them. */
+  /** `retired` holds keys that no value needs any more. The servers delete them. */
   readonly retired?: readonly string[];
 }
 
@@ -35,11 +37,11 @@ export interface Settled {
   /** See `ResourceTransformers.writeConfiguration`. */
   readonly writeConfiguration: string;
   readonly timeMs: number;
-  /** Keys of the first values that cannot be decrypted, and so were left as they are. */
+  /** `unreadable` holds the keys of the first values that cannot be decrypted, and so were left as they are. */
   readonly unreadable: readonly string[];
 }
 
-/** What one server has. */
+/** A ServerRecord holds what one server has. */
 export interface ServerRecord {
   readonly keys: readonly string[];
   /** Keys for this server are encrypted with these two: see `key-exchange.ts`. */
@@ -50,14 +52,14 @@ export interface ServerRecord {
 }
 
 export interface HandoverRecord {
-  /** The public keys of both servers. */
+  /** `from` and `to` are the public keys of both servers. */
   readonly from: string;
   readonly to: string;
   /** The sealed key is in base64. */
   readonly sealed: string;
 }
 
-/** Everything below `encryptionPrefix`, read at one revision. */
+/** `EncryptionRecords` holds everything below `encryptionPrefix`, read at one revision. */
 export interface EncryptionRecords {
   readonly ring: RingRecord | undefined;
   /** The next change needs this revision of `ring`. It is 0 if there is no ring. */

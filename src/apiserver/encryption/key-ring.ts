@@ -12,7 +12,7 @@ export interface DataKey {
 
 const prefix = "k8s:enc:kubun:v1:";
 
-/** What the ring has at one time. */
+/** A RingState holds what the ring has at one time. */
 export interface RingState {
   readonly keys: readonly DataKey[];
   /** If `writeKey` is undefined, values stay as they are, because not all servers can decrypt yet. */
@@ -25,7 +25,7 @@ export class KeyRing implements Transformer {
   #ciphers: ReadonlyMap<string, { readonly head: Uint8Array; readonly cipher: Cipher }> = new Map();
   #writeKey: string | undefined;
 
-  /** `reload` calls `set` with what the store has now. Used when a value names a key that is not known here. */
+  /** `reload` calls `set` with what the store has now. It is used when a value names a key that is not known here. */
   constructor(reload: () => Promise<void>) {
     this.#reload = reload;
   }
@@ -69,7 +69,7 @@ export class KeyRing implements Transformer {
     return !startsWith(value, this.prefix) || nameIn(value) !== this.#writeKey;
   }
 
-  /** The name of the key in a value of this ring. */
+  /** Returns the name of the key in a value of this ring. */
   static keyOf(value: Uint8Array): string | undefined {
     return startsWith(value, bytesOf(prefix)) ? nameIn(value) : undefined;
   }

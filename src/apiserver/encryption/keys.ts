@@ -35,7 +35,7 @@ import {
 import { type DataKey, KeyRing } from "./key-ring.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
 
-/** The keys on the disk of this server, oldest first. `write` is durable when it returns. */
+/** A KeyFile holds the keys on the disk of this server, oldest first. `write` is durable when it returns. */
 export interface KeyFile {
   read(): readonly Uint8Array[];
   write(keys: readonly Uint8Array[]): void;
@@ -43,12 +43,11 @@ export interface KeyFile {
 
 export interface ClusterKeysOptions {
   readonly world: World;
-  /** The store itself, not the encrypted view of it. */
+  /** `storage` is the store itself, not the encrypted view of it. */
   readonly storage: Storage;
   readonly file: KeyFile;
-  /** The name of this server. */
   readonly name: string;
-  /** The names of all servers in the cluster. */
+  /** Returns the names of all servers in the cluster. */
   readonly servers: () => Promise<readonly string[]>;
   /** All servers have it, and the store does not. */
   readonly sharedSecret: string;
@@ -78,7 +77,10 @@ export class ClusterKeys {
   #cancelRetry: Cancel | undefined;
   readonly #listeners = new Set<() => void>();
 
-  /** `writeConfiguration`: how this server stores new values. Call `announce` when it changes for another reason than the keys. */
+  /**
+   * `writeConfiguration` says how this server stores new values. Call `announce` when it changes for another reason
+   * than the keys.
+   */
   constructor(options: ClusterKeysOptions, writeConfiguration: () => string) {
     this.#options = options;
     this.#writeConfiguration = writeConfiguration;

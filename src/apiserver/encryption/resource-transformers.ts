@@ -3,7 +3,7 @@ import type { ResourceDefinition } from "#api/index.ts";
 import type { GroupResource } from "./configuration.ts";
 import { isEncrypted, startsWith, type Transformer } from "./transformer.ts";
 
-/** Transformers of some resources. The first encrypts, all decrypt. */
+/** A rule holds the transformers of some resources. The first encrypts, all decrypt. */
 export interface TransformerRule {
   readonly resources: readonly GroupResource[];
   readonly transformers: readonly Transformer[];
@@ -12,7 +12,7 @@ export interface TransformerRule {
 const registryPrefix = "/registry/";
 
 export class ResourceTransformers {
-  /** Resources that a rule names, by the prefix of their keys. */
+  /** `#named` holds resources that a rule names, by the prefix of their keys. */
   readonly #named: readonly (readonly [prefix: string, transformers: readonly Transformer[]])[];
   readonly #rules: readonly TransformerRule[];
   readonly #wildcards: readonly TransformerRule[];
@@ -105,8 +105,8 @@ export class ResourceTransformers {
   }
 
   /**
-   * Keys are `/registry/<plural>/…` or `/registry/<group>/<plural>/…`. Undefined for keys that hold no objects, such as
-   * claims.
+   * Keys are `/registry/<plural>/…` or `/registry/<group>/<plural>/…`. Returns undefined for keys that hold no objects,
+   * such as claims.
    */
   #resourcePrefixOf(key: string): string | undefined {
     if (!key.startsWith(registryPrefix)) return undefined;

@@ -17,7 +17,7 @@ import type { ResourceTransformers } from "./resource-transformers.ts";
 
 export interface RewriteOptions {
   readonly world: Pick<World, "clock" | "log">;
-  /** The store itself. */
+  /** `storage` is the store itself. */
   readonly storage: Storage;
   readonly transformers: () => ResourceTransformers;
   readonly leaderKey: LeaderKey;
@@ -32,9 +32,9 @@ export interface RewriteProgress {
 }
 
 export interface RewriteOutcome extends RewriteProgress {
-  /** Keys of the first values that cannot be decrypted. */
+  /** `unreadable` holds the keys of the first values that cannot be decrypted. */
   readonly unreadable: readonly string[];
-  /** Names of the cluster's own keys that values still need. */
+  /** `usedKeys` holds the names of the cluster's own keys that values still need. */
   readonly usedKeys: ReadonlySet<string>;
 }
 
@@ -78,7 +78,10 @@ export async function rewriteAll(options: RewriteOptions): Promise<RewriteOutcom
   return totals;
 }
 
-/** `busy`: others have changed it each time. `gone`: it was deleted, or follows the write configuration now. */
+/**
+ * `busy` means that others have changed the value each time. `gone` means that it was deleted, or follows the write
+ * configuration now.
+ */
 type Outcome = "rewritten" | "unreadable" | "busy" | "gone";
 
 async function rewrite(options: RewriteOptions, found: KeyValue): Promise<Outcome> {

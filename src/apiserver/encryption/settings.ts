@@ -21,7 +21,7 @@ export interface ConfigurationFile {
   readonly reloads: boolean;
 }
 
-/** The form of the API server's health checks. */
+/** A KmsCheck has the form of the API server's health checks. */
 export interface KmsCheck {
   readonly name: string;
   readonly livez: true;
@@ -59,7 +59,7 @@ export class EncryptionSettings {
     return this.#rules;
   }
 
-  /** One for each plugin, as upstream; one for all if these can change. */
+  /** Returns one check for each plugin, as upstream, or one for all if the plugins can change. */
   get checks(): readonly KmsCheck[] {
     const problemOf = (kms: readonly KmsTransformer[]) => kms.find(({ problem }) => problem !== undefined)?.problem;
     if (this.#file?.reloads) return [{ name: "kms-providers", livez: true, check: () => problemOf(this.#kms) }];

@@ -8,7 +8,10 @@ export interface Transformer {
   readonly writeConfiguration: string;
   /** `key` is the key of the value in the store. Throws when values cannot be encrypted at present. */
   encrypt(value: Uint8Array, key: string): Uint8Array;
-  /** A promise when something must be fetched first. Throws or rejects with the reason if the value is unreadable. */
+  /**
+   * Returns a promise when something must be fetched first. Throws or rejects with the reason if the value is
+   * unreadable.
+   */
   decrypt(value: Uint8Array, key: string): Uint8Array | Promise<Uint8Array>;
   /**
    * Returns whether new values are encrypted in another way, so that this one should be written again. Damaged ones are

@@ -20,7 +20,9 @@ interface Queuing {
 const everyday: Queuing = { queues: 64, handSize: 6, queueLengthLimit: 50 };
 const wide: Queuing = { queues: 128, handSize: 6, queueLengthLimit: 50 };
 
-/** Name, shares, lendable percentage, queues. Without queues, requests that find no seat are refused. */
+/**
+ * Each row has name, shares, lendable percentage and queues. Without queues, requests that find no seat are refused.
+ */
 const levels: readonly (readonly [string, number, number, Queuing?])[] = [
   ["catch-all", 5, 0],
   ["system", 30, 33, everyday],
@@ -72,7 +74,7 @@ const leases = (namespaces: string[]) => inNamespaces(namespaces, ["coordination
 const authenticated = group("system:authenticated");
 const unauthenticated = group("system:unauthenticated");
 
-/** Name, priority level, precedence, distinguisher, rules. */
+/** Each row has name, priority level, precedence, distinguisher and rules. */
 const schemas: readonly (readonly [string, string, number, string | undefined, readonly PolicyRulesWithSubjects[]])[] =
   [
     ["exempt", "exempt", 1, undefined, [{ subjects: [group("system:masters")], ...everything }]],

@@ -14,7 +14,7 @@ export interface FlowRequest {
 export interface Flow {
   readonly schema: FlowSchema;
   readonly level: string;
-  /** The user or namespace, by which a schema separates its flows. */
+  /** `distinguisher` is the user or namespace, by which a schema separates its flows. */
   readonly distinguisher: string;
 }
 
@@ -26,7 +26,7 @@ interface SubjectRules {
 
 export class Classifier {
   readonly #schemas: readonly FlowSchema[];
-  /** The schemas whose subjects match a user, by name and groups. Few of all schemas do. */
+  /** The cache holds the schemas whose subjects match a user, by name and groups. Few of all schemas do. */
   readonly #candidates = new Cache<string, readonly SubjectRules[]>({
     name: "flow-schemas-by-user",
     bytesMax: 4 * 1024 * 1024,

@@ -16,7 +16,7 @@ import { hashFlow, QueueSet } from "./queue-set.ts";
 
 export interface FlowControlOptions {
   readonly clock: Clock;
-  /** Requests that can execute at the same time, without exempt ones. */
+  /** This many requests can execute at the same time, without exempt ones. */
   readonly totalSeats: number;
   readonly waitMaxMs: number;
   /** These defaults are used for names that the API has no object for. */
@@ -26,7 +26,7 @@ export interface FlowControlOptions {
   };
 }
 
-/** The right of a request to execute. */
+/** A Seat is the right of a request to execute. */
 export interface Seat {
   readonly schema: string;
   readonly level: string;

@@ -4,7 +4,7 @@ import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 export interface LevelSeats {
   /** Seats that the level can always use. */
   readonly nominal: number;
-  /** The part of `nominal` that other levels can use while this level does not. */
+  /** `lendable` is the part of `nominal` that other levels can use while this level does not. */
   readonly lendable: number;
   /** Seats of other levels that this level can use. */
   readonly borrowableMax: number;

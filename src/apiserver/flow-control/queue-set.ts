@@ -13,7 +13,7 @@ export interface QueueSetShape {
   readonly queueLengthMax: number;
 }
 
-/** The assumed service time of a request until it has finished. */
+/** `estimatedServiceMs` is the assumed service time of a request until it has finished. */
 const estimatedServiceMs = 3;
 
 interface Queue<T> {
@@ -99,12 +99,12 @@ export class QueueSet<T> {
     return true;
   }
 
-  /** All waiting items, in no particular order. */
+  /** Returns all waiting items, in no particular order. */
   items(): readonly T[] {
     return this.#queues.flatMap(({ waiting }) => waiting);
   }
 
-  /** Round robin among queues with the same `nextStart`. */
+  /** Takes turns among queues with the same `nextStart`. */
   #nextQueue(mayStart: (item: T) => boolean): Queue<T> | undefined {
     let best: Queue<T> | undefined;
     let bestIndex = 0;
@@ -145,7 +145,7 @@ export function dealHand(hash: number, { queues, handSize }: QueueSetShape): num
   return hand;
 }
 
-/** 52 bits, which is enough for eight of 64 queues and exact as a number. FNV-1a over two seeds. */
+/** Returns 52 bits of FNV-1a over two seeds, which is enough for eight of 64 queues and exact as a number. */
 export function hashFlow(schema: string, distinguisher: string): number {
   const text = `${schema}\n${distinguisher}`;
   return (fnv(text, 0x811c9dc5) & 0xfffff) * 2 ** 32 + fnv(text, 0x01000193);

@@ -11,7 +11,6 @@ import { ClientWrite } from "./write/client-request.ts";
 import { fieldManagerOf } from "./write/field-manager.ts";
 import type { ServerParts } from "./server-parts.ts";
 
-/** A request for a resource that is served. */
 export interface ResourceRequest {
   readonly parts: ServerParts;
   readonly context: RequestContext;
@@ -19,7 +18,7 @@ export interface ResourceRequest {
   readonly definition: ResourceDefinition;
 }
 
-/** A write in the name of a client, which always has a field manager. */
+/** A ClientWriteRequest is a write in the name of a client, which always has a field manager. */
 export type ClientWriteRequest = WriteRequest & { readonly manager: string };
 
 export function writeRequest(
@@ -88,7 +87,7 @@ export function checkName(object: KubeObject, name: string): void {
   metadata.name = name;
 }
 
-/** The objects that a request on a collection selects. */
+/** Returns the objects that a request on a collection selects. */
 export function selectionOf({ parts, context, definition, info }: ResourceRequest): Selection {
   const { versions } = parts;
   const { namespace, name } = info;

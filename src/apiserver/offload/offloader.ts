@@ -15,7 +15,7 @@ type Result<Name extends keyof OffloadTasks> = Awaited<ReturnType<OffloadTasks[N
 
 type Errors = readonly FieldError[];
 
-/** A thread that runs OffloadTasks. */
+/** A TaskRunner is a thread that runs OffloadTasks. */
 export interface TaskRunner {
   /** Rejects with UnknownResource if the thread does not have the definition of a custom resource. */
   run<Name extends keyof OffloadTasks>(name: Name, task: Task<Name>): Promise<Result<Name>>;
@@ -65,7 +65,7 @@ export class Offloader {
     return bytes >= this.#largeBytesMin && !custom?.convertsByWebhook;
   }
 
-  /** The size of an object that has not come as text, as far as it matters here. */
+  /** Returns the size of an object that has not come as text, as far as it matters here. */
   sizeOf(object: unknown): number {
     return jsonLength(object, this.#largeBytesMin);
   }

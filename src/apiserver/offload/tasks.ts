@@ -61,7 +61,7 @@ export interface OffloadTasks {
       readonly write: PlainWrite & { readonly force: boolean };
     },
   ): Promise<KubeObject>;
-  /** A stored object as a client wants it. */
+  /** Encodes a stored object as a client wants it. */
   encode(task: OfResource & { readonly stored: Stored; readonly format: ObjectFormat }): Uint8Array;
   validate(
     task: OfResource & {

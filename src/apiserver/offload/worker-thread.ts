@@ -17,9 +17,8 @@ import { type TaskRunner, UnknownResource } from "./offloader.ts";
 import type { OffloadTasks } from "./tasks.ts";
 import type { FieldTracking } from "../registry/field-owners.ts";
 
-/** What worker.ts offers. */
 export interface WorkerFunctions {
-  /** The first call. It returns the folder of the thread below `/proc`. */
+  /** `setUp` is the first call. It returns the folder of the thread below `/proc`. */
   setUp(fieldTracking: FieldTracking): string;
   run(name: keyof OffloadTasks, task: unknown): Promise<Outcome>;
 }
@@ -157,7 +156,7 @@ function resultOf(outcome: Outcome): unknown {
   throw outcome.type === "refused" ? new ApiError(outcome.status) : new UnknownResource();
 }
 
-/** The processor time that the thread has used since its start. */
+/** Returns the processor time that the thread has used since its start. */
 function processorMsOf({ procPath }: RunningThread): number {
   if (procPath === undefined) return 0;
   try {

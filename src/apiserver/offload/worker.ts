@@ -15,7 +15,7 @@ import type { Outcome, WorkerFunctions } from "./worker-thread.ts";
 const versions = new Versions(resources.map(withServerRules));
 let tasks: OffloadTasks;
 
-// The priority of this thread alone: the other threads of the agent run first.
+// This call lowers the priority of this thread alone: the other threads of the agent run first.
 setPriority(10);
 
 serveThread<WorkerFunctions>({

@@ -42,7 +42,7 @@ export function neverConnected(error: unknown): boolean {
   return ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"].includes(String((error as { readonly code?: unknown }).code));
 }
 
-/** The message of upstream's client for an error status. `text` is the response body. */
+/** Returns the message of upstream's client for an error status. `text` is the response body. */
 export function describeStatus(code: number, text: string): string {
   const known = statusTexts[code];
   if (known !== undefined) return known;

@@ -32,11 +32,10 @@ export interface OutboundRequest {
 export type HeaderList = readonly (readonly [name: string, value: string])[];
 
 export interface Trust {
-  /** The trusted authorities, as PEM in base64. The default is those of the system. */
+  /** `caBundle` holds the trusted authorities, as PEM in base64. The default is those of the system. */
   readonly caBundle?: string | undefined;
   /** Accepts every certificate. */
   readonly isInsecure?: boolean | undefined;
-  /** The client certificate. */
   readonly client?: ClientCertificate | undefined;
 }
 
@@ -55,7 +54,7 @@ export interface Transport {
   upgrade(request: OutboundRequest): Promise<Response | Tunnel>;
 }
 
-/** Idle connections to one address. */
+/** At most this many idle connections to one address are kept. */
 const idlePerAddressMax = 64;
 const connections = { keepAlive: true, maxFreeSockets: idlePerAddressMax };
 const agent = new Agent(connections);

@@ -12,11 +12,11 @@ import type { Tunnel } from "../types.ts";
 export interface UpgradeTarget {
   readonly hostname: string;
   readonly port: number;
-  /** The name that the certificate must be valid for. */
+  /** `serverName` is the name that the certificate must be valid for. */
   readonly serverName: string;
   /** If `tls` is undefined, the connection has no TLS. */
   readonly tls: UpgradeTls | undefined;
-  /** The name in error messages, such as `the kubelet`. */
+  /** `peer` is the name in error messages, such as `the kubelet`. */
   readonly peer: string;
 }
 
@@ -32,7 +32,7 @@ export interface UpgradeTls {
 const handshakeTimeoutSeconds = 10;
 /** The body of a refusal is a Status or a line of text, so more is cut off. */
 const refusalBytesMax = 64 * 1024;
-/** Unread bytes in each direction. Beyond it, the sender has to wait. */
+/** Each direction holds at most this many unread bytes. Beyond it, the sender has to wait. */
 const readAheadBytes = 1024 * 1024;
 
 /**

@@ -6,7 +6,7 @@ import type { KubeletConnector, KubeletTarget } from "../types.ts";
 
 /** The fields change when certificates are renewed. */
 export interface KubeletConnectorOptions {
-  /** PEM. Kubelets have certificates of `ca` for the name of their node. */
+  /** `ca` is in PEM. Kubelets have certificates of `ca` for the name of their node. */
   readonly ca: string;
   readonly cert: string;
   readonly key: string;

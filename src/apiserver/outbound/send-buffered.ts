@@ -4,7 +4,7 @@ import type { OutboundRequest, Transport } from "./http-transport.ts";
 import { sendToOne } from "./failover.ts";
 
 export interface BufferedRequest extends Omit<OutboundRequest, "address" | "signal"> {
-  /** `host:port`; all are equivalent. Throws an Error when there is none. */
+  /** Returns equivalent addresses as `host:port`. Throws an Error when there is none. */
   readonly addresses: () => readonly string[];
   readonly timeoutMs: number;
   /** The signal is aborted when the caller does not wait any longer. */

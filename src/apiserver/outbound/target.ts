@@ -3,11 +3,13 @@ import { joinHostPort } from "#lib/base/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 
-/** Part of webhook configurations and CustomResourceDefinitions. Either `url` or `service` is set. */
+/** A ClientConfig is part of webhook configurations and CustomResourceDefinitions. Either `url` or `service` is set. */
 export interface ClientConfig {
   readonly url?: string;
   readonly service?: ServiceReference;
-  /** The authorities of the server's certificate, PEM in base64. The default is those of the system. */
+  /**
+   * `caBundle` holds the authorities of the server's certificate, PEM in base64. The default is those of the system.
+   */
   readonly caBundle?: string;
 }
 
@@ -21,13 +23,12 @@ export interface ServiceReference {
 export interface Target {
   /** The Host header and error messages use this name: `hook.default.svc:443`. */
   readonly host: string;
-  /** The name that the certificate must be valid for. */
+  /** `serverName` is the name that the certificate must be valid for. */
   readonly serverName: string;
   /** Begins with `/`, or is empty. */
   readonly path: string;
 }
 
-/** Access to Services and their EndpointSlices. */
 export interface Backends {
   service(namespace: string, name: string): Service | undefined;
   endpointSlices(namespace: string, serviceName: string): readonly EndpointSlice[];
@@ -38,7 +39,7 @@ export const servicePortDefault = 443;
 export function targetOf({ url, service }: ClientConfig): Target {
   if (service !== undefined) {
     const { namespace, name, path = "", port = servicePortDefault } = service;
-    // The name in the certificate. It is not resolved by DNS.
+    // `serverName` is the name in the certificate. It is not resolved by DNS.
     const serverName = `${name}.${namespace}.svc`;
     return { host: `${serverName}:${port}`, serverName, path };
   }

@@ -31,7 +31,7 @@ export function shallowCopyOf(object: DeepReadonly<KubeObject>): KubeObject {
   return copy as unknown as KubeObject;
 }
 
-/** The object itself if it has no managedFields. */
+/** Returns the object itself if it has no managedFields. */
 export function withoutOwners<T extends { readonly metadata?: DeepReadonly<KubeObject["metadata"]> }>(object: T): T {
   if (!object.metadata?.managedFields) return object;
   const { managedFields: _, ...metadata } = object.metadata;

@@ -5,7 +5,10 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import { decodeStored, encodeStored, type Stored } from "./stored.ts";
 
-/** Stored values in the version of `definition`, in order. A value that needs no conversion stays the same array. */
+/**
+ * Returns stored values in the version of `definition`, in order. A value that needs no conversion stays the same
+ * array.
+ */
 export function convertCustomValues(
   definition: ResourceDefinition,
   stored: readonly Stored[],

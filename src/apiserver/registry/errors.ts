@@ -44,7 +44,7 @@ export function statusOfStorageError(error: unknown, of: ResourceName, operation
   }
 }
 
-/** The same for errors of the history. */
+/** Does for errors of the history what `mapStorageErrors` does for those of the store. */
 export async function mapHistoryErrors<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
@@ -77,7 +77,7 @@ export async function mapStorageErrors<T>(of: ResourceName, operation: string, w
   }
 }
 
-/** 504 with the cause that clients check before they list again. */
+/** Returns 504 with the cause that clients check before they list again. */
 export function tooLargeResourceVersion(wanted: number, current: number): ApiError {
   return new ApiError({
     kind: "Status",

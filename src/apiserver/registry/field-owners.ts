@@ -25,12 +25,12 @@ import type { DeepReadonly, JsonObject } from "#lib/base/index.ts";
 import { withoutOwners } from "./copy.ts";
 import type { Versions } from "./versions.ts";
 
-/** `all`: every object has managedFields. `applied`: only objects that have been applied. */
+/** With `all`, every object has managedFields. With `applied`, only objects that have been applied have them. */
 export type FieldTracking = "all" | "applied";
 
-/** The part of a write request that field owners depend on. */
+/** A FieldWrite holds the part of a write request that field owners depend on. */
 export interface FieldWrite {
-  /** `fieldManager` of the request, or the program's name. */
+  /** `manager` is the `fieldManager` of the request, or the program's name. */
   readonly manager: string;
   readonly nowMs: number;
   readonly subresource: string;
@@ -69,7 +69,7 @@ export class FieldOwners {
     if (entries) next.metadata.managedFields = entries;
   }
 
-  /** `live` with the configuration applied. To create an object, `live` has only apiVersion and kind. */
+  /** Returns `live` with the configuration applied. To create an object, `live` has only apiVersion and kind. */
   async apply(
     definition: ResourceDefinition,
     live: DeepReadonly<KubeObject>,
@@ -104,7 +104,7 @@ export class FieldOwners {
   }
 }
 
-/** The versions in which a resource is served, and conversions between them. */
+/** `ServedVersions` knows the versions in which a resource is served, and conversions between them. */
 class ServedVersions implements ApplyVersions {
   readonly requested: ApplyVersions["requested"];
   readonly #versions: Versions;
@@ -123,7 +123,7 @@ class ServedVersions implements ApplyVersions {
     return definition && applyVersionOf(definition, this.#subresource);
   };
 
-  /** A promise where a webhook converts. */
+  /** Returns a promise where a webhook converts. */
   convert = ({ object, from, to }: Conversion): JsonObject | Promise<JsonObject> => {
     const source = this.#definitionOf(from)!;
     const target = this.#definitionOf(to)!;

@@ -1,6 +1,6 @@
 import type { Random } from "#lib/base/index.ts";
 
-/** Without vowels and digits that look like letters, so that no words appear. */
+/** The alphabet has no vowels and no digits that look like letters, so that no words appear. */
 const alphabet = "bcdfghjklmnpqrstvwxz2456789";
 const suffixLength = 5;
 const nameLengthMax = 63;

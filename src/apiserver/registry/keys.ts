@@ -41,7 +41,7 @@ export function resourceName({ group, plural }: ResourceDefinition): ResourceNam
   return { group, resource: plural };
 }
 
-/** End of the half-open interval of all keys that begin with `prefix` (which never ends in 0xff). */
+/** Returns the end of the half-open interval of all keys that begin with `prefix` (which never ends in 0xff). */
 export function prefixEnd(prefix: string): string {
   const last = prefix.length - 1;
   return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);

@@ -49,15 +49,14 @@ export interface ObjectStoreOptions {
   readonly quota: QuotaLedger;
 }
 
-/** The circumstances of one write. */
 export interface StoreWrite {
   readonly nowMs: number;
   readonly dryRun: boolean;
   /** The write fails if there is a newer leader. */
   readonly leaderKey: LeaderKey | undefined;
   /**
-   * The owner of the fields that the write sets. It is undefined if the object comes with its managedFields, as
-   * server-side apply makes them.
+   * `manager` is the owner of the fields that the write sets. It is undefined if the object comes with its
+   * managedFields, as server-side apply makes them.
    */
   readonly manager: string | undefined;
   readonly preconditions?: Preconditions;
@@ -68,7 +67,10 @@ export interface Preconditions {
   readonly resourceVersion?: string;
 }
 
-/** A stored object with the storage definition that its bytes follow. `revision` 0: never written (dry run). */
+/**
+ * A StoredObject is a stored object with the storage definition that its bytes follow. Its `revision` is 0 if it was
+ * never written (dry run).
+ */
 export interface StoredObject extends Stored {
   readonly definition: ResourceDefinition;
   /** A custom resource that was read keeps the value of the store here, which can have any version. */
@@ -83,7 +85,9 @@ export interface Deletion {
   readonly check?: (current: KubeObject) => Promise<void>;
   /** Changes the object together with its deletion. */
   readonly prepare?: (next: KubeObject) => void;
-  /** Returns what another object adds to the transaction. Asked for each attempt, about the object as it is then. */
+  /**
+   * Returns what another object adds to the transaction. It is asked for each attempt, about the object as it is then.
+   */
   readonly reserve?: (current: KubeObject) => ReturnType<Reserve>;
 }
 
@@ -92,7 +96,7 @@ export interface DeletedObject extends StoredObject {
   readonly isRemoved: boolean;
 }
 
-/** The change of one object, decided and not yet written. */
+/** A Replacement is the change of one object, decided and not yet written. */
 interface Replacement {
   readonly next: KubeObject;
   readonly old: KubeObject;
@@ -125,7 +129,7 @@ export class ObjectStore {
     this.#leases = new ExpiryLeases(storage);
   }
 
-  /** The newest value. Rejects with NotFound. */
+  /** Returns the newest value. Rejects with NotFound. */
   async get(definition: ResourceDefinition, key: ObjectKey): Promise<StoredObject> {
     const found = await this.find(definition, key);
     if (found === undefined) throw notFound(resourceName(definition), key.name);
@@ -144,7 +148,7 @@ export class ObjectStore {
     return { ...this.#stored(definition, value!, kv.modRevision), unconverted: stored };
   }
 
-  /** A new object in the version of `definition`. The caller may change it. */
+  /** Returns a new object in the version of `definition`. The caller may change it. */
   decode(definition: ResourceDefinition, stored: Stored): KubeObject {
     return this.#versions.decode(definition, stored);
   }
@@ -173,7 +177,7 @@ export class ObjectStore {
     }
   }
 
-  /** The same for an object that is encoded already, of a kind without claims. */
+  /** Inserts an object that is encoded already, of a kind without claims. */
   async insertEncoded(
     definition: ResourceDefinition,
     { object, value }: EncodedObject,
@@ -298,7 +302,7 @@ export class ObjectStore {
     );
   }
 
-  /** Deletes the object from the store; `next` is its last state. Undefined after a conflict. */
+  /** Deletes the object from the store; `next` is its last state. Returns undefined after a conflict. */
   async #delete(definition: ResourceDefinition, of: Replacement): Promise<StoredObject | undefined> {
     const { next, found, write, reserve } = of;
     const key = keyOf(definition, next);
@@ -387,7 +391,10 @@ export class ObjectStore {
     return { value, revision, definition: this.#versions.storageOf(definition) };
   }
 
-  /** The value to store, and the one to return: a custom resource may be stored in another version than it came in. */
+  /**
+   * Returns the value to store, and the one to return: a custom resource may be stored in another version than it came
+   * in.
+   */
   async #encode(
     definition: ResourceDefinition,
     object: KubeObject,

@@ -61,7 +61,7 @@ export interface WriteRequest extends StoreWrite {
   readonly warn: (text: string) => void;
   /** `client` is undefined for writes by the server itself. */
   readonly client: ClientRequest | undefined;
-  /** The size of the body. */
+  /** The size is that of the body. */
   readonly size: { readonly bytes: number };
 }
 

@@ -9,7 +9,7 @@ import { assert } from "#lib/base/index.ts";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Stored bytes, and the revision that becomes their resourceVersion. */
+/** `Stored` holds stored bytes, and the revision that becomes their resourceVersion. */
 export interface Stored {
   readonly value: Uint8Array;
   readonly revision: number;
@@ -35,21 +35,21 @@ export function encodeStored(object: KubeObject): Uint8Array {
   return encoder.encode(`${head}${JSON.stringify(meta).slice(0, -1)}${owners}}${separator}${content}`);
 }
 
-/** A new object with its resourceVersion. The caller may change it. */
+/** Returns a new object with its resourceVersion. The caller may change it. */
 export function decodeStored(stored: Stored): KubeObject {
   const object = JSON.parse(decoder.decode(stored.value)) as KubeObject;
   object.metadata.resourceVersion = String(stored.revision);
   return object;
 }
 
-/** The offset of the fields of metadata in the stored bytes of a kind. */
+/** Returns the offset of the fields of metadata in the stored bytes of a kind. */
 export function spliceOffset(of: StoredKind): number {
   return encoder.encode(
     `{"apiVersion":${JSON.stringify(groupVersion(of))},"kind":${JSON.stringify(of.kind)},"metadata":{`,
   ).length;
 }
 
-/** The object's JSON with its resourceVersion, in three pieces. */
+/** Returns the object's JSON with its resourceVersion, in three pieces. */
 export function spliced(stored: Stored, offset: number): readonly [Uint8Array, Uint8Array, Uint8Array] {
   return [
     stored.value.subarray(0, offset),
@@ -58,7 +58,7 @@ export function spliced(stored: Stored, offset: number): readonly [Uint8Array, U
   ];
 }
 
-/** The same without apiVersion and kind, in two pieces. */
+/** Returns the JSON of `spliced` without apiVersion and kind, in two pieces. */
 export function splicedWithoutKind(stored: Stored, offset: number): readonly [Uint8Array, Uint8Array] {
   return [encoder.encode(`{"metadata":{"resourceVersion":"${stored.revision}",`), stored.value.subarray(offset)];
 }

@@ -89,7 +89,7 @@ export function prepareUpdate(
   checkUpdate(definition, next, old, preparation, preparation.strategy.validate(definition, next, old));
 }
 
-/** The first half of `prepareUpdate`: sets what the client must not set. */
+/** As the first half of `prepareUpdate`, sets what the client must not set. */
 export function completeUpdate(
   definition: ResourceDefinition,
   next: KubeObject,
@@ -103,7 +103,7 @@ export function completeUpdate(
     next.metadata.generation = nextGeneration(definition, next, old);
 }
 
-/** The second half: `errors` are those of `strategy.validate`. */
+/** Does the second half of `prepareUpdate`. `errors` are those of `strategy.validate`. */
 export function checkUpdate(
   definition: ResourceDefinition,
   next: KubeObject,

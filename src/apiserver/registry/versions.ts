@@ -106,7 +106,7 @@ export class Versions {
     return offset;
   }
 
-  /** The other definitions under which the same objects are served. */
+  /** Returns the other definitions under which the same objects are served. */
   equivalents(definition: ResourceDefinition): Definitions {
     if (this.#families?.of !== this.all) {
       const families = Map.groupBy(this.all, resourcePrefix);
@@ -120,7 +120,7 @@ export class Versions {
     return this.storageOf(definition) === definition;
   }
 
-  /** A new object in the version of `definition`. */
+  /** Returns a new object in the version of `definition`. */
   decode(definition: ResourceDefinition, stored: Stored): KubeObject {
     return this.fromStored(definition, decodeStored(stored));
   }

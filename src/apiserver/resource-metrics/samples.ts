@@ -1,6 +1,6 @@
 /** Reads `/metrics/resource` of a kubelet, and tells what was used between two such samples. Pure. */
 
-/** CPU time since the start, and memory now. */
+/** `Use` holds CPU time since the start, and memory now. */
 interface Use {
   readonly atMs: number;
   readonly cpuSeconds: number;
@@ -14,10 +14,10 @@ export interface Sample {
   readonly pods: ReadonlyMap<string, ReadonlyMap<string, ContainerUse>>;
 }
 
-/** The usage as the objects of metrics.k8s.io have it. */
+/** `Usage` holds the usage as the objects of metrics.k8s.io have it. */
 export interface Usage {
   readonly atMs: number;
-  /** The time over which CPU is averaged. */
+  /** `windowMs` is the time over which CPU is averaged. */
   readonly windowMs: number;
   readonly cpuCores: number;
   readonly memoryBytes: number;

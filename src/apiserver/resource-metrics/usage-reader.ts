@@ -8,7 +8,7 @@ import { type NodeUsage, parseSample, type Sample, usageBetween } from "./sample
 export interface UsageReaderOptions {
   readonly clock: Clock;
   readonly log: Logger;
-  /** `/metrics/resource` of a node. */
+  /** Reads `/metrics/resource` of a node. */
   readonly read: (nodeName: string, signal: AbortSignal) => Promise<string>;
 }
 

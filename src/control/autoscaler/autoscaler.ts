@@ -38,7 +38,7 @@ export class NodeAutoscaler {
   readonly #queue: WorkQueue;
   readonly #calls: ProviderCalls;
   readonly #recorder: EventRecorder;
-  /** Only while the cluster has pools. */
+  /** The view exists only while the cluster has pools. */
   #view: ClusterView | undefined;
   readonly #stopped = Promise.withResolvers<void>();
 
@@ -77,7 +77,7 @@ export class NodeAutoscaler {
   }
 
   async #reconcile() {
-    // Not from the informer: a plan from an old status would add the same nodes again.
+    // The pools do not come from the informer: a plan from an old status would add the same nodes again.
     const { items } = await this.#options.client.list(nodePools);
     if (items.length === 0) {
       this.#view?.informers.stop();

@@ -16,7 +16,6 @@ import type { ScalingFacts } from "./facts.ts";
 export interface ClusterViewOptions {
   readonly client: Client;
   readonly world: World;
-  /** The profiles of the scheduler. */
   readonly profiles?: readonly Profile[] | undefined;
 }
 

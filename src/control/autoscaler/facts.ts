@@ -8,17 +8,17 @@ import type { WhatIf } from "#control/scheduler/index.ts";
 export interface ScalingFacts {
   readonly pools: readonly NodePool[];
   readonly nodes: ReadonlyMap<string, Node>;
-  /** Pods without a node. */
+  /** `pending` holds the pods without a node. */
   readonly pending: readonly Pod[];
   readonly daemonSets: readonly DaemonSet[];
   readonly budgetsOf: (namespace: string) => Iterable<PodDisruptionBudget>;
-  /** Nodes that hold the data of a PersistentVolume. */
+  /** `nodesWithVolumes` holds the nodes that hold the data of a PersistentVolume. */
   readonly nodesWithVolumes: ReadonlySet<string>;
   /** Calls of providers that have ended, by the name of the machine. */
   readonly outcomes: ReadonlyMap<string, Outcome>;
-  /** Has the present nodes and their pods. The plan changes it. */
+  /** The what-if has the present nodes and their pods. The plan changes it. */
   readonly whatIf: WhatIf;
-  /** A new one at each call, for the names of machines. */
+  /** Returns a new suffix at each call, for the names of machines. */
   readonly newSuffix: () => string;
   readonly nowMs: number;
 }
@@ -29,20 +29,19 @@ export interface Outcome {
   readonly error?: string;
 }
 
-/** A machine gets another state. `Gone`: it leaves its pool. */
+/** A machine gets another state. With `Gone`, it leaves its pool. */
 export interface Change {
   readonly pool: string;
   readonly machine: Omit<Machine, "state" | "since">;
   readonly to: Machine["state"] | "Gone";
-  /** One sentence, for an Event and for `agent plan --scale`. */
+  /** `why` is one sentence, for an Event and for `agent plan --scale`. */
   readonly why: string;
   /** The provider is at fault, and its pool is not used for some time. */
   readonly isFailure?: true;
-  /** The pods that a new machine is for. */
+  /** `pods` holds the pods that a new machine is for. */
   readonly pods?: readonly Pod[];
 }
 
-/** A machine with its pool. */
 export interface PoolMachine {
   readonly pool: NodePool;
   readonly machine: Machine;
@@ -60,11 +59,14 @@ export const changeOf = ({ pool, machine }: PoolMachine, to: Change["to"], why: 
   why,
 });
 
-/** The limits of the pool. One that is being deleted wants no nodes. */
+/** Returns the limits of the pool. One that is being deleted wants no nodes. */
 export const limitsOf = ({ metadata, spec }: NodePool): { readonly min: number; readonly max: number } =>
   metadata.deletionTimestamp ? { min: 0, max: 0 } : { min: spec.minNodes, max: spec.maxNodes };
 
-/** Seconds from a time of the status until now. A time that is missing lies far back; one in the future is now. */
+/**
+ * Returns the seconds from a time of the status until now. A time that is missing lies far back; one in the future is
+ * now.
+ */
 export function secondsSince(time: string | undefined, nowMs: number): number {
   return Math.max(0, nowMs - (parseTime(time) ?? Number.NEGATIVE_INFINITY)) / 1000;
 }

@@ -42,7 +42,7 @@ export const isUnschedulable = ({ metadata, status }: Pod): boolean =>
   !status?.nominatedNodeName &&
   !metadata.deletionTimestamp;
 
-/** `all`: the changes of all pools. */
+/** `all` holds the changes of all pools. */
 export function statusAfter(
   pool: NodePool,
   all: readonly Change[],
@@ -81,7 +81,7 @@ export function statusAfter(
   };
 }
 
-/** The Node of a machine with the labels of its pool, and with the taint and the cordon of its state. */
+/** Returns the Node of a machine with the labels of its pool, and with the taint and the cordon of its state. */
 export function nodeFor(pool: NodePool, { state }: Machine, node: Node): Node {
   const { taints = [], unschedulable } = node.spec ?? {};
   const isLeaving = (value: string | undefined): boolean => value === "Draining" || value === "Deleting";

@@ -42,7 +42,10 @@ export class ProviderCalls {
     return new Map([...this.#calls].flatMap(([name, { outcome }]) => (outcome ? [[name, outcome] as const] : [])));
   }
 
-  /** Makes the calls that the states of the machines ask for. `hasJoined`: a machine with this name is a Node. */
+  /**
+   * Makes the calls that the states of the machines ask for. `hasJoined` says whether a machine with this name is a
+   * Node.
+   */
   follow(poolMachines: readonly PoolMachine[], hasJoined: (name: string) => boolean): void {
     const names = new Set(poolMachines.map(({ machine }) => machine.name));
     for (const name of this.#calls.keys()) if (!names.has(name)) this.#calls.delete(name);

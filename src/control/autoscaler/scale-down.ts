@@ -13,13 +13,13 @@ import { type Change, changeOf, limitsOf, type PoolMachine, type ScalingFacts, s
 
 export interface ScaleDown {
   readonly changes: readonly Change[];
-  /** The pods of draining nodes. */
+  /** `evictions` holds the pods of draining nodes. */
   readonly evictions: readonly Pod[];
   /** `kept` says why a node stays, by its name. */
   readonly kept: ReadonlyMap<string, string>;
 }
 
-/** The annotations of Kubernetes' Cluster Autoscaler, which charts already have. */
+/** These annotations are those of Kubernetes' Cluster Autoscaler, which charts already have. */
 const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 const scaleDownDisabled = "cluster-autoscaler.kubernetes.io/scale-down-disabled";
 const drainSecondsMax = 600;
@@ -30,11 +30,11 @@ interface Candidate extends PoolMachine {
   readonly node: Node;
   /** These pods would have to move. */
   readonly pods: readonly Pod[];
-  /** The larger one of CPU and memory that these pods request. */
+  /** `percent` is the larger one of CPU and memory that these pods request. */
   readonly percent: number;
 }
 
-/** `poolMachines`: the machines that have a Node. Each one that can go counts as gone for the next. */
+/** `poolMachines` are the machines that have a Node. Each one that can go counts as gone for the next. */
 export function planScaleDown(facts: ScalingFacts, poolMachines: readonly PoolMachine[]): ScaleDown {
   const candidates = poolMachines.map((poolMachine) => candidateOf(poolMachine, facts)).sort(compareCandidates);
   const sizes = new Map([...Map.groupBy(poolMachines, ({ pool }) => pool)].map(([pool, { length }]) => [pool, length]));
@@ -157,12 +157,12 @@ function candidateOf(poolMachine: PoolMachine, { nodes, whatIf }: ScalingFacts):
   return { ...poolMachine, node, pods, percent: Math.max(...percents) };
 }
 
-/** Pods of DaemonSets, and static pods. */
+/** Pods of DaemonSets and static pods stay with their node. */
 const staysWithNode = (pod: Pod): boolean => ["DaemonSet", "Node"].includes(controllerOf(pod)?.kind ?? "");
 
 const stateRanks: Readonly<Record<string, number>> = { Draining: 0, Unneeded: 1, Running: 2 };
 
-/** Earlier choices come first, so that their waiting time is not lost. Then the emptiest and the most expensive. */
+/** Earlier choices come first, so that their waiting time is not lost. The emptiest and the most expensive follow. */
 const compareCandidates = (a: Candidate, b: Candidate): number =>
   stateRanks[a.machine.state]! - stateRanks[b.machine.state]! ||
   a.percent - b.percent ||

@@ -7,12 +7,12 @@ import { addFutureNode } from "./future-node.ts";
 
 export interface ScaleUp {
   readonly changes: readonly Change[];
-  /** Pods for which no pool can add a node, and why not, pool by pool. */
+  /** No pool can add a node for these pods. `obstacles` says why, pool by pool. */
   readonly unhelped: readonly Pod[];
   readonly obstacles: readonly string[];
 }
 
-/** A node that a pool could add, and the pods that would run on it. */
+/** A NewNode is a node that a pool could add, and the pods that would run on it. */
 interface NewNode {
   readonly name: string;
   readonly pods: readonly Pod[];
@@ -43,7 +43,7 @@ export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[]): Scale
   return { changes: growth.changes, unhelped: rest, obstacles };
 }
 
-/** The nodes that this pool would need for as many pods as it can take. Leaves the what-if as it was. */
+/** Returns the nodes that this pool would need for as many pods as it can take. The what-if stays as it was. */
 function tryPool(facts: ScalingFacts, pool: NodePool, pods: readonly Pod[], room: number): readonly NewNode[] {
   const tried: NewNode[] = [];
   let rest = pods;
@@ -69,7 +69,7 @@ function fill(facts: ScalingFacts, pool: NodePool, name: string, pods: readonly 
   return { name, pods: pods.filter(fits) };
 }
 
-/** The machines that a plan adds, and how many more each pool can have. */
+/** `Growth` holds the machines that a plan adds, and how many more each pool can have. */
 class Growth {
   readonly changes: Change[] = [];
   readonly #nowMs: number;
@@ -134,7 +134,7 @@ function without(pods: readonly Pod[], nodes: readonly NewNode[]): readonly Pod[
   return pods.filter((each) => !placed.has(each));
 }
 
-/** Pods of a higher priority first. Among equals, large pods first leave the smallest gaps. */
+/** Pods of a higher priority come first. Among equals, large pods first leave the smallest gaps. */
 function largestFirst(pods: readonly Pod[]): readonly Pod[] {
   const ranked = pods.map((pod) => {
     const requests = aggregateRequests(pod.spec!);

@@ -17,7 +17,7 @@ import type { HostCertificateIssuer } from "./ingress/host-certificates.ts";
 import type { ReservedPorts } from "./load-balancer/facts.ts";
 import type { ServedKinds } from "./shared/served-kinds.ts";
 
-/** RBAC's PolicyRule. The role of the controller is made from these. */
+/** A PolicyRule is that of RBAC. The role of the controller is made from these. */
 export interface PolicyRule {
   readonly apiGroups: readonly string[];
   readonly resources: readonly string[];
@@ -33,13 +33,16 @@ export const eventPermission: PolicyRule = {
 };
 
 interface ControllerIdentity {
-  /** Unique; names the queue. */
+  /** The name is unique, and names the queue. */
   readonly name: string;
-  /** The ServiceAccount in kube-system that the controller acts as, with upstream's name; `name` unless given. */
+  /**
+   * `identity` is the ServiceAccount in kube-system that the controller acts as, with upstream's name. The default is
+   * `name`.
+   */
   readonly identity?: string;
   /** `permissions` allows what the controller's own client does. Informers read with an identity of their own. */
   readonly permissions: readonly PolicyRule[];
-  /** Keys worked on at once. */
+  /** The controller works on this many keys at once. */
   readonly concurrency: number;
   /** Runs also when the controllers are disabled, like those that upstream has inside of its API server. */
   readonly isAlwaysOn?: true;
@@ -55,7 +58,7 @@ export interface ControllerContext {
   readonly client: Client;
   /** The informers are shared by all controllers. Their objects must not be changed. */
   readonly informers: InformerSet;
-  /** All kinds that are served, those of custom resources and of other servers included. */
+  /** `kinds` holds all kinds that are served, those of custom resources and of other servers included. */
   readonly kinds: ServedKinds;
   readonly recorder: EventRecorder;
   readonly options: ControllerOptions;
@@ -68,7 +71,7 @@ export interface ControllerParts {
   stop?(): void;
 }
 
-/** A controller of one kind. Each change of an object of that kind wakes its key. */
+/** A KindController is a controller of one kind. Each change of an object of that kind wakes its key. */
 export interface KindController<T extends KubeObject> extends ControllerIdentity {
   readonly for: ResourceReference<T>;
   /** Says which objects wake the controller; all unless given. */
@@ -90,8 +93,8 @@ export interface KindControllerParts<T extends KubeObject> {
 export interface KeyMemory {
   forget(key: string): void;
   /**
-   * False while the informers do not show yet what the controller wrote for the key: a decision now would be made
-   * twice.
+   * Returns false while the informers do not show yet what the controller wrote for the key: a decision now would be
+   * made twice.
    */
   isCaughtUp?(key: string): boolean;
 }
@@ -127,17 +130,16 @@ export function defineController<T extends KubeObject>(definition: KindControlle
   };
 }
 
-/** Settings of the cluster that controllers need. */
 export interface ControllerOptions {
-  /** PEM of the cluster's CA, for `kube-root-ca.crt`. */
+  /** `rootCa` is the cluster's CA in PEM, for `kube-root-ca.crt`. */
   readonly rootCa: string;
-  /** The `kid` of new ServiceAccount tokens. Tokens in Secrets that have another one are replaced. */
+  /** `tokenKeyId` is the `kid` of new ServiceAccount tokens. Tokens in Secrets that have another one are replaced. */
   readonly tokenKeyId?: string;
   /** If `certificateSigner` is absent, no CertificateSigningRequest is signed. */
   readonly certificateSigner?: CertificateSigner;
   /** Nodes' pod ranges are taken from it: `10.42.0.0/16`, or one range of each IP family with a comma. */
   readonly clusterCidr: string;
-  /** The cluster IP of DNS. It is absent if the cluster has no DNS of its own. */
+  /** `dnsAddress` is the cluster IP of DNS. It is absent if the cluster has no DNS of its own. */
   readonly dnsAddress?: string;
   /** If `loadBalancer` is absent, Services of type LoadBalancer are left to other programs. */
   readonly loadBalancer?: LoadBalancerOptions;
@@ -147,7 +149,7 @@ export interface ControllerOptions {
   readonly volumeSnapshots?: boolean;
   /** If `hostCertificates` is absent, hosts of Ingresses get no certificates. */
   readonly hostCertificates?: HostCertificateIssuer;
-  /** The parts that `--disable` leaves out, for Events about objects that wait for them. */
+  /** `disabledParts` holds the parts that `--disable` leaves out, for Events about objects that wait for them. */
   readonly disabledParts?: ReadonlySet<string>;
   /**
    * A node without a Lease counts as lost after this time without a heartbeat. A Lease has its own
@@ -186,12 +188,15 @@ export interface ProbeTarget {
   readonly port: number;
 }
 
-/** What the kernel of the node did with a TCP connection. `none`: no answer in time, or no route. */
+/**
+ * A ProbeAnswer says what the kernel of the node did with a TCP connection. `none` means no answer in time, or no
+ * route.
+ */
 export type ProbeAnswer = "accepted" | "refused" | "none";
 
 /** Signs with the authority of each signer. */
 export interface CertificateSigner {
-  /** PEM to PEM. Rejects a request that is not signed with its own key. */
+  /** The request and the certificate are in PEM. Rejects a request that is not signed with its own key. */
   sign(request: string, options: CertificateOptions): Promise<string>;
 }
 

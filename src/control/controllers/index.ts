@@ -6,12 +6,12 @@ import { runControllers, type Controllers, type StartControllersOptions } from "
 
 const controllers: readonly ControllerDescriptor[] = Object.values(list);
 
-/** For `names`, when the controllers are disabled. */
+/** These controllers are passed as `names` when the controllers are disabled. */
 export const alwaysOnControllers: readonly string[] = controllers
   .filter(({ isAlwaysOn }) => isAlwaysOn)
   .map(({ name }) => name);
 
-/** `names`: only these. */
+/** With `names`, only these controllers start. */
 export function startControllers({
   names,
   ...start
@@ -22,7 +22,10 @@ export function startControllers({
   return runControllers({ ...start, controllers: wanted });
 }
 
-/** Rules of the role of each identity. The role of the identity that feeds the informers is one of upstream's. `names`: only of these controllers. */
+/**
+ * Returns the rules of the role of each identity. The role of the identity that feeds the informers is one of
+ * upstream's. With `names`, only these controllers count.
+ */
 export function controllerPermissions(names?: readonly string[]): ReadonlyMap<string, readonly PolicyRule[]> {
   const rules = new Map<string, PolicyRule[]>();
   for (const { name, identity = name, permissions } of controllers) {

@@ -10,11 +10,11 @@ import {
 import type { ControllerDescriptor, ControllerOptions } from "./controller.ts";
 import { createServedKinds } from "./shared/served-kinds.ts";
 
-/** The identity of the shared informers. It only lists and watches. */
+/** `informerIdentity` is the identity of the shared informers. It only lists and watches. */
 export const informerIdentity = "kube-controller-manager";
 
 export interface StartControllersOptions {
-  /** A client that acts as the named identity of a controller, or as `kube-controller-manager`. */
+  /** Returns a client that acts as the named identity of a controller, or as `kube-controller-manager`. */
   readonly clientFor: (name: string) => Client;
   readonly world: World;
   readonly options: ControllerOptions;
@@ -24,7 +24,7 @@ export interface StartControllersOptions {
 }
 
 export interface Controllers {
-  /** Resolves when all informers have their first list and all controllers run. Must not be awaited after `stop`. */
+  /** Resolves when all informers have their first list and all controllers run. It must not be awaited after `stop`. */
   readonly started: Promise<void>;
   /** Resolves when they have started and have nothing to do. In a busy cluster that may never happen. */
   settled(): Promise<void>;

@@ -48,7 +48,6 @@ export interface Scheduler {
 }
 
 export interface SchedulerStats extends Readonly<SchedulerCounts> {
-  /** Pods in the queue. */
   readonly waiting: number;
 }
 

@@ -8,7 +8,7 @@ export const languages = {
 
 export type Language = keyof typeof languages;
 
-/** The first of the tags, such as `ko-KR`, for which there are texts. */
+/** Returns the first of the tags, such as `ko-KR`, for which there are texts. */
 export function preferredLanguage(tags: readonly string[]): Language {
   return tags.map((tag) => tag.split("-")[0]!).find((code): code is Language => Object.hasOwn(languages, code)) ?? "en";
 }

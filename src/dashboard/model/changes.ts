@@ -79,14 +79,17 @@ export function manualJob({ metadata, spec }: CronJob): Job {
   };
 }
 
-/** `evicted`: the pods that a drain removes. `lost`: those of them that no controller replaces. */
+/** `evicted` holds the pods that a drain removes, and `lost` those of them that no controller replaces. */
 export function drainPlan(pods: readonly Pod[]): { readonly evicted: readonly Pod[]; readonly lost: readonly Pod[] } {
   const stays = (pod: Pod) => controllerOf(pod)?.kind === "DaemonSet" || isMirrorPod(pod) || hasEnded(pod);
   const evicted = pods.filter((pod) => !stays(pod) && !pod.metadata.deletionTimestamp);
   return { evicted, lost: evicted.filter((pod) => !controllerOf(pod)) };
 }
 
-/** An object without the fields that change by themselves, for editors and diffs. Its type comes first, as in a manifest. */
+/**
+ * Returns an object without the fields that change by themselves, for editors and diffs. Its type comes first, as in a
+ * manifest.
+ */
 export function withoutBookkeeping(object: KubeObject, status: "with status" | "without status"): KubeObject {
   const { apiVersion, kind, metadata, status: state, ...rest } = object as KubeObject & { status?: unknown };
   const { managedFields: _fields, resourceVersion: _version, generation: _generation, ...kept } = metadata;
@@ -96,7 +99,10 @@ export function withoutBookkeeping(object: KubeObject, status: "with status" | "
   return { apiVersion, kind, metadata: kept, ...rest, ...(status === "with status" && state ? { status: state } : {}) };
 }
 
-/** Without kubectl's copy of the whole object, which can hold the values of a Secret. Undefined if no other is left. */
+/**
+ * Leaves out kubectl's copy of the whole object, which can hold the values of a Secret. Returns undefined if no other
+ * annotation is left.
+ */
 export function shownAnnotations({ metadata }: KubeObject): Record<string, string> | undefined {
   const { "kubectl.kubernetes.io/last-applied-configuration": _, ...others } = metadata.annotations ?? {};
   return Object.keys(others).length > 0 ? others : undefined;

@@ -3,7 +3,7 @@ import type { Application } from "#api/application/index.ts";
 
 export type FormFault = "hostWithoutPort" | "variableWithoutValue" | "noName";
 
-/** `ghcr.io/acme/Web_Shop:1` → `web-shop`. Empty if no name is left. */
+/** Turns `ghcr.io/acme/Web_Shop:1` into `web-shop`. The result is empty if no name is left. */
 export function nameOfImage(image: string): string {
   const last = image.trim().split("@")[0]!.split("/").at(-1)!.split(":")[0]!;
   return last

@@ -6,7 +6,10 @@ export type FieldValue = readonly [path: string, text: string];
 
 const textLengthMax = 300;
 
-/** Such as `["spec.ports[0].port", "80"]`. Without type, metadata and conditions, which every page shows elsewhere. */
+/**
+ * Returns pairs such as `["spec.ports[0].port", "80"]`. Leaves out type, metadata and conditions, which every page
+ * shows elsewhere.
+ */
 export function fieldsOf(
   { apiVersion: _version, kind: _kind, metadata: _metadata, ...rest }: KubeObject,
   count: number,

@@ -13,7 +13,7 @@ export function matcherOf(filter: string): (lowerCaseText: string) => boolean {
 
 export type SortValue = string | number | undefined;
 
-/** Stable. Rows without a value come last in both directions. */
+/** The sort is stable. Rows without a value come last in both directions. */
 export function sortedBy<T>(rows: readonly T[], valueOf: (row: T) => SortValue, isDescending = false): readonly T[] {
   const sign = isDescending ? -1 : 1;
   return rows

@@ -11,7 +11,7 @@ export function formatCores(cores: number): string {
   return cores >= 1 ? String(Number(cores.toFixed(2))) : `${Number((cores * 1000).toFixed(cores < 0.01 ? 1 : 0))}m`;
 }
 
-/** `512 MiB`, `1.5 GiB` */
+/** Returns a text such as `512 MiB` or `1.5 GiB`. */
 export function formatBytes(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
@@ -21,7 +21,7 @@ export function formatBytes(bytes: number): string {
 
 export type TimeUnit = "second" | "minute" | "hour" | "day";
 
-/** The largest unit of which the duration has two. */
+/** Returns the largest unit of which the duration has two. */
 export function roughDuration(ms: number): readonly [count: number, unit: TimeUnit] {
   const seconds = Math.max(0, Math.floor(ms / 1000));
   if (seconds < 120) return [seconds, "second"];
@@ -29,7 +29,7 @@ export function roughDuration(ms: number): readonly [count: number, unit: TimeUn
   return seconds < 2 * 86_400 ? [Math.floor(seconds / 3600), "hour"] : [Math.floor(seconds / 86_400), "day"];
 }
 
-/** The texts of a Warning header, such as those of Pod Security: `299 - "text", 299 - "text"`. */
+/** Returns the texts of a Warning header, such as those of Pod Security: `299 - "text", 299 - "text"`. */
 export function warningsIn(header: string | null): readonly string[] {
   return [...(header ?? "").matchAll(/299 \S+ "((?:[^"\\]|\\.)*)"/g)].map(([, text]) => text!.replace(/\\(.)/g, "$1"));
 }

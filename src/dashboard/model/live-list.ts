@@ -25,7 +25,7 @@ export type Query = Readonly<Record<string, string>>;
 
 export interface ListSource<T extends KubeObject> {
   list(query: Query, signal: AbortSignal): Promise<KubeList<T>>;
-  /** Resolves when the server ends the watch, rejects if it cannot be opened. Absent for lists of the past. */
+  /** Resolves when the server ends the watch, rejects if it cannot be opened. It is absent for lists of the past. */
   watch?(query: Query, signal: AbortSignal, onEvent: (event: ListEvent<T>) => void): Promise<void>;
 }
 

@@ -11,7 +11,7 @@ export interface LogSource {
   readonly state: string;
 }
 
-/** The containers that have a log: of their present or last run, or with `isPrevious` of the run before. */
+/** Returns the containers that have a log: of their present or last run, or with `isPrevious` of the run before. */
 export function logSources(pods: readonly Pod[], isPrevious: boolean): readonly LogSource[] {
   return pods.flatMap((pod) => {
     const { initContainerStatuses = [], containerStatuses = [], ephemeralContainerStatuses = [] } = pod.status ?? {};
@@ -32,7 +32,7 @@ export function logSources(pods: readonly Pod[], isPrevious: boolean): readonly 
 }
 
 export interface LogLine {
-  /** RFC 3339 with nine digits after the second, so that the order of texts is that of times. */
+  /** `time` follows RFC 3339 with nine digits after the second, so that the order of texts is that of times. */
   readonly time: string;
   /** The form is `pod/container`. */
   readonly source: string;
@@ -78,7 +78,7 @@ export class LogReader {
     return lines;
   }
 
-  /** The last line of a container that has ended, if it lacks its newline. */
+  /** Returns the last line of a container that has ended, if it lacks its newline. */
   finish(): readonly LogLine[] {
     return this.#rest === "" ? [] : this.read("\n");
   }

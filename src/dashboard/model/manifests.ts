@@ -22,7 +22,7 @@ export interface Manifest {
   /** `value` is undefined if there are errors. */
   readonly value: unknown;
   readonly errors: readonly (Span & { readonly message: string })[];
-  /** The key of a field, or the beginning of an item or of the document. */
+  /** Returns the span of the key of a field, or the beginning of an item or of the document. */
   readonly spanOf: (path: Path) => Span;
 }
 
@@ -39,7 +39,7 @@ export function parseManifests(text: string): readonly Manifest[] {
       try {
         return { errors, spanOf, value: errors.length === 0 ? document.toJS() : undefined };
       } catch (error) {
-        // An alias without its anchor, or too many aliases.
+        // The cause is an alias without its anchor, or too many aliases.
         return { errors: [{ ...spanOf([]), message: (error as Error).message }], spanOf, value: undefined };
       }
     })

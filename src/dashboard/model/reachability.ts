@@ -11,9 +11,12 @@ export interface PolicyContext {
 }
 
 export interface Reach {
-  /** `all`, or the open ports such as `5432` and `53/UDP`. None: no connection is possible. */
+  /**
+   * `ports` is `all`, or lists the open ports such as `5432` and `53/UDP`. With an empty list, no connection is
+   * possible.
+   */
   readonly ports: "all" | readonly string[];
-  /** The policies that select the source for egress or the target for ingress. */
+  /** `policies` holds the policies that select the source for egress or the target for ingress. */
   readonly policies: readonly NetworkPolicy[];
 }
 
@@ -42,7 +45,7 @@ export function reachOf({ from, to }: { readonly from: Pod; readonly to: Pod }, 
 }
 
 interface Ends {
-  /** The pod that policies select. */
+  /** `own` is the pod that policies select. */
   readonly own: Pod;
   readonly peer: Pod;
   /** Named ports are those of this pod. */

@@ -10,7 +10,7 @@ export type TabName = (typeof tabNames)[number];
 
 export interface ObjectPlace {
   readonly page: "object";
-  /** An example is `deployments.apps`. */
+  /** A name looks like `deployments.apps`. */
   readonly resource: string;
   readonly namespace?: string | undefined;
   readonly name: string;
@@ -19,7 +19,7 @@ export interface ObjectPlace {
 
 export type Place = { readonly page: PageName } | { readonly page: "list"; readonly resource: string } | ObjectPlace;
 
-/** What stays the same from page to page. */
+/** A Scope holds what stays the same from page to page. */
 export interface Scope {
   /** An empty string selects all namespaces. */
   readonly namespace: string;
@@ -30,7 +30,6 @@ export interface Scope {
 export interface Route extends Scope {
   /** `place` is undefined if the address names no page. */
   readonly place: Place | undefined;
-  /** The text in the page's filter. */
   readonly filter: string;
 }
 

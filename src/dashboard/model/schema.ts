@@ -16,10 +16,10 @@ export interface Schema {
   readonly "x-kubernetes-group-version-kind"?: readonly { readonly kind: string }[];
 }
 
-/** `components.schemas` of `/openapi/v3/apis/GROUP/VERSION`. */
+/** `Schemas` holds the `components.schemas` of `/openapi/v3/apis/GROUP/VERSION`. */
 export type Schemas = Readonly<Record<string, Schema>>;
 
-/** Names of fields, and indexes of lists. */
+/** A Path holds the names of fields, and indexes of lists. */
 export type Path = readonly (string | number)[];
 
 export type Fault = { readonly path: Path } & (
@@ -125,7 +125,7 @@ export function cursorAt(before: string): Cursor | undefined {
   return { path, word, ...(field === undefined ? {} : { field }) };
 }
 
-/** The `apiVersion` and `kind` of the document around `offset`. */
+/** Returns the `apiVersion` and `kind` of the document around `offset`. */
 export function typeAt(text: string, offset: number): { readonly apiVersion?: string; readonly kind?: string } {
   const document = text.slice(0, offset).split(/^---/m).at(-1)! + text.slice(offset).split(/^---/m)[0]!;
   const valueOf = (field: string) => new RegExp(`^${field}: +["']?([\\w./-]+)`, "m").exec(document)?.[1];

@@ -4,7 +4,7 @@ import type { TabName } from "./routes.ts";
 
 export interface Searchable {
   readonly title: string;
-  /** Further words by which it is found, such as kind and namespace. */
+  /** `keywords` holds further words by which it is found, such as kind and namespace. */
   readonly keywords: string;
 }
 

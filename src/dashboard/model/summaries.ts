@@ -5,7 +5,7 @@ import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Event, Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { perObject } from "./filter.ts";
 
-/** The colour of a state. `busy`: on its way. `idle`: not meant to run. */
+/** A Tone is the colour of a state. `busy` means on its way, and `idle` not meant to run. */
 export type Tone = "good" | "busy" | "bad" | "idle";
 
 export const podState = perObject((pod: Pod) => {
@@ -54,7 +54,10 @@ export type WorkloadState = keyof typeof workloadTones;
 export interface WorkloadSummary {
   readonly state: WorkloadState;
   readonly tone: Tone;
-  /** Ready and desired pods; for a Job, those that have succeeded and must succeed. Absent for a CronJob. */
+  /**
+   * `pods` counts the ready and desired pods; for a Job, those that have succeeded and must succeed. It is absent for a
+   * CronJob.
+   */
   readonly pods?: readonly [have: number, want: number];
 }
 
@@ -115,7 +118,10 @@ export function templateOf(workload: Workload): PodTemplateSpec | undefined {
 export const imagesOf = (template: PodTemplateSpec | undefined): readonly string[] =>
   template?.spec?.containers.map(({ image }) => image ?? "") ?? [];
 
-/** The Deployment or other workload of a pod, or the pod itself. A ReplicaSet's name is its Deployment's plus a hash. */
+/**
+ * Returns the Deployment or other workload of a pod, or the pod itself. A ReplicaSet's name is its Deployment's plus a
+ * hash.
+ */
 export function workloadOfPod(pod: Pod): { readonly kind: string; readonly name: string } {
   const owner = controllerOf(pod);
   const suffix = `-${pod.metadata.labels?.["pod-template-hash"]}`;

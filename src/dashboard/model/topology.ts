@@ -14,7 +14,7 @@ export interface PodGroup {
   readonly pods: readonly Pod[];
 }
 
-/** The pods that have not ended, by their workload. */
+/** Returns the pods that have not ended, by their workload. */
 export function podGroups(pods: readonly Pod[]): readonly PodGroup[] {
   const groups = new Map<string, PodGroup & { pods: Pod[] }>();
   for (const pod of pods) {
@@ -34,10 +34,10 @@ export interface Box {
   readonly column: 0 | 1 | 2;
   readonly object: { readonly kind: string; readonly namespace: string; readonly name: string };
   readonly title: string;
-  /** Paths, ports, or ready pods. Undefined for a Service that does not exist. */
+  /** `note` names paths, ports, or ready pods. It is undefined for a Service that does not exist. */
   readonly note: string | undefined;
   readonly tone: Tone;
-  /** The ids of the boxes to which requests go on. */
+  /** `targets` holds the ids of the boxes to which requests go on. */
   readonly targets: readonly string[];
 }
 
@@ -65,7 +65,7 @@ export function boxesOf({ ingresses, services, groups }: NetworkObjects): readon
 const labelsOf = ({ pods }: PodGroup) => [...new Set(pods.flatMap(({ metadata }) => labelPairs(metadata.labels)))];
 
 export interface IngressRoute {
-  /** `*` for all hosts. */
+  /** `*` stands for all hosts. */
   readonly host: string;
   readonly path: string;
   readonly service: string;

@@ -83,7 +83,7 @@ export function sumOfSeries(all: readonly (readonly Point[])[]): readonly Point[
   return sums;
 }
 
-/** The history, continued by the points that the page has measured itself. */
+/** Returns the history, continued by the points that the page has measured itself. */
 export function continued(history: readonly Point[], own: readonly Point[]): readonly Point[] {
   const firstOwnMs = own[0]?.[0] ?? Infinity;
   return [...history.filter(([timeMs]) => timeMs < firstOwnMs), ...own];

@@ -3,7 +3,7 @@ import type { KubeObject } from "#api/index.ts";
 import { equalJson, isJsonObject } from "#lib/base/index.ts";
 import { withoutBookkeeping } from "./changes.ts";
 
-/** An item of `?history=true`. A deletion has no object. */
+/** A Version is an item of `?history=true`. A deletion has no object. */
 export interface Version {
   readonly revision: string;
   readonly time: string;
@@ -12,7 +12,7 @@ export interface Version {
 
 export interface Change extends Version {
   readonly before: KubeObject | undefined;
-  /** The fields that differ, two levels deep: `spec.replicas`. */
+  /** `fields` holds the fields that differ, two levels deep: `spec.replicas`. */
   readonly fields: readonly string[];
 }
 
@@ -37,7 +37,10 @@ function differences(a: unknown, b: unknown, depth: number, path = ""): readonly
   );
 }
 
-/** The body that brings an earlier version back: for an update of `present`, or for a create if the object is gone. */
+/**
+ * Returns the body that brings an earlier version back: for an update of `present`, or for a create if the object is
+ * gone.
+ */
 export function restorable(wanted: KubeObject, present: KubeObject | undefined): KubeObject {
   const { name, namespace, labels, annotations } = wanted.metadata;
   // Owners and finalizers are those of the present. With an owner that is gone, a new object would be collected at once.

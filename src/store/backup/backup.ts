@@ -10,13 +10,13 @@ import type { BoltFile, RandomAccess } from "#store/etcd/index.ts";
 import type { KeyValue, LeaseReader, Storage } from "#store/mvcc/index.ts";
 
 export interface BackupInfo {
-  /** Version of the file. Files of version 1 can still be read. */
+  /** `format` is the version of the file. Files of version 1 can still be read. */
   readonly format: 1 | 2;
   readonly clusterId: string;
   readonly nodeName: string;
-  /** RFC 3339. */
+  /** `time` follows RFC 3339. */
   readonly time: string;
-  /** Version of the program that made it. */
+  /** `version` is the version of the program that made it. */
   readonly version: string;
   readonly revision: number;
   readonly keys: number;
@@ -35,7 +35,7 @@ export class BackupError extends Error {
 }
 
 const bucket = "kubun";
-/** Key in the bucket, and its value. */
+/** The head is stored under this key of the bucket, in this format. */
 const headItem = "head";
 const headFormat = new PackedFormat<BackupHead>("kubun backup", formats.backup.writes);
 
@@ -87,17 +87,17 @@ function readHead(items: ReadonlyMap<string, Uint8Array>): BackupHead {
   }
 }
 
-/** `kubun-20261201T150000Z.db`: names in alphabetical order are in order of time. */
+/** Returns a name such as `kubun-20261201T150000Z.db`, so that the alphabetical order is the order of time. */
 export function backupName(time: string): string {
   return `kubun-${time.replaceAll(/[-:]|\.\d+/g, "")}.db`;
 }
 
-/** The names that are those of backups, oldest first. */
+/** Returns the names that are those of backups, oldest first. */
 export function backupNames(names: readonly string[]): string[] {
   return names.filter((name) => /^kubun-\d{8}T\d{6}Z\.db$/.test(name)).sort();
 }
 
-/** Keys that are not restored: they describe the servers of the old cluster. */
+/** Keys with these prefixes are not restored: they describe the servers of the old cluster. */
 const serverPrefixes = [
   "/kubun/leader",
   "/kubun/nodes/",
@@ -112,7 +112,7 @@ const serverPrefixes = [
  */
 const revisionJump = 1_000_000_000;
 
-/** The contents of a new store. Leases get new ids, because ids of an external etcd may be too large. */
+/** Returns the contents of a new store. Leases get new ids, because ids of an external etcd may be too large. */
 export function contentsForNewCluster({
   kvs,
   leases,

@@ -11,7 +11,7 @@ export interface StoredBackup {
 }
 
 export interface BackupLocation {
-  /** A folder's path, or `s3://bucket/prefix`. */
+  /** The description is a folder's path, or `s3://bucket/prefix`. */
   readonly description: string;
   list(): Promise<readonly StoredBackup[]>;
   /** Copies the local file `path`. The copy gets its name when it is complete. */

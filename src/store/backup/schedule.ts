@@ -5,7 +5,7 @@ import type { BackupLocation } from "./location.ts";
 
 export interface ScheduleOptions {
   readonly world: Pick<World, "clock" | "log">;
-  /** The next scheduled time after `ms`, in ms since the epoch. */
+  /** Returns the next scheduled time after `ms`, in ms since the epoch. */
   readonly nextAfter: (ms: number) => number;
   /** Makes a backup in the location. */
   readonly save: () => Promise<void>;

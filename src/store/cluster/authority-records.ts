@@ -21,7 +21,7 @@ export type RotationStep = "trust" | "sign" | "serve" | "remove";
 
 export interface AuthorityRecord {
   readonly name: AuthorityName;
-  /** Fingerprint of the newest authority. */
+  /** `newest` is the fingerprint of the newest authority. */
   readonly newest: string;
   /** `replacement` is absent when no other authority is trusted. */
   readonly replacement?: Rotation;
@@ -32,15 +32,15 @@ export interface AuthorityRecord {
 export interface Rotation {
   readonly step: RotationStep;
   readonly startedMs: number;
-  /** Begin of the step. */
+  /** The step began at this time. */
   readonly stepMs: number;
   /** `overlapMs` says how long both authorities are trusted after the new one signs. */
   readonly overlapMs: number;
   /** The certificate is PEM. */
   readonly certificate: string;
-  /** The private key, encrypted for each server, by its name. */
+  /** `keys` holds the private key, encrypted for each server, by its name. */
   readonly keys: Readonly<Record<string, string>>;
-  /** Nodes that need not follow. */
+  /** `without` holds the nodes that need not follow. */
   readonly without: readonly string[];
 }
 
@@ -48,7 +48,7 @@ export interface Rotation {
 export interface RotationProof {
   readonly before: string;
   readonly after: string;
-  /** Signature of `rotationText` by the key of `before`, base64. */
+  /** `proof` is the signature of `rotationText` by the key of `before`, base64. */
   readonly proof: string;
 }
 
@@ -56,7 +56,7 @@ export interface RotationProof {
 export const rotationText = (before: string, after: string): string =>
   `the authority ${before} is replaced by ${after}`;
 
-/** What a node says about its certificates. */
+/** `NodeCertificates` holds what a node says about its certificates. */
 export interface NodeCertificates {
   readonly node: string;
   readonly authorities: readonly KnownAuthority[];
@@ -74,10 +74,10 @@ export interface KnownAuthority {
 }
 
 export interface NodeCertificate {
-  /** File name without extension. */
+  /** `name` is the file name without its extension. */
   readonly name: string;
   readonly authority: AuthorityName;
-  /** The fingerprint of the issuer. */
+  /** `issuer` is a fingerprint. */
   readonly issuer: string;
   /** Programs outside of the cluster verify it. */
   readonly isPublished: boolean;

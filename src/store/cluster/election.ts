@@ -19,7 +19,7 @@ export interface LeaderCallbacks {
 }
 
 export interface Election {
-  /** Gives the leadership up, so that another server can take over at once. Idempotent. */
+  /** Gives the leadership up, so that another server can take over at once. The call is idempotent. */
   close(): Promise<void>;
 }
 
@@ -34,7 +34,7 @@ const keepAliveMs = 1_000;
 /** The leader stops a second before the lease can end: the answer to its last renewal may have taken that long. */
 const leaseTrustMs = (leaseSeconds - 1) * 1_000;
 
-/** Errors of the store after which the same request may succeed. */
+/** `transientErrors` holds the errors of the store after which the same request may succeed. */
 const transientErrors: ReadonlySet<StorageErrorType> = new Set([
   "NotLeader",
   "ProposalDropped",
@@ -45,7 +45,7 @@ const transientErrors: ReadonlySet<StorageErrorType> = new Set([
 export class TermElection implements Election {
   readonly #world: Pick<World, "clock" | "log">;
   #participant: { readonly storage: Storage; readonly callbacks: LeaderCallbacks; readonly name: string } | undefined;
-  /** The term in which this member is the Raft leader. It is undefined while the member does not lead. */
+  /** `#term` is the term in which this member is the Raft leader. It is undefined while the member does not lead. */
   #term: number | undefined;
   #isElected = false;
   #cancelRetry: Cancel | undefined;
@@ -116,7 +116,7 @@ function writeLeaderKey(term: number, name: string): TxnRequest {
   return oneOf([isAbsent, put], [isOlder, put], [isOwn, find]);
 }
 
-/** The first branch whose comparison holds. */
+/** Takes the first branch whose comparison holds. */
 function oneOf([compare, op]: readonly [Compare, Op], ...others: readonly (readonly [Compare, Op])[]): TxnRequest {
   const [next, ...rest] = others;
   const failure: readonly Op[] = next === undefined ? [] : [{ type: "txn", ...oneOf(next, ...rest) }];
@@ -140,7 +140,7 @@ function leaderKeyRevision(response: TxnResponse): number | undefined {
 export interface LeaseElectionOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly storage: Storage;
-  /** Name of this server; the value of the key, for people who read it. */
+  /** The name of this server is the value of the key, for people who read it. */
   readonly name: string;
   readonly callbacks: LeaderCallbacks;
 }

@@ -19,7 +19,7 @@ import {
 } from "./records.ts";
 import { tokenKey, tokenRefusal, type TokenRecord, type TokenRole, type TokenUser, withUse } from "./token.ts";
 
-/** The state of the Node object that has a given name. */
+/** A NodeState is the state of the Node object that has a given name. */
 export type NodeState = "absent" | "ready" | "not ready";
 
 export interface JoinOptions {
@@ -42,7 +42,7 @@ export interface JoinOptions {
 type JoinRecord = NodeRecord & { readonly keys: WorkerKeys };
 
 interface ValidToken extends TokenRecord {
-  /** The machine that presents it. */
+  /** `user` is the machine that presents it. */
   readonly user: TokenUser;
   readonly modRevision: number;
 }
@@ -218,7 +218,7 @@ export function serverAddresses(
     }));
 }
 
-/** `v1.36.0+kubun…` → `v1.36` */
+/** Returns `v1.36` for `v1.36.0+kubun…`. */
 function minorOf(version: string): string {
   return version.split(".").slice(0, 2).join(".");
 }

@@ -15,7 +15,7 @@ const restartMs = 1_000;
 /** The tasks run at most once at a time: those of an earlier term have stopped before those of the next term start. */
 export class LeaderTaskRunner implements LeaderCallbacks {
   readonly #options: LeaderTaskRunnerOptions;
-  /** The key of the term in which this server leads. It is undefined while the server does not lead. */
+  /** `#wantedKey` is the key of the term in which this server leads. It is undefined while the server does not lead. */
   #wantedKey: LeaderKey | undefined;
   #running: { readonly leaderKey: LeaderKey; stop(): Promise<void> } | undefined;
   #converging: Promise<void> | undefined;

@@ -13,20 +13,20 @@ export interface ServerState {
   readonly address: string;
   readonly zone: string;
   readonly wants: "auto" | "voter" | "learner";
-  /** Time since its last answer; 0: it answers. */
+  /** `silentMs` is the time since the server's last answer, or 0 while it answers. */
   readonly silentMs: number;
   /** Has nearly all of the log. */
   readonly isCaughtUp: boolean;
 }
 
 export interface MembershipInput {
-  /** One for each record of a server. */
+  /** `servers` has one entry for each record of a server. */
   readonly servers: readonly ServerState[];
-  /** The voters of the present configuration, which must not be a joint one. */
+  /** `voters` holds the voters of the present configuration, which must not be a joint one. */
   readonly voters: readonly number[];
   readonly learners: readonly number[];
   readonly addresses: Readonly<Record<number, string>>;
-  /** The leader, which plans. */
+  /** `self` is the leader, which plans. */
   readonly self: number;
   readonly votersMax: number;
   /** A voter that is silent for longer is replaced, if a learner can take its place. */
@@ -50,7 +50,7 @@ export function votersWanted(servers: number, votersMax: number): number {
   return most % 2 === 0 ? Math.max(1, most - 1) : most;
 }
 
-/** Who votes and learns after the step; what is left out stays as it is. */
+/** A Change says who votes and learns after the step; what is left out stays as it is. */
 type Change = Partial<Pick<MembershipStep, "voters" | "learners">> & Pick<MembershipStep, "why">;
 type Rule = (input: MembershipInput) => Change | undefined;
 
@@ -67,7 +67,9 @@ const rules: readonly Rule[] = [
   preferVolunteer,
 ];
 
-/** The next step; undefined when the membership is as it should be, or no better one can be reached safely. */
+/**
+ * Returns the next step, or undefined when the membership is as it should be, or no better one can be reached safely.
+ */
 export function planMembership(input: MembershipInput): MembershipStep | undefined {
   for (const rule of rules) {
     const change = rule(input);
@@ -212,8 +214,8 @@ function candidates({ servers, learners }: MembershipInput): readonly ServerStat
 }
 
 /**
- * The learner to become a voter beside `voters`: one that asked to vote, else one in the zone with the fewest voters,
- * else the one with the lowest id.
+ * Returns the learner to become a voter beside `voters`: one that asked to vote, else one in the zone with the fewest
+ * voters, else the one with the lowest id.
  */
 function bestCandidate(input: MembershipInput, voters: readonly number[]): number | undefined {
   const votersIn = (zone: string): number =>

@@ -17,7 +17,7 @@ import {
   type NodeRecord,
 } from "./records.ts";
 
-/** The Raft member of this server, which leads. */
+/** A LeadingMember is the Raft member of this server, which leads. */
 export interface LeadingMember {
   status(): {
     readonly memberId: number;

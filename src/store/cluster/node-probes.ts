@@ -13,7 +13,7 @@ export interface ProbeTarget {
   readonly port: number;
 }
 
-/** `none`: no answer in time, or no route. */
+/** `none` means no answer in time, or no route. */
 export type ProbeAnswer = "accepted" | "refused" | "none";
 
 /** Tries to open a TCP connection. Never rejects. */
@@ -22,14 +22,13 @@ export type Connect = (target: ProbeTarget) => Promise<ProbeAnswer>;
 export interface ProbeOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly storage: Storage;
-  /** Name of this server. */
   readonly name: string;
   readonly connect: Connect;
 }
 
 interface ProbeRequest {
   readonly id: string;
-  /** The leader, which probes without a request. */
+  /** `from` is the leader, which probes without a request. */
   readonly from: string;
   readonly targets: readonly ProbeTarget[];
 }

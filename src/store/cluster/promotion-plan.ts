@@ -8,14 +8,14 @@ export interface PromotionInput {
   readonly votersMax: number;
 }
 
-/** All voters and one learner, which can replace a dead voter at once. */
+/** Counts all voters and one learner, which can replace a dead voter at once. */
 export function serversWanted(votersMax: number): number {
   return votersMax + 1;
 }
 
 /**
- * Workers that can become servers, best first; none while there are enough servers. A chosen worker counts as a server
- * at once, so one worker is promoted at a time. If it never starts as a server, it counts as dead after
+ * Returns workers that can become servers, best first; none while there are enough servers. A chosen worker counts as a
+ * server at once, so one worker is promoted at a time. If it never starts as a server, it counts as dead after
  * `--replace-after`.
  */
 export function workersToPromote({ nodes, isDead, votersMax }: PromotionInput): readonly NodeRecord[] {

@@ -5,37 +5,39 @@ import type { NodeRecord, WorkerKeys } from "./records.ts";
 import type { TokenRole } from "./token.ts";
 
 export const clusterPaths = {
-  /** GET, without credentials: the certificates of the CA, PEM; with `?format=json` PublicAuthorities. */
+  /**
+   * GET needs no credentials, and returns the certificates of the CA in PEM, or PublicAuthorities with `?format=json`.
+   */
   ca: "/kubun/v1/ca",
-  /** POST, with a join token: JoinRequest → JoinAnswer. */
+  /** POST takes a JoinRequest with a join token, and returns a JoinAnswer. */
   join: "/kubun/v1/join",
-  /** POST, by a node, without credentials: RenewalRequest → Renewal. */
+  /** A node POSTs a RenewalRequest without credentials, and gets a Renewal. */
   certificates: "/kubun/v1/certificates",
-  /** POST, by nodes for themselves: NodeCertificates. GET, by administrators: CertificateList. */
+  /** Nodes POST their own NodeCertificates. Administrators GET a CertificateList. */
   nodeCertificates: "/kubun/v1/certificates/nodes",
-  /** POST, PATCH, by administrators: replace authorities. */
+  /** Administrators replace authorities with POST and PATCH. */
   authorities: "/kubun/v1/authorities",
-  /** GET, by nodes: ServerList. */
+  /** Nodes GET a ServerList. */
   servers: "/kubun/v1/servers",
-  /** POST, by a worker whose record says `server`: Promotion. */
+  /** A worker whose record says `server` POSTs here, and gets a Promotion. */
   promotion: "/kubun/v1/promotion",
-  /** POST, by nodes for themselves: LeaveStep. */
+  /** Nodes POST here for themselves; see LeaveStep. */
   leave: "/kubun/v1/leave",
-  /** GET, POST, DELETE /<id>, by administrators. */
+  /** Administrators use GET, POST and DELETE /<id>. */
   tokens: "/kubun/v1/tokens",
-  /** GET, PATCH /<name>, DELETE /<name>, by administrators. */
+  /** Administrators use GET, PATCH /<name> and DELETE /<name>. */
   members: "/kubun/v1/members",
-  /** GET, POST, DELETE, by administrators: show, start and abort an upgrade. */
+  /** Administrators show, start and abort an upgrade with GET, POST and DELETE. */
   upgrade: "/kubun/v1/upgrade",
-  /** PUT /<sha256>, by administrators. GET /<sha256>, by nodes. */
+  /** Administrators PUT /<sha256>, and nodes GET it. */
   upgradeBinaries: "/kubun/v1/upgrade/binaries",
-  /** POST, by nodes for themselves. */
+  /** Nodes POST their own reports. */
   upgradeReports: "/kubun/v1/upgrade/reports",
 } as const;
 
-/** What all nodes of a cluster must agree on. */
+/** `ClusterSettings` holds what all nodes of a cluster must agree on. */
 export interface ClusterSettings {
-  /** Both CIDRs: one range, or one of each IP family with a comma. */
+  /** Each of the two CIDRs is one range, or one of each IP family with a comma. */
   readonly podCidr: string;
   readonly serviceCidr: string;
   readonly dnsAddress: string;
@@ -45,28 +47,28 @@ export interface ClusterSettings {
 
 export interface JoinRequest {
   readonly token: { readonly id: string; readonly secret: string };
-  /** Version of the joining program. It must have the same Kubernetes minor version as the cluster. */
+  /** `version` is the version of the joining program. It must have the same Kubernetes minor version as the cluster. */
   readonly version: string;
   readonly nowMs: number;
   readonly node: Pick<NodeRecord, "name" | "wants" | "address" | "apiPort" | "zone"> & {
-    /** Address of its Raft peer listener, if it becomes a server. */
+    /** `peerAddress` is the address of its Raft peer listener, if it becomes a server. */
     readonly peerAddress: string;
   };
   readonly keys: WorkerKeys;
-  /** Signature of `joinText` by the key of the kubelet, base64. Public keys alone prove nothing. */
+  /** `proof` is the signature of `joinText` by the key of the kubelet, base64. Public keys alone prove nothing. */
   readonly proof: string;
 }
 
 export const joinText = ({ token, node, nowMs }: Omit<JoinRequest, "proof">): string =>
   `join as ${node.name} with ${token.id} at ${nowMs}`;
 
-/** What workers have to know about authorities. All of it is public. */
+/** `PublicAuthorities` holds what workers have to know about authorities. All of it is public. */
 export interface PublicAuthorities {
   readonly authorities: Readonly<Partial<Record<AuthorityName, PublicAuthority>>>;
   readonly successions: readonly RotationProof[];
   /**
-   * The IP families of the cluster, the primary one first. A node that joins chooses its address by them. The default
-   * is IPv4.
+   * `ipFamilies` lists the IP families of the cluster, the primary one first. A node that joins chooses its address by
+   * them. The default is IPv4.
    */
   readonly ipFamilies?: readonly IpFamily[];
 }
@@ -74,7 +76,7 @@ export interface PublicAuthorities {
 export interface PublicAuthority {
   /** The certificates are PEM. */
   readonly trusted: string;
-  /** Fingerprint of the one that signs certificates of workers. */
+  /** `signing` is the fingerprint of the one that signs certificates of workers. */
   readonly signing: string;
 }
 
@@ -85,7 +87,7 @@ export interface PublicAuthority {
  */
 export interface RenewalRequest {
   readonly name: string;
-  /** Signature of `renewalText(name)`, base64. */
+  /** `proof` is the signature of `renewalText(name)`, base64. */
   readonly proof: string;
 }
 
@@ -101,7 +103,7 @@ export interface Renewal {
 export interface JoinAnswer {
   readonly role: TokenRole;
   readonly clusterId: string;
-  /** Raft member of a server; 0 for workers, and with an external etcd. */
+  /** `memberId` is the Raft member of a server, or 0 for workers, and with an external etcd. */
   readonly memberId: number;
   readonly settings: ClusterSettings;
   readonly servers: readonly ServerAddress[];
@@ -109,7 +111,7 @@ export interface JoinAnswer {
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** What a worker needs to start as a server. */
+/** A Promotion holds what a worker needs to start as a server. */
 export type Promotion = Pick<JoinAnswer, "memberId" | "files">;
 
 export interface ServerAddress {
@@ -120,7 +122,7 @@ export interface ServerAddress {
 
 export interface ServerList {
   readonly servers: readonly ServerAddress[];
-  /** Role of the requesting node, by its record. */
+  /** `role` is that of the requesting node, by its record. */
   readonly role: TokenRole;
   /** An upgrade is under way, and the node shall ask for its order. */
   readonly isUpgrading?: boolean;

@@ -8,32 +8,36 @@ import type { TokenRole } from "./token.ts";
 
 export interface NodeRecord {
   readonly name: string;
-  /** `server`: holds a replica, serves the API. */
+  /** A `server` holds a replica and serves the API. */
   readonly role: TokenRole;
   /**
-   * `--role` of the node, or what `agent member` changed it to. `voter`: preferred as a voter. `learner`: never a
-   * voter.
+   * `wants` is the `--role` of the node, or what `agent member` changed it to. A `voter` is preferred as a voter, and a
+   * `learner` never votes.
    */
   readonly wants: "auto" | "voter" | "learner" | "worker";
-  /** Raft member of a server; 0 for workers, and with an external etcd. */
+  /** `memberId` is the Raft member of a server, or 0 for workers, and with an external etcd. */
   readonly memberId: number;
-  /** `host:port` of its Raft peer listener, also of a worker that can become a server; else empty. */
+  /**
+   * `peerAddress` is the `host:port` of its Raft peer listener, also of a worker that can become a server; else empty.
+   */
   readonly peerAddress: string;
-  /** Address at which other nodes reach it. */
+  /** `address` is the address at which other nodes reach it. */
   readonly address: string;
-  /** Address at which pods reach its API server; empty when they cannot. */
+  /** `endpoint` is the address at which pods reach its API server, or empty when they cannot. */
   readonly endpoint: string;
   readonly apiPort: number;
-  /** `host:port` of its etcd API; empty without one. */
+  /** `etcdAddress` is the `host:port` of its etcd API, or empty without one. */
   readonly etcdAddress: string;
-  /** Its label `topology.kubernetes.io/zone`, or empty. Voters are spread over zones. */
+  /** `zone` is its label `topology.kubernetes.io/zone`, or empty. Voters are spread over zones. */
   readonly zone: string;
   /**
    * `isEligible` says whether the leader may make it a server: it joined with a token for servers and without
    * `--role worker`.
    */
   readonly isEligible: boolean;
-  /** The keys with which the node joined. Absent once it runs as a server, which issues its certificates itself. */
+  /**
+   * The node joined with these keys. They are absent once it runs as a server, which issues its certificates itself.
+   */
   readonly keys?: WorkerKeys;
   /** A server that has started has its public key here (SPKI, PEM). The keys of authorities are encrypted for it. */
   readonly nodeKey?: string;
@@ -41,7 +45,7 @@ export interface NodeRecord {
 
 export const workerCertificates = ["kubelet-server", "kubelet", "proxy", "dns"] as const;
 export type WorkerCertificate = (typeof workerCertificates)[number];
-/** Public keys, SPKI PEM. */
+/** `WorkerKeys` holds the public keys, SPKI PEM. */
 export type WorkerKeys = Readonly<Record<WorkerCertificate, string>>;
 
 export const nodePrefix = "/kubun/nodes/";
@@ -77,7 +81,7 @@ export async function readNodes(storage: Storage, serializable = false): Promise
   return kvs.map((kv) => decodeRecord<NodeRecord>(kv));
 }
 
-/** Positive, and small enough for a number. */
+/** Returns an id that is positive, and small enough for a number. */
 export function newMemberId(random: Random): number {
   return random.bytes(6).reduce((id, byte) => id * 256 + byte, 0) || 1;
 }

@@ -5,7 +5,7 @@ import type { NodeRecord } from "./records.ts";
 export interface RotationPlan {
   /** `next` is undefined if it is not time yet. */
   readonly next: RotationStep | "done" | undefined;
-  /** The nodes that have not followed yet. */
+  /** `waitingFor` holds the nodes that have not followed yet. */
   readonly waitingFor: readonly string[];
 }
 

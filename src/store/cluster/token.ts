@@ -16,11 +16,13 @@ export interface JoinToken {
   readonly secret: string;
 }
 
-/** A token as it is stored under `tokenKey(id)`, as JSON. */
+/** A TokenRecord is a token as it is stored under `tokenKey(id)`, as JSON. */
 export interface TokenRecord {
   readonly id: string;
   readonly role: TokenRole;
-  /** The hash of the secret, in hexadecimal. The secret has 128 random bits, so a fast hash is safe. */
+  /**
+   * `secretSha256` is the hash of the secret, in hexadecimal. The secret has 128 random bits, so a fast hash is safe.
+   */
   readonly secretSha256: string;
   readonly createdMs: number;
   /** With 0, the token does not expire. */
@@ -31,13 +33,13 @@ export interface TokenRecord {
   /** `uses` says how many have joined. */
   readonly uses?: number;
   readonly lastUse?: { readonly node: string; readonly atMs: number };
-  /** The machines that have joined, if their number is limited. Each may repeat its request. */
+  /** `usedBy` holds the machines that have joined, if their number is limited. Each may repeat its request. */
   readonly usedBy?: readonly TokenUser[];
 }
 
 export interface TokenUser {
   readonly node: string;
-  /** Its public key, SPKI PEM. */
+  /** `key` is its public key, SPKI PEM. */
   readonly key: string;
 }
 
@@ -87,7 +89,7 @@ export function tokenRefusal(
   return `the token was used by ${by}; make another one with "agent token create" (--uses allows several machines)`;
 }
 
-/** The token after `user` has joined. A machine that repeats its request counts once. */
+/** Returns the token after `user` has joined. A machine that repeats its request counts once. */
 export function withUse(record: TokenRecord, user: TokenUser, nowMs: number): TokenRecord {
   const lastUse = { node: user.node, atMs: nowMs };
   if (hasUsed(record, user)) return { ...record, lastUse };

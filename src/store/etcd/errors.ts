@@ -48,7 +48,7 @@ const ofStorage: Record<StorageErrorType, keyof typeof known> = {
   Closed: "stopped",
 };
 
-/** The error that a client receives. Errors that are no StorageError stay as they are. */
+/** Returns the error that a client receives. Errors that are no StorageError stay as they are. */
 export function rpcErrorOf(error: unknown): unknown {
   return error instanceof StorageError ? etcdError(ofStorage[error.type], error) : error;
 }
@@ -73,7 +73,7 @@ const byMessage = new Map(
   Object.entries(known).map(([name, [, message]]) => [message as string, toStorage[name as keyof typeof known]]),
 );
 
-/** The StorageError type for an error of an etcd server; undefined when there is none. */
+/** Returns the StorageError type for an error of an etcd server, or undefined when there is none. */
 export function storageErrorTypeOf(error: RpcError): StorageErrorType | undefined {
   return byMessage.get(error.message);
 }

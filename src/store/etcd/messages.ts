@@ -77,7 +77,7 @@ export const WireCompare = message({
 });
 export type WireCompare = MessageOf<typeof WireCompare>;
 
-/** One of the four. */
+/** Exactly one of the four fields is set. */
 export interface RequestOp {
   readonly range: WireRangeRequest | undefined;
   readonly put: PutRequest | undefined;
@@ -141,7 +141,7 @@ export const WatchCreateRequest = message({
 export type WatchCreateRequest = MessageOf<typeof WatchCreateRequest>;
 export const watchFilters = ["noPut", "noDelete"] as const;
 const WatchCancelRequest = message({ watchId: int(1) });
-/** One of the three. */
+/** Exactly one of the three fields is set. */
 export const WireWatchRequest = message({
   create: nested(1, () => WatchCreateRequest),
   cancel: nested(2, () => WatchCancelRequest),
@@ -169,7 +169,7 @@ export const WatchResponse = message({
 export type WatchResponse = MessageOf<typeof WatchResponse>;
 export type SentWatchResponse = Init<WatchResponse>;
 /**
- * An answer with events in two parts: the second is the same for all watches that ask alike. Fields may come in any
+ * An answer with events has two parts: the second is the same for all watches that ask alike. Fields may come in any
  * order.
  */
 export const WatchResponseOwn = message({ watchId: int(2) });

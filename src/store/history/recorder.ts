@@ -29,9 +29,12 @@ import { estimateTimeOfChange } from "./time-estimate.ts";
 export interface HistoryRecorderOptions {
   readonly world: World;
   readonly storage: Storage;
-  /** Opens the file. Called again after a failure. */
+  /** Opens the file. It is called again after a failure. */
   readonly open: () => Promise<ArchiveClient>;
-  /** Limit for the values in the queue. At the limit the recorder cancels its watch until the queue is written. */
+  /**
+   * `waitingBytesMax` is the limit for the values in the queue. At the limit the recorder cancels its watch until the
+   * queue is written.
+   */
   readonly waitingBytesMax?: number;
 }
 
@@ -45,7 +48,7 @@ const batchMs = 50;
 /** The newest revision seen is written at least this often, also when no recorded object changes. */
 const progressMs = 30_000;
 const waitingBytesDefault = 32 * 1024 * 1024;
-/** Pause after a failure. It doubles with each further failure. */
+/** `retryMsMin` is the pause after a failure. It doubles with each further failure. */
 const retryMsMin = 5_000;
 const retryMsMax = 5 * 60_000;
 const closingMsMax = 2_000;
@@ -65,7 +68,6 @@ export class HistoryRecorder implements History {
   #newestWritten: Moment = { revision: 0, timeMs: 0 };
   /** Changes up to this revision happened before the watch began, so their times are estimates. */
   #missedUpTo = 0;
-  /** The batch that is being written. */
   #flushing: Promise<void> | undefined;
   #timers = new Set<Cancel>();
   #isFlushSet = false;
@@ -148,7 +150,7 @@ export class HistoryRecorder implements History {
     return (await this.#current()).versions(request);
   }
 
-  /** The file, with every change that the store had applied at the time of the call. */
+  /** Returns the file, with every change that the store had applied at the time of the call. */
   async #current(): Promise<ArchiveClient> {
     if (this.#watch !== undefined) await this.#flush();
     if (this.#archive === undefined || this.#watch === undefined) {

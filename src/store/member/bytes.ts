@@ -1,7 +1,7 @@
 /** Binary encoding: variable-length integers, byte strings, and strings with one byte per character. */
 import { assert } from "#lib/base/index.ts";
 
-/** A buffer that grows. `take` returns a copy; the result of `view` is valid until the next write. */
+/** A ByteWriter is a buffer that grows. `take` returns a copy; the result of `view` is valid until the next write. */
 export class ByteWriter {
   #bytes: Uint8Array;
   #view: DataView;
@@ -45,7 +45,7 @@ export class ByteWriter {
     this.#view.setUint32(offset, value, true);
   }
 
-  /** A non-negative safe integer, seven bits a byte. */
+  /** Writes a non-negative safe integer, seven bits a byte. */
   integer(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "encoding: not a non-negative safe integer");
     this.#reserve(8);
@@ -78,7 +78,7 @@ export class ByteWriter {
     this.#length = at;
   }
 
-  /** Zero bytes up to a multiple of `alignment`. */
+  /** Writes zero bytes up to a multiple of `alignment`. */
   pad(alignment: number): void {
     const end = Math.ceil(this.#length / alignment) * alignment;
     this.#reserve(end - this.#length);
@@ -132,12 +132,12 @@ export class ByteReader {
     return value;
   }
 
-  /** A copy: a small value must not keep a large buffer in memory. */
+  /** Returns a copy: a small value must not keep a large buffer in memory. */
   bytes(): Uint8Array {
     return this.#next(this.integer()).slice();
   }
 
-  /** A part of the input, not copied. */
+  /** Returns a part of the input, not copied. */
   view(): Uint8Array {
     return this.#next(this.integer());
   }

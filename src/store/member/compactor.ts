@@ -19,7 +19,7 @@ export const compactionPolicyDefault: CompactionPolicy = { type: "age", keepMs: 
 const recordsPerAge = 5;
 /** With `revisions`, compaction waits for this share more, so that it does not follow every write. */
 const revisionSlackShare = 0.1;
-/** Bytes of values in history, which is in memory. */
+/** The history, which is in memory, holds at most this many bytes of values. */
 const historyBytesMax = 128 * 1024 * 1024;
 /** A compaction takes some time. It is not requested again before this many revisions. */
 const revisionsBetweenRequests = 64;
@@ -41,7 +41,7 @@ export class Compactor {
     this.#compact = compact;
   }
 
-  /** `applied` is called after entries were applied. `historyBytes`: see Store. */
+  /** `applied` is called after entries were applied. Store explains `historyBytes`. */
   applied(revision: number, compactRevision: number, historyBytes = 0): void {
     this.#revision = revision;
     this.#compactRevision = compactRevision;
@@ -83,7 +83,7 @@ export class Compactor {
 
   #request(revision: number): void {
     if (revision > this.#compactRevision) {
-      // Not requested again meanwhile. `applied` corrects the value if the compaction fails.
+      // The compaction is not requested again meanwhile. `applied` corrects the value if the compaction fails.
       this.#compactRevision = revision;
       this.#compact(revision);
     }

@@ -64,7 +64,7 @@ export class EmbeddedMember implements Member {
   readonly #reads = new PendingReads();
   #changes: PendingChange[] = [];
   #applied: { readonly index: number; readonly term: number };
-  /** The configuration in force after the last applied entry. */
+  /** `#configuration` is the configuration in force after the last applied entry. */
   #configuration: Configuration;
   #snapshotIndex: number;
   #snapshotBytes: number;
@@ -72,9 +72,9 @@ export class EmbeddedMember implements Member {
   #isSnapshotWanted = false;
   /** See MemberStatus. */
   readonly #lostEntries = new Map<MemberId, number>();
-  /** Received snapshots that are not installed yet, by index. */
+  /** `#received` holds received snapshots that are not installed yet, by index. */
   readonly #received = new Map<number, ReceivedSnapshot>();
-  /** Number of snapshots that began to arrive. A newer one cancels an older one. */
+  /** `#receptions` counts the snapshots that began to arrive. A newer one cancels an older one. */
   #receptions = 0;
   #failure: StorageError | undefined;
   #closing: Promise<void> | undefined;
@@ -192,7 +192,7 @@ export class EmbeddedMember implements Member {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
       const change = { target, resolve, reject };
-      // Added first, because the change may be complete before the answer arrives.
+      // The change is added first, because it may be complete before the answer arrives.
       this.#changes.push(change);
       void this.#consensus.changeMembership(target).then((refusal) => {
         if (refusal === undefined) return this.#settleChanges();

@@ -31,18 +31,21 @@ export interface MemberOptions {
   /** A snapshot is made after this many bytes of log, or more if the last snapshot was larger. */
   readonly snapshotLogBytes?: number;
   readonly segmentSizeBytes?: number;
-  /** Disk space for the time when the disk is full. The default is none. */
+  /** `reserveBytes` is disk space for the time when the disk is full. The default is none. */
   readonly reserveBytes?: number;
-  /** Interval, in entries, at which members compare their states. */
+  /** `stateCheckEntries` is the interval, in entries, at which members compare their states. */
   readonly stateCheckEntries?: number;
-  /** The transport to other members. Without it, the member stays alone. */
+  /** `peers` is the transport to other members. Without it, the member stays alone. */
   readonly peers?: PeerTransport;
   /**
-   * A consensus on another thread (thread/consensus-thread.ts). It then has its own `peers`, `segmentSizeBytes`,
-   * `reserveBytes` and `onCrashPoint`.
+   * `consensus` is a consensus on another thread (thread/consensus-thread.ts). It then has its own `peers`,
+   * `segmentSizeBytes`, `reserveBytes` and `onCrashPoint`.
    */
   readonly consensus?: ConsensusHost;
-  /** Identity of the member when the directory is empty. If it is absent, the member founds a cluster of its own. */
+  /**
+   * `origin` is the identity of the member when the directory is empty. If it is absent, the member founds a cluster of
+   * its own.
+   */
   readonly origin?: MemberOrigin;
   /**
    * This member leads in `term`; undefined when it no longer leads. Called on every change, also before the member is
@@ -61,7 +64,7 @@ export interface MemberOrigin {
   /** The member founds the cluster alone, with ids that were chosen before. */
   readonly isFounder?: true;
   /**
-   * The members that found the cluster together; each is given the same value. If they are absent, the member waits
+   * These members found the cluster together, and each is given the same value. If they are absent, the member waits
    * until the cluster adds it.
    */
   readonly founders?: Configuration;
@@ -82,13 +85,13 @@ export interface Member {
   /** Delays of the event loop that the consensus runs on; undefined when it is this one. */
   consensusLag(): Promise<HistogramData | undefined>;
   /**
-   * Finishes accepted proposals, transfers leadership, closes files and watches, and releases the directory.
-   * Idempotent.
+   * Finishes accepted proposals, transfers leadership, closes files and watches, and releases the directory. The call
+   * is idempotent.
    */
   close(): Promise<void>;
 }
 
-/** What the leader knows of the other members. */
+/** `Followers` holds what the leader knows of the other members. */
 export interface Followers {
   readonly committed: number;
   readonly followers: readonly FollowerStatus[];
@@ -101,7 +104,10 @@ export interface MemberStatus extends Identity {
   readonly leader: MemberId;
   /** The disk may have lost confirmed writes. The member does not vote before it knows what it had promised. */
   readonly isRecovering: boolean;
-  /** Number of confirmed entries that disks have lost, by member, as far as this member has noticed since its start. */
+  /**
+   * `lostEntries` counts the confirmed entries that disks have lost, by member, as far as this member has noticed since
+   * its start.
+   */
   readonly lostEntries: ReadonlyMap<MemberId, number>;
   readonly configuration: Configuration;
   /** A leader lists the other members here. */
@@ -114,9 +120,9 @@ export interface MemberStatus extends Identity {
   readonly keyCount: number;
   /** The digests are equal when the states of two members are equal. */
   readonly stateDigest: number;
-  /** Bytes written to the log since the last snapshot. */
+  /** `logBytes` counts the bytes written to the log since the last snapshot. */
   readonly logBytes: number;
-  /** Size of the last snapshot; 0 when there is none. */
+  /** `snapshotBytes` is the size of the last snapshot, or 0 when there is none. */
   readonly snapshotBytes: number;
   /** The last attempt to reserve space on the disk failed. */
   readonly isOutOfSpace: boolean;

@@ -2,7 +2,7 @@
 import { StorageError } from "#store/mvcc/index.ts";
 import type { ApplyResult, Command } from "#store/mvcc/index.ts";
 
-/** Limits of the proposals that wait for the log. Further ones are dropped. */
+/** These constants limit the proposals that wait for the log. Further ones are dropped. */
 const proposalsMax = 32_768;
 const proposalBytesMax = 64 * 1024 * 1024;
 
@@ -52,7 +52,7 @@ export class PendingProposals {
 }
 
 interface PendingRead {
-  /** State applied up to this index may be read. Undefined until the read is confirmed. */
+  /** State applied up to this index may be read. It is undefined until the read is confirmed. */
   index: number | undefined;
   readonly waiting: { readonly resolve: () => void; readonly reject: (error: StorageError) => void }[];
 }

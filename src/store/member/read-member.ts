@@ -14,12 +14,11 @@ import { Wal } from "./log/wal.ts";
 
 export interface MemberContents {
   readonly identity: Identity;
-  /** The state after every entry of the log, including entries that may not be committed. */
+  /** `store` holds the state after every entry of the log, including entries that may not be committed. */
   readonly store: Store;
   readonly lastIndex: number;
   /** Entries up to this index are known to be committed. */
   readonly committedIndex: number;
-  /** All members in the newest configuration. */
   readonly members: readonly MemberId[];
 }
 

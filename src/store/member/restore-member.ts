@@ -11,9 +11,12 @@ import { Wal } from "./log/wal.ts";
 export interface RestoreOptions {
   readonly world: Pick<World, "random">;
   readonly disk: Disk;
-  /** Must be empty. */
+  /** The directory must be empty. */
   readonly directory: string;
-  /** The revision at which the store begins; everything before it is compacted. At least that of every key. */
+  /**
+   * `revision` is the revision at which the store begins; everything before it is compacted. It is at least that of
+   * every key.
+   */
   readonly revision: number;
   readonly kvs: readonly KeyValue[];
   readonly leases: readonly { readonly id: number; readonly ttlSeconds: number }[];

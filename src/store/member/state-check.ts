@@ -16,7 +16,10 @@ export interface StateCheckOptions {
   readonly onDivergence: (index: number) => void;
 }
 
-/** `state`: the digest of the sender. `diverged`: the digest of the majority, which the receiver does not have. */
+/**
+ * With `state`, the digest is that of the sender. With `diverged`, it is that of the majority, which the receiver does
+ * not have.
+ */
 export interface StateDigest {
   readonly type: "state" | "diverged";
   readonly index: number;
@@ -43,7 +46,7 @@ export class StateCheck {
     return index % this.#everyEntries === 0;
   }
 
-  /** The digest of this member after an entry for which `isDue` is true. */
+  /** Takes the digest of this member after an entry for which `isDue` is true. */
   applied(index: number, digest: number): void {
     const { memberId, leader, send } = this.#options;
     this.#note(memberId, index, digest);

@@ -1,7 +1,7 @@
 import type { StorageError, StorageEvent, TxnRequest, TxnResponse } from "./storage.ts";
 
 /**
- * The command in a log entry. Everything that could differ between members (ids, times) was chosen before it was
+ * A log entry holds a Command. Everything that could differ between members (ids, times) was chosen before it was
  * proposed.
  */
 export type Command =

@@ -24,7 +24,7 @@ function matches(result: Compare["result"], order: number): boolean {
   }
 }
 
-/** Lexicographic order; a prefix comes first. */
+/** Compares in lexicographic order; a prefix comes first. */
 function compareBytes(left: Uint8Array, right: Uint8Array): number {
   const shared = Math.min(left.length, right.length);
   for (let i = 0; i < shared; i++) {

@@ -40,7 +40,7 @@ export function digestOfNumbers(...numbers: readonly number[]): number {
   return finish();
 }
 
-/** Two words that are mixed by multiplications and shifts, as in MurmurHash. */
+/** These two words are mixed by multiplications and shifts, as in MurmurHash. */
 let left = 0;
 let right = 0;
 
@@ -56,7 +56,7 @@ function mix(word: number): void {
   right ^= right >>> 13;
 }
 
-/** A non-negative safe integer. */
+/** `number` must be a non-negative safe integer. */
 function mixNumber(number: number): void {
   mix(number | 0);
   mix(Math.floor(number / 2 ** 32));

@@ -17,17 +17,17 @@ export class EventLog {
   #first: number;
   #bytes = 0;
 
-  /** `first`: the revision that the first append will have. */
+  /** `first` is the revision that the first append will have. */
   constructor(first: number) {
     this.#first = first;
   }
 
-  /** The oldest revision kept; one past the newest when there is none. */
+  /** Returns the oldest revision kept; one past the newest when there is none. */
   get first(): number {
     return this.#first;
   }
 
-  /** Bytes of the values in the log. */
+  /** Returns the bytes of the values in the log. */
   get bytes(): number {
     return this.#bytes;
   }

@@ -4,11 +4,11 @@ import type { KeyValue } from "./storage.ts";
 export interface History {
   /** Returns false for keys without a recorded history. */
   keeps(key: string): boolean;
-  /** The newest revision at that revision or time. Rejects with HistoryError. */
+  /** Returns the newest revision at that revision or time. Rejects with HistoryError. */
   resolve(at: PointInTime): Promise<Moment>;
   /** Does the same as `Storage.range`, at a revision that `resolve` returned. */
   range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
-  /** The versions of one key, newest first. */
+  /** Returns the versions of one key, newest first. */
   versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]>;
 }
 
@@ -16,7 +16,10 @@ export type PointInTime = { readonly revision: number } | { readonly timeMs: num
 
 export interface Moment {
   readonly revision: number;
-  /** Wall-clock time at which this replica received the revision. Never decreases from one revision to the next. */
+  /**
+   * `timeMs` is the wall-clock time at which this replica received the revision. It never decreases from one revision
+   * to the next.
+   */
   readonly timeMs: number;
 }
 
@@ -32,7 +35,7 @@ export type HistoryKeyValue = Pick<KeyValue, "key" | "value" | "modRevision">;
 
 export interface HistoryRangeResponse {
   readonly kvs: readonly HistoryKeyValue[];
-  /** Number of keys in the interval, regardless of limit. */
+  /** `count` is the number of keys in the interval, regardless of limit. */
   readonly count: number;
   readonly more: boolean;
   readonly revision: number;
@@ -43,7 +46,7 @@ export interface HistoryVersion extends Moment {
   readonly value: Uint8Array | undefined;
 }
 
-/** `Gap`: nothing was recorded before `oldest` for some time, although there are older records. */
+/** `Gap` means that nothing was recorded before `oldest` for some time, although there are older records. */
 export class HistoryError extends Error {
   override readonly name = "HistoryError";
   readonly type: "TooOld" | "Gap" | "Future" | "Unavailable";

@@ -4,7 +4,7 @@ export interface Interval {
   readonly to: string | undefined;
 }
 
-/** The interval of etcd's key and range_end: without range_end the key alone, with "\0" no upper bound. */
+/** Returns the interval of etcd's key and range_end: without range_end the key alone, with "\0" no upper bound. */
 export function intervalOf(key: string, rangeEnd: string | undefined): Interval {
   if (!rangeEnd) return { from: key, to: `${key}\0` };
   return { from: key, to: rangeEnd === "\0" ? undefined : rangeEnd };

@@ -8,7 +8,7 @@ import type { Storage, TxnRequest, TxnResponse } from "./storage.ts";
 
 export interface LeaderKey {
   readonly key: string;
-  /** The revision at which the leader wrote the key when it was elected. */
+  /** `modRevision` is the revision at which the leader wrote the key when it was elected. */
   readonly modRevision: number;
 }
 

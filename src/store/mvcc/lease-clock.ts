@@ -23,14 +23,14 @@ export class LeaseClock {
     return deadline === undefined ? undefined : Math.max(0, deadline - nowMs);
   }
 
-  /** The earliest deadline; undefined when there is no lease. */
+  /** Returns the earliest deadline, or undefined when there is no lease. */
   nextMs(): number | undefined {
     let next: number | undefined;
     for (const deadline of this.#deadlines.values()) if (next === undefined || deadline < next) next = deadline;
     return next;
   }
 
-  /** Overdue leases, longest overdue first. */
+  /** Returns overdue leases, longest overdue first. */
   overdue(nowMs: number): number[] {
     const overdue = [...this.#deadlines].filter(([, deadline]) => deadline <= nowMs);
     return overdue.sort(([leftId, left], [rightId, right]) => left - right || leftId - rightId).map(([id]) => id);

@@ -56,7 +56,7 @@ export class OrderedIndex<T extends { readonly key: string }> {
     if (chunk.length === 0) this.#chunks.splice(at, 1);
   }
 
-  /** Number of items in [from, to). */
+  /** Returns the number of items in [from, to). */
   count(from: string, to: string | undefined): number {
     if (to !== undefined && to <= from) return 0;
     const [firstChunk, firstOffset] = this.#seek(from);
@@ -82,14 +82,14 @@ export class OrderedIndex<T extends { readonly key: string }> {
     return total;
   }
 
-  /** Position of the first item ≥ key. */
+  /** Returns the position of the first item ≥ key. */
   #seek(key: string): [chunk: number, offset: number] {
     const at = Math.max(0, this.#chunkFor(key));
     const chunk = this.#chunks[at];
     return [at, chunk === undefined ? 0 : lowerBound(chunk, key)];
   }
 
-  /** The last chunk whose first key is ≤ key; -1 when all start above it. */
+  /** Returns the last chunk whose first key is ≤ key; -1 when all start above it. */
   #chunkFor(key: string): number {
     let low = 0;
     let high = this.#chunks.length;

@@ -24,15 +24,18 @@ import type {
 import type { Store } from "./store.ts";
 import { WatchHub } from "./watch-hub.ts";
 
-/** Largest transaction, measured by `sizeOfTxn`. Kubernetes accepts objects up to 3 MiB; the rest is for keys. */
+/**
+ * The limit bounds a transaction, as `sizeOfTxn` measures it. Kubernetes accepts objects up to 3 MiB; the rest is for
+ * keys.
+ */
 export const requestSizeMaxBytes = 3 * 1024 * 1024 + 512 * 1024;
-/** Interval of progress notifications to idle watches. */
+/** `progressIntervalMs` is the interval of progress notifications to idle watches. */
 export const progressIntervalMs = 5_000;
-/** Events that one step of background work (watch replay, garbage) processes before other work runs. */
+/** One step of background work (watch replay, garbage) processes this many events before other work runs. */
 const eventsPerTurnMax = 5_000;
 /** Pause before an expired lease is revoked again after a failure. */
 const revokeRetryMs = 1_000;
-/** About 285 years, as in etcd. */
+/** The limit is about 285 years, as in etcd. */
 const ttlSecondsMax = 9_000_000_000;
 
 export interface ReplicaOptions {
@@ -41,11 +44,11 @@ export interface ReplicaOptions {
    */
   readonly propose: (command: Command) => Promise<ApplyResult>;
   /**
-   * Like `propose`, for the revocation of an overdue lease, which is valid only while this replica is the primary. The
-   * default is `propose`.
+   * Works like `propose`, for the revocation of an overdue lease, which is valid only while this replica is the
+   * primary. The default is `propose`.
    */
   readonly proposeExpiry?: (command: Command) => Promise<ApplyResult>;
-  /** Asks the primary to keep a lease alive. Used only while this replica is not the primary. */
+  /** Asks the primary to keep a lease alive. It is used only while this replica is not the primary. */
   readonly forwardKeepAlive?: (id: number) => Promise<{ readonly ttlSeconds: number }>;
   /** Asks the primary for the remaining time of a lease, in the same case. Rejects with `LeaseNotFound`. */
   readonly forwardTimeToLive?: (id: number) => Promise<{ readonly ttlSeconds: number }>;
@@ -59,9 +62,9 @@ export class Replica implements Storage, LeaseReader {
   readonly #options: ReplicaOptions;
   readonly #hub: WatchHub;
   readonly #leases = new LeaseClock();
-  /** Leases that are being revoked. The promise settles with the revocation. */
+  /** `#revoking` holds the leases that are being revoked. The promise settles with the revocation. */
   readonly #revoking = new Map<number, Promise<void>>();
-  /** Overdue leases whose revocation has an unknown outcome. It is repeated. */
+  /** `#maybeRevoked` holds overdue leases whose revocation has an unknown outcome. It is repeated. */
   readonly #maybeRevoked = new Set<number>();
   #leaseTimer: { readonly atMs: number; readonly cancel: Cancel } | undefined;
   /** Leases expire by this replica's clock. */
@@ -217,7 +220,7 @@ export class Replica implements Storage, LeaseReader {
     return { ttlSeconds, grantedTtlSeconds: lease.ttlSeconds, keys: [...lease.keys].sort() };
   }
 
-  /** The remaining time by this replica's clock, which must be the primary's. Throws `LeaseNotFound`. */
+  /** Returns the remaining time by this replica's clock, which must be the primary's. Throws `LeaseNotFound`. */
   timeToLive(id: number): { readonly ttlSeconds: number } {
     const remainingMs = this.#leases.remainingMs(id, this.#world.clock.monotonicMs());
     if (remainingMs === undefined) throw new StorageError("LeaseNotFound", "requested lease not found");
@@ -232,7 +235,7 @@ export class Replica implements Storage, LeaseReader {
     await this.#proposeDone({ type: "compact", revision });
   }
 
-  /** Ends all watches and refuses further requests. Idempotent. */
+  /** Ends all watches and refuses further requests. The call is idempotent. */
   close(reason: StorageError = new StorageError("Closed", "the storage is closed")): void {
     if (this.#closed !== undefined) return;
     this.#closed = reason;
@@ -277,7 +280,9 @@ export class Replica implements Storage, LeaseReader {
     }
   }
 
-  /** One timer, at the earliest deadline or before. A deadline that was extended is noticed when the timer fires. */
+  /**
+   * Sets one timer, at the earliest deadline or before. A deadline that was extended is noticed when the timer fires.
+   */
   #armLeases(atMs = this.#leases.nextMs()): void {
     if (atMs === undefined || this.#closed !== undefined) return;
     if (this.#leaseTimer !== undefined) {
@@ -311,7 +316,7 @@ export class Replica implements Storage, LeaseReader {
     try {
       const propose = this.#options.proposeExpiry ?? this.#options.propose;
       const result = await propose({ type: "leaseRevoke", id });
-      // Refused, because the lease does not exist any more.
+      // The revocation was refused, because the lease does not exist any more.
       if (result.type === "refused") this.#leases.delete(id);
       this.#maybeRevoked.delete(id);
     } catch (error) {
@@ -366,7 +371,7 @@ function isReading(op: Op): boolean {
   return op.type === "range" || (op.type === "txn" && isReadOnly(op));
 }
 
-/** Positive and exactly representable. */
+/** Returns an id that is positive and exactly representable. */
 function randomLeaseId(bytes: Uint8Array): number {
   return bytes.reduce((id, byte) => id * 256 + byte, 0) || 1;
 }

@@ -25,7 +25,10 @@ function checkOps(ops: readonly Op[]): void {
   else touched(ops);
 }
 
-/** Bytes of keys and values in a transaction, with a constant for each operation. Not the encoded size. */
+/**
+ * Counts the bytes of keys and values in a transaction, with a constant for each operation. The result is not the
+ * encoded size.
+ */
 export function sizeOfTxn(request: TxnRequest): number {
   let size = 16;
   for (const compare of request.compare) {
@@ -57,8 +60,8 @@ interface Touched {
 }
 
 /**
- * etcd's rule: within one transaction no key is put twice, or put and deleted. The two branches of a nested transaction
- * exclude each other, so both may change the same key.
+ * Checks etcd's rule: within one transaction no key is put twice, or put and deleted. The two branches of a nested
+ * transaction exclude each other, so both may change the same key.
  */
 function touched(ops: readonly Op[]): Touched {
   const puts = new Set<string>();

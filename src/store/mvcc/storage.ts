@@ -11,9 +11,9 @@ export interface Storage {
   readonly revision: number;
   /** Reads at one revision (the newest by default). Rejects with StorageError `Compacted` or `FutureRevision`. */
   range(request: RangeRequest): Promise<RangeResponse>;
-  /** Durable once resolved. A write that changes something makes exactly one new revision. */
+  /** The write is durable once the promise resolves. A write that changes something makes exactly one new revision. */
   txn(request: TxnRequest): Promise<TxnResponse>;
-  /** Events in revision order, all events of one revision in one batch; see {@link WatchSink}. */
+  /** Delivers the events in revision order, all events of one revision in one batch; see {@link WatchSink}. */
   watch(request: WatchRequest, sink: WatchSink): WatchHandle;
   /**
    * Creates a lease. When it expires, the keys that were put with its id are deleted, on all members in the same
@@ -29,7 +29,7 @@ export interface Storage {
   compact(revision: number): Promise<void>;
 }
 
-/** Information about leases. Not part of `Storage`, because the API server does not need it. */
+/** A LeaseReader is not part of `Storage`, because the API server does not need it. */
 export interface LeaseReader {
   leases(): Promise<readonly number[]>;
   /** Resolves with undefined when the lease does not exist. */
@@ -37,7 +37,7 @@ export interface LeaseReader {
 }
 
 export interface LeaseTimeToLive {
-  /** The time that remains. */
+  /** `ttlSeconds` is the time that remains. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
   /** The keys are sorted. */
@@ -49,7 +49,7 @@ export interface KeyValue {
   readonly value: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** 1 at creation, +1 per change. */
+  /** The version is 1 at creation, and grows by 1 with each change. */
   readonly version: number;
   /** 0 means that the key has no lease. */
   readonly lease: number;
@@ -68,16 +68,16 @@ export interface RangeRequest {
   readonly limit?: number;
   readonly keysOnly?: boolean;
   readonly countOnly?: boolean;
-  /** Linearizable unless true. */
+  /** The read is linearizable unless this field is true. */
   readonly serializable?: boolean;
 }
 
 export interface RangeResponse {
   readonly kvs: readonly KeyValue[];
-  /** Number of keys in the interval, regardless of limit. */
+  /** `count` is the number of keys in the interval, regardless of limit. */
   readonly count: number;
   readonly more: boolean;
-  /** The revision of the store at the time of the answer, not the requested one. */
+  /** `revision` is the revision of the store at the time of the answer, not the requested one. */
   readonly revision: number;
 }
 
@@ -121,7 +121,10 @@ export interface TxnResponse {
 export interface WatchRequest {
   readonly key: string;
   readonly rangeEnd?: string;
-  /** First revision to deliver. Absent or 0: everything after the present revision. */
+  /**
+   * The watch delivers from this revision on. If it is absent or 0, the watch delivers everything after the present
+   * revision.
+   */
   readonly startRevision?: number;
   readonly prevKv?: boolean;
   readonly noPut?: boolean;
@@ -139,7 +142,10 @@ export interface StorageEvent {
 
 /** Callbacks run synchronously, in order. They must return quickly and must not throw. */
 export interface WatchSink {
-  /** One or more complete revisions, ascending. Everything up to `revision` has now been delivered to this watch. */
+  /**
+   * Receives one or more complete revisions, ascending. Everything up to `revision` has now been delivered to this
+   * watch.
+   */
   onEvents(events: readonly StorageEvent[], revision: number): void;
   onProgress?(revision: number): void;
   /** The watch ended. `Compacted` has the compact revision, after which the watch can resume. */
@@ -147,7 +153,7 @@ export interface WatchSink {
 }
 
 export interface WatchHandle {
-  /** Idempotent. No callback runs after it returns. */
+  /** No callback runs after `cancel` returns. The call is idempotent. */
   cancel(): void;
 }
 

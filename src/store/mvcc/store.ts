@@ -29,7 +29,7 @@ import type {
   TxnResponse,
 } from "./storage.ts";
 
-/** The revision of a store that has seen no write. */
+/** `firstRevision` is the revision of a store that has seen no write. */
 export const firstRevision = 1;
 
 export interface Lease {
@@ -42,20 +42,24 @@ export interface StoreExport {
   readonly compactRevision: number;
   readonly leases: readonly Lease[];
   readonly digest: number;
-  /** Key-values as of the compact revision, in key order from `after` on; `next` is undefined at the end. */
+  /**
+   * Returns the key-values as of the compact revision, in key order from `after` on; `next` is undefined at the end.
+   */
   base(after: string, countMax: number): { readonly kvs: readonly KeyValue[]; readonly next: string | undefined };
-  /** The events of a revision, compactRevision ≤ revision ≤ the export's. */
+  /** Returns the events of a revision, compactRevision ≤ revision ≤ the export's. */
   events(revision: number): readonly StorageEvent[];
-  /** Must be called when the export is no longer needed. Idempotent. */
+  /** The reader must call it when the export is no longer needed. The call is idempotent. */
   release(): void;
 }
 
 interface KeyRecord {
   readonly key: string;
   head: KeyValue;
-  /** Digest of the head, which is part of the store's digest. */
+  /** `digest` is the digest of the head, which is part of the store's digest. */
   digest: number;
-  /** Ascending by modRevision, all below the head's. Undefined instead of empty. */
+  /**
+   * The older versions ascend by modRevision, and are all below the head's. The field is undefined instead of empty.
+   */
   older: KeyValue[] | undefined;
 }
 
@@ -63,11 +67,14 @@ interface LeaseRecord extends Lease {
   readonly keys: Set<string>;
 }
 
-/** The branches of a transaction. All comparisons, also nested ones, are evaluated before the first change. */
+/**
+ * A TxnBranch holds the branches of a transaction. All comparisons, also nested ones, are evaluated before the first
+ * change.
+ */
 interface TxnBranch {
   readonly succeeded: boolean;
   readonly ops: readonly Op[];
-  /** One per nested txn among `ops`, in order. */
+  /** `nested` has one branch for each nested txn among `ops`, in order. */
   readonly nested: readonly TxnBranch[];
 }
 
@@ -78,19 +85,19 @@ const noBranches: readonly TxnBranch[] = [];
 export class Store {
   readonly #records = new Table<KeyRecord>((record, key) => record.key === key);
   readonly #live = new OrderedIndex<KeyRecord>();
-  /** Deleted keys with readable old versions. */
+  /** `#tombstoned` holds deleted keys with readable old versions. */
   readonly #tombstoned = new OrderedIndex<KeyRecord>();
   readonly #leases = new Map<number, LeaseRecord>();
   #history: EventLog;
   #revision: number;
   #compactRevision: number;
-  /** Digest of the leases and of the newest versions of existing keys. */
+  /** `#digest` is the digest of the leases and of the newest versions of existing keys. */
   #digest = 0;
-  /** The compact revision up to which garbage has been collected. */
+  /** `#swept` is the compact revision up to which garbage has been collected. */
   #swept = 0;
-  /** Changes of the command being applied; they carry the revision after the present one. */
+  /** `#changes` holds the changes of the command being applied; they carry the revision after the present one. */
   #changes: StorageEvent[] = [];
-  /** Number of exports that are being read. Meanwhile no garbage is collected. */
+  /** `#exports` counts the exports that are being read. Meanwhile no garbage is collected. */
   #exports = 0;
 
   constructor(origin: { readonly revision: number; readonly compactRevision: number } = originOfEmpty) {
@@ -103,12 +110,12 @@ export class Store {
     return this.#revision;
   }
 
-  /** The oldest revision that can be read; 0 when nothing was compacted. */
+  /** Returns the oldest revision that can be read, or 0 when nothing was compacted. */
   get compactRevision(): number {
     return this.#compactRevision;
   }
 
-  /** Bytes of the values that were written since the last compaction. */
+  /** Returns the bytes of the values that were written since the last compaction. */
   get historyBytes(): number {
     return this.#history.bytes;
   }
@@ -160,7 +167,7 @@ export class Store {
     return this.#range(request);
   }
 
-  /** The newest version of a key; undefined when it does not exist. */
+  /** Returns the newest version of a key, or undefined when it does not exist. */
   get(key: string): KeyValue | undefined {
     const head = this.#records.get(key)?.head;
     return head === undefined || isTombstone(head) ? undefined : head;
@@ -174,7 +181,7 @@ export class Store {
     return this.#leases.values();
   }
 
-  /** The events of one revision, compactRevision ≤ revision ≤ the newest; empty at the origin of the store. */
+  /** Returns the events of one revision, compactRevision ≤ revision ≤ the newest; empty at the origin of the store. */
   events(revision: number): readonly StorageEvent[] {
     assert(revision >= this.#compactRevision && revision <= this.#revision, "store: no such revision");
     if (revision < this.#history.first) return noEvents;
@@ -184,8 +191,8 @@ export class Store {
   }
 
   /**
-   * Frees memory after a compaction, for at most `eventsMax` events. True while there is more. It has no other effect,
-   * and runs in steps so that a large compaction does not delay other work.
+   * Frees memory after a compaction, for at most `eventsMax` events. Returns true while there is more. It has no other
+   * effect, and runs in steps so that a large compaction does not delay other work.
    */
   collectGarbage(eventsMax: number): boolean {
     if (this.#exports > 0) return false;
@@ -204,7 +211,7 @@ export class Store {
     return false;
   }
 
-  /** The present state, read in pieces while writes go on. Garbage is kept until the export is released. */
+  /** Returns the present state, read in pieces while writes go on. Garbage is kept until the export is released. */
   export(): StoreExport {
     const { revision, compactRevision, digest } = this;
     const leases = [...this.#leases.values()].map(({ id, ttlSeconds }) => ({ id, ttlSeconds }));
@@ -224,7 +231,7 @@ export class Store {
     };
   }
 
-  /** Versions at `revision` of up to `countMax` keys from `after` on, and where to continue. */
+  /** Returns the versions at `revision` of up to `countMax` keys from `after` on, and where to continue. */
   #baseAfter(after: string, countMax: number, revision: number): ReturnType<StoreExport["base"]> {
     if (revision === 0) return { kvs: [], next: undefined };
     // Meanwhile a key may move from one index to the other, but only before or after the cursor, so it is read once.
@@ -369,7 +376,7 @@ export class Store {
 
   #leaseRevoke(id: number): void {
     const lease = this.#requireLease(id);
-    // Sorted, because the order of events must be the same on all members.
+    // The keys are sorted, because the order of events must be the same on all members.
     for (const key of [...lease.keys].sort()) this.#change(tombstone(key, this.#revision + 1));
     this.#leases.delete(id);
     this.#digest = removeDigest(this.#digest, digestOfNumbers(id, lease.ttlSeconds));
@@ -547,7 +554,7 @@ function futureRevision(): StorageError {
   return new StorageError("FutureRevision", "required revision is a future revision");
 }
 
-/** The version at `revision`; undefined when the key did not exist then. */
+/** Returns the version at `revision`, or undefined when the key did not exist then. */
 function versionAt(record: KeyRecord, revision: number): KeyValue | undefined {
   let kv: KeyValue | undefined = record.head;
   if (kv.modRevision > revision) kv = record.older?.findLast((version) => version.modRevision <= revision);

@@ -13,7 +13,6 @@ import type { Interval } from "./interval.ts";
 import { StorageError } from "./storage.ts";
 import type { StorageEvent, WatchHandle, WatchRequest, WatchSink } from "./storage.ts";
 
-/** The part of the store that the hub reads. */
 export interface EventSource {
   readonly revision: number;
   readonly compactRevision: number;
@@ -29,14 +28,14 @@ interface Watch {
   readonly interval: Interval;
   readonly request: WatchRequest;
   readonly sink: WatchSink;
-  /** The next revision to deliver. */
+  /** `next` is the next revision to deliver. */
   next: number;
   /** Something was delivered since the last call of `progress`. */
   active: boolean;
   closed: boolean;
 }
 
-/** Synced watches of one interval. Its events are selected once for all of them. */
+/** A Group holds synced watches of one interval. Its events are selected once for all of them. */
 interface Group {
   readonly interval: Interval;
   readonly watches: Set<Watch>;
@@ -107,7 +106,7 @@ export class WatchHub {
     }
   }
 
-  /** Delivers about `eventsMax` events to unsynced watches. True while there is more to do. */
+  /** Delivers about `eventsMax` events to unsynced watches. Returns true while there is more to do. */
   catchUp(eventsMax: number): boolean {
     let budget = eventsMax;
     // A watch that needs more is added again at the end of the set, so the watches share the budget.
@@ -213,7 +212,10 @@ export class WatchHub {
   }
 }
 
-/** The events of one interval in the variants that watches request. Each variant is made at most once. */
+/**
+ * `SelectedEvents` holds the events of one interval in the variants that watches request. Each variant is made at most
+ * once.
+ */
 class SelectedEvents {
   readonly #events: readonly StorageEvent[];
   readonly #shapes = new Map<number, readonly StorageEvent[]>();

@@ -24,7 +24,7 @@ export function mayCampaign(state: RaftState): boolean {
   return state.role !== "leader" && isWanted && state.incomingSnapshot === undefined && mayVoteFor(state, log.end);
 }
 
-/** `transfer`: the leader asked for this election, so no pre-vote has to protect it. */
+/** With `transfer`, the leader asked for this election, so no pre-vote has to protect it. */
 export type Campaign = "preVote" | "vote" | "transfer";
 
 export function campaign(state: RaftState, kind: Campaign): void {

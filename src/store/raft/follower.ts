@@ -12,7 +12,7 @@ export function handleAppend(state: RaftState, message: Append): void {
   const { log } = state;
   const { from, previousIndex, previousTerm, entries } = message;
   if (previousIndex < log.committed) {
-    // A delayed message: committed entries cannot conflict, so the answer tells the leader the commit index.
+    // The message is delayed: committed entries cannot conflict, so the answer tells the leader the commit index.
     agree(state, log.committed);
     send(state, from, { type: "appendResponse", rejected: false, index: log.committed });
     return;

@@ -272,7 +272,9 @@ function stepDown(state: RaftState): void {
   becomeFollower(state, state.term, none);
 }
 
-/** The active voter, other than this member, whose log matches furthest; `none` when no other voter is active. */
+/**
+ * Returns the active voter, other than this member, whose log matches furthest; `none` when no other voter is active.
+ */
 export function transferTarget(state: RaftState): MemberId {
   let target: MemberId = none;
   for (const [member, progress] of state.progress) {

@@ -31,13 +31,13 @@ interface Change {
 export class RaftLog {
   #dropped: Position;
   #entries: Entry[];
-  /** Ascending by index; the first is what was in force at `dropped`. */
+  /** The changes ascend by index. The first is what was in force at `dropped`. */
   #changes: Change[];
   #committed: number;
   #applied: number;
   #stable: number;
 
-  /** `dropped`: the snapshot that the log continues, with the configuration at that point. `entries` are durable. */
+  /** `dropped` is the snapshot that the log continues, with the configuration at that point. `entries` are durable. */
   constructor(dropped: Position, configuration: Configuration, entries: readonly Entry[], committed: number) {
     this.#dropped = dropped;
     this.#changes = [{ index: dropped.index, configuration }];
@@ -77,13 +77,14 @@ export class RaftLog {
   }
 
   /**
-   * Index of the entry that brought the configuration in force; at most `firstIndex - 1` when that entry is dropped.
+   * Returns the index of the entry that brought the configuration in force; at most `firstIndex - 1` when that entry is
+   * dropped.
    */
   get configurationIndex(): number {
     return this.#changes.at(-1)!.index;
   }
 
-  /** The configuration in force when the log ended at `index`, which must not be dropped. */
+  /** Returns the configuration in force when the log ended at `index`, which must not be dropped. */
   configurationAt(index: number): Configuration {
     const change = this.#changes.findLast((each) => each.index <= index);
     assert(change !== undefined, "raft log: the configuration at a dropped index is unknown");
@@ -104,7 +105,7 @@ export class RaftLog {
     return { index: this.lastIndex, term: this.lastTerm };
   }
 
-  /** Entries from `index` on, at least one if there is one, at most about `sizeMaxBytes`. */
+  /** Returns entries from `index` on, at least one if there is one, at most about `sizeMaxBytes`. */
   slice(index: number, sizeMaxBytes: number, endIndex = this.lastIndex): readonly Entry[] {
     assert(index >= this.firstIndex, "raft log: entries are dropped");
     let end = index;
@@ -138,7 +139,7 @@ export class RaftLog {
     return true;
   }
 
-  /** The largest index ≤ `index` whose term is ≤ `term`. Above it, this log and the other one cannot agree. */
+  /** Returns the largest index ≤ `index` whose term is ≤ `term`. Above it, this log and the other one cannot agree. */
   agreement(index: number, term: number): Position {
     let at = Math.min(index, this.lastIndex);
     while (at > this.#dropped.index && this.term(at)! > term) at--;
@@ -152,7 +153,7 @@ export class RaftLog {
     return true;
   }
 
-  /** Committed entries up to `endIndex` that were not handed out yet; marks them applied. */
+  /** Returns committed entries up to `endIndex` that were not handed out yet; marks them applied. */
   takeCommitted(endIndex: number, sizeMaxBytes: number): readonly Entry[] {
     if (this.#applied >= endIndex) return [];
     assert(endIndex <= this.#committed, "raft log: applying what is not committed");

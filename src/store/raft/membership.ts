@@ -9,11 +9,10 @@
  */
 import type { Configuration, MemberId } from "./messages.ts";
 
-/** The membership that a change asks for. */
 export interface Membership {
   readonly voters: readonly MemberId[];
   readonly learners: readonly MemberId[];
-  /** Addresses of new members. Present members keep theirs unless it is given here. */
+  /** `addresses` holds the addresses of new members. Present members keep theirs unless it is given here. */
   readonly addresses?: Readonly<Record<MemberId, string>>;
 }
 
@@ -21,7 +20,7 @@ export type ChangeRefusal =
   | "notLeader"
   /** Another change is under way, no entry of this term is committed yet, or leadership is being transferred. */
   | "busy"
-  /** No voters, an id that occurs twice, or one that is not a positive integer. */
+  /** The membership has no voters, an id that occurs twice, or one that is not a positive integer. */
   | "invalid"
   /** Nothing would change. */
   | "unchanged"
@@ -30,7 +29,7 @@ export type ChangeRefusal =
   /** The active members are no majority of the new voters. */
   | "noQuorum";
 
-/** The next configuration on the way to `target`. */
+/** Returns the next configuration on the way to `target`. */
 export function planChange(current: Configuration, target: Membership): Configuration {
   const present = current.voters[0] ?? [];
   const voters = sorted(target.voters);
@@ -43,7 +42,6 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.voters.length > 1;
 }
 
-/** The configuration that follows a joint one. */
 export function leaveJoint({ voters, learners, addresses }: Configuration): Configuration {
   return withAddresses({ voters: [voters[0] ?? []], learners }, addresses ?? {});
 }

@@ -16,23 +16,26 @@ export interface Entry {
   readonly configuration?: Configuration;
 }
 
-/** Must be durable before any message that depends on it leaves. */
+/** The hard state must be durable before any message that depends on it leaves. */
 export interface HardState {
   readonly term: number;
   readonly vote: MemberId;
-  /** A hint for restarts: everything up to here is known to be committed. */
+  /** `commit` is a hint for restarts: everything up to here is known to be committed. */
   readonly commit: number;
 }
 
 /**
- * The members. A decision needs a majority of *each* list in `voters`. There is one list normally, and two while a
- * membership change is between its two configurations (joint consensus, §4.3).
+ * A Configuration names the members. A decision needs a majority of *each* list in `voters`. There is one list
+ * normally, and two while a membership change is between its two configurations (joint consensus, §4.3).
  */
 export interface Configuration {
   readonly voters: readonly (readonly MemberId[])[];
-  /** Members without a vote. A learner that is also in a list of voters votes until the change is complete. */
+  /**
+   * `learners` holds the members without a vote. A learner that is also in a list of voters votes until the change is
+   * complete.
+   */
   readonly learners: readonly MemberId[];
-  /** Network addresses of members. Raft stores them and does not read them. */
+  /** Raft stores the network addresses of members and does not read them. */
   readonly addresses?: Readonly<Record<MemberId, string>>;
 }
 
@@ -53,8 +56,9 @@ export type Message = Envelope & MessageBody;
 
 export type MessageBody =
   /**
-   * `isPreVote`: asks whether a vote would be granted. `term` is the next term, which no member enters yet (§9.6).
-   * `isTransfer`: the leader asked for this election, so a living leader is no reason to refuse (§4.2.3).
+   * With `isPreVote`, the message asks whether a vote would be granted, and `term` is the next term, which no member
+   * enters yet (§9.6). With `isTransfer`, the leader asked for this election, so a living leader is no reason to refuse
+   * (§4.2.3).
    */
   | {
       readonly type: "vote";
@@ -71,9 +75,12 @@ export type MessageBody =
       readonly entries: readonly Entry[];
       readonly commit: number;
     }
-  /** `index`: the last entry known to match. */
+  /** `index` is the last entry known to match. */
   | { readonly type: "appendResponse"; readonly rejected: false; readonly index: number }
-  /** `index`: the previousIndex refused. The hint is where the follower's log may agree (see `RaftLog.agreement`). */
+  /**
+   * `index` is the previousIndex that was refused. The hint is where the follower's log may agree (see
+   * `RaftLog.agreement`).
+   */
   | {
       readonly type: "appendResponse";
       readonly rejected: true;
@@ -94,7 +101,7 @@ export type MessageBody =
   | { readonly type: "readIndexResponse"; readonly context: number; readonly index: number }
   /** Asks how far term and log of the other member are, see recovery.ts. Sent and answered whatever the terms are. */
   | { readonly type: "recovery"; readonly context: number }
-  /** `match`: what the asking member has confirmed to this leader; 0 when this member does not lead. */
+  /** `match` is what the asking member has confirmed to this leader, or 0 when this member does not lead. */
   | {
       readonly type: "recoveryResponse";
       readonly context: number;
@@ -105,7 +112,7 @@ export type MessageBody =
   /** Tells the leader what the disk of this member has lost. */
   | { readonly type: "lost"; readonly first: number; readonly last: number };
 
-/** Entries that a member had confirmed as durable and does not have any more. Its disk has lost them. */
+/** A Loss names entries that a member had confirmed as durable and does not have any more. Its disk has lost them. */
 export interface Loss {
   readonly member: MemberId;
   readonly first: number;

@@ -16,28 +16,36 @@ export type ProgressState = "probe" | "replicate" | "snapshot";
 
 /** Appends to one member that are not answered. */
 export const inflightMax = 256;
-/** Bytes of entries to one member that are not answered; one append more may exceed it. */
+/** At most this many bytes of entries to one member are unanswered; one append more may exceed the limit. */
 export const inflightSizeMaxBytes = 16 * 1024 * 1024;
 
 export class Progress {
   state: ProgressState = "probe";
-  /** Highest index known to be in its log and durable there. Goes back only when the member has lost entries. */
+  /**
+   * `match` is the highest index known to be in its log and durable there. It goes back only when the member has lost
+   * entries.
+   */
   match = 0;
-  /** The next entry to send. Invariant: match < next. */
+  /** `next` is the next entry to send. It is always greater than `match`. */
   next: number;
-  /** probe: an append is not answered. The next one waits for the answer, or for an answered heartbeat. */
+  /**
+   * In the state `probe`, an append is not answered. The next one waits for the answer, or for an answered heartbeat.
+   */
   isPaused = false;
-  /** snapshot: index of the snapshot under way. */
+  /** In the state `snapshot`, this field is the index of the snapshot under way. */
   pendingSnapshot = 0;
   /** The member answered since the leader last checked its quorum. */
   isRecentlyActive = false;
-  /** `isRecentlyActive` before that check. Only for reports, which must not call a member silent right after each check. */
+  /**
+   * `wasActive` is `isRecentlyActive` before that check. It serves only reports, which must not call a member silent
+   * right after each check.
+   */
   wasActive = false;
-  /** The newest read round that the member confirmed. */
+  /** `readRound` is the newest read round that the member confirmed. */
   readRound = 0;
-  /** The highest commit index that was sent to the member and may have arrived. */
+  /** `sentCommit` is the highest commit index that was sent to the member and may have arrived. */
   sentCommit = 0;
-  /** Each unanswered append, ascending. */
+  /** `#inflight` holds each unanswered append, ascending. */
   #inflight: { readonly last: number; readonly bytes: number }[] = [];
   #inflightBytes = 0;
 
@@ -84,7 +92,7 @@ export class Progress {
     this.#inflightBytes += bytes;
   }
 
-  /** The member has everything up to `index`. False when that was known already. */
+  /** The member has everything up to `index`. Returns false when that was known already. */
   accepted(index: number): boolean {
     const isNews = index > this.match;
     if (isNews) this.match = index;

@@ -5,7 +5,7 @@ type Voters = Configuration["voters"];
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/** The highest value that a majority of every list has reached. Infinity when there are no voters. */
+/** Returns the highest value that a majority of every list has reached. Returns Infinity when there are no voters. */
 export function reachedByQuorum(voters: Voters, valueOf: (id: MemberId) => number): number {
   let reached = Number.POSITIVE_INFINITY;
   for (const list of voters) reached = Math.min(reached, reachedByMajority(list, valueOf));
@@ -19,7 +19,10 @@ function reachedByMajority(list: readonly MemberId[], valueOf: (id: MemberId) =>
   return values[majoritySize(list) - 1]!;
 }
 
-/** `voteOf` is undefined while a member has not answered. Lost as soon as a majority of some list cannot be reached. */
+/**
+ * `voteOf` is undefined while a member has not answered. The vote is lost as soon as a majority of some list cannot be
+ * reached.
+ */
 export function voteResult(voters: Voters, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   let result: VoteResult = "won";
   for (const list of voters) {
@@ -44,7 +47,7 @@ export function isMember(configuration: Configuration, id: MemberId): boolean {
   return isVoter(configuration, id) || configuration.learners.includes(id);
 }
 
-/** All members, ascending, each once. */
+/** Returns all members, ascending, each once. */
 export function members(configuration: Configuration): readonly MemberId[] {
   return [...new Set([...configuration.voters.flat(), ...configuration.learners])].sort((left, right) => left - right);
 }

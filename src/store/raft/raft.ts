@@ -47,7 +47,7 @@ export interface Persist {
   readonly messages: readonly Message[];
 }
 
-/** What a member reads from its disk when it starts. */
+/** A DurableState holds what a member reads from its disk when it starts. */
 export interface DurableState {
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta | undefined;
@@ -76,7 +76,7 @@ export interface RaftStatus {
   /** The configuration in force is that of the newest entry that has one, committed or not. */
   readonly configuration: Configuration;
   readonly configurationIndex: number;
-  /** Target of a running leadership transfer. */
+  /** `transferTo` is the target of a running leadership transfer. */
   readonly transferTo: MemberId;
   /** A leader has one line for each member here. */
   readonly progress: ReadonlyMap<MemberId, string>;
@@ -86,18 +86,18 @@ export interface RaftStatus {
 
 export interface FollowerStatus {
   readonly member: MemberId;
-  /** Highest index known to be durable on this member. */
+  /** `match` is the highest index known to be durable on this member. */
   readonly match: number;
   /** The member answered within the last one or two election timeouts. */
   readonly isActive: boolean;
 }
 
-/** Bytes of committed entries in one Ready: a large batch would delay everything else. */
+/** One Ready has at most this many bytes of committed entries: a large batch would delay everything else. */
 const committedSizeMaxBytes = 4 * 1024 * 1024;
-/** Bytes of entries in one Persist. */
+/** One Persist has at most this many bytes of entries. */
 const persistSizeMaxBytes = 16 * 1024 * 1024;
 
-/** Messages that only a leader sends. */
+/** `fromLeader` holds the messages that only a leader sends. */
 const fromLeader: ReadonlySet<Message["type"]> = new Set(["append", "commit", "heartbeat", "snapshot", "timeoutNow"]);
 
 export class Raft {
@@ -154,7 +154,6 @@ export class Raft {
     return this.#state.role === "leader";
   }
 
-  /** The leader, as far as this member knows. */
   get leader(): MemberId {
     return this.#state.leader;
   }
@@ -310,14 +309,14 @@ export class Raft {
     return this.#state.isSnapshotWanted;
   }
 
-  /** A received snapshot that is not installed yet. */
+  /** Returns a received snapshot that is not installed yet. */
   get incomingSnapshot(): SnapshotMeta | undefined {
     return this.#state.incomingSnapshot;
   }
 
   /**
-   * The configuration in force when `index`, which must not be dropped, was the last entry. Part of a snapshot at that
-   * index.
+   * Returns the configuration in force when `index`, which must not be dropped, was the last entry. It is part of a
+   * snapshot at that index.
    */
   configurationAt(index: number): Configuration {
     return this.#state.log.configurationAt(index);
@@ -331,8 +330,8 @@ export class Raft {
   }
 
   /**
-   * Must be called once for each snapshot message, when its contents have arrived or failed to. Until then the member
-   * gets no entries.
+   * The caller must report once for each snapshot message, when its contents have arrived or failed to. Until then the
+   * member gets no entries.
    */
   reportSnapshot(member: MemberId, succeeded: boolean): void {
     leader.snapshotReported(this.#state, member, succeeded);
@@ -366,7 +365,7 @@ export class Raft {
       configuration,
       configurationIndex,
       transferTo: transfer?.to ?? none,
-      // Computed on demand: most callers need only the fields above.
+      // The progress is computed on demand: most callers need only the fields above.
       get progress() {
         return new Map([...progress].map(([member, known]) => [member, known.toString()]));
       },
@@ -382,7 +381,7 @@ export class Raft {
     };
   }
 
-  /** The term of an entry that is not dropped. */
+  /** Returns the term of an entry that is not dropped. */
   termAt(index: number): number | undefined {
     return this.#state.log.term(index);
   }
@@ -511,8 +510,8 @@ export class Raft {
   }
 
   /**
-   * The last entry that may be applied. It must be durable on this member, and no entry is applied before a received
-   * snapshot is installed.
+   * Returns the last entry that may be applied. It must be durable on this member, and no entry is applied before a
+   * received snapshot is installed.
    */
   #committable(): number {
     const { log, incomingSnapshot } = this.#state;

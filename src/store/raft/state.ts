@@ -20,24 +20,25 @@ export interface RaftOptions {
   /** Ticks without a leader before an election; the actual timeout is between this and twice this. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Limit of each phase of a recovery, see recovery.ts. */
+  /** `recoveryTicks` is the limit of each phase of a recovery, see recovery.ts. */
   readonly recoveryTicks: number;
-  /** Uniform in [0, 1). */
+  /** `random` is uniform in [0, 1). */
   readonly random: () => number;
   /**
-   * Context of the first read. It must differ between two starts by more than the number of reads in one. Otherwise a
-   * late answer to a read from before the restart passes for the answer to a new one, which then returns old state.
+   * `firstReadContext` is the context of the first read. It must differ between two starts by more than the number of
+   * reads in one. Otherwise a late answer to a read from before the restart passes for the answer to a new one, which
+   * then returns old state.
    */
   readonly firstReadContext: number;
-  /** Bytes of entries in one append message. */
+  /** One append message has at most this many bytes of entries. */
   readonly appendSizeMaxBytes: number;
-  /** Bytes of uncommitted proposals that a leader accepts. */
+  /** A leader accepts at most this many bytes of uncommitted proposals. */
   readonly uncommittedSizeMaxBytes: number;
 }
 
 /**
- * The answer to `readIndex`: state applied up to `index` may be read. `index` is undefined if leadership was lost; the
- * caller then asks again.
+ * A ReadState answers `readIndex`: state applied up to `index` may be read. `index` is undefined if leadership was
+ * lost; the caller then asks again.
  */
 export interface ReadState {
   readonly context: number;
@@ -63,7 +64,7 @@ export interface Recovery {
   readonly answers: Map<MemberId, RecoveryAnswer>;
   /** Ticks in the present phase since a voter answered. */
   elapsed: number;
-  /** The furthest end of a log among the answers; undefined while asking. */
+  /** `bound` is the furthest end of a log among the answers, or undefined while asking. */
   bound: Position | undefined;
 }
 
@@ -71,7 +72,7 @@ export interface RaftState {
   readonly options: RaftOptions;
   /** The log also knows the configuration in force. */
   readonly log: RaftLog;
-  /** The newest durable snapshot; sent to members that need dropped entries. */
+  /** Members that need dropped entries are sent this snapshot, the newest durable one. */
   snapshot: SnapshotMeta | undefined;
   /** This snapshot is received and not installed yet. */
   incomingSnapshot: SnapshotMeta | undefined;
@@ -111,9 +112,9 @@ export interface RaftState {
   /** A leader keeps here the reads that were asked for before the term's first entry was committed. */
   earlyReads: Pick<PendingRead, "context" | "from">[];
 
-  /** May be sent at once. */
+  /** These messages may be sent at once. */
   messages: Message[];
-  /** Wait until all of the present state is durable. */
+  /** These messages wait until all of the present state is durable. */
   deferred: Message[];
   readStates: ReadState[];
   /** These losses are noticed and not reported yet. */

@@ -37,14 +37,14 @@ const checkSteps = 100;
 type ResourceQuery = Exclude<AuthorizationQuery["of"], { path: string }>;
 type ServiceAccount = AuthorizationQuery["serviceAccount"];
 
-/** Values of the steps of an authorization check. Each value only equals itself. */
+/** A Step is the value of one step of an authorization check. Each value only equals itself. */
 abstract class Step extends Opaque {
   equals(other: Opaque): boolean {
     return other === this;
   }
 }
 
-/** The variable `authorizer`. */
+/** An Authorizer is the value of the variable `authorizer`. */
 export class Authorizer extends Step {
   readonly typeName = "kubernetes.authorization.Authorizer";
   readonly authorize: Authorize;

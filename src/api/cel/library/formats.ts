@@ -33,7 +33,7 @@ const matching =
   (text) =>
     isValid(text) ? [] : [problem];
 
-/** For `generateName`, which can end with a dash. */
+/** Adapts a check to `generateName`, which can end with a dash. */
 const prefix =
   (check: Check): Check =>
   (text) =>

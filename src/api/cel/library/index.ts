@@ -33,5 +33,4 @@ const everywhere = [
 
 export const kubernetesFunctions = new FunctionTable(everywhere);
 
-/** Functions for the expressions of a MutatingAdmissionPolicy. */
 export const mutationFunctions = new FunctionTable([...everywhere, patches]);

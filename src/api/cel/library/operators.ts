@@ -46,7 +46,7 @@ function divisor(value: bigint, message: string): bigint {
   return value;
 }
 
-/** An operator on ints, uints and doubles. */
+/** Defines an operator on ints, uints and doubles. */
 const arithmetic = (name: string, exact: Integers, doubles?: (a: number, b: number) => number): readonly Overload[] => [
   define(`${name}(int, int): int`, (a: bigint, b: bigint) => toInt(exact(a, b))),
   define(`${name}(uint, uint): uint`, (a: Uint, b: Uint) => toUint(exact(a.value, b.value))),

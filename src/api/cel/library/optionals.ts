@@ -24,7 +24,7 @@ function leftToEvaluator(): never {
   throw new AssertionError("implemented in evaluator.ts");
 }
 
-/** The zero value of Go's `time.Time`: the start of year 1. */
+/** `firstInstant` is the zero value of Go's `time.Time`: the start of year 1. */
 const firstInstant = -62135596800n * 1_000_000_000n;
 
 function isZero(value: Value): boolean {

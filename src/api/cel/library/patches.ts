@@ -5,7 +5,6 @@ import { define, type Overload } from "../functions.ts";
 import { type CelType, dynType, type ObjectType, objectType, stringType } from "../types.ts";
 import { isList, MapValue, StructValue, type Value } from "../values.ts";
 
-/** A struct written in an expression. */
 class LiteralStruct extends StructValue {
   readonly typeName: string;
   readonly #fields: ReadonlyMap<string, Value>;

@@ -31,7 +31,10 @@ function parse(text: string, normalize = false): Semver | undefined {
   return new Semver([major, minor!, patch!].map(BigInt), prerelease?.split(".") ?? []);
 }
 
-/** `v1` → `1.0.0`, `01.2` → `1.2.0`. Undefined for a short version with a prerelease or build: `1.2-alpha`. */
+/**
+ * Turns `v1` into `1.0.0`, and `01.2` into `1.2.0`. Returns undefined for a short version with a prerelease or build,
+ * such as `1.2-alpha`.
+ */
 function normalizeVersion(text: string): string | undefined {
   const [major = "", minor, ...rest] = text.replace(/^v/, "").split(".");
   const parts = [major, ...(minor === undefined ? [] : [minor]), ...(rest.length === 0 ? [] : [rest.join(".")])];

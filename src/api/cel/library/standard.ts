@@ -8,7 +8,7 @@ import { toInt, toUint } from "./operators.ts";
 
 const nanosPerSecond = 1_000_000_000n;
 
-/** The length in code points. */
+/** Returns the length in code points. */
 export function textLength(text: string): number {
   let count = text.length;
   for (let at = 0; at < text.length; at++) if ((text.charCodeAt(at) & 0xfc00) === 0xdc00) count--;

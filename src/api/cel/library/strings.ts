@@ -6,10 +6,10 @@ import { formatText, quote } from "./format-text.ts";
 import { textLength } from "./standard.ts";
 
 const surrogate = /[\ud800-\udfff]/;
-/** Number of characters in a result that cost one step. */
+/** This many characters of a result cost one step. */
 const charactersPerStep = 10;
 
-/** The UTF-16 offset of a position in code points. Both are the same if the text has no surrogates. */
+/** Returns the UTF-16 offset of a position in code points. Both are the same if the text has no surrogates. */
 function offsetOf(text: string, position: number): number {
   if (!surrogate.test(text)) return position;
   let offset = 0;

@@ -46,7 +46,7 @@ function toMs({ nanos }: Timestamp): number {
   return Number((nanos - rest) / nanosPerMs);
 }
 
-/** The offset of a zone such as `America/New_York`, `-05:30` or `02:00` at a time. */
+/** Returns the offset of a zone such as `America/New_York`, `-05:30` or `02:00` at a time. */
 function offsetMs(zone: string, ms: number): number {
   const [, sign, hours, minutes] = /^([+-]?)(\d{1,2}):(\d{2})$/.exec(zone) ?? [];
   if (hours !== undefined) return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;

@@ -35,7 +35,7 @@ function parse(text: string): Url | string {
   const scheme = schemePart.slice(0, -1).toLowerCase();
   const [, body = "", query = ""] = /^([^?#]*)(?:\?([^#]*))?/.exec(rest) ?? [];
   if (!body.startsWith("/")) {
-    // mailto:somebody@example.com
+    // The text looks like mailto:somebody@example.com.
     return scheme === "" ? "invalid URI for request" : new Url(text, { scheme, host: "", path: "", query });
   }
   const [, authority = "", path = ""] = (scheme !== "" && /^\/\/([^/]*)([^]*)$/.exec(body)) || ["", "", body];
@@ -52,7 +52,7 @@ function parse(text: string): Url | string {
   return new Url(text, { scheme, host, path, query });
 }
 
-/** Go's error message. Undefined if the text is a valid URL. */
+/** Returns Go's error message, or undefined if the text is a valid URL. */
 export function urlProblem(text: string): string | undefined {
   const url = parse(text);
   return typeof url === "string" ? `parse ${JSON.stringify(text)}: ${url}` : undefined;

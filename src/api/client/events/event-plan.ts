@@ -6,7 +6,7 @@
 import { Cache } from "#lib/cache/index.ts";
 
 export interface EventFacts {
-  /** The component and the object that the event is about. Each pair has its own budget. */
+  /** `subject` is the component and the object that the event is about. Each pair has its own budget. */
   readonly subject: string;
   readonly type: string;
   readonly reason: string;

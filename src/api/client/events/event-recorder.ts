@@ -16,7 +16,9 @@ export interface EventRecorder {
   stop(): void;
 }
 
-/** An object (with kind and apiVersion) or a reference to one, e.g. to a container by `fieldPath`. */
+/**
+ * An EventSubject is an object (with kind and apiVersion) or a reference to one, e.g. to a container by `fieldPath`.
+ */
 export type EventSubject = KubeObject | ObjectReference;
 
 export interface EventReport {
@@ -30,11 +32,11 @@ export interface EventRecorderOptions {
   readonly client: Client;
   readonly world: World;
   readonly component: string;
-  /** Node name, for components that run on each node. */
+  /** `host` is the name of the node, for components that run on each node. */
   readonly host?: string;
 }
 
-/** Events that wait to be written. Further ones are dropped. */
+/** At most this many events wait to be written. Further ones are dropped. */
 const queueSizeMax = 1000;
 const attemptsMax = 3;
 const retryDelayMs = 200;
@@ -157,7 +159,7 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
   };
 }
 
-/** The reference in `involvedObject`. */
+/** Returns the reference for `involvedObject`. */
 export function referenceTo(about: EventSubject): ObjectReference {
   if (!("metadata" in about)) return about;
   const { metadata, kind, apiVersion } = about;
@@ -176,7 +178,7 @@ function namespaceOf(reference: ObjectReference): string {
   return reference.namespace || "default";
 }
 
-/** metav1.Time: whole seconds. */
+/** Formats a metav1.Time, which has whole seconds. */
 function timestamp(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 19)}Z`;
 }

@@ -5,7 +5,7 @@ import type { InformerChange } from "../types.ts";
 
 interface Index<T> {
   readonly valuesOf: (object: T) => readonly string[];
-  /** Slots of the objects in the table. A slot stays the same when its object changes. */
+  /** `members` holds the slots of the objects in the table. A slot stays the same when its object changes. */
   readonly members: Map<string, Set<number>>;
 }
 
@@ -59,14 +59,14 @@ export class InformerCache<T extends KubeObject> {
       addTo(index, values, slot);
     }
     if (old.metadata.uid === object.metadata.uid) return [{ type: "updated", object, old }];
-    // Another uid: the object was deleted and created again between two lists.
+    // Another uid means that the object was deleted and created again between two lists.
     return [
       { type: "deleted", object: old },
       { type: "added", object },
     ];
   }
 
-  /** For a DELETED event, which has the last state of the object. */
+  /** Handles a DELETED event, which has the last state of the object. */
   delete(object: T): readonly InformerChange<T>[] {
     const key = keyOf(object);
     const slot = this.#objects.slotOf(key);

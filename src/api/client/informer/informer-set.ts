@@ -6,8 +6,8 @@ import type { Client, Informer, ResourceReference } from "../types.ts";
 
 export interface InformerSet {
   /**
-   * The shared informer. It starts with the first use and stops with the set. For `metadataOnly`, an existing informer
-   * with whole objects is used if there is one.
+   * Returns the shared informer. It starts with the first use and stops with the set. For `metadataOnly`, an existing
+   * informer with whole objects is used if there is one.
    */
   informer<T extends KubeObject>(
     resource: ResourceReference<T>,

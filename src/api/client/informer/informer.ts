@@ -36,7 +36,7 @@ export interface RunningInformer<T extends KubeObject> extends Informer<T> {
   retire(): Promise<void>;
 }
 
-/** Objects of a list that are processed in one turn of the event loop. A list can have a million objects. */
+/** This many objects of a list are processed in one turn of the event loop. A list can have a million objects. */
 const objectsPerTurn = 1_000;
 
 export function createInformer<T extends KubeObject>(options: InformerOptions<T>): RunningInformer<T> {

@@ -7,7 +7,7 @@
 import type { Informer } from "../types.ts";
 
 export interface OwnWrites {
-  /** `resourceVersion`: from the answer to a write for `key`. Undefined is ignored. */
+  /** `resourceVersion` comes from the answer to a write for `key`. Undefined is ignored. */
   wrote(key: string, resourceVersion: string | undefined): void;
   /** Returns whether the informer shows all writes for `key`. */
   isCaughtUp(key: string): boolean;

@@ -17,7 +17,9 @@ export type ReflectorState =
       readonly type: "watching";
       readonly resourceVersion: string;
       readonly sinceMs: number;
-      /** Events of the current watch. A watch that ends early without events counts as a failure. */
+      /**
+       * `events` counts the events of the current watch. A watch that ends early without events counts as a failure.
+       */
       readonly events: number;
       readonly failures: number;
     }
@@ -69,7 +71,10 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput): Ref
   }
 }
 
-/** Exponential back-off with jitter: between half of the step and the full step. `chance` is uniform in [0, 1). */
+/**
+ * Returns an exponential back-off with jitter: between half of the step and the full step. `chance` is uniform in [0,
+ * 1).
+ */
 export function backoffMs(
   failures: number,
   chance: number,

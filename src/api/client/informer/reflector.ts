@@ -12,7 +12,7 @@ export interface ReflectorOptions<T extends KubeObject> {
   readonly world: World;
   readonly resource: ResourceReference<T>;
   readonly scope: Pick<ListOptions, "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly">;
-  /** A complete list. The reflector waits for the promise before it watches. */
+  /** Receives a complete list. The reflector waits for the promise before it watches. */
   readonly onList: (objects: readonly T[], resourceVersion: string) => Promise<void>;
   readonly onEvent: (event: WatchEvent<T>) => void;
 }
@@ -148,7 +148,7 @@ function isExpired(error: unknown): boolean {
   return isReason(error, "Expired", "Gone") || (error instanceof ApiError && error.code === 410);
 }
 
-/** The waiting time that an answer with the code 429 or 503 asks for. */
+/** Returns the waiting time that an answer with the code 429 or 503 asks for. */
 export function retryAfterMs(error: unknown): number | undefined {
   const seconds = error instanceof ApiError ? error.status.details?.retryAfterSeconds : undefined;
   return seconds ? seconds * 1000 : undefined;

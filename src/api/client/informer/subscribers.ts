@@ -6,7 +6,7 @@ type Handler<T> = (change: InformerChange<T>) => void;
 
 export class Subscribers<T> {
   readonly #log: Logger;
-  /** A new array after each change: a handler that is added during `publish` must not get the changes of that call. */
+  /** Each change makes a new array: a handler that is added during `publish` must not get the changes of that call. */
   #handlers: readonly Handler<T>[] = [];
 
   constructor(log: Logger) {
@@ -15,7 +15,7 @@ export class Subscribers<T> {
 
   /** Reports `present` as added, then all later changes. Returns unsubscribe. */
   add(handler: Handler<T>, present: Iterable<T>): () => void {
-    // A function of its own for each subscription: the same handler may subscribe twice.
+    // Each subscription gets a function of its own: the same handler may subscribe twice.
     const own: Handler<T> = (change) => handler(change);
     for (const object of present) this.#call(own, { type: "added", object });
     this.#handlers = [...this.#handlers, own];

@@ -143,7 +143,6 @@ function validateParts(versions: Versions, old: Versions): FieldError[] {
 /** The unit is a step of a CEL budget. The limit takes about 2 s. */
 const patternCostMax = 4_000_000;
 
-/** The cost to compile all patterns. */
 function patternCostOf(versions: Versions): number {
   let cost = 0;
   for (const { schema } of versions) {

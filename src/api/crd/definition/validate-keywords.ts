@@ -11,11 +11,14 @@ interface Context {
   readonly isRoot: boolean;
   /** `isInMeta` says whether the schema is inside kind, apiVersion or metadata of an object. */
   readonly isInMeta: boolean;
-  /** The reason if defaults are not allowed here. */
+  /** `noDefaults` is the reason if defaults are not allowed here. */
   readonly noDefaults: string | undefined;
-  /** The path of the outermost parent list whose elements cannot be identified after an update. */
+  /** `uncorrelated` is the path of the outermost parent list whose elements cannot be identified after an update. */
   readonly uncorrelated: string | undefined;
-  /** The name of the CEL type. Undefined inside allOf, anyOf, oneOf and not, where rules are not compiled. */
+  /**
+   * `name` is the name of the CEL type. It is undefined inside allOf, anyOf, oneOf and not, where rules are not
+   * compiled.
+   */
   readonly name: string | undefined;
 }
 

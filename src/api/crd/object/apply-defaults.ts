@@ -3,7 +3,7 @@ import { itemsOf, propertyOf, type Schema } from "../schema.ts";
 
 /**
  * Sets the defaults of a schema, in requests and in stored objects. A null that the schema does not allow is removed or
- * replaced by the default. Changes `value`. Defaults are copied.
+ * replaced by the default. It changes `value`. Defaults are copied.
  */
 export function applyDefaults(value: unknown, schema: Schema): void {
   dropNulls(value, schema);

@@ -73,7 +73,7 @@ function isHostname(text: string): boolean {
   return /^[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?)*\.?$/i.test(text);
 }
 
-/** An absolute URI or an absolute path. */
+/** Accepts an absolute URI or an absolute path. */
 function isUri(text: string): boolean {
   return text.startsWith("/") || (/^[a-z][a-z0-9+.-]*:./i.test(text) && !/[\s\x00-\x1f]/.test(text));
 }

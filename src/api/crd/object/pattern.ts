@@ -17,7 +17,6 @@ export function matchesPattern(schema: Schema, text: string, budget: Budget): bo
   }
 }
 
-/** The syntax error of `pattern`, if it has one. */
 export function patternProblem(pattern: string): string | undefined {
   try {
     void new Regex(pattern);

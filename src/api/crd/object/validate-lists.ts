@@ -37,7 +37,7 @@ function validateList(schema: Schema, list: readonly unknown[], path: string): F
   }
 }
 
-/** The index of the second occurrence of each repeated element. */
+/** Returns the index of the second occurrence of each repeated element. */
 function repeated(list: readonly unknown[]): number[] {
   const seen = new Map<string, number>();
   return list.flatMap((each, index) => {

@@ -24,7 +24,6 @@ import { isEmbedded, itemsOf, type Schema, valuesOf } from "../schema.ts";
 export interface CompiledRule {
   readonly source: ValidationRule;
   readonly program: Program | undefined;
-  /** The compile error, if any. */
   readonly problem?: string;
   /** `usesOldSelf` says whether the rule uses the old value. Such a rule does not run if there is none. */
   readonly usesOldSelf: boolean;
@@ -63,7 +62,7 @@ function compileMessage({ messageExpression }: ValidationRule, environment: Envi
 const isOf = ({ type }: Program, name: string): boolean =>
   type.kind === "dyn" || (type.kind === "simple" && type.name === name);
 
-/** A tree with the parts of a schema that have rules. */
+/** A RuleNode is a tree with the parts of a schema that have rules. */
 interface RuleNode {
   readonly schema: Schema;
   readonly type: CelType;

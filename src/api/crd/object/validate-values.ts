@@ -32,7 +32,8 @@ interface Place {
 interface Findings {
   readonly errors: FieldError[];
   /**
-   * The number of successful checks. If no alternative is valid, the errors of the one with most matches are reported.
+   * `matches` is the number of successful checks. If no alternative is valid, the errors of the one with most matches
+   * are reported.
    */
   matches: number;
 }
@@ -92,7 +93,7 @@ const fieldOf = (path: string): string => (path === "" ? "<nil>" : path);
 const wrong = (path: string, value: unknown, rule: string): FieldError =>
   invalidValue(fieldOf(path), value, `${path} in body ${rule}`);
 
-/** An error with no field. Upstream reports these for the whole object. */
+/** Returns an error with no field. Upstream reports these for the whole object. */
 const overall = (path: string, rule: string): FieldError =>
   invalidValue("<nil>", "", `${JSON.stringify(path)} ${rule}`);
 

@@ -1,14 +1,14 @@
 /** Limits the time to validate an object, because any user can write its definition and its texts. */
 import { Budget, SharedBudget } from "#api/cel/index.ts";
 
-/** Enough for the largest object that fits into a request, if its patterns have a usual size. */
+/** The steps are enough for the largest object that fits into a request, if its patterns have a usual size. */
 const patternSteps = 20_000_000;
 
-/** About 20 ms. */
+/** These steps take about 20 ms. */
 const briefPatternSteps = 1_000_000;
 const briefRuleSteps = 300_000;
 
-/** The budgets that were made during `briefly`. */
+/** `brief` holds the budgets that were made during `briefly`. */
 let brief: ValidationBudget[] | undefined;
 
 export class ValidationBudget {
@@ -24,7 +24,7 @@ export class ValidationBudget {
   }
 }
 
-/** Validates with a small budget. Undefined if that is not enough: then the result would be wrong. */
+/** Validates with a small budget. Returns undefined if that is not enough: then the result would be wrong. */
 export function briefly<T>(validate: () => T): T | undefined {
   const budgets: ValidationBudget[] = [];
   brief = budgets;

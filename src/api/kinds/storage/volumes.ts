@@ -3,17 +3,20 @@ import { parseQuantity, quantityValue } from "../../meta/quantity.ts";
 import type { CSIPersistentVolumeSource, PersistentVolume, PersistentVolumeClaim } from "../../types/core.v1.ts";
 import type { CSIDriver } from "../../types/storage.v1.ts";
 
-/** The name of the driver and provisioner for volumes on the disks of nodes. */
+/** `localVolumeDriver` is the name of the driver and provisioner for volumes on the disks of nodes. */
 export const localVolumeDriver = "local.kubun.dev";
 
-/** What the provisioner of local volumes asks of a kubelet: a volume or snapshot that is the copy of another one. */
+/**
+ * A LocalCopy is what the provisioner of local volumes asks of a kubelet: a volume or snapshot that is the copy of
+ * another one.
+ */
 export interface LocalCopy {
   readonly from: { readonly kind: LocalKind; readonly handle: string };
   /** `sizeBytes` is 0 for a snapshot. */
   readonly sizeBytes: number;
 }
 
-/** The first segment of the kubelet's routes. */
+/** A LocalKind is the first segment of the kubelet's routes. */
 export type LocalKind = "localVolumes" | "localSnapshots";
 
 /** Users write `spec.volumeName` of their claims, and can name any volume. Only `claimRef` proves the binding. */
@@ -21,7 +24,7 @@ export function isBoundTo(volume: PersistentVolume, claim: PersistentVolumeClaim
   return claim.spec?.volumeName === volume.metadata.name && volume.spec?.claimRef?.uid === claim.metadata.uid;
 }
 
-/** `storage` of a capacity or request; 0 without one. */
+/** Returns the `storage` of a capacity or request, or 0 without one. */
 export const storageBytes = (amounts: Readonly<Record<string, string>> | undefined): number =>
   Number(quantityValue(parseQuantity(amounts?.["storage"] ?? "0")));
 
@@ -31,14 +34,14 @@ type CsiVolume = Pick<CSIPersistentVolumeSource, "driver" | "volumeHandle">;
 export const uniqueVolumeName = ({ driver, volumeHandle }: CsiVolume): string =>
   `kubernetes.io/csi/${driver}^${volumeHandle}`;
 
-/** `object`: undefined for a driver without a CSIDriver, whose volumes are attached. */
+/** `object` is undefined for a driver without a CSIDriver, whose volumes are attached. */
 export const needsAttachment = (driver: string, object: CSIDriver | undefined): boolean =>
   driver !== localVolumeDriver && object?.spec.attachRequired !== false;
 
-/** The name of the VolumeAttachment. Sidecars and backup tools compute it, too. */
+/** Returns the name of the VolumeAttachment. Sidecars and backup tools compute it, too. */
 export const attachmentName = async ({ driver, volumeHandle }: CsiVolume, nodeName: string): Promise<string> =>
   `csi-${await csiDigest(volumeHandle + driver + nodeName)}`;
 
-/** SHA-256 as hexadecimal digits, as in the names and paths of CSI volumes. */
+/** Returns SHA-256 as hexadecimal digits, as in the names and paths of CSI volumes. */
 export const csiDigest = async (text: string): Promise<string> =>
   new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text))).toHex();

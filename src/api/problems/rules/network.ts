@@ -45,7 +45,7 @@ function labelIndex<T extends { readonly metadata: ObjectMeta }>(
   objects: readonly T[],
   labelsOf: (object: T) => Labels | undefined,
 ) {
-  // Nested maps, because a joined key for each label of 10,000 pods takes most of the time of all rules.
+  // The maps are nested, because a joined key for each label of 10,000 pods takes most of the time of all rules.
   const index = new Map<string | undefined, Map<string, Map<string, T[]>>>();
   for (const object of objects) {
     const labels = labelsOf(object) ?? {};

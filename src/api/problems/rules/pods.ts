@@ -12,7 +12,7 @@ type Cause = Pick<Finding, "code" | "since" | "parameters" | "detail" | "part"> 
 const namesMax = 5;
 /** A container that runs again counts as crashing this long after its last end. Kubelets reset their back-off then. */
 const recentMs = 600_000;
-/** The longest back-off of kubelets. */
+/** `backOffMsMax` is the longest back-off of kubelets. */
 const backOffMsMax = 300_000;
 /** A ready container with fewer restarts has had an accident, and is not in a loop. */
 const loopRestarts = 3;
@@ -21,7 +21,7 @@ export function* podProblems({ pods = [], nodes = [] }: ClusterState, context: R
   const downNodes = new Set(
     nodes.filter(({ status }) => !isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
   );
-  /** One ready pod of each owner. */
+  /** The map holds one ready pod of each owner. */
   const ready = new Map<string | Pod, Pod>();
   const groups = new Map<string, { object: ProblemObject; members: { name: string; cause: Cause }[] }>();
   for (const pod of pods) {

@@ -14,13 +14,13 @@ import type { Service } from "#api/types/core.v1.ts";
 import { automaticSuffix } from "../certificates.ts";
 import type { HostOwner } from "../route.ts";
 
-/** The objects of a kind, by `namespace/name`. */
+/** `Objects` holds the objects of a kind, by `namespace/name`. */
 interface Objects<T> {
   list(): Iterable<T>;
   get(key: string): T | undefined;
 }
 
-/** The objects that the routes of Gateways follow from. */
+/** `GatewayObjects` holds the objects that the routes of Gateways follow from. */
 export interface GatewayObjects {
   readonly classes: Objects<GatewayClass>;
   readonly gateways: Objects<Gateway>;
@@ -40,7 +40,7 @@ export interface GatewayFacts extends GatewayObjects {
   readonly ownerOfHost: (host: string) => HostOwner | undefined;
 }
 
-/** `spec.controllerName` of the GatewayClasses that kubun serves. */
+/** `gatewayController` is the `spec.controllerName` of the GatewayClasses that kubun serves. */
 export const gatewayController = "kubun.dev/gateway";
 
 /** Returns whether kubun serves the Gateway. */
@@ -67,7 +67,7 @@ export function isGranted(
   );
 }
 
-/** A condition without its time. */
+/** A Finding is a condition without its time. */
 export interface Finding {
   readonly type: string;
   readonly status: "True" | "False";

@@ -9,17 +9,20 @@ import type { GatewayFacts } from "./facts.ts";
 
 /** Routes must claim their hosts in the order of their age. */
 export class HostClaims {
-  /** The hosts that Gateways have on the addresses of the nodes, with the first route for each. */
+  /** `owners` holds the hosts that Gateways have on the addresses of the nodes, with the first route for each. */
   readonly owners = new Map<string, HostOwner & { readonly gateway: Gateway }>();
   readonly #ownerOfIngresses: GatewayFacts["ownerOfHost"];
-  /** The first Gateway with the host, at whatever address. */
+  /** `#first` holds the first Gateway with the host, at whatever address. */
   readonly #first = new Map<string, Gateway>();
 
   constructor(ownerOfIngresses: GatewayFacts["ownerOfHost"]) {
     this.#ownerOfIngresses = ownerOfIngresses;
   }
 
-  /** Returns the Gateway or Ingress that owns `host`, as words for a message. Undefined if `route` may serve `host`. */
+  /**
+   * Returns the Gateway or Ingress that owns `host`, as words for a message. Returns undefined if `route` may serve
+   * `host`.
+   */
   claim(host: string, gateway: Gateway, route: GatewayRoute, hasOwnAddress: boolean): string | undefined {
     if (host === "") return undefined;
     const rival = hasOwnAddress ? undefined : this.#claimShared(host, gateway, route);

@@ -13,14 +13,13 @@ export interface JudgedListener {
   readonly isAccepted: boolean;
   /** It gets requests. */
   readonly isProgrammed: boolean;
-  /** The certificates that the listener names. */
   readonly certificates: readonly RouteCertificate[];
 }
 
 const protocols: ReadonlySet<string> = new Set(["HTTP", "HTTPS"]);
 const routeKinds = ["HTTPRoute", "GRPCRoute"].map((kind): RouteKind => ({ group: gatewayGroup, kind }));
 
-/** `userOfPort`: what others use the port of the nodes for. */
+/** `userOfPort` says what others use the port of the nodes for. */
 export function judgeListeners(
   gateway: Gateway,
   facts: GatewayFacts,

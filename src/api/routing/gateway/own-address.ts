@@ -29,7 +29,7 @@ export function ownServiceOf(
 export const ownPortsOf = ({ spec }: Service): ReadonlyMap<number, number> =>
   new Map((spec?.ports ?? []).flatMap(({ port, nodePort }) => (nodePort ? [[port, nodePort] as const] : [])));
 
-/** `before`: keeps what the API server has chosen. */
+/** The result keeps what the API server has chosen in `before`. */
 export function ownService(gateway: Gateway, before: Service | undefined): Service {
   const { namespace = "", name = "" } = gateway.metadata;
   const serviceName = ownServiceName(gateway);

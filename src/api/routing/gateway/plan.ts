@@ -89,7 +89,7 @@ class Planner {
   /** `#protocols` holds the protocols of the ports that Gateways share. */
   readonly #protocols = new Map<number, string>();
 
-  /** The first route with each match, by port, host and match. */
+  /** `#matches` holds the first route with each match, by port, host and match. */
   readonly #matches = new Map<string, string>();
 
   constructor(facts: GatewayFacts) {
@@ -111,7 +111,7 @@ class Planner {
     this.#listeners.set(keyOf(gateway), listeners);
   }
 
-  /** `at`: where the nodes listen. */
+  /** `at` says where the nodes listen. */
   #open({ isProgrammed, listener: { port, protocol }, certificates }: JudgedListener, at: number | undefined) {
     if (!isProgrammed || at === undefined) return undefined;
     const open = this.ports.get(at) ?? { port, isSecure: protocol === "HTTPS", routes: [], certificates: [] };
@@ -228,7 +228,7 @@ function acceptedOf(listeners: readonly JudgedListener[]): Finding {
 const isAllowed = (at: JudgedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
   at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", facts.namespaces);
 
-/** The hosts that both the listener and the route name. */
+/** Returns the hosts that both the listener and the route name. */
 export function hostsOf(listener = "", hostnames: readonly string[]): readonly string[] {
   if (hostnames.length === 0) return [listener];
   return hostnames.flatMap((host) => {

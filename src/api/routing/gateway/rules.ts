@@ -16,12 +16,12 @@ import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts"
 import { matchesOf } from "./matches.ts";
 import { Unsupported } from "./unsupported.ts";
 
-/** A route without the fields that the listener decides. */
+/** A RuleRoute is a route without the fields that the listener decides. */
 export type RuleRoute = Omit<Route, "host" | "needsTls">;
 
 export interface JudgedRules {
   readonly routes: readonly RuleRoute[];
-  /** About the references to Services. */
+  /** The finding is about the references to Services. */
   readonly resolved: Finding;
   /** `refusal` says why none of the rules can be used. */
   readonly refusal: Finding | undefined;
@@ -142,7 +142,7 @@ interface BackendContext {
   readonly report: (reason: string, message: string) => void;
 }
 
-/** One that cannot be used keeps its share of the requests, which fail. */
+/** A backend that cannot be used keeps its share of the requests, which fail. */
 function backendOf(reference: BackendReference, { kind, namespace, facts, report }: BackendContext): WeightedBackend {
   const { group = "", kind: toKind = "Service", name, port = 0, weight = 1 } = reference;
   const to = { group, kind: toKind, name, namespace: reference.namespace ?? namespace };

@@ -34,7 +34,7 @@ export function claimStatusAuthors(context: PluginContext): AdmissionPlugin {
 const statuses = ({ object, old }: AdmissionRequest) =>
   [(object as ResourceClaim).status ?? {}, (old as ResourceClaim).status ?? {}] as const;
 
-/** The verb that has to be granted: `update` or `patch`. */
+/** Returns the verb that has to be granted: `update` or `patch`. */
 const verbOf = ({ client }: AdmissionRequest): string => client?.verb ?? "update";
 
 async function bindingErrors(context: PluginContext, request: AdmissionRequest): Promise<FieldError[]> {

@@ -19,7 +19,7 @@ const keys = {
 
 interface Limit {
   readonly type: keyof typeof keys;
-  /** New events per second. */
+  /** `qps` limits the new events per second. */
   readonly qps: number;
   readonly burst: number;
   /** `cacheSize` says how many namespaces, users or sources are remembered. */

@@ -9,7 +9,7 @@ import { type Cidr, cidrContains, parseIp } from "#lib/base/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 
-/** `ranges` undefined: all addresses are allowed, as upstream. */
+/** Without `ranges`, all addresses are allowed, as upstream. */
 export function externalIpRanges(ranges: readonly Cidr[] | undefined): AdmissionPlugin {
   const isAllowed = (text: string): boolean => {
     const ip = parseIp(text);

@@ -15,7 +15,7 @@ interface ImagePolicy {
   /** An answer is valid for this many seconds. 0 selects the default, and with -1 no answer is kept. */
   readonly allowTTL: number;
   readonly denyTTL: number;
-  /** The pause after the first failed call, in milliseconds. */
+  /** `retryBackoff` is the pause after the first failed call, in milliseconds. */
   readonly retryBackoff: number;
   /** `defaultAllow` decides what happens when the server does not answer. */
   readonly defaultAllow: boolean;

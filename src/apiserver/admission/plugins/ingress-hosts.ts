@@ -41,7 +41,7 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
       routes: [...objectsOf("httproutes"), ...objectsOf("grpcroutes")] as unknown as HostObjects["routes"],
       namespaces: byName("", "namespaces"),
     });
-  /** The claims that depend on one object: a route needs the Gateways, and a Gateway the routes. */
+  /** Returns the claims that depend on one object: a route needs the Gateways, and a Gateway the routes. */
   const claimsThrough = (plural: Guarded, object: KubeObject | undefined) =>
     claimsAmong((other) => {
       if (other === plural) return object === undefined ? [] : [object];

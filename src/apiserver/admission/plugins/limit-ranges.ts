@@ -51,7 +51,7 @@ function fillIn(container: Container, field: "requests" | "limits", defaults: Li
   return missing;
 }
 
-/** One message for each rule that the pod breaks. */
+/** Returns one message for each rule that the pod breaks. */
 export function podProblems(pod: Pod, range: LimitRange): string[] {
   return (range.spec?.limits ?? []).flatMap((item) => {
     if (item.type === "Pod") {

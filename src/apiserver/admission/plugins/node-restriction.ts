@@ -170,7 +170,9 @@ const ownLabels: ReadonlySet<string> = new Set([
 ]);
 
 const serverLabel = "node-role.kubernetes.io/control-plane";
-/** The group of kubelets that run in the same process as an API server. No certificate can carry it. */
+/**
+ * `serversGroup` is the group of kubelets that run in the same process as an API server. No certificate can carry it.
+ */
 const serversGroup = "kubun:servers";
 
 /** Most labels below kubernetes.io and k8s.io are reserved for administrators, so that workloads can rely on them. */

@@ -9,7 +9,7 @@ import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin
 
 const mountPath = "/var/run/secrets/kubernetes.io/serviceaccount";
 const volumePrefix = "kube-api-access-";
-/** One hour and seven seconds: upstream marks the tokens of automatic volumes with this odd value. */
+/** Upstream marks the tokens of automatic volumes with this odd value, one hour and seven seconds. */
 const tokenExpirationSeconds = 3607;
 const fileMode = 0o644;
 const podResource = { group: "", resource: "pods" };
@@ -40,7 +40,7 @@ export function serviceAccount(context: PluginContext): AdmissionPlugin {
   };
 }
 
-/** The same for all pods of an account, so that pods of one template differ only in their names. */
+/** The suffix is the same for all pods of an account, so that pods of one template differ only in their names. */
 const suffixOf = ({ metadata }: ServiceAccount): string => metadata.uid!.slice(-5);
 
 function mountsToken(spec: PodSpec, account: ServiceAccount): boolean {

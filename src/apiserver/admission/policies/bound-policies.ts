@@ -60,8 +60,8 @@ export function policySources<P extends Policy, B extends Binding, Compiled>(
 }
 
 /**
- * The policies that have bindings, in the order of their names. Until a policy or binding changes, the result is the
- * same array.
+ * Returns the policies that have bindings, in the order of their names. Until a policy or binding changes, the result
+ * is the same array.
  */
 function boundPolicies<P extends Policy, B extends Binding, Compiled>(
   { derived }: Pick<PluginContext, "derived">,
@@ -106,7 +106,7 @@ function boundPolicies<P extends Policy, B extends Binding, Compiled>(
 
 const none: readonly never[] = [];
 
-/** The policies that may match the request. For nearly every request there are none, so this must be fast. */
+/** Returns the policies that may match the request. For nearly every request there are none, so this must be fast. */
 export function candidatePolicies<Each extends BoundPolicy<Policy, Binding, unknown>>(
   context: PluginContext,
   policies: readonly Each[],

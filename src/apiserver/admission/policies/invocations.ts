@@ -5,12 +5,12 @@ import type { AdmissionRequest, PluginContext } from "../plugin.ts";
 import type { Binding, BoundPolicy, Policy } from "./bound-policies.ts";
 import { ConfigurationError, findParams, paramDefinition } from "./params.ts";
 
-/** One evaluation of a policy: by one binding, with one parameter object. */
+/** An Invocation is one evaluation of a policy: by one binding, with one parameter object. */
 export type Invocation<B> =
   | {
       readonly type: "run";
       readonly binding: B;
-      /** The version of the resource that the policy has matched. */
+      /** `definition` is the version of the resource that the policy has matched. */
       readonly definition: ResourceDefinition;
       /** `param` is undefined for policies without parameters. */
       readonly param: KubeObject | undefined;

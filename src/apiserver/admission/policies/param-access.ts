@@ -14,7 +14,7 @@ import type { UserInfo } from "../../types.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { configurationGroup } from "../matching.ts";
 
-/** The resource of the policies, by the resource of their bindings. */
+/** `policiesOf` gives the resource of the policies, by the resource of their bindings. */
 const policiesOf: Readonly<Record<string, string>> = {
   validatingadmissionpolicybindings: "validatingadmissionpolicies",
   mutatingadmissionpolicybindings: "mutatingadmissionpolicies",
@@ -72,7 +72,7 @@ function refuse({ definition, object }: AdmissionRequest, field: string, why: st
   throw invalid({ ...definition, name: object?.metadata.name ?? "" }, [forbiddenField(field, why)]);
 }
 
-/** The user in the format of Go's `%v`, as in upstream's message. */
+/** Returns the user in the format of Go's `%v`, as in upstream's message. */
 function userText({ username, uid = "", groups, extra = {} }: UserInfo): string {
   const more = Object.entries(extra).map(([key, values]) => `${key}:[${values.join(" ")}]`);
   return `&{${username} ${uid} [${groups.join(" ")}] map[${more.sort().join(" ")}]}`;

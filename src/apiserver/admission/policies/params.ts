@@ -9,7 +9,10 @@ import {
 import type { ParamKind, ParamRef } from "#api/types/admissionregistration.v1.ts";
 import type { PluginContext } from "../plugin.ts";
 
-/** A policy or binding that cannot be evaluated as it is configured. The client gets the message. */
+/**
+ * A ConfigurationError is a policy or binding that cannot be evaluated as it is configured. The client gets the
+ * message.
+ */
 export class ConfigurationError extends Error {
   override readonly name = "ConfigurationError";
 }

@@ -62,7 +62,7 @@ interface Evaluation {
   readonly report: FailureReport;
 }
 
-/** The variables of expressions, made once for each version of the resource that a policy matches. */
+/** Returns the variables of expressions, made once for each version of the resource that a policy matches. */
 function variablesOf(context: PluginContext, request: AdmissionRequest): Evaluation["variables"] {
   const known = new Map<ResourceDefinition, Promise<Variables>>();
   const make = async (definition: ResourceDefinition): Promise<Variables> =>

@@ -13,7 +13,7 @@ import type { ValidatingWebhookConfiguration } from "#api/types/admissionregistr
 import type { ManifestFile } from "../plugin.ts";
 import type { Binding, Policy } from "../policies/bound-policies.ts";
 
-/** The objects with their defaults, sorted by name. Throws at the first mistake, with the path of its file. */
+/** Returns the objects with their defaults, sorted by name. Throws at the first mistake, with the path of its file. */
 export function parseManifests(
   files: readonly ManifestFile[],
   definitions: readonly ResourceDefinition[],

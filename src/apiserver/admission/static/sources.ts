@@ -4,12 +4,11 @@ import { forbiddenField, invalidValue, type KubeObject, type ResourceDefinition 
 import type { AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
 
 export interface SourcesOptions<T> {
-  /** The kind of the plugin's configuration. */
   readonly kind: string;
   readonly definitions: readonly ResourceDefinition[];
   /** `compile` is called once for each source. Its result returns the same array until an object changes. */
   readonly compile: (source: Pick<PluginContext, "derived">) => () => readonly T[];
-  /** Requests that objects of the API do not apply to, so that a wrong one can always be deleted. */
+  /** Recognizes the requests that objects of the API do not apply to, so that a wrong one can always be deleted. */
   readonly isExempt: (request: AdmissionRequest) => boolean;
 }
 

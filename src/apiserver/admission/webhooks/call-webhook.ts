@@ -22,7 +22,9 @@ const timeoutDefaultSeconds = 10;
 export const mayMatchWebhooks = (context: PluginContext, hooks: readonly Hook[], request: AdmissionRequest): boolean =>
   hooks.some(({ criteria }) => matchExceptNamespace(context, criteria, request) !== undefined);
 
-/** The request in the version that the webhook has registered for; undefined when the webhook does not match. */
+/**
+ * Returns the request in the version that the webhook has registered for, or undefined when the webhook does not match.
+ */
 export async function matchWebhook(
   context: PluginContext,
   hook: Hook,
@@ -59,7 +61,8 @@ interface WebhookInvocation {
 }
 
 /**
- * Throws the webhook's refusal. Undefined when the call has failed and `failurePolicy: Ignore` lets the request pass.
+ * Throws the webhook's refusal. Returns undefined when the call has failed and `failurePolicy: Ignore` lets the request
+ * pass.
  */
 export async function callWebhook(
   context: PluginContext,

@@ -12,7 +12,7 @@ import type { PluginContext } from "../plugin.ts";
 import { type Sources, sources } from "../static/sources.ts";
 
 export interface Hook {
-  /** Unique, which the webhook's name is not. */
+  /** `id` is unique, which the webhook's name is not. */
   readonly id: string;
   readonly configuration: string;
   readonly webhook: ValidatingWebhook & Pick<MutatingWebhook, "reinvocationPolicy">;
@@ -22,7 +22,7 @@ export interface Hook {
 
 const environment = environmentOf({});
 
-/** `definition`: that of mutating or of validating configurations. */
+/** `definition` is that of mutating or of validating configurations. */
 export function webhookSources(context: PluginContext, definition: ResourceDefinition): Sources<Hook> {
   return sources(context, {
     kind: "WebhookAdmissionConfiguration",

@@ -76,7 +76,7 @@ export function readResponse(
 
 const codeMin = 400;
 
-/** The Status from the webhook, with the webhook's name in its message. */
+/** Returns the Status from the webhook, with the webhook's name in its message. */
 export function denial(webhook: string, status: Partial<Status> = {}): ApiError {
   const { message = "", reason = "", code = 0 } = status;
   const deniedBy = `admission webhook ${JSON.stringify(webhook)} denied the request`;

@@ -17,7 +17,7 @@ export function validatingWebhooks(context: PluginContext): AdmissionPlugin {
         if (versioned !== undefined) await callWebhook(context, { hook, request, versioned, mayPatch: false });
       };
       const answers = await Promise.allSettled(hooks.of(request).map(validateWith));
-      // The first by order, not by time, so that the same request gets the same answer.
+      // The refusal is the first by order, not by time, so that the same request gets the same answer.
       const refusal = answers.find((answer) => answer.status === "rejected");
       if (refusal !== undefined) throw refusal.reason;
     },

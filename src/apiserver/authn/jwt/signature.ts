@@ -17,8 +17,8 @@ export const allAlgorithms: readonly string[] = [
 
 export interface KeySet {
   /**
-   * The claims of a token with a valid signature. Undefined if none of the keys has made the signature: the issuer may
-   * have new ones. Rejects with TokenError for a token that is wrong with any key.
+   * Returns the claims of a token with a valid signature, or undefined if none of the keys has made the signature: the
+   * issuer may have new ones. Rejects with TokenError for a token that is wrong with any key.
    */
   verify(token: string, algorithms: readonly string[]): Promise<Claims | undefined>;
 }

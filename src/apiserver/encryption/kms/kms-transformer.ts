@@ -14,7 +14,7 @@ import { aesGcm, type Cipher, newKey, seededGcm } from "../ciphers.ts";
 import { bytesOf, startsWith, type Transformer } from "../transformer.ts";
 import { type Annotation, dekSourceTypes, EncryptedObject, type KmsStatus } from "./kms-api.ts";
 
-/** The plugin. Rejects when it does not answer in time. */
+/** A KmsService is a client of the plugin. A call rejects when it does not answer in time. */
 export interface KmsService {
   status(): Promise<KmsStatus>;
   encrypt(plain: Uint8Array): Promise<SealedSeed>;
@@ -46,8 +46,8 @@ export class KmsTransformer implements Transformer {
   readonly #world: Pick<World, "clock" | "log">;
   readonly #service: KmsService;
   /**
-   * The ciphers of decrypted seeds, by the encrypted seed. There is one for each key id and each start of a server. The
-   * age is that of upstream: until then, values can be read while the plugin is down.
+   * `#ciphers` holds the ciphers of decrypted seeds, by the encrypted seed. There is one for each key id and each start
+   * of a server. The age is that of upstream: until then, values can be read while the plugin is down.
    */
   readonly #ciphers = new Cache<string, Cipher>({
     name: "kms-seeds",

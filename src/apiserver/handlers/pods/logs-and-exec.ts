@@ -51,7 +51,7 @@ export async function handleExec(request: ResourceRequest, subresource: Subresou
   return relay(request, pod, `${path}?${query}`);
 }
 
-/** The options of the query as an object, which admission may change. */
+/** Returns the options of the query as an object, which admission may change. */
 function execOptions({ context }: ResourceRequest, { name, kind }: Subresource): PodExecOptions {
   const parameters = context.url.searchParams;
   const given = (["stdin", "stdout", "stderr", "tty"] as const).filter((each) => isTrue(parameters.get(each)));

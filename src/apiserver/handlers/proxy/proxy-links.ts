@@ -6,9 +6,9 @@
 const linkAttributes = ["action", "background", "cite", "data", "formaction", "href", "poster", "src"] as const;
 
 interface Origin {
-  /** Host of the API server in the client's request. */
+  /** `host` is the host of the API server in the client's request. */
   readonly host: string;
-  /** Addresses of the server behind the proxy. */
+  /** `addresses` holds the addresses of the server behind the proxy. */
   readonly addresses: readonly string[];
 }
 

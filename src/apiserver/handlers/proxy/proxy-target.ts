@@ -11,7 +11,7 @@ export interface ProxyName {
   readonly port: string;
 }
 
-/** `name`, `name:port` or `scheme:name:port`. */
+/** Parses `name`, `name:port` or `scheme:name:port`. */
 export function parseProxyName(text: string, resource: string): ProxyName {
   const parts = text.split(":");
   const [scheme, name, port] = parts.length === 3 ? parts : ["", ...parts];

@@ -2,9 +2,9 @@
 import { badRequest } from "#api/index.ts";
 
 export interface ContinuePosition {
-  /** -1: the current revision, so that the list may be inconsistent. */
+  /** -1 means the current revision, so that the list may be inconsistent. */
   readonly revision: number;
-  /** The first key to return, relative to the prefix of the resource. A binary string. */
+  /** `start` is the first key to return, relative to the prefix of the resource, as a binary string. */
   readonly start: string;
 }
 

@@ -16,9 +16,9 @@ import { jsonResponse, listResponse, objectResponse, type AnswerOptions } from "
 
 const versionsDefault = 100;
 const versionsMax = 1_000;
-/** Large pages, because each page scans all later keys. */
+/** Pages are large, because each page scans all later keys. */
 const pageKeys = 10_000;
-/** The subresources that return the parent object. Others have no history. */
+/** These subresources return the parent object. Others have no history. */
 const subresources: ReadonlySet<string> = new Set(["", "status"]);
 
 /** Resolves with undefined for a request that does not read from history. */

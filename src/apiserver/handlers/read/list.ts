@@ -13,7 +13,7 @@ import { statusOfStorageError, tooLargeResourceVersion } from "../../registry/er
 import { namespacePrefix, prefixEnd, resourcePrefix, resourceName } from "../../registry/keys.ts";
 import { decodeContinue, encodeContinue } from "./continue-token.ts";
 
-/** The store or its history. */
+/** A RangeReader is the store or its history. */
 export interface RangeReader {
   readonly revision: number;
   range(request: RangeRequest): Promise<HistoryRangeResponse>;
@@ -158,7 +158,7 @@ function addContinue(
   if (!selection.isFiltered) metadata.remainingItemCount = remaining;
 }
 
-/** 410 with a token that continues the list inconsistently. */
+/** Returns a 410 with a token that continues the list inconsistently. */
 function expiredContinue(start: string): ApiError {
   const error = expired(
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without " +

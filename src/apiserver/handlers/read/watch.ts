@@ -33,7 +33,7 @@ export interface WatchRequest {
   readonly onOpen: () => (why: string) => void;
 }
 
-/** The stream of events. Its beginning is fixed when the promise resolves, and no later event is missed. */
+/** Returns the stream of events. Its beginning is fixed when the promise resolves, and no later event is missed. */
 export async function watch(request: WatchRequest): Promise<ReadableStream<WatchChunk>> {
   const { world, cache, limits, selection, encoders } = request;
   const parameters = parseWatchParameters(request.parameters);
@@ -90,11 +90,10 @@ async function becomeFresh(cache: WatchCache, parameters: WatchParameters): Prom
 
 interface Beginning {
   readonly start: WatchStart;
-  /** The source of all later events. */
   readonly source: WatchStreamOptions["cache"];
   /** Holds events that wait for conversion. */
   readonly queue?: CacheWatcher;
-  /** The revision of the cache at the beginning. */
+  /** `revision` is that of the cache at the beginning. */
   readonly revision: number;
 }
 
@@ -128,7 +127,10 @@ async function beginCustom(request: WatchRequest, parameters: WatchParameters): 
 const selected = (selection: Selection, entries: readonly CacheEntry[]): readonly CacheEntry[] =>
   selection.isFiltered ? entries.filter((each) => selection.matches(each)) : entries;
 
-/** The present objects, or the events since the resourceVersion: as stored, and before the selector is applied. */
+/**
+ * A StoredStart holds the present objects, or the events since the resourceVersion: as stored, and before the selector
+ * is applied.
+ */
 type StoredStart =
   { readonly entries: readonly CacheEntry[]; readonly events?: undefined } | { readonly events: readonly CacheEvent[] };
 
@@ -156,7 +158,7 @@ interface WatchParameters {
   readonly isUnset: boolean;
   readonly wantsBookmarks: boolean;
   readonly sendsInitialEvents: boolean;
-  /** `sendInitialEvents=false`: only later events. */
+  /** With `sendInitialEvents=false`, the client gets only later events. */
   readonly declinesInitialEvents: boolean;
   readonly timeoutSeconds: number;
 }

@@ -26,15 +26,14 @@ import type { Encoding, Negotiated } from "./negotiate.ts";
 import { formOf } from "./forms.ts";
 import { partialMetadata, tableOf, type IncludeObject } from "./table.ts";
 
-/** The definition that an object is served with. */
 export interface Served {
   readonly versions: Versions;
   readonly definition: ResourceDefinition;
 }
 
 /**
- * The object in the version of the definition. If that is the storage version, the JSON is the stored bytes with the
- * resourceVersion inserted.
+ * Returns the object in the version of the definition. If that is the storage version, the JSON is the stored bytes
+ * with the resourceVersion inserted.
  */
 export function objectBytes(served: Served, stored: Stored, encoding: "json" | "protobuf"): readonly Uint8Array[] {
   const { versions, definition } = served;
@@ -45,14 +44,14 @@ export function objectBytes(served: Served, stored: Stored, encoding: "json" | "
   return [encodeText(JSON.stringify(objectOf(served, stored)))];
 }
 
-/** An item of a list. As upstream, only custom resources name their apiVersion and kind there. */
+/** Returns an item of a list. As upstream, only custom resources name their apiVersion and kind there. */
 export function itemOf(served: Served, stored: Stored): KubeObject {
   if (served.definition.custom) return objectOf(served, stored);
   const { apiVersion: _version, kind: _kind, ...item } = objectOf(served, stored);
   return item;
 }
 
-/** The same as JSON. */
+/** Returns an item of a list as JSON. */
 export function itemBytes(served: Served, stored: Stored): readonly Uint8Array[] {
   const { versions, definition } = served;
   if (stored.revision === 0 || !versions.isStorage(definition)) {
@@ -61,7 +60,7 @@ export function itemBytes(served: Served, stored: Stored): readonly Uint8Array[]
   return (definition.custom ? spliced : splicedWithoutKind)(stored, versions.offsetOf(definition));
 }
 
-/** Protobuf without the envelope, as in a list. */
+/** Returns protobuf without the envelope, as in a list. */
 export function messageBytes(served: Served, stored: Stored): Uint8Array {
   return encodeMessage(objectOf(served, stored), protobufType(served.definition)!);
 }
@@ -89,7 +88,7 @@ export function protobufType(definition: ResourceDefinition): StructType | undef
 
 export interface FormOptions extends Served, Negotiated {
   readonly includeObject: IncludeObject;
-  /** The time for ages in tables. A function, because a watch encodes its events over a long time. */
+  /** `now` gives the time for ages in tables. It is a function, because a watch encodes its events over a long time. */
   readonly now: () => number;
 }
 
@@ -149,7 +148,7 @@ export function localEncoders(served: Served): WatchEncoders {
   };
 }
 
-/** How a client wants its objects. */
+/** An ObjectFormat says how a client wants its objects. */
 export interface ObjectFormat extends Negotiated {
   readonly includeObject: IncludeObject;
   /** Ages in tables are relative to this time. */

@@ -40,13 +40,13 @@ export interface AnswerOptions extends Served {
   readonly context: RequestContext;
 }
 
-/** The encoding and form for the client. Throws NotAcceptable. */
+/** Returns the encoding and form for the client. Throws NotAcceptable. */
 export function negotiateObject(context: RequestContext, definition: ResourceDefinition, isList: boolean): Negotiated {
   const hasProtobuf = protobufType(definition) !== undefined;
   return negotiate(context.request.headers.get("accept"), { isList, hasProtobuf });
 }
 
-/** One object in the form that the client accepts. A promise if the object is large. */
+/** Returns one object in the form that the client accepts. The result is a promise if the object is large. */
 export function objectResponse(
   options: AnswerOptions,
   stored: StoredObject,
@@ -83,7 +83,7 @@ function formatOf({ url, request, nowMs }: RequestContext): Omit<ObjectFormat, "
   return { includeObject, nowMs, isIndented: wantsIndentation(url, request.headers) };
 }
 
-/** `entries` in order. Later changes of the cache do not affect the response. */
+/** Responds with `entries` in order. Later changes of the cache do not affect the response. */
 export async function listResponse(
   options: AnswerOptions & { readonly messages?: MessageCache },
   entries: readonly CacheEntry[],
@@ -102,12 +102,12 @@ export async function listResponse(
   return bytesResponse(chunks, { encoding: negotiated.encoding, code: 200 });
 }
 
-/** Objects that are decoded in one turn of the event loop, which takes some tens of milliseconds. */
+/** This many objects are decoded in one turn of the event loop, which takes some tens of milliseconds. */
 const objectsPerTurn = 1_000;
 
 /**
- * The same for clients of this process. A million objects may have to be decoded, so other requests are served in
- * between.
+ * Responds with a list to clients of this process. A million objects may have to be decoded, so other requests are
+ * served in between.
  */
 export async function localListResponse(
   options: AnswerOptions,
@@ -128,7 +128,7 @@ export async function localListResponse(
 /** Returns what tables have besides their cells. */
 export const includeObjectOf = (context: RequestContext): IncludeObject => formatOf(context).includeObject;
 
-/** An object that is computed from a stored one, such as a Scale. */
+/** Returns an object that is computed from a stored one, such as a Scale. */
 export function derivedResponse(context: RequestContext, definition: ResourceDefinition, object: KubeObject): Response {
   const { resourceVersion } = object.metadata;
   return derived(context, [object], { resourceVersion }, { definition, isList: false });
@@ -154,7 +154,7 @@ function derived(
   return documentResponse(context, document, { encoding, code: 200 });
 }
 
-/** Other documents: kinds of subresources, reviews, discovery. */
+/** Responds with other documents: kinds of subresources, reviews, discovery. */
 export function jsonResponse(context: RequestContext, document: object, code = 200): Response {
   const accept = context.request.headers.get("accept");
   const isBuiltIn = typeOfObject(document) !== undefined;
@@ -179,7 +179,7 @@ export function documentResponse(
 
 const itemResponses = new Map<number, Response>();
 
-/** One response for all items with the same code, because only its code is read. */
+/** Returns one response for all items with the same code, because only its code is read. */
 function itemResponse(code: number): Response {
   let response = itemResponses.get(code);
   if (response === undefined) itemResponses.set(code, (response = new Response(null, { status: code })));
@@ -213,7 +213,7 @@ function streamOf(chunks: readonly Uint8Array[]): ReadableStream<Uint8Array> {
   });
 }
 
-/** An error in an encoding that the client accepts; as JSON if there is none. */
+/** Returns an error in an encoding that the client accepts; as JSON if there is none. */
 export function statusResponse(error: ApiError, accept: string | null = null): Response {
   const encoding = acceptedEncoding(accept, true) ?? "json";
   const bytes = encodeDocument(error.status, encoding);

@@ -32,7 +32,7 @@ const triesMax = 5;
 interface ApplyBody {
   readonly configuration: Configuration["object"];
   readonly write: ClientWriteRequest & { readonly force: boolean };
-  /** Reports duplicate keys, as `fieldValidation` demands. Called last, because other errors come first. */
+  /** Reports duplicate keys, as `fieldValidation` demands. It is called last, because other errors come first. */
   readonly checkStrictly: () => void;
 }
 

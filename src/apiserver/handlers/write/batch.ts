@@ -20,12 +20,12 @@ import { encodeText } from "../../registry/stored.ts";
 
 export const batchResource = { group: "kubun.dev", version: "v1alpha1", resource: "batch" } as const;
 
-/** One request of a batch, as the client sends it. */
+/** A SentItem is one request of a batch, as the client sends it. */
 interface SentItem {
   readonly method: string;
-  /** Path and query. */
+  /** `path` includes the query. */
   readonly path: string;
-  /** The type of a patch. Other bodies are JSON. */
+  /** `contentType` is the type of a patch. Other bodies are JSON. */
   readonly contentType?: string;
   readonly body?: unknown;
 }
@@ -47,7 +47,7 @@ export function batchSize({ request }: RequestContext): number {
   return Array.isArray(items) ? items.length : Number(request.headers.get("content-length") ?? "0") / itemBytes;
 }
 
-/** Size of a typical item. */
+/** `itemBytes` is the size of a typical item. */
 const itemBytes = 1024;
 
 /** `serve` runs the part of the chain after authentication. */
@@ -116,7 +116,7 @@ async function readItems(context: RequestContext): Promise<readonly SentItem[]> 
   return items as readonly SentItem[];
 }
 
-/** The JSON of one answer: its code, its warnings and its body. */
+/** Returns the JSON of one answer: its code, its warnings and its body. */
 async function bytesOf(context: ItemContext, serve: Serve): Promise<readonly Uint8Array[]> {
   const response = await serve(context);
   const { answer } = context.item;

@@ -43,7 +43,7 @@ export function reportProblems(context: RequestContext, problems: readonly strin
   }
 }
 
-/** The object of a POST or PUT with defaults, in the version of the path. */
+/** Returns the object of a POST or PUT with defaults, in the version of the path. */
 export async function decodeObject(context: RequestContext, definition: ResourceDefinition): Promise<KubeObject> {
   const object = await decodeKind<KubeObject>(context, definition.type, definition);
   definition.defaults?.(object);

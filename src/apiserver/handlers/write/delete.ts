@@ -38,7 +38,7 @@ function statusResponse({ context, definition, info }: ResourceRequest, uid: str
   return documentResponse(context, status, { encoding, code: 200 });
 }
 
-/** Objects of one collection that are deleted at the same time. */
+/** This many objects of one collection are deleted at the same time. */
 const deleteWorkers = 16;
 
 export async function deleteCollection(request: ResourceRequest): Promise<Response> {

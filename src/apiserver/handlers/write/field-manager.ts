@@ -7,7 +7,10 @@ import { parseMediaType } from "../response/negotiate.ts";
 
 const managerBytesMax = 128;
 
-/** `fieldManager` of the query, or the program of the user agent: `kubectl` for `kubectl/v1.36.0 (linux/amd64) …`. */
+/**
+ * Returns `fieldManager` of the query, or the program of the user agent: `kubectl` for
+ * `kubectl/v1.36.0 (linux/amd64) …`.
+ */
 export function fieldManagerOf(context: RequestContext): string {
   const given = parametersOf(context).get("fieldManager") ?? "";
   if (given === "") return programOf(context.request.headers.get("user-agent") ?? "");

@@ -28,7 +28,7 @@ interface StoredBudget {
 export class DisruptionBudgets {
   readonly #storage: Storage;
   readonly #versions: Versions;
-  /** By key of the budget, so that evictions on this server do not conflict with each other. */
+  /** The locks are taken by key of the budget, so that evictions on this server do not conflict with each other. */
   readonly #locks = new KeyedLock();
 
   constructor(storage: Storage, versions: Versions) {

@@ -7,7 +7,7 @@ import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 const disruptedPodsMax = 2_000;
 const retrySoonSeconds = 10;
 
-/** Pods without traffic: no budget protects them. */
+/** No budget protects pods without traffic. */
 export function needsNoBudget({ metadata, status }: Pod): boolean {
   return metadata.deletionTimestamp !== undefined || ["Succeeded", "Failed", "Pending"].includes(status?.phase ?? "");
 }
@@ -22,7 +22,7 @@ export function isUnhealthyPodExempt({ spec, status }: PodDisruptionBudget, pod:
   return desiredHealthy > 0 && currentHealthy >= desiredHealthy;
 }
 
-/** The budget with one eviction spent. Throws TooManyRequests when none is left. */
+/** Returns the budget with one eviction spent. Throws TooManyRequests when none is left. */
 export function spend(budget: PodDisruptionBudget, pod: Pod, nowMs: number): PodDisruptionBudget {
   const { name = "", generation = 0 } = budget.metadata;
   const { observedGeneration = 0, disruptionsAllowed = 0, disruptedPods = {}, ...status } = budget.status ?? {};

@@ -11,7 +11,7 @@ export class ExpiryLeases {
     this.#storage = storage;
   }
 
-  /** A lease that ends after `ttlSeconds`, or up to a minute later. */
+  /** Returns a lease that ends after `ttlSeconds`, or up to a minute later. */
   leaseFor(ttlSeconds: number, nowMs: number): Promise<number> {
     const known = this.#leases.get(ttlSeconds);
     if (known !== undefined && nowMs - known.grantedMs < sharedMs && nowMs >= known.grantedMs) return known.id;

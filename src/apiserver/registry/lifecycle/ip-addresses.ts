@@ -16,7 +16,7 @@ const managedByLabel = "ipaddress.kubernetes.io/managed-by";
 const familyLabel = "ipaddress.kubernetes.io/ip-family";
 const managedBy = "ipallocator.k8s.io";
 
-/** The prefix of the keys of all IPAddresses. The address follows. */
+/** `addressKeys` is the prefix of the keys of all IPAddresses. The address follows. */
 export const addressKeys = resourcePrefix(ipAddresses);
 export const addressKey = (address: string): string => objectKey(addressKeys, { namespace: "", name: address });
 

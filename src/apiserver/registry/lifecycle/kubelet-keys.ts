@@ -49,7 +49,7 @@ export const nodeIn = (username: string): string | undefined => /^system:node:(.
 const decode = (value: Uint8Array): readonly string[] =>
   JSON.parse(new TextDecoder().decode(value)) as readonly string[];
 
-/** SPKI, DER in base64. */
+/** Returns the keys as SPKI, DER in base64. */
 export async function readKubeletKeys(
   storage: Storage,
   node: string,

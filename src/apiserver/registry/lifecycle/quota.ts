@@ -27,7 +27,7 @@ export class QuotaLedger {
   /** Each namespace has a lock. */
   readonly #locks = new KeyedLock();
 
-  /** `quotas`: undefined if ResourceQuotas are not served. */
+  /** `quotas` is undefined if ResourceQuotas are not served. */
   constructor(storage: Storage, quotas: ResourceCache | undefined) {
     this.#storage = storage;
     this.#quotas = quotas;
@@ -79,5 +79,5 @@ export class QuotaLedger {
   }
 }
 
-/** Resources whose usage an update can raise. */
+/** `countedOnUpdate` holds resources whose usage an update can raise. */
 const countedOnUpdate: ReadonlySet<string> = new Set(["persistentvolumeclaims", "pods", "services"]);

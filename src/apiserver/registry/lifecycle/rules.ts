@@ -8,11 +8,11 @@ export interface LifecycleRules {
   /** The store deletes the object this long after its last write. */
   readonly ttlSeconds?: number;
   /**
-   * The claims that a write takes and releases, and the object with the claimed values filled in. Does not change its
-   * arguments. `attempt` grows each time a value chosen by this function turned out to be taken.
+   * Returns the claims that a write takes and releases, and the object with the claimed values filled in. Does not
+   * change its arguments. `attempt` grows each time a value chosen by this function turned out to be taken.
    */
   claim?(next: KubeObject, old: KubeObject | undefined, attempt: number): Promise<Claims>;
-  /** Keys of all claims of the object. They are deleted with it. */
+  /** Returns the keys of all claims of the object. They are deleted with it. */
   claimsOf?(object: KubeObject): readonly string[];
   /** Returns whether something other than metadata.finalizers keeps a deleted object. */
   isHeld?(object: KubeObject): boolean;
@@ -31,17 +31,19 @@ export interface Claims {
 export interface Claim {
   readonly key: string;
   readonly value: Uint8Array;
-  /** The revision of the present value, which the claim replaces. If it is absent, the claim must be free. */
+  /**
+   * `replaces` is the revision of the present value, which the claim replaces. If it is absent, the claim must be free.
+   */
   readonly replaces?: number;
-  /** The error if the claim is taken. If it is absent, another value may be chosen. */
+  /** Returns the error if the claim is taken. If it is absent, another value may be chosen. */
   readonly taken?: () => ApiError;
 }
 
-/** What another object (a quota, a disruption budget) adds to the transaction of a write. */
+/** A Reservation is what another object (a quota, a disruption budget) adds to the transaction of a write. */
 export interface Reservation {
   /** Conditions under which the reservation was made. */
   readonly guards: readonly Compare[];
-  /** The other object with this write counted in. */
+  /** `ops` holds the other object with this write counted in. */
   readonly ops: readonly Op[];
   /** Admits the next writer. Must be called whether or not the write succeeded. */
   release(): void;

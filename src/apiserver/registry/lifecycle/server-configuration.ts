@@ -4,7 +4,7 @@
  */
 import type { LifecycleRules } from "./rules.ts";
 
-/** The plurals of `admissionregistration.k8s.io`. */
+/** `admissionConfigurations` holds the plurals of `admissionregistration.k8s.io`. */
 export const admissionConfigurations: readonly string[] = [
   "mutatingwebhookconfigurations",
   "validatingwebhookconfigurations",

@@ -8,7 +8,10 @@ export type FamilyChoice =
 
 const policyPath = "spec.ipFamilyPolicy";
 
-/** `spec` is valid, and of a type with cluster IPs. `configured`: the families of the cluster, the primary one first. */
+/**
+ * `spec` is valid, and of a type with cluster IPs. `configured` holds the families of the cluster, the primary one
+ * first.
+ */
 export function chooseFamilies(spec: ServiceSpec, configured: readonly IpFamily[]): FamilyChoice {
   // Its endpoints are given by hand, and may be of any family.
   const isUnbound = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;

@@ -29,7 +29,7 @@ export interface ServiceLifecycleOptions {
   readonly world: Pick<World, "clock" | "random">;
   /** The cluster has these IP families. The primary one is first. */
   readonly families: readonly IpFamily[];
-  /** The ranges of the cluster, and after them those of further ServiceCIDRs. */
+  /** Returns the ranges of the cluster, and after them those of further ServiceCIDRs. */
   readonly clusterIps: () => readonly Cidr[];
   readonly nodePorts: { readonly first: number; readonly last: number };
 }
@@ -220,7 +220,7 @@ class ServiceIpAllocation {
   }
 }
 
-/** The first free number at or after a random one, continuing from the start of the range. */
+/** Returns the first free number at or after a random one, continuing from the start of the range. */
 function pick(first: number, last: number, isFree: (value: number) => boolean, random: Random): number | undefined {
   const count = last - first + 1;
   if (count <= 0) return undefined;

@@ -28,7 +28,7 @@ export class PartSharing {
 
 type Json = Record<string, unknown>;
 
-/** `model` if the two are equal; else `value`, with the parts that are equal taken from `model`. */
+/** Returns `model` if the two are equal; else `value`, with the parts that are equal taken from `model`. */
 function sharedValue(given: Json | unknown[], model: Json | unknown[]): Json | unknown[] {
   // Tests freeze what other readers have seen already.
   const value = !Object.isFrozen(given) ? given : Array.isArray(given) ? [...given] : { ...given };

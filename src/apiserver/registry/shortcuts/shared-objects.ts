@@ -15,7 +15,10 @@ interface Decoded {
   withoutOwners: KubeObject | undefined;
 }
 
-/** Enough for the time between a pod's creation and its first status when thousands are created each second. */
+/**
+ * The cache is large enough for the time between a pod's creation and its first status when thousands are created each
+ * second.
+ */
 const decoded = new Cache<Uint8Array, Decoded>({
   name: "decoded-objects",
   bytesMax: 96 * 1024 * 1024,
@@ -47,8 +50,8 @@ export function decodeShared(stored: Stored): DeepReadonly<KubeObject> {
 }
 
 /**
- * The same without managedFields, for readers of this process that keep objects. managedFields are more than half of
- * most objects, and no part of kubun reads them.
+ * Decodes an object without managedFields, for readers of this process that keep objects. managedFields are more than
+ * half of most objects, and no part of kubun reads them.
  */
 export function decodeWithoutOwners(stored: Stored): DeepReadonly<KubeObject> {
   const known = decode(stored);

@@ -12,24 +12,23 @@ import { generateName } from "../generate-name.ts";
 import { encodeStored, encodeText } from "../stored.ts";
 import { rememberDecoded } from "./shared-objects.ts";
 
-/** Names that break no rule and cause no warning wherever the name of a pod is used. */
+/** These names break no rule and cause no warning wherever the name of a pod is used. */
 const plainName = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
-/** An object together with its stored form. */
 export interface EncodedObject {
   readonly object: KubeObject;
   readonly value: Uint8Array;
 }
 
-/** What all copies that are made within one second have in common. */
+/** `CommonParts` holds what all copies that are made within one second have in common. */
 interface CommonParts {
   readonly time: string;
   readonly metadata: KubeObject["metadata"];
-  /** The stored bytes that follow name and uid. */
+  /** `tail` is the stored bytes that follow name and uid. */
   readonly tail: Uint8Array;
 }
 
-/** The first object of a template, as it was stored. */
+/** A CreatedObject is the first object of a template, as it was stored. */
 class CreatedObject {
   readonly #object: KubeObject;
   readonly #head: string;
@@ -68,7 +67,6 @@ export interface TemplateKey {
 
 export interface Creator {
   readonly user: UserInfo;
-  /** The field manager. */
   readonly manager: string;
 }
 
@@ -111,7 +109,7 @@ export class TemplateCache {
   }
 }
 
-/** An object as a client sent it, not yet checked. */
+/** A SentObject is an object as a client sent it, not yet checked. */
 export interface SentObject {
   readonly metadata?: SentMetadata;
 }

@@ -2,15 +2,20 @@
 import type { PoolMachine } from "../facts.ts";
 
 export interface ProviderSettings {
-  /** `<data-dir>/providers`: programs, keys and tokens that pools name, and the data of local machines. */
+  /**
+   * `folder` is `<data-dir>/providers`. It holds the programs, keys and tokens that pools name, and the data of local
+   * machines.
+   */
   readonly folder: string;
-  /** `host:port` of an API server. */
+  /** `server` is the `host:port` of an API server. */
   readonly server: string;
   /** Runs this binary. */
   readonly agentCommand: readonly string[];
 }
 
-/** The arguments of `agent`, without the token. None has a space or a character that a shell would interpret. */
+/**
+ * Returns the arguments of `agent`, without the token. None has a space or a character that a shell would interpret.
+ */
 export function joinArguments({ server }: ProviderSettings, { pool, machine }: PoolMachine): readonly string[] {
   const taints = (pool.spec.taints ?? []).flatMap(({ key, value = "", effect }) => [
     "--taint",
@@ -22,13 +27,16 @@ export function joinArguments({ server }: ProviderSettings, { pool, machine }: P
 export const quote = (words: readonly string[]): string =>
   words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" ");
 
-/** An agent in the background of a machine. `agent` is the command, `folder` gets its data, its log and its process id. */
+/**
+ * A BackgroundAgent is an agent in the background of a machine. `agent` is the command, `folder` gets its data, its log
+ * and its process id.
+ */
 export interface BackgroundAgent {
   readonly agent: readonly string[];
   readonly folder: string;
 }
 
-/** Shell commands. They wait until the agent is ready, and fail with the end of its log if it ends before. */
+/** Returns shell commands. They wait until the agent is ready, and fail with the end of its log if it ends before. */
 export function startScript({ agent, folder }: BackgroundAgent, join: readonly string[], token: string): string {
   return `
     mkdir -p -m 700 ${quote([folder])} && cd ${quote([folder])}
@@ -42,7 +50,7 @@ export function startScript({ agent, folder }: BackgroundAgent, join: readonly s
     fi`;
 }
 
-/** Shell commands. They end the agent and its containers, and remove its files. */
+/** Returns shell commands. They end the agent and its containers, and remove its files. */
 export function stopScript({ agent, folder }: BackgroundAgent): string {
   return `
     if cd ${quote([folder])} 2>/dev/null; then

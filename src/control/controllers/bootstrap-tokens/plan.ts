@@ -37,7 +37,10 @@ export function signingToken(secret: Secret, nowMs: number): SigningToken | unde
   return isValid && fieldOf(secret, "usage-bootstrap-signing") === "true" ? { id, secret: text } : undefined;
 }
 
-/** The address that the kubeconfig has already, or one of the API servers. Undefined if no address is known. */
+/**
+ * Returns the address that the kubeconfig has already, or one of the API servers. Returns undefined if no address is
+ * known.
+ */
 export function serverOf(present: string | undefined, endpoints: EndpointSlice | undefined): string | undefined {
   const known = present === undefined ? undefined : addressIn(present);
   if (known) return known;
@@ -70,7 +73,7 @@ export function discoveryKubeconfig(server: string, ca: string): string {
 
 export const signaturePrefix = "jws-kubeconfig-";
 
-/** A JWS (RFC 7515) with detached content. */
+/** Returns a JWS (RFC 7515) with detached content. */
 export async function detachedSignature(content: string, { id, secret }: SigningToken): Promise<string> {
   const head = base64Url(utf8(JSON.stringify({ alg: "HS256", kid: id })));
   const algorithm = { name: "HMAC", hash: "SHA-256" };

@@ -12,7 +12,7 @@ export const ownSigners: readonly string[] = [clientSigner, kubeletClientSigner,
 const nodesGroup = "system:nodes";
 const nodePrefix = "system:node:";
 
-/** Says why the signer refuses the request. Undefined if it signs. */
+/** Says why the signer refuses the request. Returns undefined if it signs. */
 export function signingProblem(
   request: CertificateSigningRequest,
   requested: RequestedCertificate,
@@ -75,7 +75,9 @@ function kubeletServingProblem(
 const signatureProblem = (usages: readonly string[]): string | undefined =>
   usages.includes("digital signature") ? undefined : 'usages did not contain "digital signature"';
 
-/** The subresource that the requester must be allowed to create, and the message of the approval. */
+/**
+ * A ClientApproval holds the subresource that the requester must be allowed to create, and the message of the approval.
+ */
 export interface ClientApproval {
   readonly subresource: "selfnodeclient" | "nodeclient";
   readonly message: string;
@@ -168,7 +170,7 @@ export function validSecondsOf({ spec }: CertificateSigningRequest): number {
 const hourMs = 3_600_000;
 const pendingMs = 24 * hourMs;
 
-/** The time at which the request can be deleted. */
+/** Returns the time at which the request can be deleted. */
 export function expiryMs({ metadata, status }: CertificateSigningRequest): number {
   const decided = (status?.conditions ?? []).map(
     ({ lastUpdateTime, lastTransitionTime }) => parseTime(lastUpdateTime ?? lastTransitionTime) ?? 0,

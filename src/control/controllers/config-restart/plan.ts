@@ -42,8 +42,8 @@ export function parseChecksums(text = "{}"): Checksums {
 }
 
 /**
- * `found`: undefined for a source that does not exist. It keeps its checksum: new pods could not start without it. A source
- * that is seen for the first time has not changed.
+ * `found` has undefined for a source that does not exist. It keeps its checksum: new pods could not start without it. A
+ * source that is seen for the first time has not changed.
  */
 export function compareChecksums(
   known: Checksums,

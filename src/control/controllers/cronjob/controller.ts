@@ -10,7 +10,7 @@ import { planCronJob, referenceTo } from "./plan.ts";
 
 const { cronJobs: cronJobResource, jobs: jobResource } = resourceReferences;
 
-/** Upper limit of a wait: the clock may be set, and time zones change their rules. */
+/** `requeueMaxMs` is the upper limit of a wait: the clock may be set, and time zones change their rules. */
 const requeueMaxMs = 3_600_000;
 
 export const cronJobController = defineController({

@@ -17,7 +17,7 @@ export interface CronJobFacts {
 export interface CronJobPlan {
   /** This Job is created first. `status` has it already. */
   readonly create: Job | undefined;
-  /** Finished Jobs beyond the history limits, and running Jobs that are to be replaced. */
+  /** `remove` holds finished Jobs beyond the history limits, and running Jobs that are to be replaced. */
   readonly remove: readonly Job[];
   readonly status: CronJobStatus;
   readonly events: readonly {
@@ -76,8 +76,8 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
 }
 
 /**
- * The last due time since the last Job, or since the CronJob was created. The search goes back from now in spans that
- * grow, so a long pause of a schedule that is due each minute costs little.
+ * Returns the last due time since the last Job, or since the CronJob was created. The search goes back from now in
+ * spans that grow, so a long pause of a schedule that is due each minute costs little.
  */
 function newestDue({ cronJob, nowMs }: CronJobFacts, schedule: Schedule): number | undefined {
   const { metadata, spec, status } = cronJob;
@@ -124,7 +124,7 @@ function endOf({ status }: Job): { readonly type: "Complete" | "Failed"; readonl
   return undefined;
 }
 
-/** The oldest Jobs beyond the history limits, which are separate for successes and failures. */
+/** Returns the oldest Jobs beyond the history limits, which are separate for successes and failures. */
 function surplusJobs({ cronJob, jobs }: CronJobFacts): readonly Job[] {
   const { successfulJobsHistoryLimit = 3, failedJobsHistoryLimit = 1 } = cronJob.spec ?? {};
   const beyond = (type: "Complete" | "Failed", limit: number) => {
@@ -151,7 +151,6 @@ function planStatus({ cronJob, jobs }: CronJobFacts, running: readonly Job[]): C
   };
 }
 
-/** The reference to a running Job in the status. */
 export function referenceTo({ metadata: { name, namespace, uid, resourceVersion } }: Job): ObjectReference {
   return { apiVersion: "batch/v1", kind: "Job", name, namespace, uid, resourceVersion };
 }

@@ -14,8 +14,8 @@ interface Known {
   readonly group: string;
   readonly names: Names;
   /**
-   * The resourceVersion with which the status was right and final. Undefined while the status has to change, or may
-   * change.
+   * `settled` is the resourceVersion with which the status was right and final. It is undefined while the status has to
+   * change, or may change.
    */
   readonly settled: string | undefined;
 }

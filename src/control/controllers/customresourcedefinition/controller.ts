@@ -16,7 +16,7 @@ import { AcceptedNames } from "./accepted-names.ts";
 const { customResourceDefinitions: resource } = resourceReferences;
 const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io";
 
-/** Interval of further looks while finalizers keep objects. */
+/** `pollMs` is the interval of further looks while finalizers keep objects. */
 const pollMs = 500;
 
 export const customResourceDefinitionController: ControllerDescriptor = {
@@ -36,7 +36,7 @@ function setUp({ client, world, informers }: ControllerContext): ControllerParts
   let reading: Promise<AcceptedNames> | undefined;
   let enqueue: (name: string) => void = () => undefined;
 
-  /** Read once. After a failure the next reconcile tries again. */
+  /** The names are read once. After a failure the next reconcile tries again. */
   const acceptedNames = () =>
     (reading ??= AcceptedNames.read(client, world.clock).catch((error: unknown) => {
       reading = undefined;

@@ -15,7 +15,7 @@ import type {
 
 export type Names = Partial<CustomResourceDefinitionNames>;
 
-/** `others`: names accepted for the other resources of the group. */
+/** `others` holds the names accepted for the other resources of the group. */
 export function planStatus(
   definition: CustomResourceDefinition,
   others: readonly Names[],

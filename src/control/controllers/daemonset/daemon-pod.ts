@@ -24,7 +24,7 @@ const hostNetworkTaint: Toleration = {
   effect: "NoSchedule",
 };
 
-/** A pod that the scheduler can bind to this node only. */
+/** Returns a pod that the scheduler can bind to this node only. */
 export function newDaemonPod(daemonSet: DaemonSet, revision: ControllerRevision, nodeName: string): Pod {
   const pod = podFromTemplate(daemonSet, resourceReferences.daemonSets, templateOf(revision));
   const { affinity } = pod.spec!;

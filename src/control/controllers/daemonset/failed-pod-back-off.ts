@@ -36,7 +36,7 @@ export class FailedPodBackOff {
     return (this.#pauses.get(key)?.get(nodeName)?.untilMs ?? 0) <= this.#clock.monotonicMs();
   }
 
-  /** Time until the next pause ends. Undefined without a pause. */
+  /** Returns the time until the next pause ends, or undefined without a pause. */
   nextMs(key: string): number | undefined {
     const nowMs = this.#clock.monotonicMs();
     const left = [...(this.#pauses.get(key)?.values() ?? [])].map(({ untilMs }) => untilMs - nowMs);

@@ -6,15 +6,15 @@ import { hashOfRevision, podRevisionLabel } from "../shared/revision-plan.ts";
 import { availableInMs, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { newDaemonPod, placementOn, targetNodeOf, type Placement } from "./daemon-pod.ts";
 
-/** Pods that one reconcile creates or deletes at most. The next one continues. */
+/** One reconcile creates or deletes at most this many pods. The next one continues. */
 const burst = 250;
 
 export interface DaemonSetFacts {
   readonly daemonSet: DaemonSet;
   readonly nodes: readonly Node[];
-  /** Pods that the DaemonSet controls, terminating ones included. */
+  /** `pods` holds the pods that the DaemonSet controls, terminating ones included. */
   readonly pods: readonly Pod[];
-  /** The revision of the current template. */
+  /** `update` is the revision of the current template. */
   readonly update: ControllerRevision;
   readonly nowMs: number;
   /** Returns whether the back-off after a failure on this node is over. */
@@ -24,14 +24,13 @@ export interface DaemonSetFacts {
 export interface DaemonSetPlan {
   readonly create: readonly Pod[];
   readonly remove: readonly Pod[];
-  /** The failed pods among those in `remove`. */
+  /** `failed` holds the failed pods among those in `remove`. */
   readonly failed: readonly Pod[];
   readonly status: DaemonSetStatus;
-  /** Time until a ready pod becomes available, which no event announces. */
+  /** `requeueAfterMs` is the time until a ready pod becomes available, which no event announces. */
   readonly requeueAfterMs?: number;
 }
 
-/** A node with its pods of this DaemonSet. */
 interface NodeState extends Placement {
   readonly nodeName: string;
   /** The oldest pod is first. */
@@ -69,8 +68,8 @@ function nodeStatesOf({ daemonSet, nodes, pods }: DaemonSetFacts): readonly Node
 }
 
 /**
- * Pods that were never bound, and whose node does not exist any more. The pod garbage collector deletes pods that were
- * bound.
+ * Returns the pods that were never bound, and whose node does not exist any more. The pod garbage collector deletes
+ * pods that were bound.
  */
 function podsOfMissingNodes({ nodes, pods }: DaemonSetFacts): readonly Pod[] {
   const names = new Set(nodes.map(({ metadata }) => metadata.name));
@@ -96,7 +95,7 @@ function planNode(facts: DaemonSetFacts, state: NodeState) {
   };
 }
 
-/** One pod for each node. With `maxSurge`, a ready old pod stays until the new pod is available. */
+/** Each node keeps one pod. With `maxSurge`, a ready old pod stays until the new pod is available. */
 function surplusOf(facts: DaemonSetFacts, running: readonly Pod[]): readonly Pod[] {
   if (running.length <= 1) return [];
   if (budgetOf(facts, running.length).surge === 0) return running.slice(1);

@@ -48,7 +48,7 @@ export const deploymentController = defineController({
     const written = createOwnWrites(replicaSets);
     const writer = new ReplicaSetWriter({ client, world, recorder, written });
 
-    /** With orphans adopted that the selector matches, and without those released that it no longer matches. */
+    /** Adopts the orphans that the selector matches, and releases the ReplicaSets that it no longer matches. */
     async function replicaSetsOf(key: string, deployment: Deployment): Promise<readonly ReplicaSet[]> {
       const { uid, namespace } = deployment.metadata;
       const claim = claimChildren(deployment, selectorFromLabelSelector(deployment.spec?.selector), [

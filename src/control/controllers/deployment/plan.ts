@@ -47,12 +47,12 @@ export interface DeploymentFacts {
 }
 
 export interface DeploymentPlan {
-  /** For a template that has no ReplicaSet yet, with its first size. */
+  /** `create` is set, with its first size, for a template that has no ReplicaSet yet. */
   readonly create: ReplicaSet | undefined;
   readonly update: readonly ReplicaSetUpdate[];
-  /** Old revisions beyond `revisionHistoryLimit`. */
+  /** `remove` holds old revisions beyond `revisionHistoryLimit`. */
   readonly remove: readonly ReplicaSet[];
-  /** For the Deployment's revision annotation, when it is to change. */
+  /** `revision` is set when the Deployment's revision annotation is to change. */
   readonly revision: string | undefined;
   readonly status: DeploymentStatus;
   readonly requeueAfterMs: number | undefined;
@@ -60,7 +60,7 @@ export interface DeploymentPlan {
 
 export interface ReplicaSetUpdate {
   readonly replicaSet: ReplicaSet;
-  /** Size before; equal to the new size when only metadata changes. */
+  /** `from` is the size before. It equals the new size when only metadata changes. */
   readonly from: number;
 }
 
@@ -106,7 +106,7 @@ function planRollingUpdate(draft: Draft): DeploymentPlan {
   const grown = withSizes(ready, ({ current, old }) =>
     current && !ready.create ? new Map([[current, sizeOfNew(deployment, current, [...old, current])]]) : new Map(),
   );
-  // Either growth or shrinkage in one step: `sizesOfOld` must see the ReplicaSets as they are on the server.
+  // One step either grows or shrinks: `sizesOfOld` must see the ReplicaSets as they are on the server.
   if (hasResized(grown, ready)) return finish(grown, "rollout");
   const shrunk = withSizes(grown, ({ current, old }) => (current ? sizesOfOld(deployment, current, old) : new Map()));
   if (hasResized(shrunk, grown)) return finish(shrunk, "rollout");
@@ -131,7 +131,10 @@ function planRecreate(draft: Draft): DeploymentPlan {
   return finish(grown, "rollout", hasResized(grown, ready) ? [] : cleanUpIfComplete(grown));
 }
 
-/** A plan in progress: the ReplicaSets as the plan changes them, and the objects on the server that they come from. */
+/**
+ * A Draft is a plan in progress: the ReplicaSets as the plan changes them, and the objects on the server that they come
+ * from.
+ */
 interface Draft {
   readonly facts: DeploymentFacts;
   readonly conditions: readonly DeploymentCondition[];
@@ -228,7 +231,7 @@ function cleanUpIfComplete({ facts: { deployment, nowMs }, revisions: { current,
   return isComplete(deployment, status) && !trialOf(deployment, { current, old }) ? cleanUp(deployment, old) : [];
 }
 
-/** The oldest ReplicaSets beyond `revisionHistoryLimit`, as far as they have no pods. */
+/** Returns the oldest ReplicaSets beyond `revisionHistoryLimit`, as far as they have no pods. */
 function cleanUp(deployment: Deployment, old: readonly ReplicaSet[]): readonly ReplicaSet[] {
   const limit = deployment.spec?.revisionHistoryLimit;
   if (limit === undefined || limit === null) return [];

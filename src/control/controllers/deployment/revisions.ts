@@ -24,13 +24,13 @@ const ownAnnotations: ReadonlySet<string> = new Set([
   checksumsAnnotation,
 ]);
 
-/** Length of the annotation with the revision history. */
+/** `revisionHistoryLengthMax` bounds the length of the annotation with the revision history. */
 const revisionHistoryLengthMax = 2000;
 
 export interface Revisions {
-  /** The ReplicaSet of the current template, if it exists. */
+  /** `current` is the ReplicaSet of the current template, if it exists. */
   readonly current: ReplicaSet | undefined;
-  /** All others, oldest first. */
+  /** `old` holds all others, oldest first. */
   readonly old: readonly ReplicaSet[];
 }
 
@@ -59,7 +59,7 @@ const parseRevision = (text = ""): bigint => (/^\d{1,19}$/.test(text) ? BigInt(t
 export const compareRevisions = (a: ReplicaSet, b: ReplicaSet): number =>
   Number(revisionOf(a) - revisionOf(b)) || compareAge(a, b);
 
-/** Higher than all old ones, so that a roll-back to an old template makes that the newest revision. */
+/** The revision is higher than all old ones, so that a roll-back to an old template makes that the newest revision. */
 export function nextRevision(old: readonly ReplicaSet[]): bigint {
   return old.map(revisionOf).reduce((highest, each) => (each > highest ? each : highest), 0n) + 1n;
 }
@@ -90,7 +90,10 @@ export function newReplicaSet(deployment: Deployment, revision: bigint): Replica
   };
 }
 
-/** The ReplicaSet of the current template with up-to-date annotations. The same object if nothing changes. */
+/**
+ * Returns the ReplicaSet of the current template with up-to-date annotations. Returns the same object if nothing
+ * changes.
+ */
 export function refreshed(deployment: Deployment, replicaSet: ReplicaSet, revision: bigint): ReplicaSet {
   const annotations = annotationsFor(deployment, replicaSet.metadata.annotations ?? {}, revision);
   const minReadySeconds = deployment.spec?.minReadySeconds ?? 0;

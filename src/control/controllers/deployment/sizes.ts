@@ -8,7 +8,7 @@ import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 export const desiredReplicasAnnotation = "deployment.kubernetes.io/desired-replicas";
 export const maxReplicasAnnotation = "deployment.kubernetes.io/max-replicas";
 
-/** New size of each ReplicaSet that changes. */
+/** `Sizes` holds the new size of each ReplicaSet that changes. */
 export type Sizes = ReadonlyMap<ReplicaSet, number>;
 
 export const replicasOf = (of: Deployment | ReplicaSet): number => of.spec?.replicas ?? 1;
@@ -53,7 +53,7 @@ function fenceposts(deployment: Deployment): { readonly surge: number; readonly 
   return surge === 0 && unavailable === 0 ? { surge, unavailable: 1 } : { surge, unavailable };
 }
 
-/** The size that the ReplicaSet of the current template may have now. */
+/** Returns the size that the ReplicaSet of the current template may have now. */
 export function sizeOfNew(deployment: Deployment, current: ReplicaSet, all: readonly ReplicaSet[]): number {
   const wanted = replicasOf(deployment);
   const present = replicasOf(current);
@@ -144,7 +144,8 @@ function scaleInProportion(deployment: Deployment, active: readonly ReplicaSet[]
 }
 
 /**
- * The change of one ReplicaSet that keeps its share of the total, as the total was when the Deployment was last scaled.
+ * Returns the change of one ReplicaSet that keeps its share of the total, as the total was when the Deployment was last
+ * scaled.
  */
 function fractionOf(deployment: Deployment, replicaSet: ReplicaSet): number {
   const wanted = replicasOf(deployment);

@@ -26,7 +26,8 @@ const deadlineMsOf = (deployment: Deployment): number =>
   (deployment.spec?.progressDeadlineSeconds ?? noDeadline) * 1000;
 
 /**
- * Counts and the condition Available. `conditions`: the others, as earlier steps of this reconcile have changed them.
+ * Computes the counts and the condition Available. `conditions` holds the others, as earlier steps of this reconcile
+ * have changed them.
  */
 export function countedStatus(facts: StatusFacts, conditions: Conditions): DeploymentStatus {
   const { deployment, current, all, nowMs } = facts;
@@ -49,7 +50,7 @@ export function countedStatus(facts: StatusFacts, conditions: Conditions): Deplo
   };
 }
 
-/** The status after a step of a roll-out, which also updates Progressing and ReplicaFailure. */
+/** Returns the status after a step of a roll-out, which also updates Progressing and ReplicaFailure. */
 export function rolloutStatus(facts: StatusFacts, before: Conditions): DeploymentStatus {
   const { deployment, nowMs } = facts;
   const status = countedStatus(facts, hasDeadline(deployment) ? before : without(before, "Progressing"));
@@ -119,7 +120,7 @@ function hasTimedOut(deployment: Deployment, conditions: Conditions, nowMs: numb
   return nowMs > sinceMs + deadlineMsOf(deployment);
 }
 
-/** Time until the deadline passes, which no event announces. */
+/** Returns the time until the deadline passes, which no event announces. */
 export function deadlineInMs(deployment: Deployment, status: DeploymentStatus, nowMs: number): number | undefined {
   const progressing = findCondition(status.conditions, "Progressing");
   if (!hasDeadline(deployment) || deployment.spec?.paused || !progressing) return undefined;

@@ -13,11 +13,12 @@ import { isRollingUpdate, replicasOf, type Sizes, surelyAvailableOf } from "./si
 export interface Trial {
   readonly guard: RolloutGuard;
   readonly replicaSet: ReplicaSet;
-  /** The good version to which a rollback leads. */
+  /** `fallback` is the good version to which a rollback leads. */
   readonly fallback: ReplicaSet;
   readonly step: number | "failed";
   /**
-   * The new version's share of the requests. It is undefined if the steps of the canary are over, or there are none.
+   * `percent` is the new version's share of the requests. It is undefined if the steps of the canary are over, or there
+   * are none.
    */
   readonly percent: number | undefined;
 }

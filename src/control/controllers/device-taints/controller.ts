@@ -40,7 +40,7 @@ export const deviceTaintController = defineController({
     const rules = informers.informer(resourceReferences.deviceTaintRules);
     claims.addIndex(byPool, poolsOfClaim);
     slices.addIndex(byPool, (slice) => [poolOfSlice(slice)]);
-    /** Evicted pods, by the key of the claim. */
+    /** `evicted` holds evicted pods, by the key of the claim. */
     const evicted = createOwnWrites(pods);
 
     /** Only the slices of the newest generation of the pool are valid. */

@@ -38,7 +38,10 @@ export const deviceTaintRuleController = defineController({
   },
 });
 
-/** The number of pods that use a selected device and do not tolerate the taint forever, if its effect is NoExecute. */
+/**
+ * Returns the number of pods that use a selected device and do not tolerate the taint forever, if its effect is
+ * NoExecute.
+ */
 function podsToEvict(rule: DeviceTaintRule, claims: readonly ResourceClaim[]): number {
   const taints = [{ ...rule.spec.taint!, effect: "NoExecute" as const }];
   const affected = claims.filter((claim) =>

@@ -7,7 +7,7 @@ import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf 
 const overCapacityAnnotation = "endpoints.kubernetes.io/over-capacity";
 export const endpointsManagedByLabel = "endpoints.kubernetes.io/managed-by";
 
-/** Addresses in one object. Further ones are left out, and an annotation says so. */
+/** One object has at most this many addresses. Further ones are left out, and an annotation says so. */
 export const addressesMax = 1000;
 
 export interface EndpointsFacts {
@@ -66,8 +66,8 @@ function subsetsOf(service: Service, pods: readonly Pod[]) {
     if (ports)
       podEndpoints.push({ address: addressOf(service, pod), ready: publishNotReady || isPodReady(pod), ports });
   }
-  // Ready addresses first, because only the first `addressesMax` fit. Then by address, so that equal pods give an equal
-  // object.
+  // Ready addresses come first, because only the first `addressesMax` fit. The rest of the order is by address, so that
+  // equal pods give an equal object.
   podEndpoints.sort((a, b) => Number(b.ready) - Number(a.ready) || compare(a.address.ip, b.address.ip));
   const fitting = podEndpoints.slice(0, addressesMax);
   const byPorts = Map.groupBy(fitting, (each) => JSON.stringify(each.ports));

@@ -15,16 +15,16 @@ export const managedBy = "endpointslice-controller.k8s.io";
 
 export interface SliceFacts {
   readonly service: Service;
-  /** All pods that the selector matches. */
+  /** `pods` holds all pods that the selector matches. */
   readonly pods: readonly Pod[];
-  /** All slices of the Service that this controller manages. */
+  /** `slices` holds all slices of the Service that this controller manages. */
   readonly slices: readonly EndpointSlice[];
   readonly nodeLabels: (nodeName: string) => Readonly<Record<string, string>> | undefined;
   /** The sizes are needed for Services that want topology hints. */
   readonly zoneSizes?: ZoneSizes;
 }
 
-/** `hintsProblem`: why the Service does not get the topology hints that it wants. */
+/** `hintsProblem` says why the Service does not get the topology hints that it wants. */
 export function planSlices(facts: SliceFacts): SlicePlan & { readonly hintsProblem: string | undefined } {
   const { service, slices, zoneSizes } = facts;
   const groups = groupsOf(facts);

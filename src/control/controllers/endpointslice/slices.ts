@@ -23,7 +23,6 @@ export interface Group {
   readonly endpoints: Map<string, Endpoint>;
 }
 
-/** What all slices of a Service have in common. */
 export interface SliceTemplate {
   /** The names of new slices begin with it. */
   readonly name: string;
@@ -40,7 +39,7 @@ export function groupKey(addressType: string, ports: readonly EndpointPort[]): s
   return `${addressType} ${portsKey(ports)}`;
 }
 
-/** `groups`: by `groupKey`. Their endpoints are taken out. */
+/** `groups` is keyed by `groupKey`. Their endpoints are taken out. */
 export function distribute(
   groups: ReadonlyMap<string, Group>,
   present: readonly EndpointSlice[],
@@ -90,7 +89,6 @@ export function distribute(
   return { create, update, remove: empty.map((each) => each.slice) };
 }
 
-/** What one slice holds. */
 interface Content extends Omit<Group, "endpoints"> {
   readonly endpoints: readonly Endpoint[];
 }

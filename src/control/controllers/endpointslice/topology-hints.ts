@@ -58,10 +58,10 @@ export function addTopologyHints(groups: Iterable<Group>, sizes: ZoneSizes): str
 
 interface Share {
   readonly zone: string;
-  /** Numbers of endpoints. */
+  /** These numbers count endpoints. */
   readonly desired: number;
   readonly min: number;
-  /** Indexes of its endpoints. */
+  /** `members` holds the indexes of its endpoints. */
   readonly members: number[];
 }
 

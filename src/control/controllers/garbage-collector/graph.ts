@@ -15,9 +15,11 @@ export interface GraphNode {
 
 export class OwnerGraph {
   readonly #nodes = new Table<GraphNode>((node, uid) => uidOf(node) === uid);
-  /** Slots of the dependents in the table, by the uid of the owner. */
+  /** `#dependents` holds the slots of the dependents in the table, by the uid of the owner. */
   readonly #dependents = new Map<string, Set<number>>();
-  /** Uids of owners that are known to be gone. For any other uid, the collector asks the API server. */
+  /**
+   * `#absent` holds the uids of owners that are known to be gone. For any other uid, the collector asks the API server.
+   */
   readonly #absent = new Cache<string, true>({
     name: "absent-owners",
     bytesMax: 2 * 1024 * 1024,

@@ -6,7 +6,7 @@ import { supports, type ServedKinds } from "../shared/served-kinds.ts";
 import type { OwnerGraph } from "./graph.ts";
 import type { OwnerStates } from "./owner-states.ts";
 
-/** Kinds that are listed at the same time. The API server would refuse many more. */
+/** At most this many kinds are listed at the same time. The API server would refuse many more. */
 const listsMax = 16;
 /** A kind whose list does not arrive, for example because its webhook does not answer, must not hold up the others. */
 const listWaitMs = 1_000;
@@ -27,7 +27,10 @@ export class Observer {
   readonly #waiting: DiscoveredResource[] = [];
   readonly #synced = Promise.withResolvers<void>();
   #cancelWait: Cancel = () => undefined;
-  /** Objects with an owner of a kind that is not served. They are looked at again when a new kind is served. */
+  /**
+   * `undecided` holds objects with an owner of a kind that is not served. They are looked at again when a new kind is
+   * served.
+   */
   readonly undecided = new Set<string>();
 
   constructor(of: ObserverOptions) {

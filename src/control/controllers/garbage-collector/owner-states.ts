@@ -8,7 +8,7 @@ import type { OwnerState } from "./plan.ts";
 export class OwnerStates {
   readonly #client: Client;
   readonly #graph: OwnerGraph;
-  /** Kinds that are served, by `group/kind`. */
+  /** `#resources` holds the kinds that are served, by `group/kind`. */
   readonly #resources = new Map<string, DiscoveredResource>();
 
   constructor(client: Client, graph: OwnerGraph) {

@@ -18,7 +18,7 @@ import {
   type GraphNode,
 } from "./graph.ts";
 
-/** `waiting`: the owner is being deleted in the foreground and waits for its dependents. */
+/** `waiting` means that the owner is being deleted in the foreground and waits for its dependents. */
 export type OwnerState = "present" | "waiting" | "absent" | "unknown";
 
 export type Propagation = "Orphan" | "Foreground" | "Background";
@@ -33,7 +33,7 @@ export type CollectionPlan =
   | {
       readonly type: "delete";
       readonly propagation: Propagation;
-      /** First unblock the owners that wait for this object, because the owner references form a circle. */
+      /** The owners that wait for this object are unblocked first, because the owner references form a circle. */
       readonly unblockOwners: boolean;
     };
 

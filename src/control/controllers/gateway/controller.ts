@@ -21,7 +21,7 @@ import { OwnAddresses } from "./own-addresses.ts";
 import { newProblems, statusOfClass, statusOfGateway, statusOfRoute } from "./status.ts";
 
 const resources = resourceReferences;
-/** The key of the queue. Ports and hosts are shared, so all Gateways are planned together. */
+/** `all` is the key of the queue. Ports and hosts are shared, so all Gateways are planned together. */
 const all = "all";
 /** While the definitions of the Gateway API are new, or replaced. */
 const definitionsMs = 1_000;

@@ -12,9 +12,9 @@ import type { Condition } from "#api/types/meta.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
 
 export interface StatusContext {
-  /** RFC 3339. */
+  /** `now` follows RFC 3339. */
   readonly now: string;
-  /** The addresses of the nodes. */
+  /** The addresses are those of the nodes. */
   readonly addresses: readonly string[];
 }
 
@@ -78,7 +78,7 @@ export function statusOfGateway(planned: GatewayPlan["gateways"][number], { now,
   };
 }
 
-/** A limit of the API. */
+/** The API sets this limit. */
 const addressesMax = 16;
 
 /** The status keeps what other controllers have written. */

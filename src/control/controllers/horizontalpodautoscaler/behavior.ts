@@ -2,11 +2,11 @@
 import { defaultBehavior } from "#api/index.ts";
 import type { HorizontalPodAutoscalerSpec, HPAScalingRules } from "#api/types/autoscaling.v2.ts";
 
-/** What an autoscaler remembers. Times are monotonic. */
+/** `History` holds what an autoscaler remembers. Times are monotonic. */
 export interface History {
   /** `recommendations` holds what the metrics have asked for. */
   readonly recommendations: readonly Entry[];
-  /** The changes that were made; negative for a scale-down. */
+  /** `changes` holds the changes that were made. They are negative for a scale-down. */
   readonly changes: readonly Entry[];
 }
 
@@ -45,7 +45,7 @@ export function stabilize(recommended: number, { spec, history, replicas, atMs }
   return Math.min(Math.max(replicas, Math.min(...within(up))), Math.max(...within(down)));
 }
 
-/** The nearest number to `wanted` that the policies and the range of the autoscaler allow. */
+/** Returns the nearest number to `wanted` that the policies and the range of the autoscaler allow. */
 export function limit(wanted: number, step: Step): { readonly replicas: number; readonly by?: Limit } {
   const { minReplicas = 1, maxReplicas } = step.spec;
   const { up, down } = rulesOf(step.spec);

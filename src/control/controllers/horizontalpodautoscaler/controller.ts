@@ -139,7 +139,7 @@ class Scaler {
       return inactive("AmbiguousSelector", `pods by selector ${selector} are also controlled by the HPA ${rival}`);
 
     const readings: Reading[] = [];
-    // One after the other: an autoscaler with a thousand metrics must not flood their servers.
+    // The metrics are read one after the other: an autoscaler with a thousand metrics must not flood their servers.
     for (const metric of autoscaler.spec!.metrics ?? []) {
       readings.push(await readMetric(this.#context, metric, { namespace, selector }));
     }

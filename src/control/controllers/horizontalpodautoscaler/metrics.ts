@@ -13,11 +13,11 @@ export interface MetricContext extends Pick<ControllerContext, "client" | "kinds
 
 export interface MetricScope {
   readonly namespace: string;
-  /** The selector of the pods, as text. */
+  /** `selector` is the selector of the pods, as text. */
   readonly selector: string;
 }
 
-/** A value of custom.metrics.k8s.io and external.metrics.k8s.io. */
+/** A MetricValue is a value of custom.metrics.k8s.io and external.metrics.k8s.io. */
 interface MetricValue {
   readonly describedObject?: { readonly name?: string };
   readonly value: string;

@@ -12,7 +12,7 @@ import { type Failure, milliOf, type Proposal, propose, type Reading } from "./p
 
 export interface AutoscalerFacts extends Pick<Step, "history" | "atMs"> {
   readonly autoscaler: HorizontalPodAutoscaler;
-  /** `spec.replicas` and `status.replicas` of the target's scale. */
+  /** `replicas` and `presentReplicas` are `spec.replicas` and `status.replicas` of the target's scale. */
   readonly replicas: number;
   readonly presentReplicas: number;
   readonly pods: readonly Pod[];
@@ -33,12 +33,12 @@ export interface AutoscalerPlan {
   readonly warnings?: readonly { readonly reason: string; readonly message: string }[];
 }
 
-/** A condition without its time: type, status, reason, message. */
+/** A Finding is a condition without its time: type, status, reason, message. */
 export type Finding = readonly [string, boolean, string, string];
 
 const defaultTolerance = "0.1";
 
-/** The plan for a target that is switched off or outside of the range. Returns undefined if the metrics decide. */
+/** Returns the plan for a target that is switched off or outside of the range, or undefined if the metrics decide. */
 export function planWithoutMetrics({ spec, status }: HorizontalPodAutoscaler, replicas: number) {
   const { minReplicas = 1, maxReplicas } = spec!;
   const plan = (to: number, reason: string): AutoscalerPlan => ({ replicas: to, reason, conditions: [] });
@@ -152,7 +152,7 @@ export const scaledToZero = (isZero: boolean): Finding =>
     ? ["ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero"]
     : ["ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero"];
 
-/** The status with these changes. Of two findings of one type, the later one counts. */
+/** Returns the status with these changes. Of two findings of one type, the later one counts. */
 export function statusWith(
   { metadata, status }: HorizontalPodAutoscaler,
   { findings, ...changes }: Partial<HorizontalPodAutoscalerStatus> & { readonly findings: readonly Finding[] },

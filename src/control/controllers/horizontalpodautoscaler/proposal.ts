@@ -15,7 +15,6 @@ import type { MetricSpec, MetricTarget, MetricValueStatus } from "#api/types/aut
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodReady } from "../shared/pods.ts";
 
-/** What a metrics API has answered. */
 export type Reading =
   | { readonly type: "pods"; readonly byName: ReadonlyMap<string, PodSample> }
   | { readonly type: "total"; readonly milli: number }
@@ -23,7 +22,7 @@ export type Reading =
 
 export interface PodSample {
   readonly milli: number;
-  /** The beginning of the time over which the value is averaged. */
+  /** `sinceMs` is the beginning of the time over which the value is averaged. */
   readonly sinceMs: number;
 }
 
@@ -38,7 +37,6 @@ export interface Proposal {
   readonly current: MetricValueStatus;
 }
 
-/** The workload that is scaled. */
 export interface Workload {
   readonly wantedReplicas: number;
   readonly presentReplicas: number;
@@ -63,7 +61,7 @@ export function propose(metric: MetricSpec, reading: Reading, workload: Workload
   return fromTotal((metric.object ?? metric.external)!.target, reading.milli, workload);
 }
 
-/** One value for the whole workload, such as the length of a queue. */
+/** Proposes replicas from one value for the whole workload, such as the length of a queue. */
 function fromTotal(target: MetricTarget, milli: number, workload: Workload): Proposal | Failure {
   const { wantedReplicas, presentReplicas, pods } = workload;
   if (target.averageValue !== undefined && (target.type !== "Value" || target.value === undefined)) {
@@ -81,15 +79,15 @@ function fromTotal(target: MetricTarget, milli: number, workload: Workload): Pro
 
 const noPods = "no pods returned by selector while calculating replica count";
 
-/** A value of one pod, and what it is compared with: the pod's request, or the target value. */
+/** A Share is a value of one pod, and what it is compared with: the pod's request, or the target value. */
 interface Share {
   readonly milli: number;
   readonly base: number;
 }
 
 /**
- * One value for each pod. Pods without a usable value make a change smaller, never larger: they count as idle before a
- * scale-up, and as fully used before a scale-down.
+ * Proposes replicas from one value for each pod. Pods without a usable value make a change smaller, never larger: they
+ * count as idle before a scale-up, and as fully used before a scale-down.
  */
 function fromPods(metric: MetricSpec, samples: ReadonlyMap<string, PodSample>, workload: Workload): Proposal | Failure {
   const { wantedReplicas, nowMs } = workload;
@@ -166,7 +164,7 @@ function requestOf({ metadata, spec }: Pod, resource: string, only: string | und
 const total = (shares: readonly Share[], field: keyof Share): number =>
   shares.reduce((sum, each) => sum + each[field], 0);
 
-/** Whole percent, as the status shows it. */
+/** Returns whole percent, as the status shows it. */
 const utilizationOf = (shares: readonly Share[]): number =>
   Math.min(2 ** 31 - 1, Math.floor((100 * total(shares, "milli")) / total(shares, "base")));
 

@@ -34,7 +34,7 @@ const byLabel = "namespaceAndLabel";
 /** Finds the pods of autoscalers, and notices when two of them have the same pods. */
 export class SelectedPods {
   readonly #pods: Informer<Pod>;
-  /** The uids of pods by the key of the autoscaler, and the other way round. */
+  /** `#uids` holds the uids of pods by the key of the autoscaler, and the other way round. */
   readonly #uids = new Map<string, readonly string[]>();
   readonly #keys = new Map<string, Set<string>>();
 
@@ -42,7 +42,7 @@ export class SelectedPods {
     this.#pods = pods;
   }
 
-  /** `rival`: the key of another autoscaler that has selected one of the pods. Throws if `text` is no selector. */
+  /** `rival` is the key of another autoscaler that has selected one of the pods. Throws if `text` is no selector. */
   select(key: string, namespace: string, text: string): { readonly pods: readonly Pod[]; readonly rival?: string } {
     // Clusters without autoscalers do not pay for this index.
     this.#pods.addIndex(byLabel, ({ metadata }) =>

@@ -42,7 +42,7 @@ export async function keepSecret(client: Client, name: string, make: () => Promi
 
 export interface NewCertificate {
   readonly certificate: RouteCertificate;
-  /** The Ingress or Gateway. */
+  /** `owner` is the Ingress or Gateway. */
   readonly owner: KubeObject;
   readonly issuer: Issuer;
   readonly issued: IssuedCertificate;

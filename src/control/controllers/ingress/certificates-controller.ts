@@ -26,7 +26,7 @@ import {
   neededCertificates,
 } from "./host-certificates.ts";
 
-/** The keys of the queue. An order takes seconds or minutes, and new hosts do not wait for it. */
+/** The issuers are the keys of the queue. An order takes seconds or minutes, and new hosts do not wait for it. */
 const issuers: readonly Issuer[] = ["cluster", "acme"];
 const all = "all";
 const authorityName = "kubun-ingress-ca";
@@ -39,8 +39,8 @@ const gatewaysMsMax = 5_000;
 /** At most this many nodes are asked before a validation. Other nodes learn of a challenge at about the same time. */
 const askedNodesMax = 100;
 /**
- * Delays after failures. Orders take turns with the two challenges, and the first ones often fail because the DNS entry is too
- * new. Let's Encrypt allows five failures for a host in an hour.
+ * `failureMs` holds the delays after failures. Orders take turns with the two challenges, and the first ones often fail
+ * because the DNS entry is too new. Let's Encrypt allows five failures for a host in an hour.
  */
 const failureMs = [0, 120_000, 480_000, 1_800_000, 3_600_000] as const;
 
@@ -68,11 +68,11 @@ class Certificates {
   readonly #secrets;
   readonly #written;
   #gatewaysKnown: Promise<void> | undefined;
-  /** Keys of the Secrets that routes use. */
+  /** `#used` holds the keys of the Secrets that routes use. */
   #used: ReadonlySet<string> = new Set();
   /** The key is that of the Secret. */
   readonly #failures = { cluster: new Map<string, Failure>(), acme: new Map<string, Failure>() };
-  /** Versions of users' Secrets whose certificates were looked at. */
+  /** `#checked` holds the versions of users' Secrets whose certificates were looked at. */
   readonly #checked = new Map<string, string | undefined>();
 
   constructor(context: ControllerContext) {
@@ -111,7 +111,7 @@ class Certificates {
     return { requeueAfterMs: Math.min(isWaiting ? soonMs : periodMs, ...waitsMs) };
   }
 
-  /** `needed`: those that `issuer` has to sign. */
+  /** `needed` holds the certificates that `issuer` has to sign. */
   #plan(issuer: Issuer, acme: AcmeSettings | undefined) {
     const { world, options } = this.#context;
     const { ingresses, gateways } = this.#routing.source.plan(options.ingress!);

@@ -11,7 +11,7 @@ import { unlessChanged } from "../shared/writes.ts";
 import { findProblems } from "./problems.ts";
 
 const resources = resourceReferences;
-/** The key of the queue. Hosts and paths are shared, so all Ingresses are planned together. */
+/** `all` is the key of the queue. Hosts and paths are shared, so all Ingresses are planned together. */
 const all = "all";
 
 export const ingressController: ControllerDescriptor = {

@@ -3,16 +3,19 @@ import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import { challengeAnnotation, type RouteCertificate, thumbprintAnnotation, wildcardOf } from "#api/routing/index.ts";
 import type { Challenge } from "#lib/acme/index.ts";
 
-/** Who signs certificates of hosts. Implemented outside, because it needs keys, random numbers and connections. */
+/**
+ * The issuer signs certificates of hosts. It is implemented outside, because it needs keys, random numbers and
+ * connections.
+ */
 export interface HostCertificateIssuer {
-  /** A new authority, to be kept in a Secret. PEM. */
+  /** Creates an authority in PEM, to be kept in a Secret. */
   createAuthority(): Promise<CertificatePair>;
   sign(authority: CertificatePair, hosts: readonly string[]): Promise<IssuedCertificate>;
   /** Returns what is wrong with a certificate for these hosts, or undefined if nothing is. */
   problemOf(pair: CertificatePair, hosts: readonly string[]): string | undefined;
-  /** The key of a new ACME account, as text. */
+  /** Returns the key of a new ACME account, as text. */
   createAccount(): Promise<string>;
-  /** Resolves with what proves to an ACME server that a machine belongs to the account. Public. */
+  /** Resolves with what proves to an ACME server that a machine belongs to the account. The thumbprint is public. */
   thumbprint(account: string): Promise<string>;
   /** Resolves with whether the node would pass the validation now. Never rejects, and takes at most two seconds. */
   isAnswered(node: AskedNode, question: ChallengeQuestion): Promise<boolean>;
@@ -30,7 +33,7 @@ export interface AskedNode {
   readonly address: string;
 }
 
-/** What an ACME server asks a node, and the thumbprint that the answer must have. */
+/** A ChallengeQuestion holds what an ACME server asks a node, and the thumbprint that the answer must have. */
 export interface ChallengeQuestion {
   readonly type: Challenge["type"];
   readonly host: string;
@@ -50,9 +53,9 @@ export interface IssuedCertificate extends CertificatePair {
 
 export interface AcmeSettings {
   readonly email: string;
-  /** Address of the directory. */
+  /** `server` is the address of the directory. */
   readonly server: string;
-  /** The thumbprint that the nodes know. */
+  /** The nodes know this thumbprint. */
   readonly thumbprint?: string | undefined;
 }
 
@@ -64,7 +67,7 @@ export const annotations = {
   server: `${prefix}acme-server`,
   thumbprint: thumbprintAnnotation,
   challenge: challengeAnnotation,
-  /** At Secrets that this controller has made. */
+  /** Secrets that this controller has made have this annotation. */
   issuer: `${prefix}issuer`,
   hosts: `${prefix}hosts`,
   notAfter: `${prefix}not-after`,
@@ -83,7 +86,7 @@ export function acmeSettings({ annotations: given = {} }: ObjectMeta): AcmeSetti
 
 export interface CertificateFacts {
   readonly certificates: readonly RouteCertificate[];
-  /** The metadata of the Secret `namespace/name`. */
+  /** Returns the metadata of the Secret `namespace/name`. */
   readonly secret: (key: string) => ObjectMeta | undefined;
   readonly hasAcme: boolean;
   /** Returns the metadata of the Ingress or Gateway. */

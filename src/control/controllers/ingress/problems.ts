@@ -3,7 +3,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import { keyOfOwner, type RouteBackend, type RouteProblem, type Routes } from "#api/routing/index.ts";
 
 export interface Problem {
-  /** `namespace/name` of the Ingress. */
+  /** `key` is the `namespace/name` of the Ingress. */
   readonly key: string;
   readonly reason: RouteProblem["reason"] | "ServiceNotFound" | "PortNotFound";
   readonly message: string;

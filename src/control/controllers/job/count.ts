@@ -16,12 +16,12 @@ import { earlierFailuresOf, hasFailed, hasSucceeded, indexOf, isIndexed, isTrack
 const uncountedMax = 500;
 
 export interface Count {
-  /** Including the pods that are only listed so far. */
+  /** The count includes the pods that are only listed so far. */
   readonly succeeded: number;
   readonly failed: number;
   readonly completedIndexes: ReadonlySet<number>;
   readonly failedIndexes: ReadonlySet<number>;
-  /** The same as fields of the status. */
+  /** `status` holds the same as fields of the Job's status. */
   readonly status: {
     readonly succeeded?: number;
     readonly failed?: number;
@@ -29,15 +29,15 @@ export interface Count {
     readonly failedIndexes?: string;
     readonly uncountedTerminatedPods: { readonly succeeded?: string[]; readonly failed?: string[] };
   };
-  /** Pods that the stored status has counted. Their finalizer is removed. */
+  /** `untrack` holds the pods that the stored status has counted. Their finalizer is removed. */
   readonly untrack: readonly Pod[];
   /** Some pods are not counted yet, so the Job cannot be complete. */
   readonly isOpen: boolean;
-  /** The result of the rule in podFailurePolicy that ends the whole Job. */
+  /** `jobFailure` is the result of the rule in podFailurePolicy that ends the whole Job. */
   readonly jobFailure: FailurePolicyResult | undefined;
 }
 
-/** `isOver`: the outcome is decided, and pods that still run count as failures. */
+/** With `isOver`, the outcome is decided, and pods that still run count as failures. */
 export function countPods(job: Job, pods: readonly Pod[], isOver: boolean): Count {
   const { status = {}, spec } = job;
   const completions = spec?.completions ?? 0;

@@ -15,11 +15,11 @@ export const isTracked = ({ metadata }: Pod): boolean => metadata.finalizers?.in
 
 interface IndexToRun {
   readonly index: number;
-  /** Earlier pods of this index that have failed. */
+  /** This many earlier pods of this index have failed. */
   readonly failures: number;
 }
 
-/** `of`: undefined if the Job is not indexed. */
+/** `of` is undefined if the Job is not indexed. */
 export function newJobPod(job: Job, of: IndexToRun | undefined): Pod {
   const pod = podFromTemplate(job, resourceReferences.jobs, job.spec?.template);
   const { metadata } = pod;

@@ -13,7 +13,8 @@ export interface JobOutcome {
 }
 
 /**
- * The condition that announces the outcome while pods are still terminating. The outcome does not change after that.
+ * `interimConditionOf` gives the condition that announces the outcome while pods are still terminating. The outcome
+ * does not change after that.
  */
 export const interimConditionOf = { Complete: "SuccessCriteriaMet", Failed: "FailureTarget" } as const;
 
@@ -21,7 +22,7 @@ export function isFinished({ status }: Job): boolean {
   return isConditionTrue(status?.conditions, "Complete") || isConditionTrue(status?.conditions, "Failed");
 }
 
-/** The outcome that the status already has. */
+/** Returns the outcome that the status already has. */
 export function decidedOutcome({ status }: Job): JobOutcome | undefined {
   for (const type of ["Failed", "Complete"] as const) {
     const interim = findCondition(status?.conditions, interimConditionOf[type]);
@@ -64,7 +65,7 @@ function hasRestartedTooOften({ spec }: Job, pods: readonly Pod[]): boolean {
   return limit === 0 ? restarts > 0 : restarts >= limit;
 }
 
-/** Time until activeDeadlineSeconds: 0 if it has passed, undefined if there is none. */
+/** Returns the time until activeDeadlineSeconds: 0 if it has passed, undefined if there is none. */
 export function deadlineInMs({ spec, status }: Job, nowMs: number): number | undefined {
   const start = parseTime(status?.startTime);
   if (spec?.activeDeadlineSeconds === undefined || start === undefined || spec.suspend) return undefined;

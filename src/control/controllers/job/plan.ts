@@ -13,14 +13,14 @@ import { countPods, type Count } from "./count.ts";
 import { earlierFailuresOf, finishedAtMs, hasFailed, hasSucceeded, indexOf, isIndexed, newJobPod } from "./job-pod.ts";
 import { deadlineInMs, interimConditionOf, isFinished, outcomeOf, decidedOutcome, type JobOutcome } from "./outcome.ts";
 
-/** Pods that one reconcile creates or deletes at most. The next one continues. */
+/** One reconcile creates or deletes at most this many pods. The next one continues. */
 const burst = 500;
 const firstBackOffMs = 10_000;
 const longestBackOffMs = 10 * 60_000;
 
 export interface JobFacts {
   readonly job: Job;
-  /** Pods that the Job controls, finished and terminating ones included. */
+  /** `pods` holds the pods that the Job controls, finished and terminating ones included. */
   readonly pods: readonly Pod[];
   readonly nowMs: number;
 }
@@ -29,9 +29,9 @@ export interface JobPlan {
   readonly create: readonly Pod[];
   /** Surplus pods. They do not count as failures. */
   readonly deleteUncounted: readonly Pod[];
-  /** Pods that still run when the Job is over. They count as failures. */
+  /** `deleteCounted` holds the pods that still run when the Job is over. They count as failures. */
   readonly deleteCounted: readonly Pod[];
-  /** Pods that the stored status has counted. Their finalizer is removed. */
+  /** `untrack` holds the pods that the stored status has counted. Their finalizer is removed. */
   readonly untrack: readonly Pod[];
   readonly status: JobStatus;
   readonly events: readonly JobEvent[];
@@ -107,14 +107,14 @@ function planPods(facts: JobFacts, count: Count, active: readonly Pod[]): PodsPl
   return { create: Array.from({ length: missing }, () => newJobPod(job, undefined)), deleteUncounted: [] };
 }
 
-/** Terminating pods that are replaced only after their end. */
+/** Returns terminating pods that are replaced only after their end. */
 function waitedFor(job: Job, pods: readonly Pod[]): readonly Pod[] {
   return job.spec?.podReplacementPolicy === "Failed" ? pods.filter(isTerminating) : [];
 }
 
 const isTerminating = (pod: Pod): boolean => pod.metadata.deletionTimestamp !== undefined && !isPodTerminal(pod);
 
-/** One active pod for each of the lowest indexes that are not finished. */
+/** Plans one active pod for each of the lowest indexes that are not finished. */
 function planIndexes(facts: JobFacts, count: Count, active: readonly Pod[], wanted: number): PodsPlan {
   const { job, pods, nowMs } = facts;
   const isOpen = (index: number) => !count.completedIndexes.has(index) && !count.failedIndexes.has(index);

@@ -22,7 +22,7 @@ export const jobTtlController = defineController({
       const leftMs = sinceMs + job.spec!.ttlSecondsAfterFinished! * 1_000 - nowMs;
       if (leftMs > 0 && !isFromFuture(sinceMs, nowMs)) return { requeueAfterMs: leftMs };
       const { uid, resourceVersion } = job.metadata;
-      // The version: `ttlSecondsAfterFinished` itself may have changed since.
+      // The version is a precondition, because `ttlSecondsAfterFinished` itself may have changed since.
       const options = { propagationPolicy: "Foreground", preconditions: { uid, resourceVersion } } as const;
       await deleteObject(client, jobResource, job, options);
       return undefined;

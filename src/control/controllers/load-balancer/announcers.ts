@@ -2,9 +2,9 @@
 
 export interface AnnouncerClaim {
   readonly service: string;
-  /** The nodes that were chosen before: the one that announces the address, and its deputy. */
+  /** `present` holds the nodes that were chosen before: the one that announces the address, and its deputy. */
   readonly present: readonly string[];
-  /** Names of the nodes that can. */
+  /** `candidates` names the nodes that can announce the address. */
   readonly candidates: ReadonlySet<string>;
 }
 

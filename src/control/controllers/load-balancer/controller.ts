@@ -18,7 +18,6 @@ import { planRelease, planStatus, responsibilityFor, type ServiceChange } from "
 
 const resources = resourceReferences;
 const byService = "service";
-/** The key of the queue. */
 const all = "all";
 
 export const loadBalancerController: ControllerDescriptor = {

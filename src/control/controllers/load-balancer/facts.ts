@@ -8,7 +8,9 @@ export interface BalancerFacts {
   readonly nodes: readonly Node[];
   /** These nodes can serve outsiders. */
   readonly eligible: readonly Node[];
-  /** Names of the nodes that have ready endpoints of the Service. Only asked for policy `Local`. */
+  /**
+   * Returns the names of the nodes that have ready endpoints of the Service. It is called only for the policy `Local`.
+   */
   readonly nodesWithEndpoints: (service: Service) => ReadonlySet<string>;
   readonly reserved: ReservedPorts;
   /** `pools` is undefined if there is no address pool. */
@@ -21,16 +23,16 @@ export interface PoolFacts {
   readonly since: string;
 }
 
-/** Ports of the nodes that no Service can have. */
+/** `ReservedPorts` holds ports of the nodes that no Service can have. */
 export interface ReservedPorts {
-  /** TCP ports by which the nodes reach each other. */
+  /** `cluster` holds TCP ports by which the nodes reach each other. */
   readonly cluster: readonly number[];
   readonly nodePorts: { readonly first: number; readonly last: number };
 }
 
 export interface Balance {
   readonly ingress: readonly LoadBalancerIngress[];
-  /** The nodes that announce the address, if it is from a pool. */
+  /** `announcers` holds the nodes that announce the address, if it is from a pool. */
   readonly announcers?: readonly string[];
   /** `problem` says why addresses or ports are missing. */
   readonly problem?: string;
@@ -41,7 +43,7 @@ export type Balances = readonly (readonly [string, Balance])[];
 
 export const noNodes = "there are no available nodes";
 
-/** The nodes for the clients of a Service. Without any endpoint, all nodes are as good. */
+/** Returns the nodes for the clients of a Service. Without any endpoint, all nodes are as good. */
 export function nodesFor(service: Service, { eligible, nodesWithEndpoints }: BalancerFacts): readonly Node[] {
   if (service.spec?.externalTrafficPolicy !== "Local") return eligible;
   const names = nodesWithEndpoints(service);

@@ -6,7 +6,7 @@ import { chooseAnnouncers } from "./announcers.ts";
 import { type Balance, type BalancerFacts, type Balances, ingressOf, nodesFor, noNodes } from "./facts.ts";
 import { type AddressGrant, grantAddresses } from "./pools.ts";
 
-/** MetalLB's annotation, under its present and its former name. It may list an address for each IP family. */
+/** MetalLB's annotation has a present and a former name. It may list an address for each IP family. */
 const addressAnnotations = ["metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs"];
 
 export function balanceFromPools(services: readonly Service[], facts: BalancerFacts): Balances {
@@ -36,7 +36,7 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
   });
 }
 
-/** By key of the Service, for those that have this family. */
+/** Returns the grants by key of the Service, for those that have this family. */
 function grantsOf(
   family: IpFamily,
   services: readonly Service[],
@@ -56,7 +56,7 @@ function grantsOf(
   return grantAddresses(claims, ranges, (address) => ofNodes.has(address));
 }
 
-/** The addresses that the Service must have. Those of families that it lacks are ignored. */
+/** Returns the addresses that the Service must have. Those of families that it lacks are ignored. */
 export function requestedAddresses(service: Service): readonly string[] {
   const {
     metadata: { annotations },

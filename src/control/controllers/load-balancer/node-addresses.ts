@@ -20,7 +20,10 @@ export function concernsAddresses(change: InformerChange<Node>): boolean {
   return change.type !== "updated" || !equalJson(usedOf(change.old), usedOf(change.object));
 }
 
-/** Family by family, for each node its external address, else its internal one. External ones first, then by the name of the node. */
+/**
+ * Returns, family by family, the external address of each node, else its internal one. External ones come first; then
+ * the name of the node decides.
+ */
 export function addressesOf(nodes: readonly Node[], families: readonly IpFamily[] = ipFamilies): string[] {
   const byName = nodes.toSorted((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
   return families.flatMap((family) => {

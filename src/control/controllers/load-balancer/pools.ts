@@ -21,7 +21,7 @@ export interface UsablePools {
 }
 
 /**
- * Of two pools that overlap, the older one is used. `taken`: networks with other uses, by what they are for.
+ * Of two pools that overlap, the older one is used. `taken` holds the networks with other uses, by what they are for.
  */
 export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<string, string>): UsablePools {
   const owners: { readonly name: string; readonly range: AddressRange }[] = [...taken].flatMap(([name, cidrs]) =>
@@ -53,12 +53,12 @@ export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<st
 }
 
 export interface AddressClaim {
-  /** `namespace/name` of the Service. */
+  /** `service` is the `namespace/name` of the Service. */
   readonly service: string;
   readonly createdAt: string;
-  /** The address that the Service must have. */
+  /** `requested` is the address that the Service must have. */
   readonly requested: string | undefined;
-  /** The address that it has. */
+  /** `held` is the address that it has. */
   readonly held: string | undefined;
 }
 

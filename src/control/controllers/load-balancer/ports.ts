@@ -1,13 +1,13 @@
 /** Which Service has a port of the nodes, when several want it. Pure. */
 
 export interface PortClaim {
-  /** `namespace/name` of the Service. */
+  /** `service` is the `namespace/name` of the Service. */
   readonly service: string;
-  /** RFC 3339. */
+  /** `createdAt` follows RFC 3339. */
   readonly createdAt: string;
   /** A port is written as `80/TCP`. */
   readonly ports: readonly string[];
-  /** The ports that the Service has already. */
+  /** `held` holds the ports that the Service has already. */
   readonly held: ReadonlySet<string>;
 }
 

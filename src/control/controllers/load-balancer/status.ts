@@ -94,7 +94,7 @@ function withAnnouncers(metadata: Service["metadata"], announcers: readonly stri
 
 export type Responsibility = "balance" | "release" | "none";
 
-/** `isOn`: whether the cluster balances at all. If not, it only takes back what it has given. */
+/** `isOn` says whether the cluster balances at all. If not, it only takes back what it has given. */
 export function responsibilityFor(service: Service, isOn: boolean): Responsibility {
   const { metadata, spec, status } = service;
   const isBalancer = spec?.type === "LoadBalancer";

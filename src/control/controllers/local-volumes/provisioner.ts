@@ -83,7 +83,10 @@ export const localVolumeController = defineController({
   permissions: localVolumeProvisioner.permissions,
   setUp({ client, recorder }, volumes) {
     volumes.addIndex(bySource, sourceVolumesOf);
-    /** Names of volumes whose directories may be gone. A missing directory would be copied as an empty volume. */
+    /**
+     * `removed` holds the names of volumes whose directories may be gone. A missing directory would be copied as an
+     * empty volume.
+     */
     const removed = new Set<string>();
 
     async function fill(volume: PersistentVolume, source: string): Promise<boolean> {
@@ -134,7 +137,7 @@ export const localVolumeController = defineController({
   },
 });
 
-/** The volume that this one is still to be copied from. */
+/** Returns the volume that this one is still to be copied from. */
 function sourceVolumesOf({ metadata }: PersistentVolume): readonly string[] {
   const [kind, handle = ""] = metadata.annotations?.[copyFromAnnotation]?.split("/") ?? [];
   return kind === "localVolumes" ? [handle] : [];

@@ -16,9 +16,9 @@ import { namespaceFinalizer, planNamespace, type Remainder } from "./plan.ts";
 
 const { namespaces: namespaceResource, pods: podResource } = resourceReferences;
 
-/** Interval of further looks. The events of this controller announce only the end of pods. */
+/** `pollMs` is the interval of further looks. The events of this controller announce only the end of pods. */
 const pollMs = 500;
-/** Kinds whose objects are deleted at the same time. */
+/** The objects of at most this many kinds are deleted at the same time. */
 const parallelMax = 8;
 
 export const namespaceController = defineController({
@@ -38,7 +38,7 @@ export const namespaceController = defineController({
       watches: [watch(pods, keysForPod)],
       async reconcile(namespace, name) {
         if (!namespace.metadata.deletionTimestamp || !hasFinalizer(namespace)) return;
-        // Discovery each time: objects of a kind that is unknown here would outlive their namespace.
+        // Discovery runs each time: objects of a kind that is unknown here would outlive their namespace.
         const { resources, stale } = await discoverResources(client);
         const discoveryErrors = stale.map((each) => `${each}: stale GroupVersion discovery: ${each}`);
         const deleted = await deleteContent(client, resources, name);

@@ -5,7 +5,7 @@ import type { Namespace, NamespaceCondition } from "#api/types/core.v1.ts";
 export const namespaceFinalizer = "kubernetes";
 
 export interface Remainder {
-  /** `pods`, `deployments.apps`: resource and group as upstream prints them (`pods.` for the core group). */
+  /** `resource` has resource and group as upstream prints them: `deployments.apps`, or `pods.` for the core group. */
   readonly resource: string;
   readonly count: number;
   /** Finalizers of the remaining objects, with the number of objects that have each. */

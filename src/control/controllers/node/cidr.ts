@@ -8,10 +8,13 @@ import { addressBits, type Cidr, cidrSize, formatCidr, networkOf, parseCidr } fr
 export class CidrPool {
   readonly #cluster: Cidr;
   readonly #nodePrefixLength: number;
-  /** Number of ranges, and addresses in each. */
+  /** `#count` is the number of ranges, and `#size` that of the addresses in each. */
   readonly #count: number;
   readonly #size: bigint;
-  /** Nodes by range. A range can have several nodes, because nodes can come with ranges of their own. */
+  /**
+   * `#holders` holds the nodes by range. A range can have several nodes, because nodes can come with ranges of their
+   * own.
+   */
   readonly #holders = new Map<number, Set<string>>();
   readonly #held = new Map<string, readonly number[]>();
   /** All ranges below this one are taken. */
@@ -28,7 +31,7 @@ export class CidrPool {
     this.#size = cidrSize({ ...cluster, prefixLength: nodePrefixLength });
   }
 
-  /** Assigns the lowest free range to the node. Undefined if there is none. */
+  /** Assigns the lowest free range to the node. Returns undefined if there is none. */
   take(node: string): string | undefined {
     while (this.#holders.has(this.#lowest)) this.#lowest += 1;
     if (this.#lowest >= this.#count) return undefined;
@@ -57,7 +60,7 @@ export class CidrPool {
     }
   }
 
-  /** All ranges that overlap with this one. */
+  /** Returns all ranges that overlap with this one. */
   #indexesOf(text: string): readonly number[] {
     const range = parseCidr(text);
     if (range?.family !== this.#cluster.family) return [];

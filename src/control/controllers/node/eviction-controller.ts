@@ -20,9 +20,9 @@ export const taintEvictionController = defineController({
   ],
   setUp({ client, world, informers, recorder }, nodes) {
     const pods = indexPods(informers.informer(podResource));
-    /** Evicted pods, by node. */
+    /** `evicted` holds evicted pods, by node. */
     const evicted = createOwnWrites(pods);
-    /** Kept up to date, because it is asked for at every change of every pod. */
+    /** The set is kept up to date, because it is asked for at every change of every pod. */
     const tainted = new Set<string>();
     nodes.subscribe(({ type, object: { metadata, spec } }) => {
       const isTainted = type !== "deleted" && spec?.taints?.some(({ effect }) => effect === "NoExecute");

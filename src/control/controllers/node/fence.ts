@@ -8,7 +8,7 @@ import { evictionTimeMs, unreachableTaint } from "./taints.ts";
 
 /** `clockDriftMax` says how much slower than ours the clock of the node may run. */
 const clockDriftMax = 0.01;
-/** Time that a busy node needs to kill the containers after the fence. */
+/** `killMs` is the time that a busy node needs to kill the containers after the fence. */
 const killMs = 2_000;
 
 export interface FenceFacts {
@@ -19,7 +19,9 @@ export interface FenceFacts {
   readonly nowMs: number;
 }
 
-/** Time until the pod has certainly stopped and must be deleted. Undefined if it stays, or has no fence. */
+/**
+ * Returns the time until the pod has certainly stopped and must be deleted, or undefined if it stays, or has no fence.
+ */
 export function fencedPodGoesInMs({ pod, taints, silentForMs, nowMs }: FenceFacts): number | undefined {
   const fenceMs = fenceAfterMs(pod);
   if (fenceMs === undefined) return undefined;
@@ -29,8 +31,8 @@ export function fencedPodGoesInMs({ pod, taints, silentForMs, nowMs }: FenceFact
 }
 
 /**
- * Time until a pod that was assigned to the node, but that its kubelet has not accepted, must be replaced. Nothing is
- * lost by that. Undefined if the pod stays, or if no controller would create another one.
+ * Returns the time until a pod that was assigned to the node, but that its kubelet has not accepted, must be replaced.
+ * Nothing is lost by that. Returns undefined if the pod stays, or if no controller would create another one.
  */
 export function unstartedPodGoesInMs({ pod, taints, nowMs }: Omit<FenceFacts, "silentForMs">): number | undefined {
   const { metadata, spec, status } = pod;

@@ -2,7 +2,7 @@
 import { findCondition, formatTime } from "#api/index.ts";
 import type { Node, NodeCondition } from "#api/types/core.v1.ts";
 
-/** Conditions that the kubelet reports. They become Unknown when it is silent. */
+/** `kubeletConditions` holds conditions that the kubelet reports. They become Unknown when it is silent. */
 const kubeletConditions = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
 export interface HealthFacts {
@@ -15,7 +15,7 @@ export interface HealthFacts {
 export interface HealthPlan {
   /** `conditions` is undefined if the conditions stay as they are. */
   readonly conditions: NodeCondition[] | undefined;
-  /** Time until the next heartbeat is late, or until the grace period ends. */
+  /** `checkAfterMs` is the time until the next heartbeat is late, or until the grace period ends. */
   readonly checkAfterMs: number | undefined;
 }
 

@@ -27,8 +27,8 @@ export interface Silence {
   /** After a longer silence the conditions of the node become Unknown. */
   readonly graceMs: number;
   /**
-   * `hasHeartbeat` says whether this server has seen a heartbeat arrive. False at first, also for nodes that are silent
-   * for long.
+   * `hasHeartbeat` says whether this server has seen a heartbeat arrive. It is false at first, also for nodes that are
+   * silent for long.
    */
   readonly hasHeartbeat: boolean;
 }

@@ -14,16 +14,16 @@ interface Probed {
   /** `silentSinceMs` says when the last heartbeat was seen. */
   readonly silentSinceMs: number;
   answer: ProbeAnswer | undefined;
-  /** The time at which a server last got an answer. At first it is the time of the last heartbeat. */
+  /** `answeredMs` is the time at which a server last got an answer. At first it is the time of the last heartbeat. */
   answeredMs: number;
 }
 
 export class KubeletProbes implements KeyMemory {
   readonly #world: Pick<World, "clock" | "log">;
   readonly #probeNodes: ProbeNodes | undefined;
-  /** Late nodes, by name. */
+  /** `#late` holds late nodes, by name. */
   readonly #late = new Map<string, Probed>();
-  /** Nodes whose heartbeats arrive, by name. */
+  /** `#punctual` holds the nodes whose heartbeats arrive, by name. */
   readonly #punctual = new Set<string>();
   #enqueue: ((key: string) => void) | undefined;
   #isRunning = false;

@@ -16,7 +16,7 @@ import { arePodsUnknown, isGivenUp } from "./node-loss.ts";
 import { SilentNodePods } from "./silent-node-pods.ts";
 import { plannedTaints } from "./taints.ts";
 
-/** Interval in which a silent node is looked at again. */
+/** `recheckMs` is the interval in which a silent node is looked at again. */
 const recheckMs = 5_000;
 
 const { nodes: nodeResource, pods: podResource, leases: leaseResource } = resourceReferences;
@@ -36,7 +36,8 @@ export const nodeLifecycleController = defineController({
   setUp({ client, world, informers, recorder, options }, nodes) {
     const { clock } = world;
     const pods = indexPods(informers.informer(podResource));
-    // Leases of all namespaces, though most others are not needed: the garbage collector shares this informer.
+    // The informer has the Leases of all namespaces, though most others are not needed: the garbage collector shares
+    // this informer.
     const leases = informers.informer(leaseResource);
     const heartbeats = new Heartbeats({ client, clock, leases, graceMs: options.nodeMonitorGraceMs });
     const silentNodePods = new SilentNodePods({ client, clock, recorder, pods, heartbeats });

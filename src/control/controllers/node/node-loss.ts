@@ -15,7 +15,7 @@ import type { ProbeAnswer } from "../controller.ts";
 import type { Silence } from "./heartbeats.ts";
 import { readinessTaint } from "./taints.ts";
 
-/** Silence after which a node is given up although its kernel answers. The longer one is upstream's 40 s and 300 s. */
+/** After this silence, a node is given up although its kernel answers. The longer one is upstream's 40 s and 300 s. */
 const silenceMsMax = { refused: 60_000, accepted: 340_000 } as const;
 /** The kubelet itself reports that the node is not ready, for example while its runtime starts. */
 const notReadyGraceMs = 60_000;
@@ -32,7 +32,7 @@ export const probedSilenceMs = silenceMsMax.accepted;
 export interface KubeletProbe {
   /** `answer` is undefined until a server has tried to connect. */
   readonly answer: ProbeAnswer | undefined;
-  /** Time since the last answer other than `none`. */
+  /** `unansweredForMs` is the time since the last answer other than `none`. */
   readonly unansweredForMs: number;
 }
 
@@ -81,7 +81,7 @@ export function isSettled(node: Node, nowMs: number): boolean {
   return (taintedForMs(node, "NoExecute", nowMs) ?? 0) >= settledMs;
 }
 
-/** Time since the taint for the missing readiness was added. */
+/** Returns the time since the taint for the missing readiness was added. */
 function taintedForMs(node: Node, effect: "NoExecute" | "NoSchedule", nowMs: number): number | undefined {
   const key = readinessTaint(node);
   const taint = node.spec?.taints?.find((each) => each.key === key && each.effect === effect);

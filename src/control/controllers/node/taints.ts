@@ -27,13 +27,13 @@ export interface TaintRules {
   readonly nowMs: number;
 }
 
-/** The key of the taints for the missing readiness. Undefined if the node is ready. */
+/** Returns the key of the taints for the missing readiness, or undefined if the node is ready. */
 export function readinessTaint({ status }: Node): string | undefined {
   const ready = findCondition(status?.conditions, "Ready")?.status;
   return ready === "False" ? notReadyTaint : ready === "Unknown" ? unreachableTaint : undefined;
 }
 
-/** All taints of the node as they should be. Other taints stay unchanged. */
+/** Returns all taints of the node as they should be. Other taints stay unchanged. */
 export function plannedTaints(node: Node, { isGivenUp, nowMs }: TaintRules): Taint[] {
   const conditions = node.status?.conditions;
   const readiness = readinessTaint(node);
@@ -62,7 +62,7 @@ function isSameTaint(a: Taint, b: Taint): boolean {
   return a.key === b.key && a.effect === b.effect;
 }
 
-/** Says when taints evict the pod, which can be in the past. Undefined for never. */
+/** Says when taints evict the pod, which can be in the past. Returns undefined if they never do. */
 export function evictionTimeMs(
   tolerations: readonly (Toleration | DeviceToleration)[] = [],
   taints: readonly (Taint | DeviceTaint)[],

@@ -32,7 +32,7 @@ const {
 } = resourceReferences;
 
 const byClaim = "claim";
-/** The provisioner of classes whose volumes are created by hand. */
+/** `noProvisioner` is the provisioner of classes whose volumes are created by hand. */
 const noProvisioner = "kubernetes.io/no-provisioner";
 
 const permissions: readonly PolicyRule[] = [

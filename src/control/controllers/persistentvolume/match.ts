@@ -16,7 +16,10 @@ export const provisionerAnnotations = [
   "volume.kubernetes.io/storage-provisioner",
   "volume.beta.kubernetes.io/storage-provisioner",
 ] as const;
-/** On a local volume that is not filled yet: `<kind>/<handle>` of what it is copied from. Its claim is not bound before. */
+/**
+ * A local volume that is not filled yet has this annotation, with `<kind>/<handle>` of what it is copied from. Its
+ * claim is not bound before.
+ */
 export const copyFromAnnotation = "local.kubun.dev/copy-from";
 const betaClassAnnotation = "volume.beta.kubernetes.io/storage-class";
 
@@ -37,7 +40,7 @@ export function isFor(volume: PersistentVolume, { metadata }: PersistentVolumeCl
   return !reference?.uid || reference.uid === metadata.uid;
 }
 
-/** The smallest free volume that is large enough. A volume that is reserved for the claim has precedence. */
+/** Returns the smallest free volume that is large enough. A volume that is reserved for the claim has precedence. */
 export function findVolume(
   claim: PersistentVolumeClaim,
   volumes: Iterable<PersistentVolume>,

@@ -20,9 +20,9 @@ const { nodes: nodeResource, pods: podResource } = resourceReferences;
 const periodMs = 20_000;
 const defaultQuarantineMs = 40_000;
 const defaultTerminatedMax = 12_500;
-/** The only key: each round looks at all pods that may have to be deleted. */
+/** The queue has only this key: each round looks at all pods that may have to be deleted. */
 const allPods = "cluster";
-/** Index of finished pods, and of pods that are being deleted. */
+/** `byEnd` is the index of finished pods, and of pods that are being deleted. */
 const byEnd = "end";
 
 export const podGarbageCollector: ControllerDescriptor = {
@@ -40,7 +40,9 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
   const nodes = informers.informer(nodeResource);
   const pods = indexPods(informers.informer(podResource));
   pods.addIndex(byEnd, (pod) => (isPodTerminal(pod) || pod.metadata.deletionTimestamp ? ["ended"] : []));
-  /** Nodes that do not exist although pods name them, with the time since when this is known. */
+  /**
+   * `missingSince` holds the nodes that do not exist although pods name them, with the time since when this is known.
+   */
   const missingSince = new Map<string, number>();
   const noteMissing = (name = "") => {
     if (name !== "" && !nodes.get(name) && !missingSince.has(name)) missingSince.set(name, world.clock.monotonicMs());

@@ -4,7 +4,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
 export interface PodGcFacts {
-  /** At least the finished and deleted pods, and the pods of missing nodes. */
+  /** `pods` holds at least the finished and deleted pods, and the pods of missing nodes. */
   readonly pods: readonly Pod[];
   readonly hasNode: (name: string) => boolean;
   /** A user has marked the node as permanently down with the taint `node.kubernetes.io/out-of-service`. */
@@ -19,11 +19,11 @@ export interface PodGcFacts {
 export interface PodGcPlan {
   /** Their node is missing in the informer. The API server has to confirm that. */
   readonly orphaned: readonly Pod[];
-  /** Deleted pods on a node that is out of service, where no kubelet confirms the end. */
+  /** `abandoned` holds deleted pods on a node that is out of service, where no kubelet confirms the end. */
   readonly abandoned: readonly Pod[];
   /** These pods were deleted before they had a node, so no kubelet confirms the end. */
   readonly unscheduled: readonly Pod[];
-  /** The oldest finished pods beyond the number to keep. */
+  /** `surplus` holds the oldest finished pods beyond the number to keep. */
   readonly surplus: readonly Pod[];
 }
 

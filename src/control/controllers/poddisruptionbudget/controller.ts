@@ -33,8 +33,8 @@ export const disruptionController = defineController({
     const written = createOwnWrites(budgets);
 
     /**
-     * The sum of `spec.replicas` of the controllers of these pods. Pods of other controllers, or of none, count as one
-     * each.
+     * Returns the sum of `spec.replicas` of the controllers of these pods. Pods of other controllers, or of none, count
+     * as one each.
      */
     function wantedBy(selected: readonly Pod[]): number {
       const wanted = new Map<string, number>();

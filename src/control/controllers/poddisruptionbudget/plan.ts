@@ -9,16 +9,15 @@ const evictionMs = 2 * 60_000;
 
 export interface BudgetFacts {
   readonly budget: PodDisruptionBudget;
-  /** Pods that the budget selects. */
   readonly pods: readonly Pod[];
-  /** Sum of the replicas that the controllers of these pods want. */
+  /** `wanted` is the sum of the replicas that the controllers of these pods want. */
   readonly wanted: number;
   readonly nowMs: number;
 }
 
 export interface BudgetPlan {
   readonly status: PodDisruptionBudgetStatus;
-  /** Time until the next eviction expires. */
+  /** `requeueAfterMs` is the time until the next eviction expires. */
   readonly requeueAfterMs?: number;
 }
 

@@ -11,11 +11,11 @@ export interface PodCounts {
   /** These pods have all labels of the template. */
   readonly fullyLabeled: number;
   readonly terminating: number;
-  /** Time until the next ready pod becomes available, which no event announces. */
+  /** `nextAvailableInMs` is the time until the next ready pod becomes available, which no event announces. */
   readonly nextAvailableInMs?: number;
 }
 
-/** `owned`: pods that the ReplicaSet controls, terminating ones included. */
+/** `owned` holds the pods that the ReplicaSet controls, terminating ones included. */
 export function countPods({ spec }: ReplicaSet, owned: readonly Pod[], nowMs: number): PodCounts {
   const active = owned.filter(isPodActive);
   const waits = active.map((pod) => availableInMs(pod, spec?.minReadySeconds ?? 0, nowMs));

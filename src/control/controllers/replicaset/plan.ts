@@ -7,20 +7,20 @@ import type { PodFailure } from "../shared/pod-control.ts";
 import type { PodCounts } from "./counts.ts";
 import { rankForDeletion } from "./ranking.ts";
 
-/** Why managing pods failed, for the condition ReplicaFailure. */
+/** A ReplicaFailure says why managing pods failed, for the condition ReplicaFailure. */
 type ReplicaFailure = Pick<PodFailure, "reason" | "message">;
 
-/** Pods that one reconcile creates or deletes at most. The next one continues. */
+/** One reconcile creates or deletes at most this many pods. The next one continues. */
 export const burstReplicas = 500;
 
 export interface ReplicaSetFacts {
   readonly replicaSet: ReplicaSet;
   readonly counts: PodCounts;
-  /** Pods that are replaced before their eviction (`cordoned-pods.ts`). The default is none. */
+  /** `leaving` counts the pods that are replaced before their eviction (`cordoned-pods.ts`). The default is none. */
   readonly leaving?: number;
   /** `owned` is empty unless there are too many pods. */
   readonly owned: readonly Pod[];
-  /** Pods of all ReplicaSets of the same Deployment, this one included. */
+  /** Returns the pods of all ReplicaSets of the same Deployment, this one included. */
   readonly related: () => readonly Pod[];
   readonly nowMs: number;
 }

@@ -22,7 +22,7 @@ export class PodCounter {
   readonly #ownerKind: string;
   /** The outer key is the uid of the owner, and the inner key stands for the labels. */
   readonly #podCounter = new Map<string, Map<string, Tally>>();
-  /** Texts of labels. Pods of one owner often share the same labels object. */
+  /** `#names` holds the texts of labels. Pods of one owner often share the same labels object. */
   readonly #names = new WeakMap<object, string>();
 
   constructor(pods: Informer<Pod>, ownerKind: string) {

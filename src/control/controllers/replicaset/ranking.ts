@@ -8,7 +8,7 @@ import { isPodActive, isPodReady, readySinceMs } from "../shared/pods.ts";
 
 export const deletionCostAnnotation = "controller.kubernetes.io/pod-deletion-cost";
 
-/** The first pod is deleted first. `related`: further pods that count for the number of pods on a node. */
+/** The first pod is deleted first. `related` holds further pods that count for the number of pods on a node. */
 export function rankForDeletion(pods: readonly Pod[], related: readonly Pod[], nowMs: number): readonly Pod[] {
   const crowd = new Map<string, number>();
   for (const pod of related) {

@@ -64,7 +64,7 @@ export const resourceClaimController = defineController({
     /** The status of the pod names its claim, and the claim exists. */
     async function isComplete(pod: Pod, request: PodResourceClaim): Promise<boolean> {
       const name = resourceClaimName(pod, request);
-      // A status without a name: the pod needs no claim for this request.
+      // A status without a name means that the pod needs no claim for this request.
       if (name === undefined) {
         return pod.status?.resourceClaimStatuses?.some((status) => status.name === request.name) ?? false;
       }
@@ -74,7 +74,7 @@ export const resourceClaimController = defineController({
       return claim !== undefined && isControlledBy(claim, pod);
     }
 
-    /** A claim that was created although the write of the pod's status then failed. */
+    /** Returns a claim that was created although the write of the pod's status then failed. */
     function existingClaim({ metadata }: Pod, { name }: PodResourceClaim): ResourceClaim | undefined {
       const own = claims.byIndex(byControllerUid, metadata.uid!);
       return own.find((claim) => claim.metadata.annotations?.[podClaimAnnotation] === name);

@@ -74,7 +74,7 @@ export const extendedResourceClaims = defineController({
 const needsClaim = (pod: Pod): boolean =>
   !pod.spec?.nodeName && !pod.status?.extendedResourceClaimStatus && !pod.metadata.deletionTimestamp && !isPodDone(pod);
 
-/** Extended resources that a device plugin of the node provides. */
+/** Returns extended resources that a device plugin of the node provides. */
 function resourcesOfNode({ status }: Node): readonly string[] {
   const amounts = Object.entries(status?.allocatable ?? {});
   return amounts.flatMap(([name, amount]) => (name.includes("/") && amount !== "0" ? [name] : []));

@@ -9,11 +9,11 @@ export const extendedClaimAnnotation = "resource.kubernetes.io/extended-resource
 
 export interface ExtendedClaimPlan {
   readonly claim: ResourceClaim;
-  /** The container for each request of the claim. */
+  /** `mappings` holds the container for each request of the claim. */
   readonly mappings: readonly ContainerExtendedResourceRequest[];
 }
 
-/** `classes`: names of DeviceClasses by resource. */
+/** `classes` holds the names of DeviceClasses by resource. */
 export function planExtendedClaim(pod: Pod, classes: ReadonlyMap<string, string>): ExtendedClaimPlan {
   const { name = "", namespace, uid = "" } = pod.metadata;
   const resources = [...classes.keys()].sort().map((each) => planResource(pod, each));
@@ -38,7 +38,7 @@ export function planExtendedClaim(pod: Pod, classes: ReadonlyMap<string, string>
 }
 
 interface ContainerRequest {
-  /** Index of the container. */
+  /** `at` is the index of the container. */
   readonly at: number;
   readonly request: string;
   readonly count: number;

@@ -59,7 +59,7 @@ export interface ClaimPlan {
   readonly isUnneeded: boolean;
 }
 
-/** `isDone`: whether a user of the claim, or the pod that it was created for, is finished or gone. */
+/** `isDone` says whether a user of the claim, or the pod that it was created for, is finished or gone. */
 export function planClaim(
   claim: ResourceClaim,
   isDone: (user: Pick<ResourceClaimConsumerReference, "uid">) => boolean,

@@ -46,7 +46,7 @@ export const resourceQuotaController: ControllerDescriptor = {
 function setUp({ client, world, informers, kinds }: ControllerContext): ControllerParts {
   const quotas = informers.informer(quotaResource);
   const pods = informers.informer(podResource);
-  /** Kinds whose deletions wake the quotas. */
+  /** `observed` holds the kinds whose deletions wake the quotas. */
   const observed = new Set<string>();
   let enqueue: (key: string) => void = () => undefined;
   let stopped = false;

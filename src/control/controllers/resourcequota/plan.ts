@@ -26,10 +26,10 @@ const ofCore = [
   "secrets",
   "services",
 ].map((plural) => ({ group: "", plural }));
-/** Kinds that count under other names than `count/<kind>`. */
+/** `wellKnown` holds the kinds that count under other names than `count/<kind>`. */
 const wellKnown: readonly CountedKind[] = [...ofCore, { group: "resource.k8s.io", plural: "resourceclaims" }];
 
-/** Kinds whose objects count for the quota. */
+/** Returns the kinds whose objects count for the quota. */
 export function kindsOf({ spec }: ResourceQuota): readonly CountedKind[] {
   const names = Object.keys(spec?.hard ?? {});
   const known = wellKnown.filter((kind) => names.some((name) => appliesToKind(kind, name)));

@@ -10,7 +10,7 @@ import { isStepAvailable, judge, type Verdict } from "./plan.ts";
 
 const { deployments: deploymentResource, replicaSets: replicaSetResource } = resourceReferences;
 
-/** Monotonic times of the step that is being watched. A new leader begins the step again. */
+/** An Observation holds the monotonic times of the step that is being watched. A new leader begins the step again. */
 interface Observation {
   readonly step: string;
   readonly beginMs: number;

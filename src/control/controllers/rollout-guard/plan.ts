@@ -7,7 +7,7 @@ import { isCanaryAvailable, type Trial } from "../deployment/trial.ts";
 export interface TrialFacts {
   readonly deployment: Deployment;
   readonly trial: Trial;
-  /** The responses of the Deployment's Services since this step began, and in the last minutes. */
+  /** `inStep` holds the responses of the Deployment's Services since this step began, and in the last minutes. */
   readonly inStep: TrafficCounts;
   readonly recent: TrafficCounts;
   /**

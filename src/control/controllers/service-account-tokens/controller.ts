@@ -24,7 +24,7 @@ export const serviceAccountTokensController: ControllerDescriptor = {
   setUp,
 };
 
-/** The longest that the API grants. The token ends with its Secret. */
+/** The lifetime is the longest that the API grants. The token ends with its Secret. */
 const expirationSeconds = 2 ** 32;
 
 function setUp({ client, informers, options }: ControllerContext): ControllerParts {

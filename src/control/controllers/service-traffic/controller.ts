@@ -94,7 +94,8 @@ export const serviceTrafficController = defineController({
             .catch(unlessExists);
           return undefined;
         }
-        // No precondition: only this controller writes the spec, and the reports would conflict with it all the time.
+        // The patch has no precondition: only this controller writes the spec, and the reports would conflict with it
+        // all the time.
         const patch = [{ op: "replace", path: "/spec", value: spec }];
         if (!semanticallyEqual(spec, known.spec))
           await client.patch(serviceTraffic, { name, namespace }, patch, { type: "json" });

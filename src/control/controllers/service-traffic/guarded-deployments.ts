@@ -30,14 +30,14 @@ export class GuardedDeployments {
       .filter((each) => selects(service, each));
   }
 
-  /** The keys of the Services that select the pods. Empty if the Deployment is not guarded. */
+  /** Returns the keys of the Services that select the pods. The result is empty if the Deployment is not guarded. */
   servicesOf(deployment: Deployment): readonly string[] {
     if (rolloutGuardOf(deployment) === undefined) return [];
     const services = this.services.byIndex(byNamespace, deployment.metadata.namespace!);
     return services.filter((each) => selects(each, deployment)).map(keyOf);
   }
 
-  /** The Deployment of the ReplicaSet, if it is guarded. */
+  /** Returns the Deployment of the ReplicaSet, if it is guarded. */
   ownerOf(replicaSet: ReplicaSet): readonly Deployment[] {
     const owner = this.deployments.get(`${replicaSet.metadata.namespace}/${controllerOf(replicaSet)?.name}`);
     return owner && rolloutGuardOf(owner) ? [owner] : [];

@@ -2,16 +2,19 @@
 import type { Informer } from "#api/client/index.ts";
 import type { HorizontalPodAutoscaler, MetricSpec } from "#api/types/autoscaling.v2.ts";
 
-/** The metric of Services that the cluster measures itself. Adapters for Prometheus and others have no such name. */
+/**
+ * `requestRateMetric` is the metric of Services that the cluster measures itself. Adapters for Prometheus and others
+ * have no such name.
+ */
 const requestRateMetric = "kubun-requests-per-second";
 
-/** The name of the Service, if the metric is its rate of requests. */
+/** Returns the name of the Service, if the metric is its rate of requests. */
 export function measuredService({ object }: MetricSpec): string | undefined {
   const isRate = object?.metric.name === requestRateMetric && object.describedObject.kind === "Service";
   return isRate ? object.describedObject.name : undefined;
 }
 
-/** `namespace/name` of these Services. */
+/** Returns the `namespace/name` of these Services. */
 export const measuredServices = ({ metadata, spec }: HorizontalPodAutoscaler): readonly string[] =>
   (spec?.metrics ?? []).flatMap((each) => measuredService(each) ?? []).map((name) => `${metadata.namespace}/${name}`);
 

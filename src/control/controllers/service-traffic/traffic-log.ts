@@ -37,7 +37,10 @@ export class TrafficLog {
     this.stop = reports.subscribe((change) => this.#onChange(change));
   }
 
-  /** More than zero as long as a request runs or a connection is used. Undefined if the Service is not measured. */
+  /**
+   * The rate is above zero as long as a request runs or a connection is used. It is undefined if the Service is not
+   * measured.
+   */
   requestsPerSecond(service: string): number | undefined {
     const latest = this.#services.get(service)?.latest;
     if (latest === undefined) return undefined;
@@ -52,7 +55,7 @@ export class TrafficLog {
     return counts.reduce((sum, { atMs, value }) => (atMs >= sinceMs ? sumOfTraffic(sum, value) : sum), noTraffic);
   }
 
-  /** The proxies whose reports are left over. */
+  /** Returns the proxies whose reports are left over. */
   silentProxies(service: string): readonly string[] {
     return [...(this.#services.get(service)?.latest ?? [])].flatMap(([name, each]) =>
       this.#isSilent(each) ? name : [],

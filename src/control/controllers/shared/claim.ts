@@ -5,7 +5,7 @@
 import { controllerOf, selectorMatches, type KubeObject, type Selector } from "#api/index.ts";
 
 export interface Claim<T extends KubeObject> {
-  /** Controlled by the owner and selected, also while they are being deleted. */
+  /** These objects are controlled by the owner and selected, also while they are being deleted. */
   readonly owned: readonly T[];
   /** These objects are selected, and have no controller. */
   readonly adopt: readonly T[];

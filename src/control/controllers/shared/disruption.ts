@@ -7,7 +7,7 @@ export interface Disruption {
   readonly reason: string;
   readonly message: string;
   readonly nowMs: number;
-  /** `Failed` if no kubelet can report the end of the pod any more. */
+  /** The phase is `Failed` if no kubelet can report the end of the pod any more. */
   readonly phase?: "Failed";
 }
 

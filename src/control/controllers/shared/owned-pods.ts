@@ -16,11 +16,11 @@ import { byControllerUid, byNamespace, namespaceIndex, orphansByNamespace } from
 import type { PodControl } from "./pod-control.ts";
 
 export interface OwnedPods<T extends KubeObject> {
-  /** Without pods that this controller has deleted, although the informer does not show it yet. */
+  /** Leaves out the pods that this controller has deleted, although the informer does not show it yet. */
   of(key: string, owner: T): Promise<readonly Pod[]>;
   /** Returns whether the owner would adopt pods now. */
   hasOrphans(owner: T): boolean;
-  /** Keys of the controller of the pod, or else of all owners that may adopt it. */
+  /** Returns the keys of the controller of the pod, or else of all owners that may adopt it. */
   keysFor(pod: Pod): string[];
 }
 
@@ -32,7 +32,7 @@ export function createOwnedPods<T extends KubeObject>(options: {
   readonly pods: Informer<Pod>;
   readonly podControl: PodControl;
   readonly selectorOf: (owner: T) => LabelSelector | undefined;
-  /** A further condition besides the selector. */
+  /** `accepts` is a further condition besides the selector. */
   readonly accepts?: (owner: T, pod: Pod) => boolean;
 }): OwnedPods<T> {
   const { client, resource, owners, pods, podControl, selectorOf, accepts = () => true } = options;

@@ -26,7 +26,7 @@ export interface PodFailure {
 }
 
 export interface PodControl {
-  /** Created and changed pods, by the key of their owner. */
+  /** `written` holds created and changed pods, by the key of their owner. */
   readonly written: OwnWrites;
   /**
    * Creates few pods at first and then more at a time, and stops at the first failure. It is no failure if the
@@ -41,7 +41,7 @@ export interface PodControl {
   isAnyGoing(owner: KubeObject): boolean;
 }
 
-/** The message of an event. `error` is empty after a success. */
+/** Returns the message of an event. `error` is empty after a success. */
 export type PodEventText = (of: {
   readonly verb: "create" | "delete";
   readonly owner: KubeObject;
@@ -80,7 +80,7 @@ export function createPodControl(of: {
       going.add(uid!, owner.metadata.uid!);
       await client.delete(podResource, { name: name!, namespace }, { preconditions: { uid } });
     } catch (error) {
-      // NotFound, or another uid: this pod does not exist any more.
+      // NotFound or another uid means that this pod does not exist any more.
       if (isReason(error, "NotFound", "Conflict")) return;
       going.delete(uid!);
       report(owner, { verb: "delete", name: name!, error: errorText(error) });
@@ -137,7 +137,7 @@ class GoingPods {
   }
 }
 
-/** A pod of the template, controlled by the owner, and without a name. */
+/** Returns a pod of the template, controlled by the owner, and without a name. */
 export function podFromTemplate<T extends KubeObject>(
   owner: T,
   resource: ResourceReference<T>,

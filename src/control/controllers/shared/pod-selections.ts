@@ -9,9 +9,8 @@ import type { Informer } from "#api/client/index.ts";
 import { byNamespace } from "./pods.ts";
 
 export interface PodSelections {
-  /** The pods that the object with this key selects. */
   podsOf(key: string): readonly Pod[];
-  /** Keys of the objects that select the pod. */
+  /** Returns the keys of the objects that select the pod. */
   keysFor(pod: Pod): readonly string[];
 }
 
@@ -23,7 +22,10 @@ export function createPodSelections<T extends KubeObject>(
   selectorOf: (object: T) => Selector | undefined,
 ): PodSelections {
   const selectors = new SelectorIndex();
-  /** By the key of the selecting object, then by the name of the pod. Both are in the same namespace. */
+  /**
+   * The pods are indexed by the key of the selecting object, then by the name of the pod. Both are in the same
+   * namespace.
+   */
   const selected = new Map<string, Map<string, Pod>>();
 
   const keysFor = ({ metadata: { namespace, labels } }: Pod) => selectors.matching(namespace!, labels);

@@ -4,7 +4,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import type { Watch } from "../controller.ts";
 
-/** Neither finished nor being deleted. */
+/** An active pod is neither finished nor being deleted. */
 export function isPodActive(pod: Pod): boolean {
   return !isPodTerminal(pod) && !pod.metadata.deletionTimestamp;
 }
@@ -21,7 +21,7 @@ export function readySinceMs(pod: Pod): number | undefined {
   return isPodReady(pod) ? parseTime(findCondition(pod.status?.conditions, "Ready")?.lastTransitionTime) : undefined;
 }
 
-/** Time until a ready pod is available: 0 if it is available now, undefined if it is not ready. */
+/** Returns the time until a ready pod is available: 0 if it is available now, undefined if it is not ready. */
 export function availableInMs(pod: Pod, minReadySeconds: number, nowMs: number): number | undefined {
   if (!isPodReady(pod)) return undefined;
   const sinceMs = readySinceMs(pod);
@@ -71,12 +71,12 @@ export function indexPods(pods: Informer<Pod>): Informer<Pod> {
   return pods;
 }
 
-/** Index of pods by `claimKeysOf`. */
+/** `byClaim` is the index of pods by `claimKeysOf`. */
 export const byClaim = "claim";
 
 const none: readonly string[] = [];
 
-/** `namespace/name` of the PersistentVolumeClaims of the pod. */
+/** Returns the `namespace/name` of the PersistentVolumeClaims of the pod. */
 export function claimKeysOf({ metadata, spec }: Pod): readonly string[] {
   // Called for every pod, and most pods have no claims.
   if (!spec?.volumes?.some((each) => each.persistentVolumeClaim ?? each.ephemeral)) return none;

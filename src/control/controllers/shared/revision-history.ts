@@ -25,7 +25,7 @@ export const revisionPermission: PolicyRule = {
 };
 
 export interface RevisionsOfWorkload {
-  /** The revision of the current template. */
+  /** `update` is the revision of the current template. */
   readonly update: ControllerRevision;
   /** The list includes `update`. */
   readonly all: readonly ControllerRevision[];
@@ -37,11 +37,11 @@ interface Workload extends RevisionedWorkload {
 
 export interface RevisionHistory<T extends Workload> extends KeyMemory {
   /**
-   * Creates or renumbers the revision of the current template where needed. Undefined when its name belongs to another
-   * object: the status then has a higher `collisionCount`, which changes the name and wakes the key.
+   * Creates or renumbers the revision of the current template where needed. Returns undefined when its name belongs to
+   * another object: the status then has a higher `collisionCount`, which changes the name and wakes the key.
    */
   revisionsOf(key: string, owner: T): Promise<RevisionsOfWorkload | undefined>;
-  /** Deletes revisions beyond `revisionHistoryLimit`. `inUse`: names of revisions that have pods. */
+  /** Deletes revisions beyond `revisionHistoryLimit`. `inUse` holds the names of revisions that have pods. */
   truncate(owner: T, revisions: readonly ControllerRevision[], inUse: ReadonlySet<string>): Promise<void>;
 }
 

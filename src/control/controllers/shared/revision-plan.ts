@@ -22,7 +22,7 @@ export interface RevisionedWorkload extends KubeObject {
 }
 
 export interface RevisionPlan {
-  /** The revision of the current template, as it should be. */
+  /** `revision` is the revision of the current template, as it should be. */
   readonly revision: ControllerRevision;
   readonly write: "create" | "renumber" | "nothing";
 }
@@ -42,7 +42,7 @@ export function planRevision<T extends RevisionedWorkload>(
   return { revision: newRevision(owner, resource, revision), write: "create" };
 }
 
-/** The oldest revisions beyond `revisionHistoryLimit`, without those `inUse`. */
+/** Returns the oldest revisions beyond `revisionHistoryLimit`, without those `inUse`. */
 export function surplusRevisions(
   owner: RevisionedWorkload,
   revisions: readonly ControllerRevision[],
@@ -60,7 +60,7 @@ export function templateOf(revision: ControllerRevision): PodTemplateSpec {
 export const hashOfRevision = ({ metadata: { labels } }: ControllerRevision): string =>
   labels?.[revisionHashLabel] ?? labels?.[podRevisionLabel] ?? "";
 
-/** A strategic merge patch of the workload, which an undo applies. */
+/** `RevisionData` is a strategic merge patch of the workload, which an undo applies. */
 interface RevisionData {
   readonly spec: { readonly template: PodTemplateSpec & { readonly $patch: "replace" } };
 }

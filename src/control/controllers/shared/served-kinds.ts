@@ -27,9 +27,9 @@ export interface KindSubscriber {
 export interface ServedKinds {
   /** Resolves after the first discovery. */
   readonly ready: Promise<void>;
-  /** The kind in its preferred version. Undefined if it is not served. */
+  /** Returns the kind in its preferred version, or undefined if it is not served. */
   find(of: { readonly group: string; readonly plural: string }): DiscoveredResource | undefined;
-  /** The same for a reference to an object. Its version does not matter. */
+  /** Finds the kind of a reference to an object. Its version does not matter. */
   findKind(of: { readonly apiVersion?: string; readonly kind: string }): DiscoveredResource | undefined;
   /** Reports all present kinds as added, and then all changes. */
   follow(follower: KindSubscriber): void;
@@ -137,7 +137,7 @@ export function nextKinds(
   return next;
 }
 
-/** Each resource once, in its preferred version: all versions show the same objects. */
+/** Returns each resource once, in its preferred version: all versions show the same objects. */
 export function preferredOnly(resources: readonly DiscoveredResource[]): readonly DiscoveredResource[] {
   return [...nextKinds(new Map(), resources, new Set()).values()];
 }

@@ -34,13 +34,13 @@ export function mayBeEndpoint(pod: Pod, family: IpFamily, include: { readonly te
   return include.terminating || !pod.metadata.deletionTimestamp;
 }
 
-/** The DNS name of the pod in a headless Service, if the pod has one. */
+/** Returns the DNS name of the pod in a headless Service, if the pod has one. */
 export function hostnameIn(service: Service, pod: Pod): string | undefined {
   const { hostname, subdomain } = pod.spec ?? {};
   return hostname && subdomain === service.metadata.name ? hostname : undefined;
 }
 
-/** The ports of the Service on this pod. Undefined if the Service has ports and the pod has none of them. */
+/** Returns the ports of the Service on this pod, or undefined if the Service has ports and the pod has none of them. */
 export function portsOf(service: Service, pod: Pod): EndpointPort[] | undefined {
   const wanted = service.spec?.ports ?? [];
   const ports = wanted.flatMap((each) => {

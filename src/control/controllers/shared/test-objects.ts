@@ -59,7 +59,7 @@ export function testService(spec: Partial<ServiceSpec> = {}): Service {
   };
 }
 
-/** An informer whose objects the test sets. It has one index, by namespace. */
+/** Returns an informer whose objects the test sets. It has one index, by namespace. */
 export function testInformer<T extends KubeObject>() {
   const objects = new Map<string, T>();
   const handlers: ((change: InformerChange<T>) => void)[] = [];

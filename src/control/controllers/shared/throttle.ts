@@ -7,7 +7,7 @@ import type { Clock } from "#lib/base/index.ts";
 
 /** A controller that only counts pods runs at most every 50 ms for 1,000 pods, and every 500 ms for 10,000 pods. */
 export const podsPerMsCounted = 20;
-/** For controllers that write lists of pods, which are sent to all watchers: a run for 1,000 pods every 200 ms. */
+/** Controllers that write lists of pods, which are sent to all watchers, run every 200 ms for 1,000 pods. */
 export const podsPerMsListed = 5;
 /** Smaller sets have no limit. */
 const podsMin = 200;
@@ -22,7 +22,7 @@ export class Throttle {
     this.#podsPerMs = podsPerMs;
   }
 
-  /** Time until the next run is due. */
+  /** Returns the time until the next run is due. */
   waitMs(key: string): number {
     return Math.max(0, (this.#dueMs.get(key) ?? 0) - this.#clock.monotonicMs());
   }

@@ -17,7 +17,10 @@ export async function unlessChanged<T>(write: Promise<T>): Promise<T | undefined
   }
 }
 
-/** Writes a status that has changed, and resolves with the object as it then is. Undefined when nothing was written. */
+/**
+ * Writes a status that has changed, and resolves with the object as it then is. Returns undefined when nothing was
+ * written.
+ */
 export async function writeStatus<T extends KubeObject & { readonly status?: unknown }>(
   client: Client,
   resource: ResourceReference<T>,
@@ -28,7 +31,7 @@ export async function writeStatus<T extends KubeObject & { readonly status?: unk
   return unlessChanged(client.update(resource, { ...object, status }, { subresource: "status" }));
 }
 
-/** Deletes this very object, not another one of the same name. Undefined when it is gone already. */
+/** Deletes this very object, not another one of the same name. Returns undefined when it is gone already. */
 export function deleteObject<T extends KubeObject>(
   client: Client,
   resource: ResourceReference<T>,

@@ -26,7 +26,10 @@ export class ClaimWriter {
     this.#claims = of.informers.informer(claimResource);
   }
 
-  /** Creates the claims that the pod lacks. False while a claim of an earlier pod of the same name is being deleted. */
+  /**
+   * Creates the claims that the pod lacks. Returns false while a claim of an earlier pod of the same name is being
+   * deleted.
+   */
   async create(statefulSet: StatefulSet, pod: Pod): Promise<boolean> {
     for (const claim of claimsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
       const present = this.#claims.get(keyOf(claim));

@@ -57,7 +57,7 @@ export function identityLabels(name: string, ordinal: number): Record<string, st
   return { [podNameLabel]: name, [podIndexLabel]: String(ordinal) };
 }
 
-/** Claims by the name of their volume. */
+/** Returns the claims by the name of their volume. */
 export function claimsOf(statefulSet: StatefulSet, ordinal: number): ReadonlyMap<string, PersistentVolumeClaim> {
   const { metadata, spec } = statefulSet;
   const claims = (spec?.volumeClaimTemplates ?? []).map((template): [string, PersistentVolumeClaim] => {
@@ -81,9 +81,10 @@ export function claimsOf(statefulSet: StatefulSet, ordinal: number): ReadonlyMap
 }
 
 /**
- * The owner references that decide with which object a claim is deleted (KEP-1847): with the StatefulSet for
- * `whenDeleted: Delete`, and with its pod for `whenScaled: Delete` if the pod is surplus. Undefined if the references
- * are right already. References to other objects stay, and a claim that another object controls is left to that one.
+ * Returns the owner references that decide with which object a claim is deleted (KEP-1847): with the StatefulSet for
+ * `whenDeleted: Delete`, and with its pod for `whenScaled: Delete` if the pod is surplus. Returns undefined if the
+ * references are right already. References to other objects stay, and a claim that another object controls is left to
+ * that one.
  */
 export function ownersOfClaim(
   statefulSet: StatefulSet,

@@ -14,11 +14,11 @@ import { newMember, ordinalOf, replicasOf, startOf } from "./members.ts";
 
 export interface StatefulSetFacts {
   readonly statefulSet: StatefulSet;
-  /** Pods that the StatefulSet controls, terminating ones included. */
+  /** `pods` holds the pods that the StatefulSet controls, terminating ones included. */
   readonly pods: readonly Pod[];
   /** Pods below the partition have this revision. */
   readonly current: ControllerRevision;
-  /** The revision of the current template. */
+  /** `update` is the revision of the current template. */
   readonly update: ControllerRevision;
   readonly nowMs: number;
 }
@@ -27,7 +27,7 @@ export interface StatefulSetPlan {
   readonly create: readonly Pod[];
   readonly remove: readonly Pod[];
   readonly status: StatefulSetStatus;
-  /** Time until a ready pod becomes available, which no event announces. */
+  /** `requeueAfterMs` is the time until a ready pod becomes available, which no event announces. */
   readonly requeueAfterMs?: number;
 }
 
@@ -57,7 +57,7 @@ function planPods(facts: StatefulSetFacts): PodsPlan {
   const remove: Pod[] = [];
   for (const [ordinal, pod] of wanted) {
     if (!pod) create.push(newMember(statefulSet, revisionFor(facts, ordinal), ordinal));
-    // Also a pod that has succeeded: the pods of a StatefulSet run for ever.
+    // Even a pod that has succeeded is replaced: the pods of a StatefulSet run for ever.
     else if (isPodTerminal(pod) && !isTerminating(pod)) remove.push(pod);
     else if (isAvailable(facts, pod)) continue;
     if (isOrdered) return { create, remove };
@@ -68,15 +68,15 @@ function planPods(facts: StatefulSetFacts): PodsPlan {
 }
 
 /**
- * The pod with the highest ordinal, if it can be deleted now. While that pod and another one are both unavailable, the
- * application may be damaged, and scaling waits.
+ * Returns the pod with the highest ordinal, if it can be deleted now. While that pod and another one are both
+ * unavailable, the application may be damaged, and scaling waits.
  */
 function nextSurplus(facts: StatefulSetFacts, [highest, ...others]: readonly Pod[]): readonly Pod[] {
   if (!highest || isTerminating(highest)) return [];
   return isAvailable(facts, highest) || others.every((pod) => isAvailable(facts, pod)) ? [highest] : [];
 }
 
-/** Wanted pods from the lowest ordinal, and surplus pods from the highest. */
+/** Returns wanted pods from the lowest ordinal, and surplus pods from the highest. */
 function byOrdinal({ statefulSet, pods }: StatefulSetFacts) {
   const start = startOf(statefulSet);
   const wanted = new Map<number, Pod | undefined>();
@@ -101,8 +101,8 @@ function partitionOf({ spec }: StatefulSet): number {
 }
 
 /**
- * Pods of other revisions that can be deleted now, from the highest ordinal. Pods that are not available do not count
- * for `maxUnavailable`.
+ * Returns the pods of other revisions that can be deleted now, from the highest ordinal. Pods that are not available do
+ * not count for `maxUnavailable`.
  */
 function planUpdate(facts: StatefulSetFacts, members: readonly (Pod | undefined)[]): readonly Pod[] {
   const { statefulSet, update } = facts;

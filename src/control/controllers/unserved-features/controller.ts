@@ -17,7 +17,7 @@ export const unservedFeaturesController: ControllerDescriptor = {
     const features = unservedFeatures
       .filter(({ part }) => disabledParts !== undefined && (part === undefined || disabledParts.has(part)))
       .map((feature) => ({ feature, objects: informers.informer(feature.resource) }));
-    /** By the key of the queue, which is `<index of the feature> <key of the object>`. */
+    /** The map is indexed by the key of the queue, which is `<index of the feature> <key of the object>`. */
     const reported = new Map<string, { readonly uid: string | undefined; readonly atMs: number }>();
     return {
       watches: features.map(({ feature, objects }, index) =>

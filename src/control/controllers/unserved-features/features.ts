@@ -6,7 +6,10 @@ import type { Pod, SecurityContext } from "#api/types/core.v1.ts";
 
 export interface UnservedFeature {
   readonly resource: ResourceReference<KubeObject>;
-  /** The part that gives the feature unless `--disable` names it. It is absent if kubun does not have the feature. */
+  /**
+   * `part` is the part that gives the feature unless `--disable` names it. It is absent if kubun does not have the
+   * feature.
+   */
   readonly part: string | undefined;
   /** Returns whether the object asks for the feature, and no other program has taken care of it. */
   isWaiting(object: KubeObject): boolean;

@@ -4,7 +4,7 @@ import type { ValidatingAdmissionPolicySpec } from "#api/types/admissionregistra
 
 const kindsMax = 10;
 
-/** The kinds that the rules of the policy name. Rules with `*` name no kind whose type could be checked. */
+/** Returns the kinds that the rules of the policy name. Rules with `*` name no kind whose type could be checked. */
 export function namedResources<Served extends KindName & { readonly plural: string }>(
   { matchConstraints }: ValidatingAdmissionPolicySpec,
   served: readonly Served[],

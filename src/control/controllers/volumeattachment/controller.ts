@@ -89,7 +89,7 @@ function informersOf(informers: InformerSet) {
   };
 }
 
-/** A pod, with the PersistentVolume by which it uses the volume. */
+/** A VolumeUser is a pod, with the PersistentVolume by which it uses the volume. */
 interface VolumeUser {
   readonly pod: Pod;
   readonly volume: PersistentVolume;

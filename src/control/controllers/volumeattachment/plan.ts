@@ -8,9 +8,9 @@ import { isPodTerminal } from "../shared/pods.ts";
 export const unmountTimeoutMs = 6 * 60_000;
 
 export interface AttachmentFacts {
-  /** Nodes whose pods need the volume, in the order in which they get it. */
+  /** `wanted` holds the nodes whose pods need the volume, in the order in which they get it. */
   readonly wanted: readonly string[];
-  /** Nodes with a VolumeAttachment, including those whose attachment is being deleted. */
+  /** `present` holds the nodes with a VolumeAttachment, including those whose attachment is being deleted. */
   readonly present: readonly string[];
   readonly isExclusive: boolean;
 }
@@ -52,7 +52,7 @@ export interface DetachFacts {
   readonly node: Node | undefined;
   /** The name is the one in `volumesInUse`. */
   readonly volume: string;
-  /** Time since the last pod of the node stopped needing the volume. */
+  /** `unwantedForMs` is the time since the last pod of the node stopped needing the volume. */
   readonly unwantedForMs: number;
 }
 

@@ -173,7 +173,7 @@ function setUpSnapshots(
     const content = contents.get(name);
     const isNew = snapshot.spec.source.persistentVolumeClaimName && !snapshot.status?.boundVolumeSnapshotContentName;
     if (!content && isNew) return take(snapshot);
-    // One message for both cases, so that it tells nothing about the snapshots of other tenants.
+    // Both cases have the same message, so that it tells nothing about the snapshots of other tenants.
     if (!content || !isContentOf(content, snapshot)) {
       throw new SnapshotProblem(`there is no VolumeSnapshotContent ${JSON.stringify(name)} for this snapshot`);
     }

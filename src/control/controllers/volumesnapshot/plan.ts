@@ -24,7 +24,7 @@ export const finalizers = {
 export const beingDeletedAnnotation = `${prefix}/volumesnapshot-being-deleted`;
 export const defaultClassAnnotation = `${prefix}/is-default-class`;
 
-/** What the user must change or wait for. It is shown in the status of the snapshot. */
+/** A SnapshotProblem says what the user must change or wait for. It is shown in the status of the snapshot. */
 export class SnapshotProblem extends Error {
   override readonly name = "SnapshotProblem";
 }
@@ -38,7 +38,7 @@ export function isContentOf({ spec }: VolumeSnapshotContent, { metadata }: Volum
   return namespace === metadata.namespace && name === metadata.name && (!uid || uid === metadata.uid);
 }
 
-/** The name of the snapshot from which the claim is still to get its data. */
+/** Returns the name of the snapshot from which the claim is still to get its data. */
 export function restoredSnapshotOf({ spec, status }: PersistentVolumeClaim): string | undefined {
   const { apiGroup, kind, name } = spec?.dataSource ?? {};
   return status?.phase === "Pending" && apiGroup === snapshotGroup && kind === "VolumeSnapshot" ? name : undefined;

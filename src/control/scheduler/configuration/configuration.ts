@@ -122,7 +122,7 @@ function parseProfile(problems: Problems, value: unknown, path: string, percenta
   return profile;
 }
 
-/** Extension points, and whether plugins filter or score there. */
+/** `points` lists the extension points, and whether plugins filter or score there. */
 const points: Readonly<Record<string, readonly ("filter" | "score")[]>> = {
   multiPoint: ["filter", "score"],
   preEnqueue: ["filter"],
@@ -271,7 +271,7 @@ class Problems {
     if (this.#lines.length > 0) throw new SchedulerConfigurationError(this.#lines.join("\n"));
   }
 
-  /** A map that may have only the `known` keys; empty if it is absent. */
+  /** Reads a map that may have only the `known` keys. The result is empty if the map is absent. */
   fields(value: unknown, path: string, known: readonly string[]): Fields {
     if (value === undefined || value === null) return {};
     if (typeof value !== "object" || Array.isArray(value)) {

@@ -24,21 +24,21 @@ export interface ScoringStrategy {
 
 export interface Profile {
   readonly schedulerName: string;
-  /** The search ends when this percentage of the nodes fits. Absent, 0 or 100: all nodes are searched. */
+  /** The search ends when this percentage of the nodes fits. If it is absent, 0 or 100, all nodes are searched. */
   readonly percentageOfNodesToScore?: number;
-  /** Plugins that may refuse a node or a pod. */
+  /** `filters` holds the plugins that may refuse a node or a pod. */
   readonly filters: ReadonlySet<PluginName>;
-  /** Plugins that score, with their weights. */
+  /** `weights` holds the plugins that score, with their weights. */
   readonly weights: ReadonlyMap<PluginName, number>;
   readonly volumeBinding: { readonly shape: readonly ShapePoint[] };
   readonly nodeResourcesFit: {
     readonly ignoredResources: readonly string[];
-    /** Names of resources up to the slash. */
+    /** `ignoredResourceGroups` holds the names of resources up to the slash. */
     readonly ignoredResourceGroups: readonly string[];
     readonly scoringStrategy: ScoringStrategy;
   };
   readonly nodeResourcesBalancedAllocation: { readonly resources: readonly WeightedResource[] };
-  /** Is added to the affinity of all pods. */
+  /** `addedAffinity` is added to the affinity of all pods. */
   readonly nodeAffinity: { readonly addedAffinity?: NodeAffinity };
   readonly interPodAffinity: {
     readonly hardPodAffinityWeight: number;

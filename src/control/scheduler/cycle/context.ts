@@ -24,7 +24,7 @@ export interface SchedulerContext {
   readonly devices: DeviceBinder;
   readonly reporter: StatusReporter;
   readonly counts: SchedulerCounts;
-  /** The pod as the API shows it now; undefined if it is gone. */
+  /** Returns the pod as the API shows it now, or undefined if it is gone. */
   readonly currentPod: (pod: PodInfo) => Pod | undefined;
   /** Wakes the pods that may fit after these events. */
   readonly onEvents: (events: readonly ClusterEvent[]) => void;
@@ -37,7 +37,6 @@ export interface SchedulerCounts {
   errors: number;
 }
 
-/** Names a pod for log records. */
 export function podName({ metadata: { namespace, name } }: Pod): string {
   return `${namespace}/${name}`;
 }

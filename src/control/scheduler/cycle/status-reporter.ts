@@ -8,12 +8,15 @@ export interface RefusalReport {
   readonly type: "unschedulable" | "gated";
   readonly message: string;
   readonly scheduler: string;
-  /** The node that the pod is nominated for from now on; empty for none, undefined if that does not change. */
+  /**
+   * `nominatedNodeName` is the node that the pod is nominated for from now on. It is empty for none, and undefined if
+   * the nomination does not change.
+   */
   readonly nominatedNodeName: string | undefined;
 }
 
 interface PendingReport {
-  /** The report to write after the current one. */
+  /** `next` is the report to write after the current one. */
   next: { readonly pod: Pod; readonly report: RefusalReport } | undefined;
   done: Promise<void>;
 }
@@ -25,7 +28,7 @@ export class StatusReporter {
   /** The key is the UID of the pod. */
   readonly #pending = new Map<string, PendingReport>();
 
-  /** `schedulers`: names that Events are reported by. */
+  /** `schedulers` holds the names that Events are reported by. */
   constructor(options: { readonly client: Client; readonly world: World; readonly schedulers: readonly string[] }) {
     const { client, world, schedulers } = options;
     this.#client = client;
@@ -96,7 +99,7 @@ export class StatusReporter {
     for (const recorder of this.#recorders.values()) recorder.stop();
   }
 
-  /** One write after the other, because an older report must not overwrite a newer one. */
+  /** One write follows the other, because an older report must not overwrite a newer one. */
   async #writeReports(uid: string, pending: PendingReport): Promise<void> {
     for (let current = pending.next; current; current = pending.next) {
       pending.next = undefined;

@@ -6,14 +6,14 @@ import type { Preemption } from "../preemption/preemption.ts";
 export type Decision = { readonly type: "bind"; readonly nodeName: string } | RefusedPod;
 
 export interface RefusedPod {
-  /** `gated`: held back before any node was looked at. */
+  /** A `gated` pod was held back before any node was looked at. */
   readonly type: "unschedulable" | "gated";
   readonly message: string;
-  /** Plugins that refused the pod or nodes. Their events are worth another try. */
+  /** `refusedBy` holds the plugins that refused the pod or nodes. Their events are worth another try. */
   readonly refusedBy: ReadonlySet<PluginName>;
-  /** Pods that can be removed to make room. */
+  /** `preemption` holds the pods that can be removed to make room. */
   readonly preemption?: Preemption;
-  /** An unused claim of the pod whose devices are out of reach, and which should get others. */
+  /** `idleClaim` is an unused claim of the pod whose devices are out of reach, and which should get others. */
   readonly idleClaim?: ResourceClaim;
 }
 

@@ -4,7 +4,10 @@ export const noNodes = "no nodes available to schedule pods";
 export const notHelpful = "Preemption is not helpful for scheduling";
 export const noVictims = "No preemption victims found for incoming pod";
 
-/** `0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable.`, sorted as text. */
+/**
+ * Returns a text such as `0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable.`, with the reasons
+ * sorted as text.
+ */
 export function unavailable(nodes: number, reasons: ReadonlyMap<string, number>): string {
   const counted = [...reasons].map(([reason, count]) => `${count} ${reason}`).sort();
   return `0/${nodes} nodes are available:${counted.length > 0 ? ` ${counted.join(", ")}.` : ""}`;
@@ -19,7 +22,7 @@ export function preemptionFailed(why: string): string {
   return `preemption: ${why}`;
 }
 
-/** `notes`: what plugins have tried for the pod since. */
+/** `notes` say what plugins have tried for the pod since. */
 export function withNotes(message: string, notes: readonly string[]): string {
   return notes.length > 0 ? `${message} ${notes.join(", ")}` : message;
 }

@@ -3,7 +3,7 @@
  * can be repeated. Pure.
  */
 
-/** The index, in order of name, of the node to take. */
+/** Returns the index, in order of name, of the node to take. */
 export function pickEqual(count: number, seed: number): number {
   return seed % count;
 }

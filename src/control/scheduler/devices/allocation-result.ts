@@ -61,7 +61,7 @@ function configuration({ spec }: ResourceClaim, picked: readonly PickedDevice[])
   return [...ofClasses, ...ofClaim];
 }
 
-/** The nodes that can reach all of the devices. Undefined stands for all nodes. */
+/** Returns the nodes that can reach all of the devices. Undefined stands for all nodes. */
 function selectorOf(places: readonly DeviceLocation[]): NodeSelector | undefined {
   const local = places.find(({ nodeName }) => nodeName);
   if (local) {

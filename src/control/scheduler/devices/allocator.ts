@@ -20,7 +20,6 @@ import type { Pool, PoolAtNode, PooledDevice } from "./pools.ts";
 import { select } from "./selectors.ts";
 import type { PickedDevice, RequestOption } from "./picked-device.ts";
 
-/** The devices that exist, and their use. */
 export interface DeviceFacts {
   readonly poolsAt: (node: Node) => readonly PoolAtNode[];
   readonly deviceClass: (name: string) => DeviceClass | undefined;
@@ -30,15 +29,15 @@ export interface DeviceFacts {
 export interface DeviceUsage {
   /** One claim has the whole device. */
   readonly isTaken: boolean;
-  /** The shares that claims have of the device. */
+  /** `shares` holds the shares that claims have of the device. */
   readonly shares: readonly Consumption[];
 }
 
 export const nothingFound = "cannot allocate all claims";
 
-/** Upstream's limit for the devices of a claim. */
+/** `resultsMax` is upstream's limit for the devices of a claim. */
 const resultsMax = 32;
-/** Limits the search. To prove that constraints cannot be satisfied may take exponential time. */
+/** The limit bounds the search. To prove that constraints cannot be satisfied may take exponential time. */
 const stepsMax = 50_000;
 
 /** Ends the search: the claims cannot be allocated on this node whatever devices are free. */
@@ -73,7 +72,7 @@ export function allocate(
 
 const isShared = ({ device }: PooledDevice): boolean => device.allowMultipleAllocations ?? false;
 
-/** The options of each request, in order of preference. */
+/** Returns the options of each request, in order of preference. */
 function optionsOf(
   { metadata: { namespace, name }, spec }: ResourceClaim,
   pools: readonly PoolAtNode[],

@@ -42,7 +42,7 @@ export function parseConsumption(amounts: Readonly<Record<string, string>> = {})
   return new Map(Object.entries(amounts).map(([name, text]) => [name, parseQuantity(text)]));
 }
 
-/** The requested amount, rounded up to one that the policy permits. */
+/** Returns the requested amount, rounded up to one that the policy permits. */
 function amountOf({ value, requestPolicy: policy }: DeviceCapacity, asked: string | undefined): Quantity {
   if (asked === undefined) return parseQuantity(policy?.default ?? value);
   const amount = parseQuantity(asked);

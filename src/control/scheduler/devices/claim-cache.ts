@@ -25,7 +25,7 @@ export class ClaimCache {
   readonly #stored = new Map<string, ResourceClaim>();
   /** The outer key is that of the claim, and the inner key is the UID of the pod. */
   readonly #pending = new Map<string, Map<string, PendingAllocation>>();
-  /** Stored claims with their pending allocations. */
+  /** `#claims` holds stored claims with their pending allocations. */
   readonly #claims = new Map<string, ResourceClaim>();
   readonly #users = new Map<string, readonly DeviceUser[]>();
   readonly #onUsageChange: (device: string) => void;
@@ -55,12 +55,12 @@ export class ClaimCache {
     this.#update(key);
   }
 
-  /** The claim with its pending allocations. */
+  /** Returns the claim with its pending allocations. */
   claim(key: string): ResourceClaim | undefined {
     return this.#claims.get(key);
   }
 
-  /** The claim as the API has it. */
+  /** Returns the claim as the API has it. */
   stored(key: string): ResourceClaim | undefined {
     return this.#stored.get(key);
   }
@@ -77,7 +77,7 @@ export class ClaimCache {
     return this.#pending.get(key)?.get(uid)?.allocation;
   }
 
-  /** To be called when the allocation is written, or will not be. */
+  /** Call it when the allocation is written, or will not be. */
   removePending(uid: string, key: string): void {
     const pending = this.#pending.get(key);
     if (!pending?.delete(uid)) return;

@@ -5,13 +5,13 @@ import type { AllocationResult, DeviceRequest, ResourceClaim } from "#api/types/
 import { allocate, type DeviceFacts } from "./allocator.ts";
 import type { DeviceChanges } from "./pools.ts";
 
-/** Upstream's limit for the pods of a claim. */
+/** `consumersMax` is upstream's limit for the pods of a claim. */
 const consumersMax = 256;
 
 export interface DeviceLister extends DeviceFacts {
   /** Finds a claim by `namespace/name`, with its pending allocation. */
   readonly resourceClaim: (key: string) => ResourceClaim | undefined;
-  /** Changes of devices, their users and classes. */
+  /** Returns the changes of devices, their users and classes. */
   readonly changesSince: (mark: number) => DeviceChanges;
 }
 

@@ -2,7 +2,10 @@
 import type { DeviceAttribute, DeviceConstraint } from "#api/types/resource.v1.ts";
 import type { PooledDevice } from "./pools.ts";
 
-/** A device, with the names of its request: `request`, and `request/alternative` for an alternative. */
+/**
+ * A ConstrainedDevice is a device, with the names of its request: `request`, and `request/alternative` for an
+ * alternative.
+ */
 export interface ConstrainedDevice {
   readonly names: readonly string[];
   readonly device: PooledDevice;
@@ -27,7 +30,9 @@ export function isAllowed(
   return theirs.reduce((common, each) => common.intersection(each), own).size > 0;
 }
 
-/** Values of an attribute with their types. A driver may leave its own domain out of the attribute's name. */
+/**
+ * Returns the values of an attribute with their types. A driver may leave its own domain out of the attribute's name.
+ */
 function attributeValues({ driver, device }: PooledDevice, name: string): ReadonlySet<string> {
   const { attributes = {} } = device;
   const attribute =

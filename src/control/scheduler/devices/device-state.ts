@@ -9,7 +9,7 @@ import { Pools } from "./pools.ts";
 export interface DeviceHandlers {
   /** Devices, classes or allocations have changed, so that more pods may fit. */
   readonly onDevices: () => void;
-  /** Is called with `namespace/name` when a claim was added, or its status has changed. */
+  /** The callback is called with `namespace/name` when a claim was added, or its status has changed. */
   readonly onClaim: (key: string) => void;
 }
 
@@ -63,7 +63,7 @@ export class DeviceState {
   }
 }
 
-/** The slice as if its driver had published the taints of the rules. */
+/** Returns the slice as if its driver had published the taints of the rules. */
 function withTaintsOfRules(slice: ResourceSlice, rules: readonly DeviceTaintRule[]): ResourceSlice {
   const { driver, pool, devices } = slice.spec;
   if (rules.length === 0 || !devices) return slice;

@@ -10,11 +10,11 @@ export interface PickedDevice {
   readonly consumption: Consumption;
 }
 
-/** A request, or one of its alternatives, prepared for one node. */
+/** A RequestOption is a request, or one of its alternatives, prepared for one node. */
 export interface RequestOption {
-  /** `request`, or `request/alternative`; the name in the result. */
+  /** `name` is the name in the result: `request`, or `request/alternative`. */
   readonly name: string;
-  /** Names by which constraints and configurations may refer to it. */
+  /** `names` holds the names by which constraints and configurations may refer to it. */
   readonly names: readonly string[];
   readonly ask: ExactDeviceRequest;
   readonly deviceClass: DeviceClass;

@@ -6,7 +6,7 @@ import { nodeTestFromSelector, parseQuantity, type NodeTest } from "#api/index.t
 import type { Node, NodeSelector } from "#api/types/core.v1.ts";
 import type { Counter, Device, ResourceSlice } from "#api/types/resource.v1.ts";
 
-/** Values of counters by `set/name`, in billionths. */
+/** `Amounts` holds the values of counters by `set/name`, in billionths. */
 export type Amounts = ReadonlyMap<string, bigint>;
 
 export interface PooledDevice {
@@ -16,20 +16,20 @@ export interface PooledDevice {
   readonly pool: Pool;
   readonly device: Device;
   readonly location: DeviceLocation;
-  /** Position within the pool. */
+  /** `index` is the position within the pool. */
   readonly index: number;
   /** `consumes` holds what the device uses of the pool's counters. */
   readonly consumes: Amounts;
 }
 
-/** The nodes that can reach a device; no node if all fields are absent. */
+/** A DeviceLocation names the nodes that can reach a device, and no node if all fields are absent. */
 export interface DeviceLocation {
   readonly nodeName?: string;
   readonly nodeSelector?: NodeSelector;
   readonly allNodes?: boolean;
 }
 
-/** The devices of a pool that one node can reach. */
+/** A PoolAtNode holds the devices of a pool that one node can reach. */
 export interface PoolAtNode {
   readonly pool: Pool;
   readonly devices: readonly PooledDevice[];
@@ -46,7 +46,7 @@ export class Pool {
   readonly isRemote: boolean;
   /** Slices are missing and the pool has counters, so any node may still get devices that use them. */
   readonly isIncomplete: boolean;
-  /** Devices that only one node can reach, by name of the node. */
+  /** `#local` holds devices that only one node can reach, by name of the node. */
   readonly #local = new Map<string, PooledDevice[]>();
   readonly #shared: { readonly device: PooledDevice; readonly isReachable: NodeTest }[] = [];
 
@@ -64,7 +64,7 @@ export class Pool {
     for (const device of this.devices) this.#locate(device);
   }
 
-  /** Nodes with devices that no other node can reach. */
+  /** Returns the nodes with devices that no other node can reach. */
   get nodeNames(): Iterable<string> {
     return this.#local.keys();
   }
@@ -124,12 +124,12 @@ const none: ReadonlySet<string> = new Set();
 const changesMax = 10_000;
 
 export interface DeviceChanges {
-  /** Nodes whose devices or free devices may have changed. Undefined stands for all nodes. */
+  /** `names` holds the nodes whose devices or free devices may have changed. Undefined stands for all nodes. */
   readonly names: readonly string[] | undefined;
   readonly mark: number;
 }
 
-/** All pools, updated slice by slice. */
+/** `Pools` holds all pools, updated slice by slice. */
 export class Pools {
   readonly #slices = new Map<string, Map<string, ResourceSlice>>();
   readonly #pools = new Map<string, Pool>();
@@ -138,7 +138,8 @@ export class Pools {
   /** Pools to make again, because their slices have changed. */
   readonly #stale = new Set<string>();
   /**
-   * Names of nodes whose devices have changed, the latest last. `#forgotten` counts the changes dropped before them.
+   * `#changed` holds the names of nodes whose devices have changed, the latest last. `#forgotten` counts the changes
+   * dropped before them.
    */
   #changed: string[] = [];
   #forgotten = 0;
@@ -171,7 +172,7 @@ export class Pools {
       .sort((a, b) => Number(isRemote(a)) - Number(isRemote(b)));
   }
 
-  /** `mark`: the one that the previous call returned, or 0. */
+  /** `mark` is the one that the previous call returned, or 0. */
   changesSince(mark: number): DeviceChanges {
     this.#refresh();
     const names = mark < this.#forgotten ? undefined : this.#changed.slice(mark - this.#forgotten);

@@ -4,7 +4,7 @@ import { Budget, compile, deviceEnvironment, deviceValue, evaluate, type StructV
 import { Cache } from "#lib/cache/index.ts";
 import type { PooledDevice } from "./pools.ts";
 
-/** Limit for one evaluation: about 10 ms. */
+/** `stepsMax` is the limit for one evaluation: about 10 ms. */
 const stepsMax = 100_000;
 
 const programs = new Cache<string, ReturnType<typeof compile>>({

@@ -15,7 +15,7 @@ import { Pools } from "./pools.ts";
 
 export const testDriver = "gpu.example.com";
 
-/** A slice that is a complete pool, unless `spec` says otherwise. */
+/** Returns a slice that is a complete pool, unless `spec` says otherwise. */
 export function testSlice(
   name: string,
   devices: readonly Device[],
@@ -29,7 +29,7 @@ export function testClass(name: string, spec: DeviceClass["spec"] = {}): DeviceC
   return { metadata: { name }, spec };
 }
 
-/** A request for one device of the class `gpu`, unless `exactly` says otherwise. */
+/** Returns a request for one device of the class `gpu`, unless `exactly` says otherwise. */
 export function testRequest(name: string, exactly: Partial<ExactDeviceRequest> = {}): DeviceRequest {
   return { name, exactly: { deviceClassName: "gpu", allocationMode: "ExactCount", count: 1, ...exactly } };
 }

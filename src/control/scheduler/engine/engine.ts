@@ -26,7 +26,7 @@ import { tableCache } from "./table-cache.ts";
 
 /** An extended resource is rare if at most one in this many nodes has it. */
 const rarity = 4;
-/** The number of tables that are kept of each sort. */
+/** `tablesMax` is the number of tables that are kept of each sort. */
 const tablesMax = 256;
 
 const noFilters: readonly NamedFilter[] = [];
@@ -34,7 +34,7 @@ const noFilters: readonly NamedFilter[] = [];
 /** Statuses by slot that differ from those of the prepared filters, because pods are nominated for the node. */
 type NominatedStatuses = ReadonlyMap<number, number>;
 
-/** The only nodes that can fit, and the plugins that say so. */
+/** `NarrowedNodes` holds the only nodes that can fit, and the plugins that say so. */
 interface NarrowedNodes {
   readonly slots: readonly number[];
   readonly by: readonly PluginName[];
@@ -44,16 +44,18 @@ export class Engine {
   readonly #snapshot: Snapshot;
   readonly #index: ClusterIndex;
   readonly #active: readonly Plugin[];
-  /** The active plugins that have these functions. */
+  /** `#gating` and the following lists hold the active plugins that have these functions. */
   readonly #gating: readonly Plugin[];
   readonly #refusingAll: readonly Plugin[];
   readonly #narrowing: readonly Plugin[];
-  /** The active plugins by how the engine gets their answers (`Plugin.engine`). */
+  /**
+   * `#perNode` and the following lists hold the active plugins by how the engine gets their answers (`Plugin.engine`).
+   */
   readonly #perNode: readonly Plugin[];
   readonly #forVolumes: readonly Plugin[];
   readonly #forDevices: readonly Plugin[];
   readonly #others: readonly Plugin[];
-  /** Plugins whose answer about one node depends on that node only. */
+  /** `#nodeOnly` holds the plugins whose answer about one node depends on that node only. */
   readonly #nodeOnly: ReadonlySet<PluginName>;
   readonly #statuses = new FilterStatuses();
   readonly #rules: DomainRules;
@@ -83,7 +85,10 @@ export class Engine {
   #statusBySlot = new Int32Array(0);
   /** `#searchFrom` says where `#findEnough` begins. */
   #searchFrom = 0;
-  /** The latest refusal of each template. Until the cluster changes it holds for all pods of the template. */
+  /**
+   * `#refusals` holds the latest refusal of each template. Until the cluster changes it holds for all pods of the
+   * template.
+   */
   readonly #refusals = new WeakMap<PodTemplate, { readonly version: number; readonly refusal: Decision }>();
 
   constructor(snapshot: Snapshot, index: ClusterIndex) {
@@ -108,7 +113,7 @@ export class Engine {
     this.#context = { snapshot, index, statuses: this.#statuses, rules: this.#rules, portsTaken };
   }
 
-  /** `seed`: 32 random bits that choose among equal nodes. */
+  /** `seed` is 32 random bits that choose among equal nodes. */
   decide(pod: PodInfo, { seed }: { readonly seed: number }): Decision {
     for (const { name, gate } of this.#gating) {
       const message = gate?.(pod);
@@ -162,7 +167,7 @@ export class Engine {
     return this.#scorer.quickBest(pod, tables, seed);
   }
 
-  /** All feasible nodes with their scores, for extenders. */
+  /** Returns all feasible nodes with their scores, for extenders. */
   candidates(pod: PodInfo): readonly ScoredNode[] {
     const { slots } = this.#index;
     return this.#snapshot.cluster.withoutNomination(pod, () => {
@@ -201,7 +206,9 @@ export class Engine {
     return this.statusAt(pod, node) === passes;
   }
 
-  /** The status of one node: the pod must fit with the pods that are nominated for the node, and without them. */
+  /**
+   * Returns the status of one node: the pod must fit with the pods that are nominated for the node, and without them.
+   */
   statusAt(pod: PodInfo, node: NodeInfo): number {
     const { cluster } = this.#snapshot;
     const { priority } = pod.template;
@@ -211,7 +218,7 @@ export class Engine {
     return (hasNominated ? cluster.afterNominated(priority, node, ask) : passes) || ask();
   }
 
-  /** `few`: the only nodes that the caller will ask about, if it knows them. */
+  /** `few` holds the only nodes that the caller will ask about, if it knows them. */
   #prepare(pod: PodInfo, few?: readonly number[], isPinned = false): PreparedFilters {
     const { template } = pod;
     const snapshot = this.#snapshot;
@@ -255,7 +262,7 @@ export class Engine {
     });
   }
 
-  /** The nodes that a pod names, if it does. Most pods of a DaemonSet name one. */
+  /** Returns the nodes that a pod names, if it does. Most pods of a DaemonSet name one. */
   #narrowedNodes(pod: PodInfo): NarrowedNodes | undefined {
     const { cluster } = this.#snapshot;
     let names: ReadonlySet<string> | undefined;
@@ -292,7 +299,7 @@ export class Engine {
     return statuses.size > 0 ? statuses : undefined;
   }
 
-  /** The nodes that have the rarest extended resource that the pod requests. No other node can fit. */
+  /** Returns the nodes that have the rarest extended resource that the pod requests. No other node can fit. */
   #nodesWithRareResource({ template }: PodInfo): readonly number[] | undefined {
     const { cluster, profile } = this.#snapshot;
     if (template.extendedResources.length === 0 || !profile.filters.has("NodeResourcesFit")) return undefined;
@@ -396,14 +403,14 @@ export class Engine {
     return this.#preempt(filters.pod, refused, { ...options, statuses, filters, isAboutResources });
   }
 
-  /** An array by slot, filled with `noNode`. It is valid until the next call. */
+  /** Returns an array by slot, filled with `noNode`. It is valid until the next call. */
   #noStatuses(): Int32Array {
     const { capacity } = this.#index.slots;
     if (this.#statusBySlot.length < capacity) this.#statusBySlot = new Int32Array(capacity);
     return this.#statusBySlot.fill(noNode);
   }
 
-  /** The last resorts for a pod that fits on no node. */
+  /** Tries the last resorts for a pod that fits on no node. */
   #preempt(
     pod: PodInfo,
     refused: { readonly message: string; readonly refusedBy: ReadonlySet<PluginName> },

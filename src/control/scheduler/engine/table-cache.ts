@@ -5,7 +5,7 @@ export interface TableCacheOptions {
   readonly name: string;
   readonly tablesMax: number;
   readonly bytesPerNode: number;
-  /** The number of nodes that a new table has room for. */
+  /** Returns the number of nodes that a new table has room for. */
   readonly nodes: () => number;
 }
 

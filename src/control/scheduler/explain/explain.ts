@@ -14,7 +14,7 @@ export interface NodeExplanation {
   readonly node: string;
   /** `score` is absent if the pod does not fit. */
   readonly score?: number;
-  /** The reasons of all plugins, not only of the first that refuses. */
+  /** `failures` holds the reasons of all plugins, not only of the first that refuses. */
   readonly failures: readonly FilterFailure[];
 }
 
@@ -32,14 +32,14 @@ export interface PodExplanation {
   readonly nodes: readonly NodeExplanation[];
 }
 
-/** The node that the pod would get, or why it gets none. */
+/** A PlannedPod holds the node that the pod would get, or why it gets none. */
 export interface PlannedPod {
   readonly node?: string;
   /** The Event and the pod's condition have the same message. */
   readonly message?: string;
-  /** The message without the notes about preemption and claims. */
+  /** `reason` is the message without the notes about preemption and claims. */
   readonly reason?: string;
-  /** `namespace/name` of the pods that would be preempted, and their node. */
+  /** `preempts` holds the `namespace/name` of the pods that would be preempted, and their node. */
   readonly preempts?: readonly string[];
   readonly preemptsOn?: string;
 }
@@ -69,7 +69,7 @@ export function explainPod(pod: Pod, snapshot: Snapshot): PodExplanation {
 
 export interface PlannedPods {
   readonly pods: readonly Pod[];
-  /** Selector of their workload, for the default topology spread. */
+  /** The selector is that of their workload, for the default topology spread. */
   readonly selector?: Selector;
 }
 

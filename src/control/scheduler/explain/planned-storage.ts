@@ -38,7 +38,7 @@ export function withStorage(snapshot: Snapshot, { claims, volumes }: PlannedStor
 const unprovisioned: PersistentVolume = { metadata: { name: "to be made" }, spec: {} };
 const placeholders = new Map([[unprovisioned.metadata.name!, unprovisioned]]);
 
-/** The claim as it is after its volume was provisioned. */
+/** Returns the claim as it is after its volume was provisioned. */
 function withVolume(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   const annotations = { ...claim.metadata.annotations, [bindCompleted]: "yes" };
   const volumeName = claim.spec?.volumeName || unprovisioned.metadata.name!;

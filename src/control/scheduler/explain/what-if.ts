@@ -61,7 +61,7 @@ export class WhatIf {
     return decision.nodeName;
   }
 
-  /** Puts the pod on this node if it fits there. Much faster than `place` while nodes come and go. */
+  /** Puts the pod on this node if it fits there. It is much faster than `place` while nodes come and go. */
   placeOn(pod: Pod, name: string): boolean {
     const info = this.#infoOf(pod);
     const node = this.#cluster.node(name);

@@ -29,7 +29,7 @@ export type CallExtender = (url: string, body: unknown, timeoutMs: number) => Pr
 export interface ExtenderChoice {
   /** `nodeName` is undefined if the extenders left no node. */
   readonly nodeName: string | undefined;
-  /** Reasons for removed nodes, with the number of nodes. */
+  /** `reasons` holds the reasons for removed nodes, with the number of nodes. */
   readonly reasons: ReadonlyMap<string, number>;
 }
 
@@ -78,7 +78,7 @@ export class ExtenderClients {
     return { nodeName: best?.[0], reasons };
   }
 
-  /** The preemptions that remain, with their victims, after all extenders were asked. */
+  /** Returns the preemptions that remain, with their victims, after all extenders were asked. */
   async filterPreemptions(
     info: PodInfo,
     preemptions: readonly Preemption[],

@@ -27,7 +27,7 @@ const noCandidates = preemptionFailed("no candidate node for preemption");
 
 export class ExtenderCycle {
   readonly #context: Context;
-  /** UIDs of the pods that extenders are being asked about. */
+  /** `#pending` holds UIDs of the pods that extenders are being asked about. */
   readonly #pending = new Set<string>();
 
   constructor(context: Context) {
@@ -106,7 +106,7 @@ export class ExtenderCycle {
     }
   }
 
-  /** The pod as it is now, if it still needs a node. */
+  /** Returns the pod as it is now, if it still needs a node. */
   #stillPending(info: PodInfo): Pod | undefined {
     const { loop, engines, currentPod } = this.#context;
     const pod = currentPod(info);

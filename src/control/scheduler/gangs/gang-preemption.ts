@@ -17,7 +17,7 @@ export function preemptForGang(
     members,
     needed,
   }: {
-    /** Members without a node, in the order in which they are tried. */
+    /** `members` holds the members without a node, in the order in which they are tried. */
     readonly members: readonly PodInfo[];
     /** `needed` says how many of them must find a node. */
     readonly needed: number;
@@ -27,7 +27,7 @@ export function preemptForGang(
     readonly decide: (member: PodInfo) => Decision | undefined;
     /** Places the member with its volumes and devices; returns a function that undoes it. */
     readonly reserve: (member: PodInfo, nodeName: string) => () => void;
-    /** The victim, and the pods that have to leave together with it. */
+    /** Returns the victim, and the pods that have to leave together with it. */
     readonly disruptedWith: (victim: PodInfo) => readonly PodInfo[];
   },
 ): ReadonlyMap<string, Preemption> | undefined {

@@ -6,13 +6,13 @@ import type { PluginName } from "../configuration/profile.ts";
 export interface PodGroupLister {
   /** The key is `namespace/name`. */
   readonly group: (key: string) => PodGroup | undefined;
-  /** Pods that name the group and are not terminating. */
+  /** Returns the pods that name the group and are not terminating. */
   readonly members: (key: string) => readonly Pod[];
   /** Returns whether the pod has a node, assumed pods included. */
   readonly isPlaced: (pod: Pod) => boolean;
 }
 
-/** A gang that has fewer placed pods than it needs. */
+/** A Gang is a group that has fewer placed pods than it needs. */
 export interface Gang {
   readonly minCount: number;
   readonly placed: number;
@@ -24,13 +24,13 @@ export const gangRefusal: ReadonlySet<PluginName> = new Set(["GangScheduling"]);
 /** Members get this message if they had a node until others of the gang found none. */
 export const tooFewPlaced = "waiting for minCount pods from a gang to be scheduled";
 
-/** `namespace/name` of the group that a pod belongs to. */
+/** Returns the `namespace/name` of the group that a pod belongs to. */
 export function groupKey({ metadata, spec }: Pod): string | undefined {
   const name = spec?.schedulingGroup?.podGroupName;
   return name ? `${metadata.namespace}/${name}` : undefined;
 }
 
-/** Keys of the groups that a pod counts for; terminating pods count for none. */
+/** Returns the keys of the groups that a pod counts for; terminating pods count for none. */
 export function membershipOf(pod: Pod): readonly string[] {
   const key = pod.metadata.deletionTimestamp ? undefined : groupKey(pod);
   return key === undefined ? [] : [key];

@@ -15,19 +15,19 @@ import type { PodInfo } from "../state/pod-template.ts";
 import { refusalsBy, type Refusal } from "./filters.ts";
 import { preempt } from "./preempt.ts";
 
-/** A `Decision` with what led to it. */
+/** A SchedulingPlan is a `Decision` with what led to it. */
 export type SchedulingPlan =
   | {
       readonly type: "bind";
       readonly nodeName: string;
-      /** Feasible nodes with their scores, in order of name. */
+      /** `candidates` holds feasible nodes with their scores, in order of name. */
       readonly candidates: readonly ScoredNode[];
       readonly refusals: readonly Refusal[];
     }
   | {
       readonly type: "unschedulable";
       readonly message: string;
-      /** The message without the notes about preemption and claims. */
+      /** `reason` is the message without the notes about preemption and claims. */
       readonly reason: string;
       readonly refusedBy: ReadonlySet<PluginName>;
       readonly refusals: readonly Refusal[];
@@ -37,7 +37,7 @@ export type SchedulingPlan =
   | { readonly type: "gated"; readonly message: string; readonly refusedBy: ReadonlySet<PluginName> };
 
 export interface PlanOptions {
-  /** 32 random bits that choose among equal nodes. */
+  /** `seed` is 32 random bits that choose among equal nodes. */
   readonly seed: number;
 }
 

@@ -15,7 +15,7 @@ import { refusalAt, type Refusal } from "./filters.ts";
 
 export interface PreemptOptions {
   readonly refusals: readonly Refusal[];
-  /** The node that the pod is nominated for. */
+  /** The pod is nominated for this node. */
   readonly nominated: NodeInfo | undefined;
   readonly seed: number;
 }
@@ -36,7 +36,7 @@ export function preempt(pod: PodInfo, snapshot: Snapshot, options: PreemptOption
   return leastHarm(candidates, seed) ?? preemptionFailed(unavailable(refusals.length, reasons));
 }
 
-/** One preemption for each node where it helps, the least harmful first. Extenders choose from them. */
+/** Returns one preemption for each node where it helps, the least harmful first. Extenders choose from them. */
 export function preemptionsFor(pod: PodInfo, snapshot: Snapshot): readonly Preemption[] {
   const { cluster } = snapshot;
   return cluster.withoutNomination(pod, () => {

@@ -4,7 +4,10 @@ import type { PodInfo } from "../state/pod-template.ts";
 import { termMatches, type PodTerm } from "../state/pod-terms.ts";
 import { scoreMax, type Filter, type Plugin, type Score, type Snapshot } from "./plugin.ts";
 
-/** Affinity and anti-affinity to other pods. The terms of placed pods count as well as those of the new pod. */
+/**
+ * The plugin checks affinity and anti-affinity to other pods. The terms of placed pods count as well as those of the
+ * new pod.
+ */
 export const interPodAffinity: Plugin = {
   name: "InterPodAffinity",
   events: ["nodeAdded", "nodeLabels", "assignedPodAdded", "assignedPodDeleted"],
@@ -18,7 +21,7 @@ function prepareFilter({ template }: PodInfo, { cluster, namespaceLabels }: Snap
   const { affinity, antiAffinity } = template.terms;
   const affinityCounts = new DomainSums();
   const antiAffinityCounts = new DomainSums();
-  /** Placed pods whose anti-affinity matches the new pod. */
+  /** The sums count placed pods whose anti-affinity matches the new pod. */
   const existingAntiAffinity = new DomainSums();
   for (const node of cluster.nodes) {
     for (const { template: other } of node.pods) {
@@ -93,7 +96,7 @@ class DomainSums {
     return value === undefined ? 0 : (this.#sums.get(`${topologyKey}=${value}`) ?? 0);
   }
 
-  /** Over all domains that the node is in. */
+  /** Sums over all domains that the node is in. */
   total({ labels }: NodeInfo): number {
     return Object.entries(labels).reduce((sum, [key, value]) => sum + (this.#sums.get(`${key}=${value}`) ?? 0), 0);
   }

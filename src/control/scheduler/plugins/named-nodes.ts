@@ -1,8 +1,8 @@
 import type { PodSpec } from "#api/types/core.v1.ts";
 
 /**
- * The nodes that required node affinity names, as the DaemonSet controller writes it for its pods. Undefined if it
- * names none; empty if its terms contradict each other.
+ * Returns the nodes that required node affinity names, as the DaemonSet controller writes it for its pods. Returns
+ * undefined if it names none, or empty if its terms contradict each other.
  */
 export function namedNodes(spec: PodSpec | undefined): ReadonlySet<string> | undefined {
   const terms = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;

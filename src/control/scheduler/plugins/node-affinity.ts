@@ -2,7 +2,10 @@ import { nodeTestFromSelector, nodeTestFromTerm, nodeTestFromPod } from "#api/in
 import { namedNodes } from "./named-nodes.ts";
 import { proportional, type Plugin } from "./plugin.ts";
 
-/** nodeSelector, required and preferred node affinity, and the affinity that the profile adds to all pods. */
+/**
+ * The plugin checks nodeSelector, required and preferred node affinity, and the affinity that the profile adds to all
+ * pods.
+ */
 export const nodeAffinity: Plugin = {
   name: "NodeAffinity",
   events: ["nodeAdded", "nodeLabels"],

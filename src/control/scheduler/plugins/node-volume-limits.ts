@@ -4,7 +4,10 @@ import type { PodInfo } from "../state/pod-template.ts";
 import type { StorageLister } from "../storage/claims.ts";
 import type { Plugin } from "./plugin.ts";
 
-/** Limits of nodes for the volumes of a CSI driver. A driver can also keep pods from nodes that lack it (KEP-5030). */
+/**
+ * The plugin checks the limits of nodes for the volumes of a CSI driver. A driver can also keep pods from nodes that
+ * lack it (KEP-5030).
+ */
 export const nodeVolumeLimits: Plugin = {
   name: "NodeVolumeLimits",
   events: ["nodeAdded", "assignedPodDeleted", "storage"],
@@ -87,7 +90,7 @@ function attachmentOf({ spec }: PersistentVolume): (Attachment & { readonly id: 
 
 interface NodeLimits {
   readonly limits: ReadonlyMap<string, number>;
-  /** In-tree plugins that the node has migrated to CSI drivers. */
+  /** `migrated` holds in-tree plugins that the node has migrated to CSI drivers. */
   readonly migrated: ReadonlySet<string>;
 }
 

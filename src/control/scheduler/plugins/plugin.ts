@@ -12,7 +12,7 @@ import type { NamespaceLabels } from "../state/pod-terms.ts";
 import type { StorageLister } from "../storage/claims.ts";
 import type { SpreadSelector } from "./spread-constraints.ts";
 
-/** Objects other than nodes and pods. */
+/** `Listers` holds objects other than nodes and pods. */
 export interface Listers {
   readonly namespaceLabels: NamespaceLabels;
   readonly spreadSelector: SpreadSelector;
@@ -23,19 +23,19 @@ export interface Listers {
 
 export interface Snapshot extends Listers {
   readonly cluster: ClusterState;
-  /** All plugins, in the order in which filters are asked. */
+  /** `plugins` holds all plugins, in the order in which filters are asked. */
   readonly plugins: readonly Plugin[];
   /** Says which plugins take part. */
   readonly profile: Profile;
 }
 
-/** Plugins that may refuse pods or nodes in this profile. */
+/** Returns the plugins that may refuse pods or nodes in this profile. */
 export function activePlugins({ plugins, profile }: Snapshot): readonly Plugin[] {
   return plugins.filter((each) => profile.filters.has(each.name));
 }
 
 export interface Plugin {
-  /** Upstream's name, where upstream has the plugin. Configuration and messages use it. */
+  /** `name` is upstream's name, where upstream has the plugin. Configuration and messages use it. */
   readonly name: PluginName;
   /** Events after which a pod that this plugin refused is tried again. */
   readonly events: readonly ClusterEventType[];
@@ -44,17 +44,19 @@ export interface Plugin {
    * if the pod fits there now.
    */
   readonly dependsOnNodeOnly?: boolean;
-  /** Weight of the score in the default profile; 1 if absent. */
+  /** `weight` is that of the score in the default profile. The default is 1. */
   readonly weight?: number;
   /** A reason why the pod is not tried at all. */
   readonly gate?: (pod: PodInfo) => string | undefined;
-  /** A reason why no node fits. */
+  /** Returns a reason why no node fits. */
   readonly refuseAll?: (pod: PodInfo, snapshot: Snapshot) => string | undefined;
-  /** Names of the only nodes that can fit, if the pod names them. */
+  /** Returns the names of the only nodes that can fit, if the pod names them. */
   readonly narrow?: (pod: PodInfo, snapshot: Snapshot) => ReadonlySet<string> | undefined;
-  /** Prepares a filter for one pod. `undefined`: every node fits. */
+  /** Prepares a filter for one pod. Returns undefined if every node fits. */
   readonly filter?: (pod: PodInfo, snapshot: Snapshot) => Filter | undefined;
-  /** Prepares scores of one pod for the nodes that passed all filters. `undefined`: all nodes score the same. */
+  /**
+   * Prepares scores of one pod for the nodes that passed all filters. Returns undefined if all nodes score the same.
+   */
   readonly score?: (pod: PodInfo, snapshot: Snapshot, feasible: readonly NodeInfo[]) => Score | undefined;
   /**
    * If `engine` is absent, the engine asks this plugin about each node for each pod, which is always right, but slow in
@@ -64,8 +66,8 @@ export interface Plugin {
 }
 
 /**
- * How the engine gets a plugin's answers faster than by asking for each pod and node. A function that is not named here
- * is asked. `test/scheduler` compares the engine with the plugins.
+ * An EngineSupport says how the engine gets a plugin's answers faster than by asking for each pod and node. A function
+ * that is not named here is asked. `test/scheduler` compares the engine with the plugins.
  */
 export interface EngineSupport {
   /**
@@ -76,11 +78,11 @@ export interface EngineSupport {
    * - `computed`: the engine has an implementation of its own.
    */
   readonly filter?: "perNode" | "volumes" | "devices" | "computed";
-  /** `volumes`: the engine asks for pods that have claims only. */
+  /** With `volumes`, the engine asks for pods that have claims only. */
   readonly score?: "volumes" | "computed";
 }
 
-/** Why the node does not fit; `undefined` if it does. */
+/** A Filter says why the node does not fit, or returns undefined if it does. */
 export type Filter = (node: NodeInfo) => FilterStatus | undefined;
 
 export interface FilterStatus {
@@ -90,7 +92,7 @@ export interface FilterStatus {
 }
 
 export interface Score {
-  /** A whole number. */
+  /** Returns a whole number. */
   readonly of: (node: NodeInfo) => number;
   /** Maps the raw scores of the feasible nodes to 0…100. If absent, they are in that range already. */
   readonly normalize?: (scores: readonly number[]) => readonly number[];

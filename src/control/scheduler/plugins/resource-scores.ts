@@ -9,10 +9,10 @@ const hundred = 100;
 /** Scores of a shape go from 0 to 10. */
 const shapeScoreMax = 10;
 
-/** Resources that a pod is scored by even if it does not ask for them. */
+/** `alwaysScored` holds resources that a pod is scored by even if it does not ask for them. */
 const alwaysScored: ReadonlySet<string> = new Set(["cpu", "memory", "ephemeral-storage"]);
 
-/** The average over the strategy's resources, by weight. */
+/** Returns the average over the strategy's resources, by weight. */
 export function allocationScore(strategy: ScoringStrategy, node: NodeInfo, { scored }: PodTemplate): number {
   const isRatio = strategy.type === "RequestedToCapacityRatio";
   let total = 0;
@@ -44,7 +44,7 @@ function scoreOf({ type, requestedToCapacityRatio }: ScoringStrategy, used: numb
   }
 }
 
-/** The line through the points, flat before the first and after the last. */
+/** Follows the line through the points, flat before the first and after the last. */
 export function onShape(shape: readonly ShapePoint[], utilization: number): number {
   const score = (point: ShapePoint) => (point.score * hundred) / shapeScoreMax;
   const next = shape.findIndex((each) => utilization <= each.utilization);
@@ -85,7 +85,7 @@ function balanceOf(
 
 function deviation(values: readonly number[]): number {
   if (values.length < 2) return 0;
-  // The same as below, but not to the last bit.
+  // The formula gives the same as below, but not to the last bit.
   if (values.length === 2) return Math.abs((values[0]! - values[1]!) / 2);
   const mean = values.reduce((sum, each) => sum + each, 0) / values.length;
   return Math.sqrt(values.reduce((sum, each) => sum + (each - mean) * (each - mean), 0) / values.length);

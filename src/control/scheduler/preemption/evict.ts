@@ -5,7 +5,7 @@ import type { Pod, PodCondition } from "#api/types/core.v1.ts";
 
 const { pods } = resourceReferences;
 
-/** The victim as the API will show it after `evict`. */
+/** Returns the victim as the API will show it after `evict`. */
 export function evicted(
   victim: Pod,
   { scheduler, nowMs }: { readonly scheduler: string; readonly nowMs: number },

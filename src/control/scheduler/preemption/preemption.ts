@@ -13,15 +13,15 @@ export interface Preemption {
   readonly nodeName: string;
   /** The hash of the node's name breaks ties. */
   readonly nodeHash: number;
-  /** The most important first. */
+  /** The most important victims come first. */
   readonly victims: readonly PodInfo[];
   readonly harm: Harm;
 }
 
 /**
- * What a preemption costs; earlier numbers count more, and lower is better: victims that a disruption budget protects,
- * the highest priority among the victims, the sum of their priorities, their number, and the negative start time of the
- * most important one.
+ * `Harm` says what a preemption costs. Earlier numbers count more, and lower is better. The numbers are: victims that a
+ * disruption budget protects, the highest priority among the victims, the sum of their priorities, their number, and
+ * the negative start time of the most important one.
  */
 type Harm = readonly number[];
 
@@ -56,7 +56,7 @@ export function awaitsVictims(pods: readonly PodInfo[], cluster: ClusterState): 
   });
 }
 
-/** The pods of a lower priority, the most important first. */
+/** Returns the pods of a lower priority, the most important first. */
 export function potentialVictims({ template }: PodInfo, node: NodeInfo): readonly PodInfo[] {
   const below = node.pods.filter((each) => each.template.priority < template.priority);
   return below.sort(compareImportance);
@@ -84,7 +84,7 @@ export function chooseVictims(
   return preemptionOf(name, [...victims], violations);
 }
 
-/** `violations`: victims that a disruption budget protects. */
+/** `violations` counts the victims that a disruption budget protects. */
 export function preemptionOf(nodeName: string, victims: readonly PodInfo[], violations: number): Preemption {
   return { nodeName, nodeHash: hashName(nodeName), victims, harm: harmOf(victims, violations) };
 }
@@ -113,7 +113,7 @@ export function covers({ spec, status }: PodDisruptionBudget, { pod, template }:
   return selectorMatches(selector, template.labels) && status?.disruptedPods?.[pod.metadata.name ?? ""] === undefined;
 }
 
-/** The preemption that does least harm; the seed chooses among equals. */
+/** Returns the preemption that does least harm; the seed chooses among equals. */
 export function leastHarm(candidates: Iterable<Preemption>, seed: number): Preemption | undefined {
   let best: Preemption | undefined;
   for (const each of candidates) if (!best || compareHarm(each, best, seed) < 0) best = each;
@@ -138,7 +138,7 @@ export function compareHarm(a: Preemption, b: Preemption, seed: number): number 
   return rank(a) - rank(b) || (a.nodeName < b.nodeName ? -1 : 1);
 }
 
-/** Higher priority first, then the pod that runs longer. */
+/** A higher priority comes first, then the pod that runs longer. */
 function compareImportance(a: PodInfo, b: PodInfo): number {
   const byPriority = b.template.priority - a.template.priority;
   if (byPriority !== 0) return byPriority;

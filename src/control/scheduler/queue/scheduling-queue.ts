@@ -36,7 +36,7 @@ interface UnschedulableEntry extends QueueEntry {
   readonly group: RefusedGroup;
 }
 
-/** Unschedulable pods of one template that the same plugins refused. Events wake them together. */
+/** A RefusedGroup holds unschedulable pods of one template that the same plugins refused. Events wake them together. */
 interface RefusedGroup {
   readonly template: PodTemplate;
   readonly refusedBy: ReadonlySet<PluginName>;
@@ -57,14 +57,14 @@ export class SchedulingQueue {
   readonly #backoff = new Map<string, BackoffEntry>();
   readonly #unschedulable = new Map<string, UnschedulableEntry>();
   readonly #groups = new Map<PodTemplate, Map<string, RefusedGroup>>();
-  /** Groups by the events that wake them. */
+  /** `#groupsByEvent` holds groups by the events that wake them. */
   readonly #groupsByEvent = new Map<ClusterEventType, Set<RefusedGroup>>();
-  /** The valid entries of `#active`, by UID. Others in the heap are outdated and skipped. */
+  /** `#activeByUid` holds the valid entries of `#active`, by UID. Others in the heap are outdated and skipped. */
   readonly #activeByUid = new Map<string, QueueEntry>();
   #sequence = 0;
-  /** Pods in back-off after a refusal, in the order in which an idle scheduler takes them. */
+  /** `#early` holds the pods in back-off after a refusal, in the order in which an idle scheduler takes them. */
   readonly #early = new Heap<BackoffEntry>(isBefore);
-  /** Pods in back-off, in the order in which their pauses end. */
+  /** `#byDue` holds the pods in back-off, in the order in which their pauses end. */
   readonly #byDue = new Heap<BackoffEntry>((a, b) => a.untilMs < b.untilMs);
 
   constructor(plugins: readonly Plugin[], backoff = defaultBackoff) {
@@ -112,7 +112,6 @@ export class SchedulingQueue {
     return entry && { info: entry.info, attempts: entry.attempts + 1, sequence: entry.sequence };
   }
 
-  /** The next pod to try. */
   pop(nowMs: number): QueuedPod | undefined {
     this.#releaseDue(nowMs);
     const entry = this.#popActive() ?? this.#popEarly();
@@ -223,7 +222,7 @@ export class SchedulingQueue {
     }
   }
 
-  /** The pod in back-off whose pause ends first. */
+  /** Returns the pod in back-off whose pause ends first. */
   #dueBackoff(): BackoffEntry | undefined {
     let entry = this.#byDue.peek();
     while (entry && this.#backoff.get(entry.info.uid) !== entry) {
@@ -269,7 +268,7 @@ export class SchedulingQueue {
 
 export interface QueuedPod {
   readonly info: PodInfo;
-  /** Including the current one. */
+  /** The count includes the current attempt. */
   readonly attempts: number;
   readonly sequence: number;
 }

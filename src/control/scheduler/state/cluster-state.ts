@@ -9,7 +9,7 @@ import { Table } from "#lib/base/index.ts";
 import { NodeInfo } from "./node-info.ts";
 import { PodTemplates, type PodInfo } from "./pod-template.ts";
 
-/** A change after which a refused pod may fit. */
+/** A ClusterEvent is a change after which a refused pod may fit. */
 export interface ClusterEvent {
   readonly type: ClusterEventType;
   /** `node` is absent if the change is not about one node. */
@@ -28,7 +28,7 @@ export type ClusterEventType =
   | "devices"
   | "podGroup";
 
-/** Is called right after each change. */
+/** An observer is called right after each change. */
 export interface ClusterObserver {
   /** The Node object was added, changed or deleted; then `info.node` is undefined. */
   nodeChanged(info: NodeInfo): void;
@@ -38,7 +38,7 @@ export interface ClusterObserver {
   touched(node: NodeInfo): void;
 }
 
-/** A pod on its node. Updates from the API that keep its template replace `pod` in the same object. */
+/** A PlacedPod is a pod on its node. Updates from the API that keep its template replace `pod` in the same object. */
 interface PlacedPod extends PodInfo {
   pod: Pod;
   isAssumed: boolean;
@@ -48,7 +48,7 @@ interface PlacedPod extends PodInfo {
 const none: readonly PodInfo[] = [];
 const noNodes: ReadonlySet<NodeInfo> = new Set();
 
-/** Nodes by the name of something that they have. */
+/** NodesByName finds nodes by the name of something that they have. */
 class NodesByName {
   readonly #nodes = new Map<string, Set<NodeInfo>>();
 
@@ -77,14 +77,14 @@ export class ClusterState {
   readonly #nominatedOn = new Map<NodeInfo, readonly PodInfo[]>();
   readonly #byImage = new NodesByName();
   readonly #byResource = new NodesByName();
-  /** Number of placed pods by the PersistentVolumeClaims that they use. */
+  /** `#claimUsers` holds the number of placed pods by the PersistentVolumeClaims that they use. */
   readonly #claimUsers = new Map<string, number>();
   /** Increases whenever scores of ImageLocality may have changed. */
   imagesVersion = 0;
   #observer: ClusterObserver | undefined;
   /** While `afterNominated` runs, this field holds its node, whose nominated pods count as placed. */
   #arrivedAt: NodeInfo | undefined;
-  /** Nodes with a Node object, in order of name. Another array after a node came or went. */
+  /** `#list` holds the nodes with a Node object, in order of name. It is another array after a node came or went. */
   #list: readonly NodeInfo[] | undefined;
 
   get nodes(): readonly NodeInfo[] {
@@ -225,12 +225,12 @@ export class ClusterState {
     return this.#nominations.size > 0;
   }
 
-  /** Nodes that pods are nominated for. */
+  /** Returns the nodes that pods are nominated for. */
   get nominatedNodes(): Iterable<NodeInfo> {
     return this.#nominatedOn.keys();
   }
 
-  /** Pods that are nominated for this node and have at least this priority. */
+  /** Returns the pods that are nominated for this node and have at least this priority. */
   nominatedBefore(priority: number, node: NodeInfo): readonly PodInfo[] {
     const there = this.#nominatedOn.get(node);
     if (!there || node === this.#arrivedAt) return none;

@@ -33,14 +33,14 @@ export class NodeInfo {
   get requested(): Resources {
     return this.#requested;
   }
-  /** Sum of `PodRequests.scored`. */
+  /** Returns the sum of `PodRequests.scored`. */
   get scored(): Resources {
     return this.#scored;
   }
   get podCount(): number {
     return this.#pods.length;
   }
-  /** PersistentVolumeClaims of its pods. A claim that several pods use counts several times. */
+  /** Counts the PersistentVolumeClaims of its pods. A claim that several pods use counts several times. */
   get claimCount(): number {
     return this.#claimCount;
   }
@@ -50,7 +50,7 @@ export class NodeInfo {
   get imageSizes(): ReadonlyMap<string, number> {
     return this.#imageSizes;
   }
-  /** Names of the extended resources that the node offers. */
+  /** Returns the names of the extended resources that the node offers. */
   get extendedResources(): readonly string[] {
     return [...this.#allocatable].flatMap(([name, amount]) => (isExtended(name) && amount > 0 ? [name] : []));
   }

@@ -19,7 +19,7 @@ export interface HostPort {
 }
 
 export interface PodTemplate extends PodRequests {
-  /** The first pod with this template. Other fields of its spec are read from here. */
+  /** `pod` is the first pod with this template. Other fields of its spec are read from here. */
   readonly pod: Pod;
   readonly namespace: string;
   readonly labels: Labels;
@@ -29,9 +29,9 @@ export interface PodTemplate extends PodRequests {
   readonly hostPorts: readonly HostPort[];
   readonly tolerations: readonly Toleration[];
   readonly terms: PodTerms;
-  /** The image of each container, named as in the status of nodes. */
+  /** `images` holds the image of each container, named as in the status of nodes. */
   readonly images: readonly string[];
-  /** Names of the extended resources that the pod requests. */
+  /** `extendedResources` holds the names of the extended resources that the pod requests. */
   readonly extendedResources: readonly string[];
   /** The key is equal for templates with the same requests and priority. */
   readonly roomKey: string;
@@ -45,13 +45,15 @@ export interface PodInfo {
   readonly pod: Pod;
   readonly uid: string;
   readonly template: PodTemplate;
-  /** PersistentVolumeClaims of the pod's volumes, by `namespace/name`. */
+  /** `claims` holds PersistentVolumeClaims of the pod's volumes, by `namespace/name`. */
   readonly claims: readonly string[];
   /** The pod has volumes or devices, so other pods of its template may fit elsewhere. */
   readonly hasOwnNeeds: boolean;
 }
 
-/** An estimate for a template without its pod, which the informer holds, and for the inputs of one. */
+/**
+ * `templateBytes` is an estimate for a template without its pod, which the informer holds, and for the inputs of one.
+ */
 const templateBytes = 1_000;
 const ageMs = 10 * 60_000;
 
@@ -69,8 +71,9 @@ export class PodTemplates {
     bytesOf: () => templateBytes,
   });
   /**
-   * The latest template by the UID of the owner, or by the namespace for pods without one. The next pod mostly has the
-   * same. To compare the two is much faster than to write a key, above all if they share parts of their specs.
+   * `#latest` holds the latest template by the UID of the owner, or by the namespace for pods without one. The next pod
+   * mostly has the same. To compare the two is much faster than to write a key, above all if they share parts of their
+   * specs.
    */
   readonly #latest = new Cache<string, LatestTemplate>({
     name: "pod-templates-by-owner",
@@ -97,7 +100,7 @@ export class PodTemplates {
   }
 }
 
-/** Everything that decides where a pod may go, apart from its volumes and claims. */
+/** Returns everything that decides where a pod may go, apart from its volumes and claims. */
 function inputsOf(pod: Pod, controller: OwnerReference | undefined): unknown {
   const { metadata, spec } = pod;
   return [
@@ -120,7 +123,7 @@ function inputsOf(pod: Pod, controller: OwnerReference | undefined): unknown {
   ];
 }
 
-/** Returns what the status says about the resources that the pod holds. Undefined for nearly all pods. */
+/** Returns what the status says about the resources that the pod holds, or undefined for nearly all pods. */
 function statusInputs({ spec, status }: Pod): unknown {
   if (!status) return undefined;
   const mappings = status.extendedResourceClaimStatus?.requestMappings;
@@ -133,8 +136,8 @@ function statusInputs({ spec, status }: Pod): unknown {
 }
 
 /**
- * Resources of containers that hold other amounts than they request, because a resize is under way. Undefined if there
- * are none.
+ * Returns resources of containers that hold other amounts than they request, because a resize is under way. Returns
+ * undefined if there are none.
  */
 function resizedOf(
   containers: readonly Container[] | undefined,

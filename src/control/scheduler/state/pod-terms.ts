@@ -8,7 +8,6 @@ import {
 } from "#api/index.ts";
 import type { Pod, PodAffinityTerm, WeightedPodAffinityTerm } from "#api/types/core.v1.ts";
 
-/** The part of a pod that terms look at. */
 export interface LabelledPod {
   readonly namespace: string;
   readonly labels: Labels;
@@ -20,7 +19,7 @@ export interface PodTerm {
   /** The key is equal for terms that are equal apart from their weight. */
   readonly key: string;
   readonly topologyKey: string;
-  /** 1 for required terms. */
+  /** The weight is 1 for required terms. */
   readonly weight: number;
   readonly namespaces: ReadonlySet<string>;
   readonly namespaceSelector: Selector | undefined;

@@ -10,7 +10,7 @@ import {
 } from "#api/index.ts";
 import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
 
-/** CPU in thousandths, everything else in whole units. */
+/** CPU is in thousandths, and everything else in whole units. */
 export type Resources = ReadonlyMap<string, number>;
 
 type ResourceList = Readonly<Record<string, string>>;
@@ -78,7 +78,7 @@ export function isExtended(name: string): boolean {
   return name.includes("/") && !name.includes("kubernetes.io/");
 }
 
-/** Requests that NodeResourcesFit checks: not 0, and not ignored by the profile. */
+/** Returns the requests that NodeResourcesFit checks: not 0, and not ignored by the profile. */
 export function checkedRequests(
   requests: Resources,
   ignored: { readonly ignoredResources: readonly string[]; readonly ignoredResourceGroups: readonly string[] },

@@ -24,7 +24,7 @@ export class WorkloadSelectors {
     this.#lister = lister;
   }
 
-  /** To be called after a Service or a workload came, went or changed its selector. */
+  /** Call it after a Service or a workload came, went or changed its selector. */
   forget(): void {
     this.#known = new WeakMap();
   }

@@ -7,14 +7,14 @@ export interface StorageLister {
   /** The key is `namespace/name`. */
   readonly claim: (key: string) => PersistentVolumeClaim | undefined;
   readonly volume: (name: string) => PersistentVolume | undefined;
-  /** Volumes of a class that no claim has or is about to get. */
+  /** Returns the volumes of a class that no claim has or is about to get. */
   readonly freeVolumes: (storageClass: string) => Iterable<PersistentVolume>;
   readonly storageClass: (name: string) => StorageClass | undefined;
   readonly csiNode: (name: string) => CSINode | undefined;
-  /** The lowest limit of any node for volumes of this driver; infinite if there is none. */
+  /** Returns the lowest limit of any node for volumes of this driver; infinite if there is none. */
   readonly attachableMin: (driver: string) => number;
   readonly csiDriver: (name: string) => CSIDriver | undefined;
-  /** Free storage of a class, by topology. */
+  /** Returns free storage of a class, by topology. */
   readonly capacities: (storageClass: string) => Iterable<CSIStorageCapacity>;
 }
 
@@ -23,7 +23,7 @@ export const bindCompleted = "pv.kubernetes.io/bind-completed";
 
 const none: readonly string[] = [];
 
-/** `namespace/name` of the claims of a pod's volumes. */
+/** Returns the `namespace/name` of the claims of a pod's volumes. */
 export function claimKeys({ metadata, spec }: Pod): readonly string[] {
   let keys: string[] | undefined;
   for (const { name, persistentVolumeClaim, ephemeral } of spec?.volumes ?? []) {

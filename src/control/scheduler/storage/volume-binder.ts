@@ -28,9 +28,9 @@ export class VolumeBinder {
   readonly #client: Client;
   readonly #claims: Informer<PersistentVolumeClaim>;
   readonly #waits: InformerWaits;
-  /** Names of the volumes that pending claims will get. */
+  /** `#taken` holds the names of the volumes that pending claims will get. */
   readonly #taken = new Set<string>();
-  /** Names of the nodes that volumes are provisioned for, by claim. */
+  /** `#selectedNodes` holds the names of the nodes that volumes are provisioned for, by claim. */
   readonly #selectedNodes = new Map<string, string>();
 
   constructor(options: {
@@ -83,7 +83,7 @@ export class VolumeBinder {
     }
   }
 
-  /** To be called after `bind`, or if the pod is not bound. From now on only the API's objects count. */
+  /** Call it after `bind`, or if the pod is not bound. From now on only the API's objects count. */
   release({ bindings, provisions }: VolumePlan): void {
     for (const { volume } of bindings) this.#taken.delete(volume.metadata.name!);
     for (const claim of provisions) this.#selectedNodes.delete(keyOf(claim));

@@ -13,14 +13,14 @@ import type { CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts"
 import { hostnameLabel } from "../plugins/spread-constraints.ts";
 import { isBound, selectedNode, type StorageLister } from "./claims.ts";
 
-/** What must be written before the pod can start on the node. */
+/** A VolumePlan holds what must be written before the pod can start on the node. */
 export interface VolumePlan {
   readonly bindings: readonly { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume }[];
-  /** Claims whose volumes are provisioned for this node. */
+  /** `provisions` holds the claims whose volumes are provisioned for this node. */
   readonly provisions: readonly PersistentVolumeClaim[];
   /**
-   * For each storage class, the percentage that the claims take: of their volumes, or, if all are provisioned, of the
-   * free storage that the driver publishes for the node.
+   * Returns, for each storage class, the percentage that the claims take: of their volumes, or, if all are provisioned,
+   * of the free storage that the driver publishes for the node.
    */
   utilizations(): readonly number[];
 }
@@ -102,14 +102,14 @@ interface SizedVolume {
 class UnboundClaim {
   readonly claim: PersistentVolumeClaim;
   readonly size: Quantity;
-  /** The node that the volume will be provisioned for, if that is decided. */
+  /** `#selectedNode` is the node that the volume will be provisioned for, if that is decided. */
   readonly #selectedNode: string | undefined;
   readonly #storageClass: StorageClass | undefined;
-  /** Free storage of the class by topology; undefined if the driver does not publish it. */
+  /** `#capacities` holds free storage of the class by topology, or undefined if the driver does not publish it. */
   readonly #capacities: readonly CSIStorageCapacity[] | undefined;
   /**
-   * Volumes that satisfy the claim, the smallest first: local volumes by the hostname label of their node, and all
-   * others.
+   * `#local` holds the volumes that satisfy the claim, the smallest first: local volumes by the hostname label of their
+   * node, and all others.
    */
   readonly #local = new Map<string, SizedVolume[]>();
   readonly #others: SizedVolume[] = [];
@@ -131,7 +131,7 @@ class UnboundClaim {
     }
   }
 
-  /** Volumes that satisfy the claim, the smallest first. */
+  /** Returns the volumes that satisfy the claim, the smallest first. */
   #candidates(volumes: Iterable<PersistentVolume>): readonly SizedVolume[] {
     const { spec } = this.claim;
     const selector = spec?.selector && selectorFromLabelSelector(spec.selector);
@@ -169,7 +169,7 @@ class UnboundClaim {
     return this.#capacities && !this.roomOn(node) ? conflicts.noSpace : undefined;
   }
 
-  /** The published free storage in which the volume fits on this node. */
+  /** Returns the published free storage in which the volume fits on this node. */
   roomOn({ metadata: { labels = {} } }: Node): CSIStorageCapacity | undefined {
     return this.#capacities?.find(({ capacity, maximumVolumeSize, nodeTopology }) => {
       const room = maximumVolumeSize ?? capacity;
@@ -195,7 +195,7 @@ export function reachOf(volume: PersistentVolume): NodeTest | undefined {
   return known.test;
 }
 
-/** The hostname of a local volume's node. */
+/** Returns the hostname of a local volume's node. */
 function hostOf({ spec }: PersistentVolume): string | undefined {
   const [term, ...others] = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   if (others.length > 0) return undefined;

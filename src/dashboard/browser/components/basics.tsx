@@ -57,11 +57,11 @@ export function Card({
 
 export interface ButtonProps extends Parent {
   readonly icon?: IconName;
-  /** The name of a button that shows only its icon. */
+  /** `label` is the name of a button that shows only its icon. */
   readonly label?: string;
   readonly look?: "primary" | "danger" | "quiet";
   readonly href?: string;
-  /** Absent, as is `href`: the button submits its form. */
+  /** Without `onClick` and `href`, the button submits its form. */
   readonly onClick?: () => unknown;
   readonly isPressed?: boolean;
   readonly isDisabled?: boolean;
@@ -93,7 +93,7 @@ export function Status({ tone, children }: Parent & { readonly tone: Tone }) {
   return <span class={`status ${tone}`}>{children}</span>;
 }
 
-/** A bar for a share between 0 and 1, beside its text. */
+/** Shows a bar for a share between 0 and 1, beside its text. */
 export function Meter({ share, children }: Parent & { readonly share: number }) {
   const percent = Number.isFinite(share) ? Math.min(100, share * 100) : 0;
   return (
@@ -251,7 +251,7 @@ export function Command({ text }: { readonly text: string }) {
   );
 }
 
-/** A component whose code is downloaded when it is first shown. */
+/** Returns a component whose code is downloaded when it is first shown. */
 export function lazy<Props extends object>(load: () => Promise<ComponentType<Props>>): ComponentType<Props> {
   let Loaded: ComponentType<Props> | undefined;
   return (props) => {

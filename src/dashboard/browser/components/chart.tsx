@@ -10,7 +10,7 @@ export interface ChartProps {
   readonly values: readonly number[];
   readonly color: "cpu" | "memory";
   readonly format: (value: number) => string;
-  /** The index of the point under the pointer, or undefined. */
+  /** Receives the index of the point under the pointer, or undefined. */
   readonly onPoint: (index: number | undefined) => void;
 }
 

@@ -34,7 +34,7 @@ export interface Question {
   readonly title: string;
   readonly text?: ComponentChildren;
   readonly fields?: readonly { readonly name: string; readonly label: string; readonly value: string | number }[];
-  /** The text of the button that confirms. */
+  /** `verb` is the text of the button that confirms. */
   readonly verb: string;
   readonly isDangerous?: boolean;
   /** Gets the fields by name and resolves with the message of success. If it rejects, the question stays open. */

@@ -15,7 +15,7 @@ import { t } from "../state/preferences.ts";
 import { Age, Status } from "./basics.tsx";
 import { type Column, Table, type TableProps } from "./table.tsx";
 
-/** The rows that match the page's filter. `textOf` returns lower case. */
+/** Returns the rows that match the page's filter. `textOf` returns lower case. */
 export function useFiltered<T>(rows: readonly T[], textOf: (row: T) => string): readonly T[] {
   const { filter } = route.value;
   return useMemo(() => {
@@ -158,7 +158,7 @@ export function EventTable({
 
 const eventsMax = 15;
 
-/** The newest Events of one object, with their whole messages. */
+/** Shows the newest Events of one object, with their whole messages. */
 export function EventList({ events }: { readonly events: readonly Event[] }) {
   return (
     <ul class="entries">

@@ -2,7 +2,6 @@ import { type Language, languages } from "../../languages/index.ts";
 import { chooseLanguage, isDark, language, switchTheme, t } from "../state/preferences.ts";
 import { Button, Select } from "./basics.tsx";
 
-/** The choice of language and colours. */
 export function Preferences() {
   const options = Object.entries(languages).map(([code, { name }]) => [code as Language, name] as const);
   return (

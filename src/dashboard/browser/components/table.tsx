@@ -10,10 +10,10 @@ import { useWindow } from "./window.ts";
 
 export interface Column<T> {
   readonly title: string;
-  /** For sorting, and the content of the cell unless there is `cell`. */
+  /** The value is used for sorting, and is the content of the cell unless there is `cell`. */
   readonly value?: (row: T) => SortValue;
   readonly cell?: (row: T) => ComponentChildren;
-  /** Below 20, a share of the free width; otherwise pixels. */
+  /** A width below 20 is a share of the free width. Any other is in pixels. */
   readonly width: number;
   /** Phones show only the essential columns. */
   readonly isEssential?: boolean;
@@ -31,7 +31,7 @@ export interface TableProps<T> {
   readonly hrefOf?: (row: T) => string | undefined;
   /** Buttons for the row that has the pointer or the focus. */
   readonly actionsOf?: ((row: T) => ComponentChildren) | undefined;
-  /** The index of the column. The default is the first. */
+  /** `sortBy` is the index of the column. The default is the first. */
   readonly sortBy?: number;
   readonly state?: Omit<ListState<unknown>, "items">;
   readonly empty?: ComponentChildren;

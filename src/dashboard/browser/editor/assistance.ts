@@ -98,7 +98,7 @@ function describeFault(fault: Fault): string {
   }
 }
 
-/** The description of the field whose key is under the pointer. */
+/** Returns the description of the field whose key is under the pointer. */
 async function help({ state }: EditorView, pos: number): Promise<Tooltip | null> {
   const text = state.doc.toString();
   const word = state.wordAt(pos);

@@ -11,9 +11,8 @@ import { isPast, mayLeave } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { Difference, Editor } from "./editor.tsx";
 
-/** The result of a dry run. */
 export interface Plan {
-  /** The objects as they are. New ones are left out. */
+  /** `before` holds the objects as they are. New ones are left out. */
   readonly before: readonly KubeObject[];
   readonly after: readonly KubeObject[];
   readonly note?: string | undefined;
@@ -25,7 +24,7 @@ interface WorkbenchProps {
   readonly isChanged: boolean;
   readonly onChange: (text: string) => void;
   readonly plan: (objects: readonly KubeObject[]) => Promise<Plan>;
-  /** Further controls while editing. */
+  /** `children` holds further controls while editing. */
   readonly children?: ComponentChildren;
 }
 

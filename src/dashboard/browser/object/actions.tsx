@@ -27,7 +27,7 @@ export function Actions(props: ViewProps) {
 
 const tabIcons: Partial<Record<TabName, IconName>> = { logs: "logs", terminal: "terminal", yaml: "yaml" };
 
-/** `isPartial`: the list has only the metadata of the object, so the actions of its kind are left out. */
+/** With `isPartial`, the list has only the metadata of the object, so the actions of its kind are left out. */
 export function RowActions({ isPartial, ...props }: ViewProps & { readonly isPartial?: boolean }) {
   if (isPast.value) return null;
   const place = placeOf(props.resource, props.object.metadata);

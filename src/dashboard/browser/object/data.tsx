@@ -29,7 +29,7 @@ export const secretView: View<Secret> = {
   ),
 };
 
-/** The text of base64, or the number of its bytes if they are no text. */
+/** Returns the text of base64, or the number of its bytes if they are no text. */
 function decode(encoded: string): string | number {
   const bytes = Uint8Array.from(atob(encoded ?? ""), (character) => character.charCodeAt(0));
   const text = new TextDecoder().decode(bytes);

@@ -24,7 +24,7 @@ export class LogStreams {
     return [...this.#streams.values()].find(({ error }) => error)?.error;
   }
 
-  /** The lines since the last call. */
+  /** Returns the lines since the last call. */
   take(): readonly LogLine[] {
     return this.#arrived.splice(0).flat();
   }
@@ -66,7 +66,7 @@ export class LogStreams {
         if (isRunning) await runSocket(url({ follow: "true" }), { signal, onMessage });
       } catch (error) {
         const code = error instanceof ApiError ? error.code : undefined;
-        // 400 and 404: the container has no log at this moment, until its state changes.
+        // With 400 and 404, the container has no log at this moment, until its state changes.
         const hasNoLog = code === 400 || code === 404;
         readState = hasNoLog ? state : "";
         if (code !== undefined && !hasNoLog) stream.error = error;

@@ -75,7 +75,7 @@ async function evict(pod: Pod): Promise<readonly string[]> {
     await request(pathOfObject(known.pods, pod, "eviction"), { method: "POST", body });
     return [];
   } catch (error) {
-    // 404 and 409: the pod is gone already.
+    // With 404 and 409, the pod is gone already.
     if (!(error instanceof ApiError) || ![404, 409, 429].includes(error.code)) throw error;
     return error.code === 429 ? [keyOf(pod)] : [];
   }

@@ -29,7 +29,7 @@ interface OwnProblemsProps {
   readonly only?: string;
 }
 
-/** The problems that follow from the objects of one page. */
+/** Shows the problems that follow from the objects of one page. */
 export function OwnProblems({ state, namespace, only }: OwnProblemsProps) {
   const events = useObjects(known.events, { namespace: namespace ?? "default", fieldSelector: "type=Warning" }).items;
   const nowMs = shownMs();

@@ -13,7 +13,7 @@ import { type Selection, useObjects, useTask } from "../state/lists.ts";
 import { styleToken, t } from "../state/preferences.ts";
 import { pathOfObject } from "./shared.tsx";
 
-/** The first byte of each message of the protocol `v4.channel.k8s.io`. */
+/** `channel` gives the first byte of each message of the protocol `v4.channel.k8s.io`. */
 const channel = { stdin: 0, stdout: 1, status: 3, resize: 4 } as const;
 const shell = ["sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh"];
 

@@ -17,12 +17,12 @@ export interface Action {
   readonly run: () => Promise<string | void> | void;
 }
 
-/** What the page of an object shows besides that which all kinds have. */
+/** A View says what the page of an object shows besides that which all kinds have. */
 export interface View<T extends KubeObject> {
-  /** Beside the name. */
+  /** `Status` is shown beside the name. */
   readonly Status?: ComponentType<ViewProps<T>>;
   readonly actionsOf?: (props: ViewProps<T>) => readonly Action[];
   readonly Summary?: ComponentType<ViewProps<T>>;
-  /** The pods of the tabs for logs and terminal. Returns undefined if the object has none. */
+  /** Returns the pods of the tabs for logs and terminal, or undefined if the object has none. */
   readonly podsOf?: (object: T) => Selection | undefined;
 }

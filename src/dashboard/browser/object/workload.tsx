@@ -84,7 +84,7 @@ function Summary(props: ViewProps<Deployment>) {
   );
 }
 
-/** The Services that select the pods of a workload, and the hosts that lead to them. */
+/** Returns the Services that select the pods of a workload, and the hosts that lead to them. */
 function useAddresses({ metadata: { namespace }, spec }: Deployment) {
   const services = useObjects(known.services, { namespace }).items.filter((service) => {
     const selector = selectorFromLabels(service.spec?.selector);

@@ -100,7 +100,7 @@ export function GenericList({ resource }: { readonly resource: Resource }) {
   );
 }
 
-/** Without the columns of `-o wide`, and without name and age, which every list has. */
+/** Leaves out the columns of `-o wide`, and name and age, which every list has. */
 function serverColumns(definitions: ServerTable["columnDefinitions"]): readonly Column<Row>[] {
   return [...definitions.entries()]
     .filter(([, { name, priority }]) => priority === 0 && !/^(name|age|created at)$/i.test(name))

@@ -99,7 +99,7 @@ export function Palette({ onClose }: { readonly onClose: () => void }) {
   );
 }
 
-/** With a tab, only the objects that have it. */
+/** With a tab, returns only the objects that have it. */
 function useEntries(tab: TabName | undefined): readonly Entry[] {
   const lists = searched.map(([resource]) => useObjects(resource).items);
   const namespaces = useObjects(known.namespaces).items;

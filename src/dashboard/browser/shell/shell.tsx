@@ -86,7 +86,7 @@ export function Shell({ user }: { readonly user: string }) {
   );
 }
 
-/** The same for all tabs of an object. */
+/** The key is the same for all tabs of an object. */
 function pageKey(place: Place | undefined): string {
   const withoutTab = place?.page === "object" ? { ...place, tab: "summary" as const } : place;
   return place ? formatRoute({ place: withoutTab, namespace: "", at: "", filter: "" }) : "";
@@ -149,7 +149,6 @@ function Menu({ user }: { readonly user: string }) {
   );
 }
 
-/** The entry of the menu to which a place belongs. */
 function sectionOf(place: Place | undefined): Place | undefined {
   if (place?.page !== "object") return place;
   return /\.(apps|batch)$/.test(place.resource) ? { page: "workloads" } : { page: "list", resource: place.resource };

@@ -7,7 +7,10 @@ import { warningsIn } from "../../model/format.ts";
 import { followServerTime } from "./clock.ts";
 import { tell } from "./messages.ts";
 
-/** A token of the cluster, or the secret of `agent dashboard`. Empty for a browser with a client certificate. */
+/**
+ * `token` is a token of the cluster, or the secret of `agent dashboard`. It is empty for a browser with a client
+ * certificate.
+ */
 export const token = signal("");
 
 /** The signal is set when the server answers 401. */

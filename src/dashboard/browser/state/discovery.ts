@@ -6,7 +6,10 @@ import type { ObjectPlace } from "../../model/routes.ts";
 import { request } from "./api.ts";
 import { placeOf } from "./navigation.ts";
 
-/** Each version of each resource, preferred versions first. Undefined until the server has answered. */
+/**
+ * `discovered` holds each version of each resource, preferred versions first. It is undefined until the server has
+ * answered.
+ */
 export const discovered = signal<readonly DiscoveredResource[] | undefined>(undefined);
 
 /** Keeps what is known if the server does not answer. */
@@ -35,7 +38,7 @@ export function placeOfReference(reference: Reference): ObjectPlace | undefined 
   return resource && reference.name ? placeOf(resource, reference) : undefined;
 }
 
-/** The preferred version of each resource that can be listed. */
+/** Returns the preferred version of each resource that can be listed. */
 export function listableResources(): readonly DiscoveredResource[] {
   const listable = (discovered.value ?? []).filter(({ verbs }) => verbs.includes("list"));
   return [...Map.groupBy(listable, resourceName).values()].map(([preferred]) => preferred!);

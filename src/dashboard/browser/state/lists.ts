@@ -151,7 +151,7 @@ export function useLoaded<T>(key: string | undefined, load: (ended: AbortSignal)
   return (result.key === key ? result : {}) as Loaded<T>;
 }
 
-/** An effect whose signal aborts when its inputs change or the component goes. */
+/** Runs an effect whose signal aborts when its inputs change or the component goes. */
 export function useTask(task: (ended: AbortSignal) => unknown, inputs: readonly unknown[]): void {
   useEffect(() => {
     const abort = new AbortController();

@@ -23,7 +23,9 @@ export function useMeasurements(plural: "nodes" | "pods", selection?: Selection)
 
 export interface Subject {
   readonly nodes: readonly string[];
-  /** `namespace/name` of pods on these nodes. If the list is absent, the nodes themselves are meant. */
+  /**
+   * `pods` holds the `namespace/name` of pods on these nodes. If the list is absent, the nodes themselves are meant.
+   */
   readonly pods?: readonly string[];
 }
 
@@ -40,7 +42,7 @@ interface NodeHistory {
 const nodesMax = 16;
 const ownPointsMax = 360;
 
-/** The sum over time. Without the right to `nodes/proxy`, it begins when the page is opened. */
+/** Returns the sum over time. Without the right to `nodes/proxy`, it begins when the page is opened. */
 export function useUsage({ nodes, pods }: Subject, measurements: Measurements): readonly Point[] {
   const load = (signal: AbortSignal) =>
     Promise.all(

@@ -4,7 +4,7 @@ import { clock } from "./clock.ts";
 
 export interface Message {
   readonly text: string;
-  /** A success, a warning of the server, or an error. */
+  /** The tone marks a success, a warning of the server, or an error. */
   readonly tone: "good" | "busy" | "bad";
 }
 

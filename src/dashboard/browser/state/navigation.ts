@@ -12,14 +12,14 @@ export const namespace = computed(() => route.value.namespace);
 export const at = computed(() => route.value.at);
 export const isPast = computed(() => at.value !== "");
 
-/** The moment that the page shows. A component that calls this is drawn again every second. */
+/** Returns the moment that the page shows. A component that calls this is drawn again every second. */
 export function shownMs(): number {
   if (isPast.value) return Date.parse(at.value);
   void tick.value;
   return clock.now();
 }
 
-/** The address of a place, in the namespace and at the time that are chosen now. */
+/** Returns the address of a place, in the namespace and at the time that are chosen now. */
 export const hrefOf = (place: Place, filter = ""): string =>
   formatRoute({ place, namespace: namespace.value, at: at.value, filter });
 
@@ -43,7 +43,7 @@ export function adjust(changes: Partial<Route>): void {
   cancelWrite = clock.after(150, () => route.peek() === next && history.replaceState(null, "", formatRoute(next)));
 }
 
-/** Set while an editor has changes. Returns false if the user wants to stay. */
+/** `mayLeave` is set while an editor has changes. It returns false if the user wants to stay. */
 export const mayLeave = signal<(() => boolean) | undefined>(undefined);
 
 addEventListener("popstate", () => (route.value = current()));

@@ -5,7 +5,7 @@ import { english, type Texts } from "../../languages/en.ts";
 import { type Language, languages, preferredLanguage } from "../../languages/index.ts";
 import { SocketError } from "./api.ts";
 
-/** The texts of the chosen language. All components are made anew when `language` changes. */
+/** `t` holds the texts of the chosen language. All components are made anew when `language` changes. */
 export let t: Texts = english;
 export const language = signal<Language>("en");
 
@@ -43,6 +43,6 @@ export function switchTheme(): void {
   else localStorage.setItem("kubun.theme", isDark.value ? "dark" : "light");
 }
 
-/** The value of a token of tokens.css, for libraries that cannot use CSS variables. */
+/** Returns the value of a token of tokens.css, for libraries that cannot use CSS variables. */
 export const styleToken = (token: string): string =>
   getComputedStyle(document.documentElement).getPropertyValue(`--${token}`).trim();

@@ -14,9 +14,9 @@ export interface Findings {
   readonly problems: readonly Problem[];
   /** All sources have answered. */
   readonly isComplete: boolean;
-  /** The sources that the user may not read. */
+  /** `refused` holds the sources that the user may not read. */
   readonly refused: readonly SourceName[];
-  /** The error of a source that has failed for another reason. */
+  /** `error` is the error of a source that has failed for another reason. */
   readonly error: unknown;
 }
 

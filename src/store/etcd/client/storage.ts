@@ -31,7 +31,7 @@ import type { WatchCallEvents } from "./watch-client.ts";
 
 export interface EtcdStorageOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
-  /** `http://host:port` or `https://host:port`, one for each member. */
+  /** Each member has one endpoint: `http://host:port` or `https://host:port`. */
   readonly endpoints: readonly string[];
   /**
    * These settings apply to `https`. The default is the authorities that the machine trusts, and no client certificate.
@@ -40,13 +40,13 @@ export interface EtcdStorageOptions {
 }
 
 export interface EtcdStorage extends Storage, LeaseReader {
-  /** Ends watches and calls. Idempotent. */
+  /** Ends watches and calls. The call is idempotent. */
   close(): Promise<void>;
 }
 
-/** Time for a call, with all its attempts. */
+/** `callTimeoutMs` is the time for a call, with all its attempts. */
 export const callTimeoutMs = 10_000;
-/** Pause before a read that a member could not answer is tried again. */
+/** `retryMs` is the pause before a read that a member could not answer is tried again. */
 const retryMs = 50;
 const defaultPort = 2379;
 
@@ -88,7 +88,7 @@ export async function createEtcdStorage(options: EtcdStorageOptions): Promise<Et
 
 type Done = (error: RpcError | undefined, response: unknown) => void;
 
-/** One attempt at a call. The returned function gives it up. */
+/** An Attempt is one attempt at a call. The returned function gives it up. */
 type Attempt = (connection: GrpcConnection, onDone: Done) => () => void;
 
 class RemoteStorage implements EtcdStorage {
@@ -167,7 +167,7 @@ class RemoteStorage implements EtcdStorage {
   }> {
     const ttl = Math.max(1, Math.ceil(request.ttlSeconds));
     for (;;) {
-      // Chosen here, because an id that etcd chooses may be too large for a number.
+      // The id is chosen here, because an id that etcd chooses may be too large for a number.
       const id = request.id || randomLeaseId(this.#world.random.bytes(6));
       try {
         const granted = await this.#unary(grantMethod, { id: BigInt(id), ttl }, { isWrite: true });
@@ -308,7 +308,7 @@ class RemoteStorage implements EtcdStorage {
   }
 }
 
-/** The error of the call; undefined when it can be tried again. */
+/** Returns the error of the call, or undefined when it can be tried again. */
 function finalError(error: RpcError, isWriting: boolean): unknown {
   if (error.message === proposalDropped) return storageError("ProposalDropped", error);
   const type = storageErrorTypeOf(error);
@@ -322,7 +322,7 @@ function finalError(error: RpcError, isWriting: boolean): unknown {
 
 /** etcd sends this error of its raft without a code of its own, so only the text tells it. */
 const proposalDropped = "raft proposal dropped";
-/** Errors of the request itself: repeating it would fail again. */
+/** `permanentCodes` holds the errors of the request itself: repeating it would fail again. */
 const permanentCodes: ReadonlySet<string> = new Set([
   "InvalidArgument",
   "NotFound",
@@ -369,7 +369,7 @@ function addressOf(endpoint: string): { readonly hostname: string; readonly port
   return { hostname: url.hostname.replace(/^\[|\]$/g, ""), port, isSecure };
 }
 
-/** Positive and exactly representable. */
+/** Returns an id that is positive and exactly representable. */
 function randomLeaseId(bytes: Uint8Array): number {
   return bytes.reduce((id, byte) => id * 256 + byte, 0) || 1;
 }

@@ -23,7 +23,7 @@ export interface WatchClientOptions {
    * function cancels it.
    */
   readonly open: (events: WatchCallEvents) => Cancel;
-  /** The newest revision known. */
+  /** Returns the newest revision known. */
   readonly revision: () => number;
   readonly onRevision: (revision: number) => void;
 }
@@ -34,7 +34,7 @@ export interface WatchCallEvents {
   onEnd(error: RpcError | undefined): void;
 }
 
-/** Interval between requests for progress. */
+/** `progressIntervalMs` is the interval between requests for progress. */
 export const progressIntervalMs = 5_000;
 const reopenMsFirst = 20;
 const reopenMsMax = 2_000;
@@ -49,7 +49,7 @@ interface Watch {
   isCreated: boolean;
   /** Events were delivered since the last progress response. */
   isActive: boolean;
-  /** Events of a response that is not complete yet. */
+  /** `fragments` holds the events of a response that is not complete yet. */
   fragments: WireEvent[];
 }
 
@@ -62,7 +62,7 @@ export class WatchClient {
   #briefCalls = 0;
   #cancelReopen: Cancel | undefined;
   #cancelProgress: Cancel | undefined;
-  /** Watches for which the pending progress request is valid. */
+  /** `#asked` holds watches for which the pending progress request is valid. */
   #asked: ReadonlySet<Watch> | undefined;
   #isClosed = false;
 
@@ -202,8 +202,8 @@ export class WatchClient {
         this.#end(refused, new StorageError("Closed", `etcd refuses to watch: ${cancelReason}`));
       return;
     }
-    // The confirmation of a cancel request. If the watch still exists, the server has cancelled it, and the call is
-    // opened again.
+    // This response is the confirmation of a cancel request. If the watch still exists, the server has cancelled it,
+    // and the call is opened again.
     if (watch !== undefined) this.#onCallEnd(undefined, true);
   }
 

@@ -8,16 +8,16 @@ import { WatchResponseShared } from "../messages.ts";
 import type { ResponseHeader } from "../messages.ts";
 
 export interface EventAnswer {
-  /** All of a WatchResponse but the number of the watch. */
+  /** `bytes` holds all of a WatchResponse but the number of the watch. */
   readonly bytes: Uint8Array;
-  /** Position of the first event that is not in it. */
+  /** `end` is the position of the first event that is not in it. */
   readonly end: number;
   /** The response does not end within a revision. */
   readonly isWhole: boolean;
 }
 
 export interface EventSpan {
-  /** Position of the first event. */
+  /** `from` is the position of the first event. */
   readonly from: number;
   /** After all events, everything up to this revision was delivered. */
   readonly revision: number;
@@ -25,7 +25,10 @@ export interface EventSpan {
   readonly fragment: boolean;
 }
 
-/** Approximate size of a response. It ends between revisions, or anywhere if the client accepts fragments. */
+/**
+ * `responseBytes` is the approximate size of a response. It ends between revisions, or anywhere if the client accepts
+ * fragments.
+ */
 export const responseBytes = 1024 * 1024;
 
 export class EventEncoder {

@@ -31,7 +31,7 @@ import type { RequestOp, ResponseHeader, ResponseOp, WireCompare } from "../mess
 import type { ReadOnlyKeys } from "./read-only.ts";
 import type { EtcdApiOptions } from "./types.ts";
 
-/** etcd's own default, for comparisons and for operations of a branch. */
+/** The limit is etcd's own default, for comparisons and for operations of a branch. */
 export const txnOpsMax = 128;
 
 export type HeaderMaker = (revision: number) => ResponseHeader;

@@ -18,7 +18,7 @@ import {
 import type { ReadOnlyKeys } from "./read-only.ts";
 import type { EtcdApiOptions } from "./types.ts";
 
-/** etcd's own: about 285 years. */
+/** The limit is etcd's own, about 285 years. */
 const ttlSecondsMax = 9_000_000_000;
 
 export function leaseMethods(
@@ -130,7 +130,7 @@ function unknownLeases(): RpcError {
   return new RpcError("Unimplemented", "this datastore does not list leases");
 }
 
-/** The first key behind all that begin with the prefix. */
+/** Returns the first key behind all that begin with the prefix. */
 export function prefixEnd(prefix: string): string {
   for (let i = prefix.length - 1; i >= 0; i--) {
     const code = prefix.charCodeAt(i);

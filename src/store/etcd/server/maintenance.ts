@@ -25,10 +25,10 @@ import { planSnapshot, readContents } from "../snapshot/snapshot-writer.ts";
 import type { SnapshotContents } from "../snapshot/snapshot-writer.ts";
 import type { EtcdApiOptions } from "./types.ts";
 
-/** The version of etcd whose API this is. Clients use it to decide which features they can use. */
+/** `etcdVersion` is the version of etcd whose API this is. Clients use it to decide which features they can use. */
 export const etcdVersion = "3.5.30";
 const noSpaceAlarm = 1;
-/** Bytes of a snapshot on their way to the client. */
+/** At most this many bytes of a snapshot are on their way to the client. */
 const snapshotQueueBytes = 1024 * 1024;
 /** After this many keys, hashing lets other tasks run. */
 const hashedPerTurn = 5_000;
@@ -113,7 +113,7 @@ export function maintenanceMethods(
   ];
 }
 
-/** A method of etcd that is refused. The sentence says what to use instead. */
+/** Refuses a method of etcd. The sentence says what to use instead. */
 export function refused(path: string, sentence: string): [string, Method] {
   return [
     path,
@@ -123,7 +123,7 @@ export function refused(path: string, sentence: string): [string, Method] {
   ];
 }
 
-/** Comparable among kubun members only: etcd's hash covers its file format. */
+/** The hash is comparable among kubun members only: etcd's hash covers its file format. */
 async function hashOf(kvs: readonly KeyValue[], turn: () => Promise<void>): Promise<number> {
   let hash = 0x811c9dc5;
   const add = (byte: number): void => {

@@ -13,7 +13,6 @@ export interface EtcdApiOptions {
 
 export interface EtcdStatus {
   readonly clusterId: bigint;
-  /** The id of the member that answers. */
   readonly memberId: bigint;
   /** 0 means that the leader is unknown. */
   readonly leader: bigint;

@@ -26,12 +26,12 @@ import type { ResponseHeader, SentWatchResponse, WatchCreateRequest, WireWatchRe
 export interface WatchStreamOptions {
   readonly storage: Pick<Storage, "revision" | "watch">;
   readonly header: (revision: number) => ResponseHeader;
-  /** One for all streams of a server. */
+  /** All streams of a server share one encoder. */
   readonly encoder: EventEncoder;
   readonly send: (response: SentWatchResponse) => void;
   /** Sends a response in two parts. Other watches get the same second part. */
   readonly sendEncoded: (own: Uint8Array, shared: Uint8Array) => void;
-  /** Bytes that the client has not accepted yet. */
+  /** Returns the bytes that the client has not accepted yet. */
   readonly queuedBytes: () => number;
   /** Ends the whole stream. */
   readonly fail: (reason: StorageError | undefined) => void;
@@ -39,20 +39,20 @@ export interface WatchStreamOptions {
   readonly defer: (callback: () => void) => void;
 }
 
-/** Watch id of responses that belong to no watch. */
+/** `noWatch` is the watch id of responses that belong to no watch. */
 const noWatch = -1;
 /** When more bytes than this wait for the client, its feeds pause. */
 export const queuedBytesHigh = 2 * 1024 * 1024;
-/** Limit for the watches of one stream. */
+/** `watchesMax` is the limit for the watches of one stream. */
 export const watchesMax = 100_000;
 
 interface Feed {
-  /** The request of its watches without the start, as text. */
+  /** `selection` is the request of its watches without the start, as text. */
   readonly selection: string;
   readonly request: WatchCreateRequest;
   /** `watches` maps a watch id to the part of a response that only this watch gets. */
   readonly watches: Map<number, Uint8Array>;
-  /** The first revision that was not delivered yet. */
+  /** `next` is the first revision that was not delivered yet. */
   next: number;
   /** `handle` is undefined while the stream is paused. */
   handle: WatchHandle | undefined;
@@ -64,7 +64,7 @@ export class WatchStream {
   readonly #options: WatchStreamOptions;
   readonly #watches = new Map<number, Feed>();
   readonly #feeds = new Set<Feed>();
-  /** The newest feed of each selection, which a new watch can join. */
+  /** `#newest` holds the newest feed of each selection, which a new watch can join. */
   readonly #newest = new Map<string, Feed>();
   #nextId = 0;
   #isPaused = false;
@@ -223,7 +223,7 @@ export class WatchStream {
   #onSynced(feed: Feed): void {
     if (feed.isSynced) return;
     feed.isSynced = true;
-    // Deferred: the storage may still be delivering this revision to other watches.
+    // The call is deferred: the storage may still be delivering this revision to other watches.
     if (this.#wantsProgress) this.#options.defer(() => this.#answerProgress());
   }
 
@@ -254,7 +254,8 @@ export class WatchStream {
   }
 
   /**
-   * Deferred until the storage has delivered a revision to all feeds, so that all synced feeds have the same position.
+   * The pause is deferred until the storage has delivered a revision to all feeds, so that all synced feeds have the
+   * same position.
    */
   #pauseSoon(): void {
     if (this.#isPausing || this.#isPaused) return;

@@ -58,7 +58,7 @@ export class BoltReader {
     return new BoltReader(file, newest);
   }
 
-  /** Keys and values of a bucket, in key order. Yields nothing for an unknown bucket. */
+  /** Yields the keys and values of a bucket, in key order. Yields nothing for an unknown bucket. */
   async *bucket(name: string): AsyncGenerator<readonly [key: Uint8Array, value: Uint8Array]> {
     const wanted = new TextEncoder().encode(name);
     for await (const element of this.#walk(this.#meta.root, 0)) {

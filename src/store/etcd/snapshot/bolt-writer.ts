@@ -131,7 +131,7 @@ function planLevel(
   };
   for (const child of children) {
     const itemSize = elementSize + child.firstKey.length;
-    // At least two children, so that each level is smaller than the one below.
+    // A page has at least two children, so that each level is smaller than the one below.
     if (members.length > 1 && size + itemSize > pageSize) close();
     members.push(child);
     size += itemSize;
@@ -231,7 +231,7 @@ function metaPage({
   // The root bucket's sequence stays 0.
   view.setBigUint64(48, 2n, true);
   view.setBigUint64(56, BigInt(pages), true);
-  // The transaction: of the two metas, the higher one counts.
+  // This field is the transaction: of the two metas, the higher one counts.
   view.setBigUint64(64, BigInt(page), true);
   view.setBigUint64(72, fnv64a(bytes.subarray(16, 72)), true);
   return bytes;

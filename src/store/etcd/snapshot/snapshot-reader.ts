@@ -7,12 +7,12 @@ import { WireKeyValue } from "../messages.ts";
 import { createSha256 } from "./sha256.ts";
 
 export interface SnapshotFile {
-  /** The newest one in it. */
+  /** `revision` is the newest one in the snapshot. */
   readonly revision: number;
   /** The pairs have no order. Deleted keys are left out. */
   readonly kvs: readonly KeyValue[];
   readonly leases: readonly { readonly id: number; readonly ttlSeconds: number }[];
-  /** The items of the additional bucket. */
+  /** `extra` holds the items of the additional bucket. */
   readonly extra: ReadonlyMap<string, Uint8Array>;
 }
 

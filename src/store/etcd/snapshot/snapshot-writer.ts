@@ -15,11 +15,11 @@ export interface SnapshotContents {
   readonly raftIndex: number;
   readonly kvs: readonly KeyValue[];
   readonly leases: readonly { readonly id: number; readonly ttlSeconds: number }[];
-  /** An additional bucket, which etcd ignores. */
+  /** `extra` is an additional bucket, which etcd ignores. */
   readonly extra?: { readonly bucket: string; readonly items: ReadonlyMap<string, Uint8Array> };
 }
 
-/** All keys and leases at one revision. */
+/** Returns all keys and leases at one revision. */
 export async function readContents(
   storage: Storage & Partial<LeaseReader>,
 ): Promise<Pick<SnapshotContents, "revision" | "kvs" | "leases">> {
@@ -32,7 +32,7 @@ export async function readContents(
   return { revision, kvs, leases };
 }
 
-/** The cluster version that a restored etcd assumes. */
+/** `clusterVersion` is the cluster version that a restored etcd assumes. */
 const clusterVersion = "3.5.0";
 const emptyBuckets = ["alarm", "auth", "authRoles", "authUsers", "members", "members_removed"] as const;
 const WireLease = message({ id: int(1), ttl: int(2), remainingTtl: int(3) });

@@ -31,15 +31,15 @@ export interface ArchiveLimits {
 
 export type ResolvedMoment =
   | { readonly type: "moment"; readonly moment: Moment }
-  /** `oldest`: the first moment after it that can be read. */
+  /** `oldest` is the first moment after it that can be read. */
   | { readonly type: "tooOld" | "gap"; readonly oldest: Moment | undefined };
 
 const format = formats.history.writes;
-/** Most differences that are applied to read an old version; then a version is stored whole. */
+/** At most this many differences are applied to read an old version; then a version is stored whole. */
 const stepsMax = 32;
-/** Keys that one step of `maintain` cleans up. */
+/** One step of `maintain` cleans up this many keys. */
 const sweepKeys = 500;
-/** Share of the revisions that is deleted when the file is too large. */
+/** `shareDeleted` is the share of the revisions that is deleted when the file is too large. */
 const shareDeleted = 0.1;
 const pagesFreedAtOnce = 1_000;
 
@@ -119,7 +119,7 @@ export class Archive {
     return this.#moment("SELECT * FROM moments ORDER BY revision LIMIT 1");
   }
 
-  /** Size of the file without its free pages. */
+  /** Returns the size of the file without its free pages. */
   get bytes(): number {
     const pages = this.#number("PRAGMA page_count") - this.#number("PRAGMA freelist_count");
     return pages * this.#number("PRAGMA page_size");
@@ -146,7 +146,7 @@ export class Archive {
     })();
   }
 
-  /** One page of a listing of all keys at one revision. A listing ends a gap, or begins the history. */
+  /** Adds one page of a listing of all keys at one revision. A listing ends a gap, or begins the history. */
   addListed(listed: readonly HistoryKeyValue[]): void {
     this.#db.transaction(() => {
       for (const { key, value, modRevision } of listed) {
@@ -226,8 +226,8 @@ export class Archive {
   }
 
   /**
-   * One step of deleting versions beyond the limits. Returns true if there is more to do. Throws `TooLarge` when the
-   * newest versions alone exceed the limit.
+   * Does one step of deleting versions beyond the limits. Returns true if there is more to do. Throws `TooLarge` when
+   * the newest versions alone exceed the limit.
    */
   maintain(nowMs: number): boolean {
     if (this.#sweptKey === undefined) {

@@ -7,12 +7,11 @@ import type { ArchiveClient } from "../archive-client.ts";
 
 export interface ArchiveSetup {
   readonly path: string;
-  /** Id of the cluster. A file of another cluster is emptied. */
+  /** `cluster` is the id of the cluster. A file of another cluster is emptied. */
   readonly cluster: string;
   readonly limits: ArchiveLimits;
 }
 
-/** What worker.ts offers. */
 export type ArchiveFunctions = {
   readonly [Name in keyof ArchiveClient]: (
     ...parameters: Parameters<ArchiveClient[Name]>
@@ -24,7 +23,9 @@ export type ArchiveFunctions = {
 
 const closingMsMax = 2_000;
 
-/** Rejects when the file cannot be opened or made. `onDamage`: a damaged file was replaced by a new one. */
+/**
+ * Rejects when the file cannot be opened or made. `onDamage` is called when a damaged file was replaced by a new one.
+ */
 export async function openArchive(setup: ArchiveSetup, onDamage: (why: string) => void): Promise<ArchiveClient> {
   const { call, terminate } = openThread<ArchiveFunctions>({
     entry: "src/store/history/archive/worker.ts",

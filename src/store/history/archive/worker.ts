@@ -7,7 +7,7 @@ import { type ArchiveFunctions, type ArchiveSetup, withOwnBytes } from "./thread
 
 let archive: Archive;
 
-// The priority of this thread alone: the other threads of the agent run first.
+// This call lowers the priority of this thread alone: the other threads of the agent run first.
 setPriority(10);
 
 serveThread<ArchiveFunctions>({

@@ -23,7 +23,6 @@ export type SnapshotMessage = Message & { readonly type: "snapshot" };
 /** Messages between members that are not part of raft. */
 export type MemberMessage = Exclude<PeerMessage, { readonly type: "raft" }>;
 
-/** The log that was found in the directory. */
 export interface FoundLog {
   readonly identity: Identity;
   /** `firstIndex` is undefined when there are no entries. */
@@ -38,16 +37,16 @@ export interface ConsensusStart {
   readonly identity: Identity;
   /** See MemberOrigin. */
   readonly founders: Configuration | undefined;
-  /** The snapshot that the log continues. */
+  /** `snapshot` is the snapshot that the log continues. */
   readonly snapshot: SnapshotMeta | undefined;
-  /** The highest number of a run of this member in that snapshot; 0 when there is none. */
+  /** `snapshotRun` is the highest number of a run of this member in that snapshot, or 0 when there is none. */
   readonly snapshotRun: number;
 }
 
 export interface ConsensusHostEvents extends Omit<ConsensusEvents, "onSendSnapshot"> {
   /** See ConsensusOptions. */
   readonly install: (snapshot: SnapshotMeta) => Promise<SavedSession | undefined>;
-  /** The chunks of the announced snapshot. Fails when a newer one has replaced it. */
+  /** Returns the chunks of the announced snapshot. Fails when a newer one has replaced it. */
   readonly openSnapshot: (message: SnapshotMessage) => AsyncIterable<Uint8Array>;
   /** See PeerHandler. */
   readonly onSnapshot: (from: MemberId, chunks: AsyncIterable<Uint8Array>) => Promise<void>;
@@ -78,7 +77,7 @@ export interface ConsensusHost {
   readonly isLeader: boolean;
   readonly isAlone: boolean;
   readonly acceptedWrites: AcceptedWrites;
-  /** Bytes written since the log was last cut. */
+  /** `logBytes` counts the bytes written since the log was last cut. */
   readonly logBytes: number;
   status(): ConsensusStatus;
 
@@ -89,14 +88,17 @@ export interface ConsensusHost {
   changeMembership(target: Membership): Promise<ChangeRefusal | undefined>;
   transferLeadership(to: MemberId): boolean;
   snapshotTaken(meta: SnapshotMeta): void;
-  /** A snapshot has arrived. `taken`: it will be installed. `twice`: the same snapshot is being installed already. */
+  /**
+   * A snapshot has arrived. `taken` means that it will be installed. `twice` means that the same snapshot is being
+   * installed already.
+   */
   offerSnapshot(from: MemberId, message: SnapshotMessage): Promise<"taken" | "twice" | "unneeded">;
   send(to: MemberId, message: MemberMessage): void;
 
   /** Delays of the event loop that the consensus runs on; undefined when it is this one. */
   loopLag(): Promise<HistogramData | undefined>;
 
-  /** Stops at once and leaves the log as it is. Idempotent, also before `start`. */
+  /** Stops at once and leaves the log as it is. The call is idempotent, also before `start`. */
   abandon(): Promise<void>;
   /** See Consensus. */
   close(): Promise<void>;

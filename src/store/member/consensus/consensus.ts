@@ -76,14 +76,17 @@ export class Consensus {
   readonly #log: LogWriter;
   readonly #proposals: Proposals;
   readonly #reads: LinearizableReads;
-  /** The leadership that was reported last. */
+  /** This leadership was reported last. */
   #leadership: { readonly term: number; readonly leader: MemberId; readonly isLeader: boolean };
-  /** The configuration that was reported last. */
+  /** This configuration was reported last. */
   #configuration: Configuration;
   #newestSnapshot: number;
-  /** Index of the snapshot before the newest. Raft keeps the entries after it for members that are a little behind. */
+  /**
+   * `#previousSnapshot` is the index of the snapshot before the newest. Raft keeps the entries after it for members
+   * that are a little behind.
+   */
   #previousSnapshot: number;
-  /** A new snapshot, up to which the log can be dropped once no write is under way. */
+  /** `#dropUpTo` is a new snapshot, up to which the log can be dropped once no write is under way. */
   #dropUpTo: number | undefined;
   #isNotedComplete = false;
   #isScheduled = false;
@@ -134,7 +137,7 @@ export class Consensus {
     this.#schedule();
   }
 
-  /** `isBound`: the proposal is valid only while this member leads. */
+  /** With `isBound`, the proposal is valid only while this member leads. */
   propose(proposal: number, data: Uint8Array, isBound = false): void {
     this.#proposals.add(proposal, data, isBound);
     this.#schedule();
@@ -181,7 +184,7 @@ export class Consensus {
     this.#schedule();
   }
 
-  /** A received snapshot that is not installed yet. */
+  /** Returns a received snapshot that is not installed yet. */
   get incomingSnapshot(): SnapshotMeta | undefined {
     return this.#raft.incomingSnapshot;
   }

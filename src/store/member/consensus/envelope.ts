@@ -20,7 +20,7 @@ export function seal(origin: Origin, data: Uint8Array): Uint8Array {
   return scratch.take();
 }
 
-/** Upper limit of the bytes that an origin adds. */
+/** `sealBytes` is the upper limit of the bytes that an origin adds. */
 export const sealBytes = 64;
 
 export function unseal(bytes: Uint8Array): { readonly origin: Origin | undefined; readonly data: Uint8Array } {

@@ -10,7 +10,10 @@ export interface CommittedEntry {
   readonly configuration: Configuration | undefined;
   /** Identifies copies of one proposal; undefined when there can be none. */
   readonly origin: Origin | undefined;
-  /** The id under which this member proposed it; 0 for proposals of others and for those that were given up. */
+  /**
+   * `proposal` is the id under which this member proposed it, or 0 for proposals of others and for those that were
+   * given up.
+   */
   readonly proposal: number;
 }
 
@@ -32,7 +35,7 @@ export interface ConsensusEvents {
   readonly onConfiguration: (configuration: Configuration) => void;
   /** Another member needs a snapshot that is newer than the newest one. */
   readonly onSnapshotWanted: () => void;
-  /** Must be followed by `snapshotSent`. */
+  /** The receiver must call `snapshotSent` afterwards. */
   readonly onSendSnapshot: (message: Message & { readonly type: "snapshot" }) => void;
   /** The log failed. The consensus has stopped and the process must end. */
   readonly onFatal: (error: unknown) => void;

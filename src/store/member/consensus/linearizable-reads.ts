@@ -56,7 +56,7 @@ export class LinearizableReads {
 
   tick(): void {
     this.#ticks++;
-    // Asked again under a new context: a late answer to the old one must not serve the new request.
+    // The reads are asked again under a new context: a late answer to the old one must not serve the new request.
     for (const [context, read] of this.#asked) {
       if (this.#raft.isLeader || this.#ticks - read.askedTick < resendTicks) continue;
       this.#asked.delete(context);

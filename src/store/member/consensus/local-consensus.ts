@@ -37,7 +37,7 @@ export interface LocalConsensusOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly segmentSizeBytes: number | undefined;
-  /** Disk space for the time when the disk is full. The default is none. */
+  /** `reserveBytes` is disk space for the time when the disk is full. The default is none. */
   readonly reserveBytes?: number | undefined;
   /** If `peers` is absent, the member stays alone. */
   readonly peers: PeerTransport | undefined;
@@ -60,8 +60,8 @@ export class LocalConsensus implements ConsensusHost {
   #memberId: MemberId = 0;
   #isStarted = false;
   /**
-   * Members that send messages and are not in the configuration, by the read that confirms that this member still
-   * leads.
+   * `#suspects` holds the members that send messages and are not in the configuration, by the read that confirms that
+   * this member still leads.
    */
   readonly #suspects = new Map<number, Set<MemberId>>();
 

@@ -9,8 +9,8 @@ import type { Wal } from "../log/wal.ts";
 import { reserveFillMs, spaceRetryMs } from "./timing.ts";
 
 /**
- * What a member without others accepts. While the disk is full it uses its reserve: first for changes of existing keys
- * and for deletions, at last for deletions only.
+ * AcceptedWrites says what a member without others accepts. While the disk is full it uses its reserve: first for
+ * changes of existing keys and for deletions, at last for deletions only.
  */
 export type AcceptedWrites = "all" | "changes" | "deletions";
 
@@ -28,7 +28,7 @@ export interface LogWriterOptions {
 export class LogWriter {
   readonly #options: LogWriterOptions;
   #isBusy = false;
-  /** A write of raft that waits until the log has grown or dropped segments. */
+  /** `#next` is a write of raft that waits until the log has grown or dropped segments. */
   #next: (() => Promise<void>) | undefined;
   #isOutOfSpace = false;
   #cancelFill: Cancel | undefined;
@@ -90,7 +90,7 @@ export class LogWriter {
         try {
           isExtended = await reserve?.take((path) => wal.continueIn(path));
         } finally {
-          // Not before: the room in the log decides what is accepted then.
+          // The flag is set only now, because the room in the log decides what is accepted from then on.
           this.#isOutOfSpace = true;
           this.#fillReserveLater();
         }

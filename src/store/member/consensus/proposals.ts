@@ -17,7 +17,7 @@ import { frameSizeMaxBytes, messageSizeMaxBytes, requestTimeoutTicks, resendTick
 interface Proposal {
   readonly id: number;
   readonly data: Uint8Array;
-  /** Valid only while this member leads: it is appended here, neither sent nor repeated. */
+  /** A bound proposal is valid only while this member leads: it is appended here, neither sent nor repeated. */
   readonly isBound: boolean;
   readonly atTick: number;
   /** Last time it was sent to the leader. */
@@ -34,7 +34,7 @@ export interface ProposalsOptions {
 
 export class Proposals {
   readonly #options: ProposalsOptions;
-  /** Neither appended nor sent; ascending by id. */
+  /** These proposals are neither appended nor sent. They ascend by id. */
   #queued: Proposal[] = [];
   /**
    * These proposals are appended to this member's log without an origin, and are not committed. They ascend by index.
@@ -60,7 +60,7 @@ export class Proposals {
     return this.#queued.length > 0;
   }
 
-  /** The oldest queued proposals that fit into one frame of the log, and the room they need there. */
+  /** Returns the oldest queued proposals that fit into one frame of the log, and the room they need there. */
   nextFrame(): { readonly count: number; readonly bytes: number } {
     let bytes = 0;
     let count = 0;

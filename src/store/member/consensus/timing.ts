@@ -14,11 +14,11 @@ export const requestTimeoutTicks = 70;
 export const resendTicks = 10;
 /** `transferTimeoutMs` says how long closing waits for a leadership transfer. */
 export const transferTimeoutMs = 1_500;
-/** Pause between attempts to find space on a full disk. */
+/** `spaceRetryMs` is the pause between attempts to find space on a full disk. */
 export const spaceRetryMs = 1_000;
 /** Pause before the reserve of disk space is filled, and between attempts. */
 export const reserveFillMs = 5_000;
-/** Approximate limit of the bytes of entries in one frame of the log. */
+/** `frameSizeMaxBytes` is the approximate limit of the bytes of entries in one frame of the log. */
 export const frameSizeMaxBytes = 8 * 1024 * 1024;
-/** Approximate limit of the bytes of entries in one message. */
+/** `messageSizeMaxBytes` is the approximate limit of the bytes of entries in one message. */
 export const messageSizeMaxBytes = 1024 * 1024;

@@ -1,7 +1,7 @@
 /** CRC-32C (Castagnoli), eight bytes a step. */
 const polynomial = 0x82f63b78;
 
-/** tables[k][b]: the effect of byte b followed by k zero bytes, in one flat array. */
+/** `tables[k][b]` is the effect of byte b followed by k zero bytes, in one flat array. */
 const tables = new Int32Array(8 * 256);
 for (let byte = 0; byte < 256; byte++) {
   let crc = byte;
@@ -13,7 +13,7 @@ for (let at = 256; at < tables.length; at++) {
   tables[at] = (previous >>> 8) ^ tables[previous & 0xff]!;
 }
 
-/** The checksum of `bytes`, continuing from `seed` (the checksum of what came before). */
+/** Returns the checksum of `bytes`, continuing from `seed` (the checksum of what came before). */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   let crc = ~seed;
   let at = 0;

@@ -1,16 +1,16 @@
 /** The disk as the member uses it. Paths contain "/". Every method may reject with DiskError. */
 export interface Disk {
-  /** Changes when the machine restarts. Only then a disk that lies can lose what it has synced. */
+  /** The boot id changes when the machine restarts. Only then a disk that lies can lose what it has synced. */
   readonly bootId: string;
-  /** Creates the directory and its parents with mode 0700. No error when it exists. */
+  /** Creates the directory and its parents with mode 0700. An existing directory is no error. */
   makeDirectory(path: string): Promise<void>;
-  /** Names of the files in a directory, in no order. */
+  /** Returns the names of the files in a directory, in no order. */
   list(path: string): Promise<string[]>;
   /** Creates an empty file with mode 0600, open for writing. Replaces an existing file. */
   create(path: string): Promise<DiskFile>;
   /** Opens an existing file for reading and writing. */
   open(path: string): Promise<DiskFile>;
-  /** Atomic; replaces `to`. Durable after `syncDirectory`. */
+  /** Replaces `to` atomically. The change is durable after `syncDirectory`. */
   rename(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   /** Makes the names in a directory durable. */
@@ -21,7 +21,7 @@ export interface Disk {
 
 export interface DiskFile {
   readonly sizeBytes: number;
-  /** Fewer bytes than asked for only at the end of the file. */
+  /** Returns fewer bytes than asked for only at the end of the file. */
   read(offset: number, length: number): Promise<Uint8Array>;
   /** Writes everything or rejects; after a rejection, any part may be written. `bytes` may be reused afterwards. */
   write(offset: number, bytes: Uint8Array): Promise<void>;

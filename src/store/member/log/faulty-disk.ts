@@ -7,9 +7,9 @@ import { DiskError } from "./disk.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
 
 export interface FaultyDiskOptions {
-  /** Uniform in [0, 1). Decides what a crash leaves. */
+  /** `random` is uniform in [0, 1). It decides what a crash leaves. */
   readonly random: () => number;
-  /** Delay of an operation; none by default. After a crash, no operation completes. */
+  /** `delay` delays an operation; by default there is no delay. After a crash, no operation completes. */
   readonly delay?: (operation: DiskOperation) => Promise<void>;
   /** `fault` is called for every operation that changes something. */
   readonly fault?: (operation: DiskOperation) => Fault | undefined;
@@ -21,14 +21,14 @@ export type DiskOperation = "create" | "write" | "sync" | "rename" | "remove" | 
 export type Fault = "dieBefore" | "dieAfter" | "fail";
 
 interface Inode {
-  /** Current contents, as `read` returns them. */
+  /** `bytes` holds the current contents, as `read` returns them. */
   bytes: Uint8Array;
-  /** Contents that survive a crash. */
+  /** `durable` holds the contents that survive a crash. */
   durable: Uint8Array;
   unsynced: { readonly offset: number; readonly bytes: Uint8Array }[];
 }
 
-/** Names that change atomically; undefined removes a name. */
+/** A NameChange lists names that change atomically. Undefined removes a name. */
 type NameChange = readonly (readonly [path: string, inode: Inode | undefined])[];
 
 const sectorBytes = 512;
@@ -39,24 +39,24 @@ export class FaultyDisk implements Disk {
   readonly #options: FaultyDiskOptions;
   #names = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();
-  /** Changes since the last `syncDirectory`, oldest first. */
+  /** `#nameChanges` holds the changes since the last `syncDirectory`, oldest first. */
   #nameChanges: NameChange[] = [];
   readonly #locks = new Set<string>();
-  /** Undo the last syncs, oldest first. */
+  /** These functions undo the last syncs, oldest first. */
   readonly #undo: (() => void)[] = [];
   #operations = 0;
   #faults = new Map<number, Fault>();
   #failing: DiskOperation | undefined;
   #isDead = false;
   bootId = "boot 1";
-  /** Bytes of all files together. */
+  /** The capacity bounds all files together. */
   capacityBytes = Number.POSITIVE_INFINITY;
 
   constructor(options: FaultyDiskOptions) {
     this.#options = options;
   }
 
-  /** Number of operations that changed something. */
+  /** Returns the number of operations that changed something. */
   get operations(): number {
     return this.#operations;
   }

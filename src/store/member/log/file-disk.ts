@@ -148,7 +148,7 @@ function syncDirectory(path: string): void {
 const lockExclusive = 2;
 const lockNoWait = 4;
 
-/** flock(2): the kernel releases the lock when the process ends, so no stale lock remains. */
+/** Uses flock(2): the kernel releases the lock when the process ends, so no stale lock remains. */
 function lock(path: string): DiskLock {
   const fd = fs.openSync(path, "a+", 0o600);
   if (trySystemCall("flock", fd, lockExclusive | lockNoWait) !== 0) {

@@ -11,7 +11,7 @@ export const formatVersion = formats.raftLog.writes;
 
 export interface FileHeader extends Identity {
   readonly type: "log" | "snapshot";
-  /** Random start value of the checksums of the other frames. */
+  /** `seed` is the random start value of the checksums of the other frames. */
   readonly seed: number;
 }
 

@@ -23,7 +23,7 @@ export const frameAlignment = 8;
 
 export interface Frame {
   readonly payload: Uint8Array;
-  /** Offset after the padding. */
+  /** `end` is the offset after the padding. */
   readonly end: number;
 }
 
@@ -56,7 +56,7 @@ export function endFrame(writer: ByteWriter, start: number, seed: number): void 
   writer.pad(frameAlignment);
 }
 
-/** The frame at `offset`; undefined when there is no complete frame with this sequence number. */
+/** Returns the frame at `offset`, or undefined when there is no complete frame with this sequence number. */
 export function readFrame(
   bytes: Uint8Array,
   offset: number,
@@ -71,8 +71,8 @@ export function readFrame(
 }
 
 /**
- * The first complete frame at or after `offset` with a higher sequence number. Such a frame was written only after all
- * earlier ones were durable. So an unreadable frame before it was damaged later.
+ * Returns the first complete frame at or after `offset` with a higher sequence number. Such a frame was written only
+ * after all earlier ones were durable. So an unreadable frame before it was damaged later.
  */
 export function findLaterFrame(
   bytes: Uint8Array,

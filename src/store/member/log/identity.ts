@@ -2,8 +2,8 @@ import type { Random } from "#lib/base/index.ts";
 import type { Configuration } from "#store/raft/index.ts";
 
 /**
- * The member that owns the files. The identity is in the header of every file, so that files of two members are never
- * mixed.
+ * An Identity is the member that owns the files. The identity is in the header of every file, so that files of two
+ * members are never mixed.
  */
 export interface Identity {
   readonly clusterId: string;
@@ -20,17 +20,16 @@ export class DamageError extends Error {
   override readonly name = "DamageError";
 }
 
-/** The identity of the first member of a new cluster. */
 export function randomIdentity(random: Random): Identity {
   return { clusterId: random.uuid(), memberId: randomMemberId(random.bytes(6)) };
 }
 
-/** Random start values for the checksums of files. */
+/** Returns a source of random start values for the checksums of files. */
 export function randomSeedFrom(random: Random): () => number {
   return () => random.bytes(4).reduce((seed, byte) => seed * 256 + byte, 0);
 }
 
-/** Positive and exactly representable. */
+/** Returns an id that is positive and exactly representable. */
 function randomMemberId(bytes: Uint8Array): number {
   return bytes.reduce((id, byte) => id * 256 + byte, 0) || 1;
 }

@@ -29,7 +29,7 @@ export class SpaceReserve {
     this.#directory = directory;
   }
 
-  /** Gives the file to `use`, which renames it. It may be smaller than `sizeBytes`. False if there is none. */
+  /** Gives the file to `use`, which renames it. It may be smaller than `sizeBytes`. Returns false if there is none. */
   take(use: (path: string) => Promise<void>): Promise<boolean> {
     return this.#turns.run(async () => {
       if (!(await this.#names()).includes(name)) return false;
@@ -38,7 +38,7 @@ export class SpaceReserve {
     });
   }
 
-  /** Completes the file. False if the disk has no room for that; what there is room for is kept. */
+  /** Completes the file. Returns false if the disk has no room for that; what there is room for is kept. */
   fill(): Promise<boolean> {
     return this.#turns.run(async () => {
       const names = await this.#names();

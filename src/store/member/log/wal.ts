@@ -40,7 +40,7 @@ export interface WalContents {
   readonly hardState: HardState;
   /** The entries are contiguous. */
   readonly entries: readonly Entry[];
-  /** Index of the last received snapshot that the log continues; 0 when there was none. */
+  /** `snapshotIndex` is the index of the last received snapshot that the log continues, or 0 when there was none. */
   readonly snapshotIndex: number;
   /** An unfinished write was cut off. */
   readonly isTorn: boolean;
@@ -50,16 +50,16 @@ const segmentSizeBytesDefault = 16 * 1024 * 1024;
 /** Segments grow in steps, which double with the size of the segment between these limits. */
 const growthMinBytes = 256 * 1024;
 const growthMaxBytes = 4 * 1024 * 1024;
-/** More than any header needs. */
+/** The room is more than any header needs. */
 const headerRoomBytes = 4096;
 /** This space is always kept free for the hard state and the closing frame, also on a full disk. */
 const spareBytes = 64 * 1024;
-/** Upper limit of the bytes that the encoding adds to the data of an entry. */
+/** `entryOverheadBytes` is the upper limit of the bytes that the encoding adds to the data of an entry. */
 export const entryOverheadBytes = 32;
 
 interface Segment {
   readonly path: string;
-  /** Index of the last entry; 0 when there is none. */
+  /** `lastIndex` is the index of the last entry, or 0 when there is none. */
   lastIndex: number;
 }
 
@@ -67,7 +67,7 @@ interface ActiveSegment {
   readonly segment: Segment;
   readonly file: DiskFile;
   readonly header: FileHeader;
-  /** Offset of the next frame. */
+  /** `end` is the offset of the next frame. */
   end: number;
 }
 
@@ -83,7 +83,7 @@ export class Wal {
   #isBusy = false;
   #bytesAppended = 0;
   #run: number;
-  /** The number of a run that the present segment tells; 0 when there is none. */
+  /** `#notedRun` is the number of a run that the present segment tells, or 0 when there is none. */
   #notedRun = 0;
 
   private constructor(options: WalOptions, identity: Identity, found: Found) {
@@ -120,8 +120,8 @@ export class Wal {
   }
 
   /**
-   * The number of this run, which is higher than that of every earlier one that has written a frame. Usually it is the
-   * number of the first frame.
+   * Returns the number of this run, which is higher than that of every earlier one that has written a frame. Usually it
+   * is the number of the first frame.
    */
   get run(): number {
     return this.#run;
@@ -133,14 +133,14 @@ export class Wal {
   }
 
   /**
-   * For a log that may have lost frames, and the numbers of earlier runs with them. The new number is random, because a
-   * clock may be wrong. `known`: the highest number that is known to have been used.
+   * Renumbers the run for a log that may have lost frames, and with them the numbers of earlier runs. The new number is
+   * random, because a clock may be wrong. `known` is the highest number that is known to have been used.
    */
   renumberRun(known = 0): void {
     this.#run = Math.max(this.#run, known) + 1 + this.#options.randomSeed();
   }
 
-  /** Bytes written since the log was opened or last cut. */
+  /** Returns the bytes written since the log was opened or last cut. */
   get bytesAppended(): number {
     return this.#bytesAppended;
   }
@@ -170,7 +170,7 @@ export class Wal {
     });
   }
 
-  /** Bytes that can be written without more space on the disk. */
+  /** Returns the bytes that can be written without more space on the disk. */
   get roomBytes(): number {
     return this.#active.file.sizeBytes - this.#active.end;
   }
@@ -181,8 +181,8 @@ export class Wal {
   }
 
   /**
-   * Resolves when everything is durable. After a rejection the log must not be used again. `snapshotIndex`: a received
-   * snapshot of this index, which is durable already, replaces all previous entries.
+   * Resolves when everything is durable. After a rejection the log must not be used again. With `snapshotIndex`, a
+   * received snapshot of this index, which is durable already, replaces all previous entries.
    */
   async append(hardState: HardState, entries: readonly Entry[], snapshotIndex?: number): Promise<void> {
     await this.#exclusively(async () => {
@@ -215,7 +215,7 @@ export class Wal {
       const { disk, directory } = this.#options;
       while (this.#segments.length > 1 && this.#segments[0]!.lastIndex <= index) {
         await disk.remove(this.#segments.shift()!.path);
-        // Deleted one by one, oldest first, so that no crash leaves a gap.
+        // The segments are deleted one by one, oldest first, so that no crash leaves a gap.
         await disk.syncDirectory(directory);
       }
     });
@@ -284,7 +284,7 @@ interface Found {
   readonly segments: Segment[];
   readonly active: ActiveSegment;
   readonly sequence: number;
-  /** The highest number of a run that is noted; 0 when there is none. */
+  /** `run` is the highest number of a run that is noted, or 0 when there is none. */
   readonly run: number;
   readonly hardState: HardState;
 }
@@ -298,7 +298,6 @@ class LogReader {
   hardState: HardState = { term: 0, vote: 0, commit: 0 };
   entries: Entry[] = [];
   snapshotIndex = 0;
-  /** Sequence number of the next frame. */
   sequence = 0;
   run = 0;
   isTorn = false;
@@ -393,7 +392,8 @@ class LogReader {
     if (first === undefined) return;
     const keep = index - first;
     assert(keep <= this.entries.length, `wal: ${path} leaves out entries`);
-    // Negative when the replaced entries were in segments that are deleted: then all entries here are replaced.
+    // `keep` is negative when the replaced entries were in segments that are deleted: then all entries here are
+    // replaced.
     this.entries.length = Math.max(0, keep);
   }
 
@@ -412,7 +412,7 @@ class LogReader {
 const segmentName = /^[0-9a-f]{16}\.log$/;
 
 /**
- * A segment is written under a temporary name and renamed, so that every segment has a complete header. `zeros`: an
+ * A segment is written under a temporary name and renamed, so that every segment has a complete header. `zeros` is an
  * existing file that becomes the segment.
  */
 async function createSegment(
@@ -457,7 +457,7 @@ const note = {
   /** The entry at this position of the frame changes the configuration, which is its data. */
   configuration: 1,
   snapshot: 2,
-  /** The number of this run, see `Wal.run`. */
+  /** The record holds the number of this run; see `Wal.run`. */
   run: 3,
 } as const;
 
@@ -488,7 +488,7 @@ function writePayload(
   writer.integer(snapshotIndex);
 }
 
-/** JSON, because it is rare and readable. */
+/** Encodes as JSON, because it is rare and readable. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(configuration));
 }

@@ -30,8 +30,8 @@ export type PeerMessage =
   | { readonly type: "removed" };
 
 /**
- * `newRaft`, `raftRecovery`: raft messages that earlier versions do not know and therefore ignore. `retired`: digests that
- * older versions computed differently; they differ from ours even when the states are equal.
+ * `newRaft` and `raftRecovery` are raft messages that earlier versions do not know and therefore ignore. `retired`
+ * marks digests that older versions computed differently; they differ from ours even when the states are equal.
  */
 const kinds = [
   "raft",
@@ -66,7 +66,7 @@ const messageTypes = [
   "recoveryResponse",
   "lost",
 ] as const;
-/** The kinds of messages that the first version did not have. */
+/** The first version did not have these kinds of messages. */
 const newMessageKinds: { readonly [Type in Message["type"]]?: (typeof kinds)[number] } = {
   commit: "newRaft",
   recovery: "raftRecovery",

@@ -15,9 +15,9 @@ import { PeerFrameQueue, PeerFrameReader } from "./peer-frame.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 
 export interface PeerTls {
-  /** PEM. The authority of the cluster's members. It signs no other certificates. */
+  /** `ca` is the authority of the cluster's members, in PEM. It signs no other certificates. */
   readonly ca: string;
-  /** PEM. Must say what `peerCertificate` returns. */
+  /** The certificate is in PEM, and must say what `peerCertificate` returns. */
   readonly cert: string;
   readonly key: string;
 }
@@ -28,7 +28,9 @@ export interface PeerConnectionOptions {
   readonly world: Pick<World, "clock">;
   readonly clusterId: string;
   readonly memberId: MemberId;
-  /** The member that must be at the other end; undefined when any other member of the cluster may be. */
+  /**
+   * `expected` is the member that must be at the other end, or undefined when any other member of the cluster may be.
+   */
   readonly expected: MemberId | undefined;
   /** `purpose` is undefined when the other end decides it. */
   readonly purpose: PeerPurpose | undefined;
@@ -42,22 +44,21 @@ export interface PeerConnectionOptions {
 /** A peer of a later version is accepted: it knows this one, and decides whether it can speak it. */
 const protocolVersion = formats.raftPeers.writes;
 const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
-/** Limit for the TCP connection. Shorter than the kernel's pauses between attempts. */
+/** The limit for the TCP connection is shorter than the kernel's pauses between attempts. */
 const connectTimeoutMs = 2_000;
 /** The greeting must be complete within this time after the TCP connection was made. */
 const greetingTimeoutMs = 5_000;
 const earlyMaxBytes = 64 * 1024;
-/** Limit of the bytes of one write to the socket. */
+/** `writeMaxBytes` is the limit of the bytes of one write to the socket. */
 const writeMaxBytes = 256 * 1024;
 /** After this many calls of `beat` without data from the other end, the connection is closed. */
 const silentBeatsMax = 4;
-/** Time for the other end to receive what was written last. */
+/** `lingerMs` is the time for the other end to receive what was written last. */
 const lingerMs = 300;
 
 /** All members have this DNS name, because Bun always checks one. The subject identifies the member. */
 const serverName = "member.kubun.internal";
 
-/** The contents of a member's certificate. */
 export function peerCertificate(member: { readonly clusterId: string; readonly memberId: MemberId }): {
   readonly commonName: string;
   readonly organizations: readonly string[];
@@ -81,7 +82,7 @@ export class PeerConnection {
   #socket: Socket<PeerConnection> | undefined;
   #member: MemberId = 0;
   #purpose: PeerPurpose;
-  /** Data that arrived before the certificate was checked. */
+  /** `#early` holds data that arrived before the certificate was checked. */
   #early: Uint8Array[] = [];
   #earlyBytes = 0;
   /** The writer had written this many bytes at the last beat. */
@@ -105,7 +106,7 @@ export class PeerConnection {
     return connection;
   }
 
-  /** The member at the other end; 0 until it is verified. */
+  /** Returns the member at the other end; 0 until it is verified. */
   get member(): MemberId {
     return this.#member;
   }
@@ -118,7 +119,7 @@ export class PeerConnection {
     return this.#state === "open";
   }
 
-  /** Bytes that wait here, without those in the kernel's buffer. */
+  /** Returns the bytes that wait here, without those in the kernel's buffer. */
   get queuedBytes(): number {
     return this.#output.bytes;
   }

@@ -9,7 +9,7 @@ const kinds = ["hello", "ping", "message", "chunk", "end", "credit", "taken", "r
 export type PeerFrameKind = (typeof kinds)[number];
 
 export const peerFrameHeaderBytes = 4;
-/** Larger than every message and every chunk of a snapshot. */
+/** The limit is larger than every message and every chunk of a snapshot. */
 export const peerFrameMaxBytes = 2 ** 24 - 1;
 
 /** Reassembles frames from the pieces in which they arrive. */
@@ -17,7 +17,7 @@ export class PeerFrameReader {
   readonly #onFrame: (kind: PeerFrameKind | undefined, payload: Uint8Array) => void;
   readonly #header = new Uint8Array(peerFrameHeaderBytes);
   #headerFilled = 0;
-  /** The payload of a frame that began in an earlier piece. */
+  /** `#body` is the payload of a frame that began in an earlier piece. */
   #body: Uint8Array | undefined;
   #bodyFilled = 0;
 
@@ -73,7 +73,7 @@ export class PeerFrameQueue {
   #frames: { readonly kind: PeerFrameKind; readonly payload: Uint8Array }[] = [];
   #bytes = 0;
 
-  /** Waiting bytes, headers included. */
+  /** Returns the number of waiting bytes, headers included. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -85,7 +85,7 @@ export class PeerFrameQueue {
     this.#bytes += peerFrameHeaderBytes + payload.length;
   }
 
-  /** The oldest frames in one piece: at least one, and as many as fit into `sizeMax`. */
+  /** Returns the oldest frames in one piece: at least one, and as many as fit into `sizeMax`. */
   take(sizeMax: number): Uint8Array {
     assert(this.#frames.length > 0, "peers: nothing to write");
     let count = 0;

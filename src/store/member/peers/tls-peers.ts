@@ -22,7 +22,7 @@ export interface TlsPeersOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly clusterId: string;
   readonly memberId: MemberId;
-  /** Port 0: any free one. */
+  /** With port 0, the kernel chooses a free one. */
   readonly listen: { readonly hostname: string; readonly port: number };
   readonly tls: PeerTls;
 }
@@ -33,9 +33,12 @@ export interface TlsPeers extends PeerTransport {
   reload(tls: PeerTls): void;
 }
 
-/** Limit of the bytes that wait for one peer; one message more may exceed it. Raft has as much on its way at most. */
+/**
+ * At most this many bytes wait for one peer; one message more may exceed the limit. Raft has as much on its way at
+ * most.
+ */
 const queueMaxBytes = 16 * 1024 * 1024;
-/** Interval of `PeerConnection.beat`. */
+/** `beatMs` is the interval of `PeerConnection.beat`. */
 const beatMs = 1_000;
 const retryMinMs = 50;
 const retryMaxMs = 1_000;
@@ -51,9 +54,9 @@ interface Peer {
   readonly member: MemberId;
   readonly address: string;
   connection: PeerConnection;
-  /** Failed attempts since the last success. */
+  /** `failures` counts the failed attempts since the last success. */
   failures: number;
-  /** Reason of the last failure; undefined after a success. */
+  /** `reason` is the reason of the last failure; undefined after a success. */
   reason: string | undefined;
   cancelRetry: Cancel | undefined;
 }
@@ -65,7 +68,7 @@ class Transport implements TlsPeers {
   #listener: TCPSocketListener<PeerConnection>;
   #handler: PeerHandler | undefined;
   readonly #peers = new Map<MemberId, Peer>();
-  /** The newest open connection that each member opened. */
+  /** `#incoming` holds the newest open connection that each member opened. */
   readonly #incoming = new Map<MemberId, PeerConnection>();
   readonly #connections = new Set<PeerConnection>();
   #acceptedCount = 0;

@@ -12,12 +12,12 @@ import type { ByteWriter } from "../bytes.ts";
 import { readEvent, readKeyValue, writeEvent, writeKeyValue } from "../command-codec.ts";
 import type { SavedSession } from "../consensus/sessions.ts";
 
-/** Approximate size of a payload. */
+/** `payloadBytes` is the approximate size of a payload. */
 const payloadBytes = 512 * 1024;
 /**
- * Bytes that are written to the file at once. Other work runs between the steps, which takes a tenth of a second on a
- * busy server. So the steps of a large state are larger, some milliseconds long: history cannot be compacted until the
- * snapshot is complete.
+ * At most this many bytes are written to the file at once. Other work runs between the steps, which takes a tenth of a
+ * second on a busy server. So the steps of a large state are larger, some milliseconds long: history cannot be
+ * compacted until the snapshot is complete.
  */
 const stepBytesMax = 16 * 1024 * 1024;
 const stepShare = 16;
@@ -25,25 +25,25 @@ const keysPerStep = 512;
 
 const chunk = { meta: 0, base: 1, events: 2, end: 3 } as const;
 
-/** The complete state after one entry. */
+/** `SnapshotContents` holds the complete state after one entry. */
 export interface SnapshotContents {
   readonly meta: SnapshotMeta;
   readonly sessions: readonly SavedSession[];
   readonly store: Store;
 }
 
-/** The complete state after one entry, while the store goes on. */
+/** A SnapshotSource holds the complete state after one entry, while the store goes on. */
 export interface SnapshotSource {
   readonly meta: SnapshotMeta;
   readonly sessions: readonly SavedSession[];
   readonly picture: StoreExport;
 }
 
-/** Written as JSON, because it is small and readable. */
+/** SavedMeta is written as JSON, because it is small and readable. */
 interface SavedMeta extends SnapshotMeta {
   readonly revision: number;
   readonly compactRevision: number;
-  /** Digest of the state. Absent in snapshots of earlier versions, whose `digest` was computed differently. */
+  /** The digest of the state is absent in snapshots of earlier versions, whose `digest` was computed differently. */
   readonly stateDigest?: number;
   /** `sessions` is absent when the member never had others. */
   readonly sessions?: readonly SavedSession[];
@@ -51,7 +51,7 @@ interface SavedMeta extends SnapshotMeta {
 
 /** Receives payloads, one after the other. */
 export interface PayloadOutput {
-  /** Has the bytes since the last flush. Write to it only between `beginPayload` and `endPayload`. */
+  /** The writer has the bytes since the last flush. Write to it only between `beginPayload` and `endPayload`. */
   readonly writer: ByteWriter;
   beginPayload(): void;
   endPayload(): void;
@@ -110,7 +110,7 @@ export async function writeSnapshot(
 class RecordWriter {
   readonly #output: PayloadOutput;
   #kind: number | undefined;
-  /** Offset at which the payload begins. */
+  /** `#start` is the offset at which the payload begins. */
   #start = 0;
   #flushedBytes = 0;
 

@@ -24,7 +24,7 @@ export interface SnapshotDirectory {
 
 export interface SnapshotTarget extends SnapshotDirectory {
   readonly identity: Identity;
-  /** Start value of the checksums of the file. */
+  /** `seed` is the start value of the checksums of the file. */
   readonly seed: number;
   /** `isCancelled` is called between chunks. */
   readonly isCancelled: () => boolean;
@@ -58,7 +58,7 @@ export async function saveSnapshot(target: SnapshotTarget, source: SnapshotSourc
   return file.sizeBytes;
 }
 
-/** The newest snapshot; undefined when there is none. Throws DamageError when it cannot be read. */
+/** Returns the newest snapshot, or undefined when there is none. Throws DamageError when it cannot be read. */
 export async function loadSnapshot(from: SnapshotDirectory): Promise<LoadedSnapshot | undefined> {
   const path = (await listSnapshots(from)).at(-1);
   if (path === undefined) return undefined;
@@ -79,7 +79,7 @@ export async function loadSnapshot(from: SnapshotDirectory): Promise<LoadedSnaps
   }
 }
 
-/** The snapshot of `index` in chunks for another member, each in a frame with a checksum. */
+/** Yields the snapshot of `index` in chunks for another member, each in a frame with a checksum. */
 export async function* readChunks(from: SnapshotDirectory, index: number): AsyncGenerator<Uint8Array> {
   const path = snapshotPath(from.directory, index);
   const file = await from.disk.open(path);
@@ -94,7 +94,7 @@ export async function* readChunks(from: SnapshotDirectory, index: number): Async
   }
 }
 
-/** One chunk of a stream. Its checksum detects bits that changed in memory, which TLS does not. */
+/** Makes one chunk of a stream. Its checksum detects bits that changed in memory, which TLS does not. */
 export function asChunk(payload: Uint8Array, sequence: number): Uint8Array {
   const writer = new ByteWriter(payload.length + 2 * frameHeaderBytes);
   writeFrame(writer, { seed: 0, sequence }, (output) => output.raw(payload));
@@ -171,13 +171,12 @@ export async function tidySnapshots(from: SnapshotDirectory, startIndex: number)
   }
 }
 
-/** A snapshot file that is being written. */
 class SnapshotFile implements PayloadOutput {
   readonly #file: DiskFile;
   readonly #seed: number;
   readonly writer = new ByteWriter(64 * 1024);
   #sequence = 1;
-  /** Offset of the payload that is being written. */
+  /** `#frameStart` is the offset of the payload that is being written. */
   #frameStart = 0;
   #syncedBytes = 0;
   sizeBytes = 0;
@@ -217,16 +216,15 @@ class SnapshotFile implements PayloadOutput {
   }
 }
 
-/** The payloads of a snapshot file, one after the other. */
 class SnapshotFrames {
   readonly #path: string;
   readonly #file: DiskFile;
   readonly #seed: number;
   readonly identity: Identity;
-  /** Bytes that were read in advance, from `#offset` of the file on. */
+  /** `#bytes` holds the bytes that were read in advance, from `#offset` of the file on. */
   #bytes: Uint8Array;
   #offset = 0;
-  /** Position within `#bytes`. */
+  /** `#at` is the position within `#bytes`. */
   #at: number;
   #sequence = 1;
 

@@ -12,7 +12,6 @@ import type { TlsPeersOptions } from "../peers/tls-peers.ts";
 import { SlicedDelivery } from "./sliced-delivery.ts";
 
 export interface ThreadSetup {
-  /** Directory of the member, on the real disk. */
   readonly directory: string;
   readonly segmentSizeBytes?: number;
   /** See MemberOptions. */
@@ -26,7 +25,6 @@ export type ThreadSetupAnswer =
   { readonly type: "ready"; readonly peerPort: number } | { readonly type: "failed"; readonly error: PortError };
 
 export interface ConsensusThread extends ConsensusHost {
-  /** The port on which the thread listens for peers. */
   readonly peerPort: number;
   /** See TlsPeers. */
   reload(tls: PeerTls): void;

@@ -33,7 +33,7 @@ export function readProposals(bytes: Uint8Array): readonly Proposed[] {
 const hasOrigin = 1;
 const hasConfiguration = 2;
 
-/** Without the data of this member's own proposals, which the member still has. */
+/** Leaves out the data of this member's own proposals, which the member still has. */
 export function encodeCommitted(entries: readonly CommittedEntry[]): Uint8Array {
   const writer = new ByteWriter(Math.max(256, entries.length * 64));
   for (const { index, term, data, configuration, origin, proposal } of entries) {

@@ -8,7 +8,7 @@ import type { DiskErrorType } from "../log/disk.ts";
 import { DamageError } from "../log/identity.ts";
 import type { PeerTls } from "../peers/peer-connection.ts";
 
-/** One end of the channel. Buffers in `transfer` must not be used after `post`. */
+/** A Port is one end of the channel. Buffers in `transfer` must not be used after `post`. */
 export interface Port {
   post(message: ThreadMessage, transfer?: readonly ArrayBuffer[]): void;
   onMessage: (message: ThreadMessage) => void;
@@ -63,17 +63,17 @@ export interface ThreadStatus extends Omit<ConsensusStatus, "configuration" | "f
   readonly isAlone: boolean;
   readonly acceptedWrites: AcceptedWrites;
   readonly logBytes: number;
-  /** Number of `snapshotTaken` messages that the consensus has received. */
+  /** `snapshotsTaken` is the number of `snapshotTaken` messages that the consensus has received. */
   readonly snapshotsTaken: number;
 }
 
-/** A stream of pieces that one thread pulls from the other. */
+/** StreamMessages carry a stream of pieces that one thread pulls from the other. */
 export type StreamMessage =
   | { readonly type: "pull" | "stop"; readonly stream: number }
-  /** The end of the stream when it has neither bytes nor error. */
+  /** A piece that has neither bytes nor error ends the stream. */
   | { readonly type: "piece"; readonly stream: number; readonly bytes?: Uint8Array; readonly error?: PortError };
 
-/** An error as a message, which would lose its class otherwise. */
+/** A PortError is an error as a message, which would lose its class otherwise. */
 export interface PortError {
   readonly name: string;
   readonly message: string;

@@ -22,7 +22,7 @@ export interface ThreadServerOptions {
   readonly reload: (tls: PeerTls) => void;
 }
 
-/** Interval at which the state of the followers is sent. */
+/** `followersMs` is the interval at which the state of the followers is sent. */
 const followersMs = 500;
 
 export class ThreadServer {
@@ -33,7 +33,7 @@ export class ThreadServer {
   #isFlushScheduled = false;
   #toldConfiguration: Configuration | undefined;
   #snapshotsTaken = 0;
-  /** The JSON of the followers that was sent last. */
+  /** `#toldFollowers` is the JSON of the followers that was sent last. */
   #toldFollowers = "[]";
   #cancelFollowers: Cancel | undefined;
   /** The member's ids of reads, by the consensus' id of the read that confirms them. */

@@ -13,7 +13,7 @@ import type { MutatingWebhook, ValidatingWebhook } from "#api/types/admissionreg
 import { defaultRules, failurePolicies, matchPolicies, validateMatchConditions, validateRules } from "./rules.ts";
 
 const timeoutSecondsMax = 30;
-/** Known versions of AdmissionReview. The API server sends the first. */
+/** `reviewVersions` holds the known versions of AdmissionReview. The API server sends the first. */
 const reviewVersions = ["v1", "v1beta1"];
 /** Webhooks with side effects cannot be called in a dry run, so v1 does not allow them. */
 const sideEffectClasses = ["None", "NoneOnDryRun"];
@@ -67,7 +67,7 @@ function validateWebhook(webhook: Partial<ValidatingWebhook>, path: string): Fie
   ];
 }
 
-/** A domain and at least one more label: `hook.example.com`. */
+/** Requires a domain and at least one more label: `hook.example.com`. */
 function validateFullName(name: string, path: string): FieldError[] {
   if (name === "") return [required(path)];
   const messages = checkDns1123Subdomain(name);

@@ -9,7 +9,6 @@ export type ApprovalState = "approved" | "bypassed" | "invalid" | "missing";
 export interface Approval {
   readonly state: ApprovalState;
   readonly reason: string;
-  /** The value of the annotation. */
   readonly text: string;
 }
 

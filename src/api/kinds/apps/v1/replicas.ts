@@ -36,7 +36,10 @@ export function validateNonEmptySelector(selector: LabelSelector, path: string, 
   return errors;
 }
 
-/** The selector to compare with the template. An invalid selector matches all templates: it is reported elsewhere. */
+/**
+ * Returns the selector to compare with the template. An invalid selector matches all templates: it is reported
+ * elsewhere.
+ */
 export function comparableSelector(selector: LabelSelector | undefined): Selector {
   return validateLabelSelector(selector, "").length === 0 ? selectorFromLabelSelector(selector) : [];
 }
@@ -53,7 +56,7 @@ export function validateReplicaCounts<T extends ReplicaCounts>(
   fields: {
     readonly all: readonly (keyof T & string)[];
     readonly partsOfReplicas: readonly (keyof T & string)[];
-    /** The name of readyReplicas in messages. */
+    /** `ready` is the name of readyReplicas in messages. */
     readonly ready?: string;
   },
 ): FieldError[] {

@@ -4,7 +4,10 @@ import type { KubeObject } from "#api/meta/object.ts";
 import { type FieldError, invalidValue } from "#api/meta/status.ts";
 
 export interface RolloutGuard {
-  /** The shares of the requests that a new version gets, one after the other. An empty list means no canary. */
+  /**
+   * `canaryPercents` holds the shares of the requests that a new version gets, one after the other. An empty list means
+   * no canary.
+   */
   readonly canaryPercents: readonly number[];
   /** `observeMs` says how long each step and the complete roll-out are watched. */
   readonly observeMs: number;
@@ -53,7 +56,7 @@ const settings = {
 type SettingName = keyof typeof settings;
 type Annotated = { readonly metadata: { readonly annotations?: Readonly<Record<string, string>> } };
 
-/** The value of the annotation `kubun.dev/<name>`. Undefined if it is absent or not valid. */
+/** Returns the value of the annotation `kubun.dev/<name>`. Returns undefined if it is absent or not valid. */
 export function rolloutSetting<Name extends SettingName>({ metadata }: Annotated, name: Name) {
   const text = metadata.annotations?.[`kubun.dev/${name}`];
   return (text === undefined ? undefined : settings[name].parse(text)) as ReturnType<(typeof settings)[Name]["parse"]>;

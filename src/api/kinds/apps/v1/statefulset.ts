@@ -129,7 +129,7 @@ function validate({ spec = {} as StatefulSetSpec }: StatefulSet): FieldError[] {
   ];
 }
 
-/** The template with a volume for each claim template, because containers may mount them. */
+/** Returns the template with a volume for each claim template, because containers may mount them. */
 function withClaims({ template, volumeClaimTemplates = [] }: StatefulSetSpec): PodTemplateSpec | undefined {
   if (!template?.spec || volumeClaimTemplates.length === 0) return template;
   const volumes = template.spec.volumes ?? [];

@@ -60,7 +60,9 @@ export function cpuMetric(averageUtilization: number): MetricSpec {
 
 const quarterMinute = 15;
 
-/** Scale up at once, by 100% or 4 pods in 15 seconds, whichever is more. Scale down without a limit. */
+/**
+ * The default scales up at once, by 100% or 4 pods in 15 seconds, whichever is more, and scales down without a limit.
+ */
 export function defaultBehavior(behavior: HorizontalPodAutoscalerBehavior): void {
   behavior.scaleUp = {
     stabilizationWindowSeconds: 0,
@@ -87,7 +89,7 @@ function metricsText(specs: readonly MetricSpec[], statuses: readonly MetricStat
   return texts.length > metricsShownMax ? `${shown} + ${texts.length - metricsShownMax} more...` : shown;
 }
 
-/** `cpu: 40%/80%`, `5/10 (avg)`. Metrics and their statuses have the same order. */
+/** Returns a text such as `cpu: 40%/80%` or `5/10 (avg)`. Metrics and their statuses have the same order. */
 function metricText(spec: MetricSpec, status: MetricStatus | undefined): string {
   const field = sourceField(spec.type);
   const source = field && spec[field];

@@ -117,7 +117,9 @@ function validateTemplate({ spec = {} as JobSpec }: JobTemplateSpec, path: strin
   return errors;
 }
 
-/** IANA's rules for one component of a time zone's name. Old names also have digits and plus signs. */
+/**
+ * The pattern follows IANA's rules for one component of a time zone's name. Old names also have digits and plus signs.
+ */
 const zonePart = /^(?!-|\.\.?$)[A-Za-z._0-9+-]{1,14}$/;
 
 function validateTimeZone(zone: string | undefined, path: string): FieldError[] {

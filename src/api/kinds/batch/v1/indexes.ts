@@ -41,7 +41,6 @@ export function countIndexes(intervals: readonly Interval[]): number {
   return intervals.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 }
 
-/** The lowest index that both sets have. */
 export function firstOverlap(left: readonly Interval[], right: readonly Interval[]): number | undefined {
   for (let i = 0, j = 0; i < left.length && j < right.length;) {
     const a = left[i]!;
@@ -54,7 +53,10 @@ export function firstOverlap(left: readonly Interval[], right: readonly Interval
   return undefined;
 }
 
-/** All indexes below `completions`. Ignores invalid parts, because another controller may have written the status. */
+/**
+ * Returns all indexes below `completions`. Ignores invalid parts, because another controller may have written the
+ * status.
+ */
 export function readIndexes(text: string | undefined, completions: number): Set<number> {
   const indexes = new Set<number>();
   for (const part of (text ?? "").split(",")) {

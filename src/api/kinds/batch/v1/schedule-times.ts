@@ -13,7 +13,7 @@ const dayMs = 24 * hourMs;
 /** A schedule that is not due within this many years, e.g. on February 30, is never due. */
 const searchYears = 5;
 
-/** The first time after `afterMs` (ms since the epoch). Undefined if there is none. */
+/** Returns the first time after `afterMs` (ms since the epoch), or undefined if there is none. */
 export function nextTime(schedule: Schedule, timeZone: string | undefined, afterMs: number): number | undefined {
   if (schedule.type === "every") return Math.floor(afterMs / 1_000) * 1_000 + schedule.periodMs;
   const wall = wallClock(schedule.timeZone ?? timeZone ?? "UTC");

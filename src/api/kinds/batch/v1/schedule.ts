@@ -32,7 +32,7 @@ export type Schedule =
   | { readonly type: "every"; readonly periodMs: number }
   | {
       readonly type: "calendar";
-      /** The time zone in the text of the schedule, which is older than the field `timeZone`. */
+      /** `timeZone` is the time zone in the text of the schedule, which is older than the field `timeZone`. */
       readonly timeZone: string | undefined;
       readonly minutes: ReadonlySet<number>;
       readonly hours: ReadonlySet<number>;
@@ -104,7 +104,7 @@ function parseEvery(text: string): Schedule | string {
     (sum, [, amount, unit]) => sum + Number(amount) * durationUnits[unit!]!,
     0,
   );
-  // Whole seconds, at least one.
+  // The period has whole seconds, at least one.
   return { type: "every", periodMs: Math.max(1, Math.floor((sign === "-" ? 0 : total) / 1_000)) * 1_000 };
 }
 
@@ -125,7 +125,7 @@ function parseField(text: string, rules: FieldRules): Field | string {
   return { values, isStar };
 }
 
-/** `5`, `1-5`, `*`, each with or without `/step`. */
+/** Parses `5`, `1-5`, `*`, each with or without `/step`. */
 function parseRange(text: string, rules: FieldRules) {
   const [range = "", stepText, ...moreSteps] = text.split("/");
   const [lowText = "", highText, ...moreHyphens] = range.split("-");

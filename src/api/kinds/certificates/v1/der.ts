@@ -6,7 +6,7 @@ export interface Element {
   readonly bytes: Uint8Array;
 }
 
-/** The successive elements in `bytes`. Undefined if they do not fill `bytes` exactly. */
+/** Returns the successive elements in `bytes`, or undefined if they do not fill `bytes` exactly. */
 export function readElements(bytes: Uint8Array): readonly Element[] | undefined {
   const elements: Element[] = [];
   let at = 0;
@@ -28,7 +28,7 @@ export function readElements(bytes: Uint8Array): readonly Element[] | undefined 
   return elements;
 }
 
-/** None if the content is not DER. */
+/** Returns no elements if the content is not DER. */
 export const children = ({ content }: Element): readonly Element[] => readElements(content) ?? [];
 
 export const latin1 = (bytes: Uint8Array): string => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");

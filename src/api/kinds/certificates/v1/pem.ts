@@ -10,7 +10,7 @@ interface PemBlock {
 /** A body has no run of five dashes, so the search takes linear time also for blocks without an end. */
 const blockPattern = /-----BEGIN ([^-\n]*)-----\r?\n((?:[^-]|-(?!----))*)-----END \1-----/g;
 
-/** The PEM blocks in a base64 field of an object. */
+/** Returns the PEM blocks in a base64 field of an object. */
 export function pemBlocks(base64: string): readonly PemBlock[] {
   return readPem(textOf(base64));
 }
@@ -54,7 +54,10 @@ const sequence = 0x30;
 const bitString = 0x03;
 const integer = 0x02;
 
-/** SEQUENCE { SEQUENCE { INTEGER 0, subject SEQUENCE, key SEQUENCE, … }, algorithm SEQUENCE, signature BIT STRING } */
+/**
+ * Checks for the structure SEQUENCE { SEQUENCE { INTEGER 0, subject SEQUENCE, key SEQUENCE, … }, algorithm SEQUENCE,
+ * signature BIT STRING }.
+ */
 export function isRequest(bytes: Uint8Array): boolean {
   const whole = readElements(bytes);
   if (whole?.length !== 1 || whole[0]!.tag !== sequence) return false;

@@ -58,7 +58,7 @@ export const podCertificateRequests = defineResource<Request>({
   ],
 });
 
-/** The signer's answer: the condition `Issued`, `Denied` or `Failed`. */
+/** Returns the signer's answer: the condition `Issued`, `Denied` or `Failed`. */
 export const outcomeOf = ({ status }: Request): Condition | undefined =>
   status?.conditions?.find(({ type }) => outcomes.includes(type));
 

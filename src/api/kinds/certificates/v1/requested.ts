@@ -4,24 +4,24 @@ import { formatIpBytes } from "#lib/base/index.ts";
 import { children, latin1, readElements, type Element } from "./der.ts";
 
 export interface RequestedCertificate {
-  /** The last common name, if there are several. */
+  /** `commonName` is the last common name, if there are several. */
   readonly commonName: string;
   readonly organizations: readonly string[];
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
   /** `hasOtherNames` says whether there are names of other types, e.g. mail addresses or URIs. */
   readonly hasOtherNames: boolean;
-  /** SPKI, DER in base64. */
+  /** The key is SPKI, DER in base64. */
   readonly publicKey: string;
 }
 
-/** `request` is the field of a CertificateSigningRequest: PEM in base64. Undefined if it is invalid. */
+/** `request` is the field of a CertificateSigningRequest: PEM in base64. Returns undefined if it is invalid. */
 export function readRequestedCertificate(request: string): RequestedCertificate | undefined {
   const der = pemBlocks(request).find(({ label }) => label === "CERTIFICATE REQUEST")?.bytes;
   return der && readRequest(der);
 }
 
-/** The same for DER. */
+/** Reads a request in DER. */
 export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
   const [whole] = readElements(der) ?? [];
   const [info] = (whole && readElements(whole.content)) ?? [];
@@ -40,7 +40,7 @@ export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
   };
 }
 
-/** The PEM text of the same field. */
+/** Returns the PEM text of the same field. */
 export function requestPem(request: string): string | undefined {
   try {
     return latin1(Uint8Array.fromBase64(request));
@@ -52,7 +52,7 @@ export function requestPem(request: string): string | undefined {
 const attributesTag = 0xa0;
 const dnsTag = 0x82;
 const ipTag = 0x87;
-/** Object identifiers in hexadecimal. */
+/** The object identifiers are in hexadecimal. */
 const commonNameId = "550403";
 const organizationId = "55040a";
 const extensionRequestId = "2a864886f70d01090e";

@@ -91,13 +91,13 @@ function validateConditions(
 }
 
 interface RequestWriter {
-  /** An approver, which may add the conditions Approved and Denied. */
+  /** An approver may add the conditions Approved and Denied. */
   readonly approves?: boolean;
-  /** A signer, which may set the certificate once. */
+  /** A signer may set the certificate once. */
   readonly signs?: boolean;
 }
 
-/** The rules for updates of a request: by an approver, by a signer, or by any other client. */
+/** Validates an update of a request by an approver, by a signer, or by any other client. */
 export function validateRequestUpdate(
   next: CertificateSigningRequest,
   old: CertificateSigningRequest,

@@ -3,7 +3,7 @@ import { parseTime } from "#api/meta/time.ts";
 import { children, type Element, latin1, readElements } from "./der.ts";
 
 export interface CertificateContent {
-  /** SPKI, DER in base64. */
+  /** The key is SPKI, DER in base64. */
   readonly publicKey: string;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
@@ -16,7 +16,7 @@ const extensionsTag = 0xa3;
 const dnsTag = 0x82;
 const booleanTag = 0x01;
 const utcTimeTag = 0x17;
-/** Object identifiers in hexadecimal. */
+/** The object identifiers are in hexadecimal. */
 const basicConstraintsId = "551d13";
 const alternativeNameId = "551d11";
 
@@ -49,7 +49,7 @@ export function readCertificate(der: Uint8Array): CertificateContent | undefined
   };
 }
 
-/** `YYMMDDHHMMSSZ` for the years 1950 to 2049, or the same with four digits for the year. */
+/** Reads `YYMMDDHHMMSSZ` for the years 1950 to 2049, or the same with four digits for the year. */
 function timeMsOf({ tag, content }: Element): number | undefined {
   const text = latin1(content.subarray(0, 16));
   const century = tag === utcTimeTag ? (text < "50" ? "20" : "19") : "";
@@ -67,7 +67,7 @@ const typeByLastId: Readonly<Record<string, string>> = {
   "2b6570": "ED25519",
 };
 
-/** One of `keyTypes`, `RSA` with another size, or undefined. `publicKey` is SPKI in base64. */
+/** Returns one of `keyTypes`, `RSA` with another size, or undefined. `publicKey` is SPKI in base64. */
 export function keyTypeOf(publicKey: string): string | undefined {
   const [algorithm, bits] = (readElements(Uint8Array.fromBase64(publicKey)) ?? []).flatMap(children);
   if (!algorithm || !bits) return undefined;

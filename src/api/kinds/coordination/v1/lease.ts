@@ -43,7 +43,7 @@ function validate({ spec }: Lease): FieldError[] {
   return errors;
 }
 
-/** `OldestEmulationVersion`, or a custom name with a domain. */
+/** Accepts `OldestEmulationVersion`, or a custom name with a domain. */
 function checkStrategy(strategy: string): string[] {
   if (strategy === "OldestEmulationVersion") return [];
   return strategy.includes("/")

@@ -93,7 +93,7 @@ function validateSourcesAgree({ dataSource, dataSourceRef }: PersistentVolumeCla
 
 const shortModes = { ReadWriteOnce: "RWO", ReadOnlyMany: "ROX", ReadWriteMany: "RWX", ReadWriteOncePod: "RWOP" };
 
-/** The short names for tables, in a fixed order: `RWO,ROX`. */
+/** Returns the short names for tables, in a fixed order: `RWO,ROX`. */
 export function accessModesText(modes: readonly string[] | undefined): string {
   return Object.entries(shortModes)
     .filter(([mode]) => modes?.includes(mode))

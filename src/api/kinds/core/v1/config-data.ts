@@ -4,7 +4,7 @@ import { forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 
-/** Limit for all values together, in bytes. */
+/** `dataSizeMax` is the limit for all values together, in bytes. */
 export const dataSizeMax = 1024 * 1024;
 
 export function validateDataKeys(data: Record<string, unknown> | undefined, path: string): FieldError[] {
@@ -33,7 +33,7 @@ export function validateFrozen(next: ConfigData, old: ConfigData): FieldError[] 
 
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** Number of bytes that the text encodes. Undefined if it is not base64. Line breaks are allowed. */
+/** Returns the number of bytes that the text encodes, or undefined if it is not base64. Line breaks are allowed. */
 function base64Length(text: string): number | undefined {
   const packed = /[\r\n]/.test(text) ? text.replace(/[\r\n]/g, "") : text;
   if (!base64.test(packed)) return undefined;

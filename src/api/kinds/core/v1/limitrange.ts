@@ -85,7 +85,7 @@ function validateItem(item: LimitRangeItem, path: string): FieldError[] {
 
 interface Amount {
   readonly list: (typeof lists)[number];
-  /** The name in messages. */
+  /** `label` is the name in messages. */
   readonly label: string;
   readonly quantity: Quantity;
 }
@@ -115,7 +115,7 @@ function validateAmounts(item: LimitRangeItem, name: string, path: string): Fiel
   ];
 }
 
-/** An error if `low` is greater than `high`. `shown` is the field and the value that upstream reports. */
+/** Returns an error if `low` is greater than `high`. `shown` is the field and the value that upstream reports. */
 function inOrder(
   low: Amount | undefined,
   high: Amount | undefined,

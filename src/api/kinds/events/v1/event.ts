@@ -43,7 +43,10 @@ export const newEvents = defineResource<Event>({
   })),
 });
 
-/** Field names of events.k8s.io/v1 → names in the stored object. All other fields have the same name in both. */
+/**
+ * `renamed` maps field names of events.k8s.io/v1 to those in the stored object. All other fields have the same name in
+ * both.
+ */
 const renamed = {
   regarding: "involvedObject",
   note: "message",

@@ -2,7 +2,7 @@ import { repeatsIn } from "#lib/base/index.ts";
 import { duplicate, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 
-/** The rules for conditions of FlowSchemas and PriorityLevelConfigurations: types are required and unique. */
+/** Validates the conditions of FlowSchemas and PriorityLevelConfigurations: types are required and unique. */
 export function validateFlowConditions(
   conditions: readonly { readonly type?: string }[] | undefined,
   path = "status.conditions",

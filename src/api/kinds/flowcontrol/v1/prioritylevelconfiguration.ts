@@ -16,7 +16,7 @@ import { validateFlowConditions } from "./conditions.ts";
 import { validateMandatoryLevel } from "./mandatory.ts";
 
 const queuesMax = 10_000_000;
-/** Bits of the hash that assigns queues to flows. */
+/** The hash that assigns queues to flows has this many bits. */
 const hashBits = 60;
 
 export const priorityLevelConfigurations = defineResource<PriorityLevelConfiguration>({

@@ -23,7 +23,7 @@ import type {
 } from "#api/types/networking.v1.ts";
 import { validateTypedReference } from "./references.ts";
 
-/** The old way to name the IngressClass. */
+/** `classAnnotation` is the old way to name the IngressClass. */
 const classAnnotation = "kubernetes.io/ingress.class";
 
 export const ingresses = defineResource<Ingress>({
@@ -112,7 +112,10 @@ function validateRule({ host = "", http }: IngressRule, path: string): FieldErro
 }
 
 const pathTypes = ["Exact", "ImplementationSpecific", "Prefix"];
-/** Parts of paths that proxies normalize, so that the path would match other requests than it seems to. */
+/**
+ * `confusing` holds parts of paths that proxies normalize, so that the path would match other requests than it seems
+ * to.
+ */
 const confusing = ["//", "/./", "/../", "%2f", "%2F"];
 const confusingAtEnd = ["/..", "/."];
 

@@ -2,7 +2,7 @@ import { validateDns1123Subdomain, validateRequiredSegment } from "#api/meta/che
 import type { FieldError } from "#api/meta/status.ts";
 import type { TypedLocalObjectReference } from "#api/types/core.v1.ts";
 
-/** The rules for references to objects of any kind: Ingress backends and parameters of IngressClasses. */
+/** Validates a reference to an object of any kind, as in Ingress backends and parameters of IngressClasses. */
 export function validateTypedReference(reference: Partial<TypedLocalObjectReference>, path: string): FieldError[] {
   const { apiGroup, kind, name } = reference;
   return [

@@ -94,7 +94,7 @@ function validateAllocation(allocation: AllocationResult, names: ReadonlySet<str
   ];
   return [
     ...validateItems(devices.results, requestsMax, `${path}.devices.results`, validateResult),
-    // The configurations of the claim and those of its classes.
+    // The list has the configurations of the claim and those of its classes.
     ...validateItems(devices.config, 2 * configMax, `${path}.devices.config`, (each, at) => [
       ...validateOneOf(`${at}.source`, each.source, ["FromClaim", "FromClass"]),
       ...validateRequestReferences(each.requests, names, `${at}.requests`),

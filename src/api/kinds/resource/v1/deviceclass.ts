@@ -22,7 +22,7 @@ export const deviceClasses = defineResource<DeviceClass>({
   columns: [nameColumn, ageColumn],
 });
 
-/** The resource name with which containers can request a device of the class. */
+/** Validates the resource name with which containers can request a device of the class. */
 function validateExtendedName(name: string | undefined): FieldError[] {
   const isExtended =
     name === undefined ||

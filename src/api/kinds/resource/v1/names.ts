@@ -24,14 +24,14 @@ export function validateDeviceId(
   ];
 }
 
-/** One or more DNS names, separated by slashes. */
+/** Requires one or more DNS names, separated by slashes. */
 export function validatePoolName(name: string, path: string): FieldError[] {
   if (name === "") return [required(path)];
   const errors = byteLength(name) > poolNameBytesMax ? [tooLong(path, poolNameBytesMax)] : [];
   return [...errors, ...name.split("/").flatMap((part) => validateDns1123Subdomain(part, path))];
 }
 
-/** The name of an attribute or capacity, with or without a domain: `model`, `example.com/model`. */
+/** Validates the name of an attribute or capacity, with or without a domain: `model`, `example.com/model`. */
 export function validatePropertyName(name: string, path: string): FieldError[] {
   const [first = "", second] = name.split("/");
   if (second === undefined) return validateIdentifier(first, path);

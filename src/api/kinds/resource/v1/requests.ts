@@ -18,7 +18,7 @@ import type {
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { validateFullPropertyName, validateItems, validateSet } from "./names.ts";
 
-/** Limit for requests of a claim and for allocated devices. */
+/** `requestsMax` is the limit for requests of a claim and for allocated devices. */
 export const requestsMax = 32;
 export const configMax = 32;
 const constraintsMax = 32;
@@ -58,7 +58,7 @@ export function validateClaimSpec({ devices = {} }: ResourceClaimSpec, path: str
   ];
 }
 
-/** The names of all requests, and `request/alternative` for alternatives. */
+/** Returns the names of all requests, and `request/alternative` for alternatives. */
 export function requestNames({ requests = [] }: DeviceClaim): ReadonlySet<string> {
   return new Set(
     requests.flatMap(({ name, firstAvailable = [] }) => [

@@ -12,7 +12,7 @@ import { validateCounters, validateDevice } from "./device.ts";
 import { validatePoolName, validateSet } from "./names.ts";
 
 const devicesMax = 128;
-/** The limit if any device has taints, counters or attributes with lists. */
+/** `complexDevicesMax` is the limit if any device has taints, counters or attributes with lists. */
 const complexDevicesMax = 64;
 const counterSetsMax = 8;
 
@@ -85,7 +85,8 @@ function isComplex({ taints = [], consumesCounters = [], attributes = {} }: Devi
 }
 
 /**
- * The nodes that can access the devices: one, selected ones, or all. In a slice, also: each device has its own nodes.
+ * Validates the nodes that can access the devices: one, selected ones, or all. A slice may also say that each device
+ * has its own nodes.
  */
 function validateNodeSelection(
   selection: Pick<ResourceSliceSpec, "nodeName" | "nodeSelector" | "allNodes" | "perDeviceNodeSelection">,

@@ -6,7 +6,6 @@ import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 
-/** The built-in classes and their values. */
 export const systemPriorities: Readonly<Record<string, number>> = {
   "system-node-critical": 2_000_001_000,
   "system-cluster-critical": 2_000_000_000,

@@ -24,7 +24,7 @@ export function validateParameters(
   return errors;
 }
 
-/** Size of all keys and values, in bytes. */
+/** Returns the size of all keys and values, in bytes. */
 export function sizeOf(map: Readonly<Record<string, string>> | undefined): number {
   return Object.entries(map ?? {}).reduce((sum, [key, value]) => sum + byteLength(key) + byteLength(value), 0);
 }

@@ -15,12 +15,12 @@ export interface SubjectPod {
 export interface Check {
   readonly id: string;
   readonly level: "baseline" | "restricted";
-  /** The id of a weaker check that this one replaces. */
+  /** `overrides` is the id of a weaker check that this one replaces. */
   readonly overrides?: string;
   find(pod: SubjectPod): Finding | undefined;
 }
 
-/** In the order of their ids, which is the order of findings in messages. */
+/** The checks are in the order of their ids, which is the order of findings in messages. */
 export const checks: readonly Check[] = [
   { id: "allowPrivilegeEscalation", level: "restricted", find: findPrivilegeEscalation },
   { id: "appArmorProfile", level: "baseline", find: findAppArmor },
@@ -63,12 +63,12 @@ function containers({ spec }: SubjectPod): readonly Container[] {
   return [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
 }
 
-/** The names of the containers for which `isSo` holds. */
+/** Returns the names of the containers for which `isSo` holds. */
 function names(pod: SubjectPod, isSo: (container: Container) => boolean): string[] {
   return containers(pod).flatMap((container) => (isSo(container) ? [container.name ?? ""] : []));
 }
 
-/** The subject of a finding: the pod, containers, or both. */
+/** Returns the subject of a finding: the pod, containers, or both. */
 function setters(onPod: boolean, inContainers: readonly string[]): string[] {
   return [...(onPod ? ["pod"] : []), ...(inContainers.length > 0 ? [named(inContainers)] : [])];
 }

@@ -16,7 +16,7 @@ export interface Exemptions {
 }
 
 interface File {
-  /** `enforce: baseline`, `enforce-version: latest`, … */
+  /** `defaults` holds entries such as `enforce: baseline` and `enforce-version: latest`. */
   readonly defaults: Readonly<Record<string, string>>;
   readonly exemptions: Exemptions;
 }

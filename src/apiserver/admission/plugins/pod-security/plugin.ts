@@ -153,7 +153,10 @@ interface Templated extends KubeObject {
 const keyOf = ({ group, plural }: { readonly group: string; readonly plural: string }): string => `${plural}.${group}`;
 const inSpec = ({ spec }: Templated) => spec?.template;
 
-/** The pod templates of workloads. Their violations only cause warnings: the pods themselves are checked later. */
+/**
+ * `templates` finds the pod templates of workloads. Their violations only cause warnings: the pods themselves are
+ * checked later.
+ */
 const templates: Readonly<Record<string, (object: Templated) => Template | undefined>> = {
   "cronjobs.batch": ({ spec }) => spec?.jobTemplate?.spec?.template,
   "daemonsets.apps": inSpec,

@@ -7,7 +7,7 @@ export type Mode = "enforce" | "audit" | "warn";
 
 export interface LevelVersion {
   readonly level: Level;
-  /** `latest` or `v1.<minor>`. Appears only in messages: the checks are those of the newest version. */
+  /** `version` is `latest` or `v1.<minor>`. It appears only in messages: the checks are those of the newest version. */
   readonly version: string;
 }
 
@@ -48,7 +48,7 @@ export function policyOf(
 
 const pathOf = (label: string): string => `metadata.labels[${label}]`;
 
-/** All violations, `reason (detail), …`; undefined when there are none. */
+/** Returns all violations, `reason (detail), …`, or undefined when there are none. */
 export function violations(pod: SubjectPod, { level }: LevelVersion): string | undefined {
   if (level === "privileged") return undefined;
   const applied = checks.filter((check) => level === "restricted" || check.level === "baseline");

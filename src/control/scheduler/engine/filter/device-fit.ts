@@ -17,8 +17,8 @@ import { noNode, passes, type FilterStatuses } from "./filter-statuses.ts";
 export const namesClaim = -2;
 
 /**
- * The key is equal for all pods that can share a table. Undefined if a claim has its devices already, because their
- * place is its own.
+ * The key is equal for all pods that can share a table. Returns undefined if a claim has its devices already, because
+ * their place is its own.
  */
 export function deviceFitKey({ pod }: PodInfo, { devices }: Snapshot): string | undefined {
   const claims: readonly ResourceClaim[] = claimsOf(pod, devices);
@@ -29,7 +29,7 @@ export function deviceFitKey({ pod }: PodInfo, { devices }: Snapshot): string | 
 export class DeviceFit extends SlotTable {
   /** The index is the slot. The status is `namesClaim` where the plugin must be asked. */
   statuses = new Int32Array(0);
-  /** Raw scores by slot; they differ where requests have alternatives. */
+  /** `rawScores` holds raw scores by slot. They differ where requests have alternatives. */
   rawScores = new Int32Array(0);
   readonly #snapshot: Snapshot;
   readonly #slots: Slots;

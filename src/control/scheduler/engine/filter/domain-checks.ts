@@ -26,9 +26,9 @@ export interface DomainCheck {
   readonly counts: DomainCounts;
   readonly min: number;
   readonly max: number;
-  /** Status of a node without the topology label. */
+  /** `missing` is the status of a node without the topology label. */
   readonly missing: number;
-  /** Status of a node whose domain has fewer pods than `min` or more than `max`. */
+  /** `outside` is the status of a node whose domain has fewer pods than `min` or more than `max`. */
   readonly outside: number;
   /** `spread` is set for topology spread, whose `max` follows from the counts (`DomainWhatIf`). */
   readonly spread?: SpreadLimit;
@@ -52,7 +52,7 @@ export function domainStatusAt({ counts, min, max, missing, outside }: DomainChe
   return pods < min || pods > max ? outside : passes;
 }
 
-/** The same as `feasible.keep` with `domainStatusAt`, as one tight loop. */
+/** Does the same as `feasible.keep` with `domainStatusAt`, as one tight loop. */
 export function keepPassing(feasible: FeasibleNodes, { counts, min, max, missing }: DomainCheck): void {
   const { slots, count } = feasible;
   const { domains } = counts.topology;
@@ -120,7 +120,7 @@ export class DomainRules {
     }
   }
 
-  /** The same as `spreadConstraints`, kept while the pods belong to the same Services and workload. */
+  /** Returns the same as `spreadConstraints`, kept while the pods belong to the same Services and workload. */
   constraintsOf(template: PodTemplate, whenUnsatisfiable: WhenUnsatisfiable): SpreadConstraints {
     const { profile, spreadSelector } = this.#snapshot;
     const selector = spreadSelector(template);
@@ -129,7 +129,9 @@ export class DomainRules {
     return (known[whenUnsatisfiable] ??= spreadConstraints(template, whenUnsatisfiable, profile, () => selector));
   }
 
-  /** Pods that a constraint counts, by domain, on nodes that have the topology labels of `all` constraints. */
+  /**
+   * Returns the pods that a constraint counts, by domain, on nodes that have the topology labels of `all` constraints.
+   */
   spreadDomains(
     { namespace }: PodTemplate,
     constraint: SpreadConstraint,
@@ -146,7 +148,7 @@ export class DomainRules {
     });
   }
 
-  /** Pods that a constraint counts, by node. */
+  /** Returns the pods that a constraint counts, by node. */
   spreadCount(namespace: string, { selector, selectorKey }: SpreadConstraint): PodCount {
     const isCounted = (other: PodTemplate) => (countsPod(selector, namespace, other) ? 1 : 0);
     return this.#index.count(`spread;${namespace};${selectorKey}`, isCounted, () => requiredLabels(selector));
@@ -195,7 +197,7 @@ export class DomainRules {
     return isForbidden ? this.#existingAntiAffinity : passes;
   }
 
-  /** Pods that match a term, by domain. */
+  /** Returns the pods that match a term, by domain. */
   matchingPods(term: PodTerm): DomainCounts {
     const { namespaceLabels } = this.#snapshot;
     const matches = (other: PodTemplate) => (termMatches(term, other, namespaceLabels) ? 1 : 0);

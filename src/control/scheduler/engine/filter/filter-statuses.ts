@@ -9,7 +9,7 @@ export interface PluginStatus extends FilterStatus {
   readonly plugin: PluginName;
 }
 
-/** The node fits. */
+/** This status says that the node fits. */
 export const passes = 0;
 /** The slot has no node. */
 export const noNode = -1;

@@ -16,8 +16,8 @@ export class NodeFit extends SlotTable {
   /** The index is the slot. */
   statuses = new Int32Array(0);
   /**
-   * Raw scores by slot: PreferNoSchedule taints that the pod does not tolerate, and weights of its preferred node
-   * affinity that match.
+   * `softTaints` holds raw scores by slot: PreferNoSchedule taints that the pod does not tolerate, and weights of its
+   * preferred node affinity that match.
    */
   softTaints = new Int32Array(0);
   preferences = new Int32Array(0);
@@ -29,7 +29,7 @@ export class NodeFit extends SlotTable {
   readonly #tolerations: PodInfo["template"]["tolerations"];
   readonly #statuses: FilterStatuses;
 
-  /** `plugins`: the active ones whose filters depend on the Node object only. */
+  /** `plugins` are the active ones whose filters depend on the Node object only. */
   constructor(
     pod: PodInfo,
     plugins: readonly Plugin[],
@@ -54,7 +54,7 @@ export class NodeFit extends SlotTable {
     return this.#taintedCount > 0;
   }
 
-  /** The status of one node, past the table. */
+  /** Returns the status of one node, past the table. */
   statusOf(info: NodeInfo): number {
     for (const { plugin, filter } of this.#filters) {
       const status = filter(info);

@@ -18,7 +18,7 @@ export interface NamedFilter {
   readonly filter: Filter;
 }
 
-/** In the order in which they are asked, with NodePorts after `nodeFit`. */
+/** The tables are in the order in which they are asked, with NodePorts after `nodeFit`. */
 export interface FilterTables {
   /** The pod names its only node, so `nodeFit` is not filled for the others. */
   readonly isPinned: boolean;
@@ -27,7 +27,7 @@ export interface FilterTables {
   readonly volumeFilters: readonly NamedFilter[];
   readonly domainChecks: readonly DomainCheck[];
   readonly deviceFilters: readonly NamedFilter[];
-  /** The known answers of `deviceFilters`, where many pods share them. */
+  /** `deviceFit` holds the known answers of `deviceFilters`, where many pods share them. */
   readonly deviceFit: DeviceFit | undefined;
   /** Filters without support by the engine (`Plugin.engine`). */
   readonly otherFilters: readonly NamedFilter[];
@@ -81,7 +81,6 @@ export class PreparedFilters {
     return !this.hasPorts && volumeFilters.length + deviceFilters.length + otherFilters.length === 0;
   }
 
-  /** The status of the node as it is now. */
   statusAt(slot: number): number {
     const status = this.#nodeStatusAt(slot);
     if (status !== passes) return status;
@@ -90,7 +89,7 @@ export class PreparedFilters {
     return resources === passes ? this.statusAfterResourcesAt(slot) : resources;
   }
 
-  /** The status according to the filters that come after resources. */
+  /** Returns the status according to the filters that come after resources. */
   statusAfterResourcesAt(slot: number): number {
     const { volumeFilters, domainChecks, otherFilters } = this.tables;
     const status = volumeFilters.length > 0 ? this.statusBy(volumeFilters, slot) : passes;
@@ -150,7 +149,10 @@ export class PreparedFilters {
     return marks;
   }
 
-  /** Everything that `statusWithout` depends on besides the node and its pods, if only resources and domains count. */
+  /**
+   * Returns everything that `statusWithout` depends on besides the node and its pods, if only resources and domains
+   * count.
+   */
   domainStateAt(slot: number): readonly number[] {
     const state: number[] = [];
     for (const whatIf of this.#domainWhatIfs) whatIf.addState(slot, state);
@@ -167,9 +169,9 @@ export class PreparedFilters {
   }
 
   /**
-   * The status that the node would have if some of its pods had left. As always, the pod must fit with the pods that
-   * are nominated for the node, and without them. The answer is the same as after moving the pods in `ClusterState`,
-   * and takes much less time.
+   * Returns the status that the node would have if some of its pods had left. As always, the pod must fit with the pods
+   * that are nominated for the node, and without them. The answer is the same as after moving the pods in
+   * `ClusterState`, and takes much less time.
    */
   statusWithout(node: NodeInfo, leaving: readonly PodInfo[] = noPods): number {
     const status = this.#nodeStatusAt(this.#slots.slotOf(node));

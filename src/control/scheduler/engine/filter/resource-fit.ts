@@ -61,7 +61,7 @@ export class ResourceFit extends SlotTable {
     this.scores[slot] = score;
   }
 
-  /** The status of one node as if some of its pods had left. */
+  /** Returns the status of one node as if some of its pods had left. */
   statusOf(node: NodeInfo, leaving: readonly PodInfo[] = []): number {
     if (!this.#isChecked) return passes;
     const nominated = this.#cluster.nominatedBefore(this.#template.priority, node);

@@ -7,7 +7,7 @@ import type { NameOrder } from "./name-order.ts";
 import { SlotTable } from "./slot-table.ts";
 import type { Slots } from "./slots.ts";
 
-/** 64 nodes in a block: about as many as there are blocks in a large cluster. */
+/** A block has 64 nodes, about as many as there are blocks in a large cluster. */
 const blockBits = 6;
 
 export abstract class BlockTable extends SlotTable {

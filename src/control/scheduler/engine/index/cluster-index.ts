@@ -17,7 +17,7 @@ const countsMax = 4096;
 
 export interface ExistingTerm {
   readonly term: PodTerm;
-  /** Pods that state the term. */
+  /** `count` counts the pods that state the term. */
   readonly count: PodCount;
 }
 
@@ -28,7 +28,7 @@ interface CountsOfTemplate {
   readonly labels: readonly string[];
   /** `examined` says for each label how many counts of `#countsByLabel` have been examined. */
   readonly examined: number[];
-  /** The value of `#countsCreated` up to which `list` is complete. */
+  /** `completeTo` is the value of `#countsCreated` up to which `list` is complete. */
   completeTo: number;
   readonly list: { readonly count: PodCount; readonly times: number }[];
 }
@@ -38,18 +38,19 @@ export class ClusterIndex implements ClusterObserver {
   readonly #topologies = new Map<string, Topology>();
   readonly #counts = new Map<string, PodCount>();
   /**
-   * Counts in order of creation, by one label that all their members have, or "" if there is none. A template need only
-   * be compared with the counts of its own labels, and with those that are new since the last time.
+   * `#countsByLabel` holds counts in order of creation, by one label that all their members have, or "" if there is
+   * none. A template need only be compared with the counts of its own labels, and with those that are new since the
+   * last time.
    */
   #countsByLabel = new Map<string, PodCount[]>();
   #countsCreated = 0;
   #countsOfTemplates = new WeakMap<PodTemplate, CountsOfTemplate>();
-  /** Number of placed pods by template and slot. A new count starts from it. */
+  /** `#placed` holds the number of placed pods by template and slot. A new count starts from it. */
   readonly #placed = new Map<PodTemplate, Map<number, number>>();
   /** Templates of placed pods by label. */
   readonly #templatesByLabel = new Map<string, Set<PodTemplate>>();
   readonly #existingTerms = new ExistingTerms();
-  /** Number of templates of placed pods by priority. */
+  /** `#priorities` holds the number of templates of placed pods by priority. */
   readonly #priorities = new Map<number, number>();
   #namespaceChanges = 0;
 
@@ -113,7 +114,7 @@ export class ClusterIndex implements ClusterObserver {
     return count;
   }
 
-  /** The members of a count that have a lower priority than this. */
+  /** Returns the members of a count that have a lower priority than this. */
   countBelow(priority: number, { key, membership, labels }: PodCount): PodCount {
     const isBelow = (other: PodTemplate) => (other.priority < priority ? membership(other) : 0);
     return this.count(`${key};below;${priority}`, isBelow, () => labels);

@@ -43,7 +43,7 @@ export class ExistingTerms {
     this.#version += 1;
   }
 
-  /** To be called when the first pod of a template has come (1), or the last has left (-1). */
+  /** Call it when the first pod of a template has come (1), or the last has left (-1). */
   count({ terms }: PodTemplate, by: 1 | -1): void {
     for (const kind of kinds) {
       const existing = this.#terms[kind];

@@ -4,11 +4,11 @@ import type { NodeInfo } from "../../state/node-info.ts";
 import type { Slots } from "./slots.ts";
 
 export class NameOrder {
-  /** Slot by position. */
+  /** `slots` is indexed by position. */
   slots = new Int32Array(0);
-  /** Position by slot; meaningless for slots without a node. */
+  /** `positions` is indexed by slot. It is meaningless for slots without a node. */
   positions = new Int32Array(0);
-  /** Another array whenever a node came or went. */
+  /** `nodes` is another array whenever a node came or went. */
   nodes: readonly NodeInfo[] = [];
   readonly #cluster: ClusterState;
   readonly #allSlots: Slots;

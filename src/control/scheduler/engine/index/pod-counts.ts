@@ -7,10 +7,12 @@ import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
 import { grown, type Slots } from "./slots.ts";
 import { noDomain, type Topology } from "./topology.ts";
 
-/** How often a pod of this template counts: 0 or 1, or more if it states the same term several times. */
+/**
+ * `Membership` says how often a pod of this template counts: 0 or 1, or more if it states the same term several times.
+ */
 export type Membership = (template: PodTemplate) => number;
 
-/** Pods that would leave one node or come to it. */
+/** `PodMoves` holds the pods that would leave one node or come to it. */
 export interface PodMoves {
   readonly leaving: readonly PodInfo[];
   readonly coming: readonly PodInfo[];
@@ -20,7 +22,7 @@ export class PodCount {
   /** Identifies the membership. */
   readonly key: string;
   readonly membership: Membership;
-  /** Labels that all members have (`requiredLabels`). */
+  /** `labels` holds the labels that all members have (`requiredLabels`). */
   readonly labels: readonly string[];
   bySlot: Int32Array;
   readonly #slots: Slots;
@@ -55,15 +57,15 @@ export class PodCount {
 
 export class DomainCounts {
   readonly topology: Topology;
-  /** Pods by domain. */
+  /** `sums` counts the pods by domain. */
   sums = new Int32Array(0);
-  /** Included nodes by domain. A domain with none does not exist for this count. */
+  /** `nodes` counts the included nodes by domain. A domain with none does not exist for this count. */
   nodes = new Int32Array(0);
   readonly count: PodCount;
   readonly #slots: Slots;
   readonly #includes: ((node: NodeInfo) => boolean) | undefined;
   #isIncluded = new Uint8Array(0);
-  /** The `#version` that the arrays belong to. */
+  /** `#builtFrom` is the `#version` that the arrays belong to. */
   #builtFrom = -1;
 
   constructor(count: PodCount, topology: Topology, slots: Slots, includes: ((node: NodeInfo) => boolean) | undefined) {
@@ -109,7 +111,7 @@ export class DomainCounts {
     return change;
   }
 
-  /** The fewest pods in any domain; 0 if there are fewer domains than `domainsMin`. */
+  /** Returns the fewest pods in any domain, or 0 if there are fewer domains than `domainsMin`. */
   least(domainsMin: number): number {
     let least = Number.POSITIVE_INFINITY;
     let domains = 0;
@@ -121,7 +123,6 @@ export class DomainCounts {
     return domains < domainsMin || domains === 0 ? 0 : least;
   }
 
-  /** Pods in all domains. */
   get total(): number {
     let total = 0;
     for (const sum of this.sums) total += sum;

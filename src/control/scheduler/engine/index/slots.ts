@@ -12,12 +12,12 @@ export class Slots {
   readonly #nodes: (NodeInfo | undefined)[] = [];
   /** Hashes of the nodes' names, for breaking ties. */
   hashes = new Uint32Array(capacityMin);
-  /** Changes of Node objects: labels, taints, allocatable resources. */
+  /** `nodeChanges` holds the changes of Node objects: labels, taints, allocatable resources. */
   readonly nodeChanges = new ChangeLog();
-  /** Changes of Node objects and of the pods on them. */
+  /** `podChanges` holds the changes of Node objects and of the pods on them. */
   readonly podChanges = new ChangeLog();
 
-  /** The length of arrays by slot. */
+  /** Returns the length of arrays by slot. */
   get capacity(): number {
     return this.hashes.length;
   }
@@ -58,7 +58,7 @@ export class Slots {
 
 const logSize = 1 << 14;
 
-/** The latest changes, in order. Each reader remembers up to where it has read. */
+/** A ChangeLog holds the latest changes, in order. Each reader remembers up to where it has read. */
 export class ChangeLog {
   readonly #slots = new Int32Array(logSize);
   #end = 0;
@@ -85,7 +85,7 @@ export class ChangeLog {
   }
 }
 
-/** A longer copy. */
+/** Returns a longer copy. */
 export function grown<T extends Uint32Array | Int32Array>(array: T, length: number): T {
   const longer = new (array.constructor as new (length: number) => T)(length);
   longer.set(array);

@@ -2,17 +2,17 @@
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { Slots } from "./slots.ts";
 
-/** The domain of nodes that lack the label. */
+/** `noDomain` is the domain of nodes that lack the label. */
 export const noDomain = -1;
 
 export class Topology {
   readonly key: string;
-  /** Domain by slot. */
+  /** `domains` is indexed by slot. */
   domains: Int32Array;
   /** Increases whenever a node changes its domain. */
   version = 0;
   readonly #ids = new Map<string, number>();
-  /** Number of nodes by domain. */
+  /** `#nodes` counts the nodes by domain. */
   readonly #nodes: number[] = [];
   /** Domains with more than one node. */
   #sharedCount = 0;
@@ -28,7 +28,7 @@ export class Topology {
     return this.#ids.size;
   }
 
-  /** The most domains that nodes can be in, where nodes without the label form one of their own. */
+  /** Returns the most domains that nodes can be in, where nodes without the label form one of their own. */
   get countMax(): number {
     return this.#ids.size + Math.min(1, this.#unlabelled.size);
   }

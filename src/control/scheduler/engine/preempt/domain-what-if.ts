@@ -34,7 +34,7 @@ export class DomainWhatIf {
     const domain = counts.topology.domains[slot]!;
     to.push(domain === noDomain ? 0 : counts.sums[domain]!);
     if (spread) to.push(this.#leastOutside(domain));
-    // Whether this node has all the pods that satisfy the affinity.
+    // The number says whether this node has all the pods that satisfy the affinity.
     if (selfAffinity) to.push(Number(this.#totals.every((total) => total === counts.count.bySlot[slot])));
   }
 
@@ -54,7 +54,7 @@ export class DomainWhatIf {
     return isFirst ? passes : outside;
   }
 
-  /** The fewest pods in any other domain. */
+  /** Returns the fewest pods in any other domain. */
   #leastOutside(domain: number): number {
     const { least, at, leastElsewhere } = this.#emptiest;
     return at === domain ? leastElsewhere : least;
@@ -62,10 +62,10 @@ export class DomainWhatIf {
 }
 
 interface EmptiestDomain {
-  /** Its pods. */
+  /** `least` counts the pods of the emptiest domain. */
   readonly least: number;
   readonly at: number;
-  /** The fewest pods in any other domain. */
+  /** `leastElsewhere` is the smallest number of pods in any other domain. */
   readonly leastElsewhere: number;
 }
 

@@ -7,7 +7,10 @@ import type { DomainCounts } from "../index/pod-counts.ts";
 import { SlotTable } from "../index/slot-table.ts";
 import type { Slots } from "../index/slots.ts";
 
-/** The best preemption on a node, or the status that the node would still have without any less important pod. */
+/**
+ * A PreemptionResult is the best preemption on a node, or the status that the node would still have without any less
+ * important pod.
+ */
 export type PreemptionResult = Preemption | number;
 
 export class PreemptionCache extends SlotTable {
@@ -18,7 +21,7 @@ export class PreemptionCache extends SlotTable {
     super(slots, slots.podChanges);
   }
 
-  /** `counts`: the ones that `domainState` is made of. */
+  /** `counts` are the ones that `domainState` is made of. */
   refreshFor(counts: readonly DomainCounts[]): void {
     const isSame = counts.length === this.#counts.length && counts.every((each, at) => each === this.#counts[at]);
     if (!isSame) this.#known.clear();

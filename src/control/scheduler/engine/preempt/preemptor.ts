@@ -26,7 +26,7 @@ export interface PreemptorOptions {
    * asked.
    */
   readonly statuses: Int32Array;
-  /** The node that the pod is nominated for. */
+  /** The pod is nominated for this node. */
   readonly nominated: NodeInfo | undefined;
   readonly seed: number;
   /** `filters` is absent if a plugin refused all nodes at once. */

@@ -32,7 +32,7 @@ export class VictimTable extends SlotTable {
   readonly #resourceFit: ResourceFit;
   readonly #budgets: Budgets;
   readonly #slots: Slots;
-  /** `Preemption.harm` by slot, `harmParts` numbers each. */
+  /** `#harm` holds `Preemption.harm` by slot, `harmParts` numbers each. */
   #harm = new Float64Array(0);
 
   constructor(pod: PodInfo, resourceFit: ResourceFit, budgets: Budgets, slots: Slots) {
@@ -43,7 +43,7 @@ export class VictimTable extends SlotTable {
     this.#slots = slots;
   }
 
-  /** The preemption that does least harm, among the nodes that are candidates. */
+  /** Returns the preemption that does least harm, among the nodes that are candidates. */
   best(isCandidate: (slot: number) => boolean, seed: number): Preemption | undefined {
     const { hashes, end } = this.#slots;
     const results = this.results;

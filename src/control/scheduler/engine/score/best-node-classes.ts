@@ -25,10 +25,10 @@ const digitsMax = 3;
 const classesMax = 10_000;
 /** Stands for the class of nodes that `nodeFit` or `resourceFit` refuses. */
 const unfit = -1;
-/** The score of a class that a check refuses. */
+/** `refused` is the score of a class that a check refuses. */
 const refused = Number.NEGATIVE_INFINITY;
 
-/** What decides between nodes for pods of the template, brought up to date by the caller. */
+/** `ScoringInputs` holds what decides between nodes for pods of the template, brought up to date by the caller. */
 interface ScoringInputs {
   readonly nodeFit: NodeFit;
   readonly resourceFit: ResourceFit;
@@ -39,7 +39,7 @@ interface ScoringInputs {
 
 type Weights = Readonly<Record<"affinity" | "spread", number>>;
 
-/** Everything that the keys of classes depend on. */
+/** Returns everything that the keys of classes depend on. */
 const keyInputs = ({ nodeFit, resourceFit, checks, spread, affinity }: ScoringInputs): readonly unknown[] => [
   nodeFit,
   resourceFit,
@@ -57,17 +57,17 @@ interface NodeClass {
   readonly digits: readonly number[];
   /** `isScored` says whether the nodes have the topology labels that scores of spread need. */
   readonly isScored: boolean;
-  /** Number of nodes that fit as far as `nodeFit` and `resourceFit` know. */
+  /** `nodes` is the number of nodes that fit as far as `nodeFit` and `resourceFit` know. */
   nodes: number;
-  /** The weighted score of affinity and spread. It is `refused` if a check does not pass. */
+  /** `score` is the weighted score of affinity and spread. It is `refused` if a check does not pass. */
   score: number;
 }
 
-/** The nodes of one class in one block. */
+/** A ClassInBlock holds the nodes of one class in one block. */
 interface ClassInBlock {
   readonly of: NodeClass;
   nodes: number;
-  /** The highest score by resources, and how many nodes have it. */
+  /** `highest` is the highest score by resources, and `equals` counts the nodes that have it. */
   highest: number;
   equals: number;
 }
@@ -80,7 +80,7 @@ export class BestNodeClasses extends BlockTable {
   #keyInputs: readonly unknown[] = [];
   readonly #byKey = new Map<number, NodeClass>();
   readonly #classes: NodeClass[] = [];
-  /** Class of each node, by position in order of name. */
+  /** `#classAt` holds the class of each node, by position in order of name. */
   #classAt = new Int32Array(0);
   #byBlock: ClassInBlock[][] = [];
 
@@ -94,7 +94,7 @@ export class BestNodeClasses extends BlockTable {
     this.#rules = context.rules;
   }
 
-  /** The slot of the best node. Undefined if no node fits, or there are more than `digitsMax` rules. */
+  /** Returns the slot of the best node, or undefined if no node fits, or there are more than `digitsMax` rules. */
   best(
     inputs: ScoringInputs,
     { seed, weights }: { readonly seed: number; readonly weights: Weights },
@@ -258,7 +258,7 @@ function digitOf({ topology, sums }: DomainCounts): (slot: number) => number {
   return (slot) => (domains[slot] === noDomain ? 0 : sums[domains[slot]!]! + 1);
 }
 
-/** The pods in the domain that the digit stands for; 0 without a domain. */
+/** Returns the pods in the domain that the digit stands for, or 0 without a domain. */
 function podsOf({ topology, sums }: DomainCounts, digit: number): number {
   if (digit === 0) return 0;
   return topology.isByNode ? digit - 1 : sums[digit - 1]!;

@@ -20,7 +20,7 @@ export class BestNodes extends BlockTable {
     this.#resourceFit = fits.resourceFit;
   }
 
-  /** The slot of the best node; undefined if no node fits. Both tables and the order must be up to date. */
+  /** Returns the slot of the best node, or undefined if no node fits. Both tables and the order must be up to date. */
   best(seed: number): number | undefined {
     this.refreshBlocks();
     const highest = this.#highest;

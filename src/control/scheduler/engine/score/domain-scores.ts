@@ -12,10 +12,13 @@ import type { TermKind } from "../index/existing-terms.ts";
 import type { DomainCounts } from "../index/pod-counts.ts";
 import { noDomain, type Topology } from "../index/topology.ts";
 
-/** The raw score of a node that lacks a topology label, and so gets no score for spread. */
+/** `unscored` is the raw score of a node that lacks a topology label, and so gets no score for spread. */
 export const unscored = -1;
 
-/** Pods that an affinity term selects or that state it, and what each is worth to nodes of their domain. */
+/**
+ * An AffinityTerm holds the pods that an affinity term selects or that state it, and what each is worth to nodes of
+ * their domain.
+ */
 export interface AffinityTerm {
   readonly counts: DomainCounts;
   readonly weight: number;
@@ -71,7 +74,7 @@ export class DomainScores {
     return terms;
   }
 
-  /** The same for PodTopologySpread, where lower is better. */
+  /** Does the same for PodTopologySpread, where lower is better. */
   spread(template: PodTemplate, feasible: FeasibleNodes, raw: Float64Array): boolean {
     const { constraints, needsAllKeys } = this.#rules.constraintsOf(template, "ScheduleAnyway");
     if (constraints.length === 0) return false;
@@ -97,12 +100,12 @@ export class DomainScores {
   }
 }
 
-/** The score of InterPodAffinity for one node, given the lowest and highest raw score of all. */
+/** Returns the score of InterPodAffinity for one node, given the lowest and highest raw score of all. */
 export function affinityScore(raw: number, { least, most }: Bounds): number {
   return most === least ? 0 : Math.trunc(scoreMax * ((raw - least) / (most - least)));
 }
 
-/** The score of PodTopologySpread for one node, given the lowest and highest raw score of all. */
+/** Returns the score of PodTopologySpread for one node, given the lowest and highest raw score of all. */
 export function spreadScore(raw: number, { least, most }: Bounds): number {
   return most === 0 ? scoreMax : Math.floor((scoreMax * (most + least - raw)) / most);
 }
@@ -134,7 +137,7 @@ function addSpread(
   }
 }
 
-/** For constraints on the hostname, where each node is a domain of its own. */
+/** Serves constraints on the hostname, where each node is a domain of its own. */
 function addSpreadByNode(
   raw: Float64Array,
   { slots, count }: FeasibleNodes,

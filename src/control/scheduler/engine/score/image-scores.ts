@@ -11,7 +11,7 @@ export class ImageScores {
   readonly #images: readonly string[];
   readonly #cluster: ClusterState;
   readonly #slots: Slots;
-  /** The `imagesVersion` that the scores belong to. */
+  /** `#builtFrom` is the `imagesVersion` that the scores belong to. */
   #builtFrom = -1;
 
   constructor(images: readonly string[], cluster: ClusterState, slots: Slots) {

@@ -20,7 +20,7 @@ import { affinityScore, DomainScores, spreadScore, unscored, type Bounds } from 
 import { ImageScores } from "./image-scores.ts";
 import { tableCache } from "../table-cache.ts";
 
-/** The number of tables that are kept of each sort. */
+/** `tablesMax` is the number of tables that are kept of each sort. */
 const tablesMax = 256;
 
 export class NodeScorer {
@@ -43,9 +43,9 @@ export class NodeScorer {
     nodes: () => this.#index.slots.capacity,
   });
   readonly #weights: Readonly<Record<"taints" | "nodes" | "affinity" | "spread" | "images" | "devices", number>>;
-  /** Plugins whose scores the engine does not compute (`Plugin.engine`). */
+  /** `#otherPlugins` holds the plugins whose scores the engine does not compute (`Plugin.engine`). */
   readonly #otherPlugins: readonly Plugin[];
-  /** The same for pods that have claims. */
+  /** The list replaces `#otherPlugins` for pods that have claims. */
   readonly #pluginsWithVolumes: readonly Plugin[];
   /** The index is the position among the feasible nodes. */
   #totals = new Float64Array(0);
@@ -78,7 +78,8 @@ export class NodeScorer {
   }
 
   /**
-   * Total scores by position, less a constant that all nodes have in common. The array is valid until the next call.
+   * Returns the total scores by position, less a constant that all nodes have in common. The array is valid until the
+   * next call.
    */
   score(
     pod: PodInfo,
@@ -103,8 +104,8 @@ export class NodeScorer {
   }
 
   /**
-   * The slot of the best node, found without a list of the feasible nodes. Undefined if no node fits, or if more than
-   * resources, topology spread and affinity between pods differs between nodes.
+   * Returns the slot of the best node, found without a list of the feasible nodes. Returns undefined if no node fits,
+   * or if more than resources, topology spread and affinity between pods differs between nodes.
    */
   quickBest(
     pod: PodInfo,
@@ -143,7 +144,6 @@ export class NodeScorer {
     return weights.images === 0 || !this.#imagesOf(template).hasScores;
   }
 
-  /** The slot of the node with the highest total. */
   best({ slots, count }: FeasibleNodes, totals: Float64Array, seed: number): number {
     const { positions } = this.#order;
     const equals = this.#equals;
@@ -166,7 +166,9 @@ export class NodeScorer {
     return this.#order.slots[equals[pickEqual(found, seed)]!]!;
   }
 
-  /** TaintToleration and NodeAffinity: in proportion to the highest raw score of the feasible nodes. */
+  /**
+   * Adds the scores of TaintToleration and NodeAffinity, in proportion to the highest raw score of the feasible nodes.
+   */
   #addNodePreferences(
     feasible: FeasibleNodes,
     { hasSoftTaints, softTaints, hasPreferences, preferences }: NodeFit,
@@ -184,7 +186,7 @@ export class NodeScorer {
     }
   }
 
-  /** InterPodAffinity and PodTopologySpread. */
+  /** Adds the scores of InterPodAffinity and PodTopologySpread. */
   #addDomainPreferences({ template }: PodInfo, feasible: FeasibleNodes): void {
     const { count } = feasible;
     const totals = this.#totals;
@@ -239,8 +241,8 @@ export class NodeScorer {
 }
 
 /**
- * The lowest and the highest value, leaving out those that equal `except`. (With a default for `except` the loop takes
- * five times as long.)
+ * Returns the lowest and the highest value, leaving out those that equal `except`. (With a default for `except` the
+ * loop takes five times as long.).
  */
 function boundsOf(values: Float64Array, count: number, except: number): Bounds {
   let least = Number.POSITIVE_INFINITY;

@@ -20,7 +20,7 @@ const textOf = (error: FieldError): string => `${error.field}: ${fieldErrorBody(
 
 const conditions = (detail: string): FieldError => invalidValue("status.conditions", undefined, detail);
 
-/** A status with the conditions that are true. */
+/** A JobState is a status with the conditions that are true. */
 interface JobState {
   readonly status: JobStatus;
   readonly isComplete: boolean;

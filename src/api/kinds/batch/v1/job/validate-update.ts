@@ -31,8 +31,8 @@ function validateCompletions(next: JobSpec, old: JobSpec): FieldError[] {
 }
 
 /**
- * The template without the fields that may change. Only a suspended Job without running pods has such fields: queue
- * controllers set where its pods run before they resume it.
+ * Returns the template without the fields that may change. Only a suspended Job without running pods has such fields:
+ * queue controllers set where its pods run before they resume it.
  */
 function frozenTemplate(template: PodTemplateSpec | undefined, old: Job): PodTemplateSpec | undefined {
   const isSuspended = old.spec?.suspend === true;

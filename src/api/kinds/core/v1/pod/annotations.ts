@@ -55,7 +55,7 @@ export function validatePodAnnotationUpdate(next: Annotations, old: Annotations,
   return errors;
 }
 
-/** `0`, `-5`, `7`; no plus sign, no leading zeros. */
+/** Accepts texts such as `0`, `-5` and `7`, without a plus sign or leading zeros. */
 function isInt32(text: string): boolean {
   return /^(0|-?[1-9][0-9]{0,9})$/.test(text) && (Number(text) | 0) === Number(text);
 }

@@ -35,9 +35,9 @@ export const podColumns: readonly TableColumn<Pod>[] = [
 ];
 
 export interface PodSummary {
-  /** An example is `1/2`. */
+  /** The text looks like `1/2`. */
   readonly ready: string;
-  /** `Running`, `Init:0/1`, `CrashLoopBackOff`, `Terminating`, … */
+  /** The status is a text such as `Running`, `Init:0/1`, `CrashLoopBackOff` or `Terminating`. */
   readonly status: string;
   readonly restarts: number;
   readonly lastRestartMs: number | undefined;
@@ -78,7 +78,7 @@ class Tally {
   }
 }
 
-/** The status text while the pod waits for an init container; otherwise undefined. */
+/** Returns the status text while the pod waits for an init container; otherwise undefined. */
 function initStatus(pod: Pod, tally: Tally): string | undefined {
   const specs = new Map((pod.spec?.initContainers ?? []).map((each) => [each.name, each]));
   const sidecars: ContainerStatus[] = [];

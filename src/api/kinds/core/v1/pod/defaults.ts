@@ -23,7 +23,7 @@ const defaultGracePeriodSeconds = 30;
 const defaultFileMode = 0o644;
 const defaultTokenExpirationSeconds = 3600;
 
-/** Idempotent, like all defaults. */
+/** The function is idempotent, like all defaults. */
 export function defaultPod(pod: Pod): void {
   const spec = (pod.spec ??= { containers: [] } as unknown as PodSpec);
   defaultPodSpec(spec);
@@ -76,7 +76,7 @@ function defaultContainer(container: Container | EphemeralContainer): void {
   defaultHandler(container.lifecycle?.preStop);
 }
 
-/** `Always` for images with the tag `latest` or without tag, unless they have a digest. */
+/** Returns `Always` for images with the tag `latest` or without tag, unless they have a digest. */
 export function defaultPullPolicy(image: string): "Always" | "IfNotPresent" {
   const match = /^(?:[^/@]+\/)*[a-z0-9][a-z0-9._-]*(?::([\w][\w.-]{0,127}))?(@.+)?$/.exec(image);
   if (!match) return "IfNotPresent";

@@ -9,7 +9,7 @@ import { aggregateRequests, isHugePages, isNativeResource } from "./resources.ts
 /** The resource name of a DeviceClass without `extendedResourceName` has this prefix. */
 const classPrefix = "deviceclass.resource.kubernetes.io/";
 
-/** The extended resources that the pod requests and that are not in its claim yet. */
+/** Returns the extended resources that the pod requests and that are not in its claim yet. */
 export function deviceResources({ spec, status }: Pod): readonly string[] {
   const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
   // This runs for every pod, and most request no such resource.

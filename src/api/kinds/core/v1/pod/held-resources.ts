@@ -6,8 +6,8 @@ import { hasPodLevelResources, type ResourceList } from "./resources.ts";
 type Reported = Pick<ContainerStatus, "allocatedResources" | "resources">;
 
 /**
- * The spec with, for each amount, the largest of what is wanted, what the kubelet has allocated and what is in force.
- * `isWantedIgnored`: the kubelet will never allocate what the spec wants.
+ * Returns the spec with, for each amount, the largest of what is wanted, what the kubelet has allocated and what is in
+ * force. `isWantedIgnored` means that the kubelet will never allocate what the spec wants.
  */
 export function withHeldResources({ spec, status }: Pod, { isWantedIgnored = false } = {}): PodSpec {
   if (spec === undefined) return { containers: [] };

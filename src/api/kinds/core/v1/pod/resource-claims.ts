@@ -2,7 +2,7 @@
 import type { Pod, PodResourceClaim } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 
-/** The finalizer of claims with allocated devices. It is removed when the devices are released. */
+/** `deviceFinalizer` is the finalizer of claims with allocated devices. It is removed when the devices are released. */
 export const deviceFinalizer = "resource.kubernetes.io/delete-protection";
 
 export function hasResourceClaims({ spec, status }: Pod): boolean {
@@ -11,7 +11,7 @@ export function hasResourceClaims({ spec, status }: Pod): boolean {
 
 const none: readonly string[] = [];
 
-/** `namespace/name` of each existing claim of the pod. */
+/** Returns the `namespace/name` of each existing claim of the pod. */
 export function resourceClaimKeys(pod: Pod): readonly string[] {
   // This runs for every pod, and most have no claims.
   if (!hasResourceClaims(pod)) return none;

@@ -36,7 +36,7 @@ export function normalizeQuantityField<K extends string>(holder: { [P in K]?: st
 }
 
 const standardContainerResources: ReadonlySet<string> = new Set(["cpu", "memory", "ephemeral-storage"]);
-/** Kinds of objects that ResourceQuotas can limit by number. */
+/** `countedObjects` holds the kinds of objects that ResourceQuotas can limit by number. */
 export const countedObjects: readonly string[] = [
   "configmaps",
   "persistentvolumeclaims",
@@ -48,7 +48,7 @@ export const countedObjects: readonly string[] = [
   "services.loadbalancers",
   "services.nodeports",
 ];
-/** Resource names without a domain, including those that only ResourceQuotas use. */
+/** `standardResources` holds the resource names without a domain, including those that only ResourceQuotas use. */
 const standardResources: ReadonlySet<string> = new Set([
   ...standardContainerResources,
   ...countedObjects,
@@ -60,13 +60,13 @@ const hugePagesPrefix = "hugepages-";
 
 export const isHugePages = (name: string): boolean => name.startsWith(hugePagesPrefix);
 export const isNativeResource = (name: string): boolean => !name.includes("/") || name.includes("kubernetes.io/");
-/** Extended resources such as `nvidia.com/gpu`: whole units, without overcommitment. */
+/** Extended resources such as `nvidia.com/gpu` come in whole units, without overcommitment. */
 export const isExtendedResource = (name: string): boolean =>
   !isNativeResource(name) && !name.startsWith("requests.") && checkQualifiedName(`requests.${name}`).length === 0;
 export const isOvercommitAllowed = (name: string): boolean => isNativeResource(name) && !isHugePages(name);
 
 interface ResourceRules {
-  /** The names in `spec.resourceClaims`. Undefined where claims are not possible. */
+  /** `claimNames` holds the names in `spec.resourceClaims`. It is undefined where claims are not possible. */
   readonly claimNames?: ReadonlySet<string>;
   /** `podLevel` says whether these are pod-level resources, which support fewer names. */
   readonly podLevel?: boolean;
@@ -193,7 +193,9 @@ function validateClaims(resources: ResourceRequirements, path: string, rules: Re
   return errors;
 }
 
-/** The requests of a pod for the scheduler: the sum of containers and sidecars, or the largest init container. */
+/**
+ * Returns the requests of a pod for the scheduler: the sum of containers and sidecars, or the largest init container.
+ */
 export function aggregateRequests(spec: PodSpec): Map<string, Quantity> {
   return aggregateResources(spec, (container) => container.resources?.requests);
 }
@@ -235,8 +237,8 @@ export const hasPodLevelResources = ({ resources }: PodSpec): boolean =>
 export type QosClass = "Guaranteed" | "Burstable" | "BestEffort";
 
 /**
- * Guaranteed: all containers have limits for cpu and memory, and equal requests. BestEffort: no container has requests
- * or limits. If the pod has pod-level resources, only these count.
+ * A pod is Guaranteed if all containers have limits for cpu and memory, and equal requests. It is BestEffort if no
+ * container has requests or limits. If the pod has pod-level resources, only these count.
  */
 export function qosClass(spec: PodSpec): QosClass {
   const holders: readonly ResourceRequirements[] = hasPodLevelResources(spec)

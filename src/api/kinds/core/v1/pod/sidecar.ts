@@ -1,6 +1,6 @@
 import type { Container } from "#api/types/core.v1.ts";
 
-/** An init container that keeps running beside the containers (`restartPolicy: Always`). */
+/** A sidecar is an init container that keeps running beside the containers (`restartPolicy: Always`). */
 export function isSidecar(container: Container | undefined): boolean {
   return container?.restartPolicy === "Always";
 }

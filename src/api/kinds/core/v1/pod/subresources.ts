@@ -9,9 +9,8 @@ import { defaultPod } from "./defaults.ts";
 import { defaultPodLevelResources } from "./pod-level-resources.ts";
 import { validateResize } from "./validate-resize.ts";
 
-/** The rules for every pod. */
 type ValidatePod = (pod: Pod) => FieldError[];
-/** Takes from the spec of the request what the subresource may change. May change `kept`, a copy of the old spec. */
+/** Takes from the spec of the request what the subresource may change. It may change `kept`, a copy of the old spec. */
 type Merge = (given: PodSpec, kept: PodSpec) => PodSpec;
 
 export const ephemeralContainersSubresource = (validate: ValidatePod): Subresource => ({

@@ -19,7 +19,6 @@ import { validateVolumeDevices, validateVolumeMounts } from "./validate-mounts.t
 import { validateSecurityContext } from "./validate-security.ts";
 import type { VolumesByName } from "./validate-volumes.ts";
 
-/** What the rules for a container need to know about its pod. */
 export interface ContainerContext {
   readonly spec: PodSpec;
   readonly volumes: VolumesByName;
@@ -233,7 +232,7 @@ function validateResizePolicy(container: Container | EphemeralContainer, spec: P
 const restartRulesMax = 20;
 const restartExitCodesMax = 255;
 
-/** The restart policy of a single container, with rules for exit codes (KEP-5307). */
+/** Validates the restart policy of a single container, with rules for exit codes (KEP-5307). */
 function validateRestart(container: Container, path: string): FieldError[] {
   const rules = container.restartPolicyRules ?? [];
   const errors = validateOptionalOneOf(`${path}.restartPolicy`, container.restartPolicy, [

@@ -26,7 +26,7 @@ const fieldsForEnvironment = [
   "status.podIP",
   "status.podIPs",
 ];
-/** All fields of the downward API. References to other fields are conversion errors upstream. */
+/** `knownFields` holds all fields of the downward API. References to other fields are conversion errors upstream. */
 const knownFields: ReadonlySet<string> = new Set([
   ...fieldsForEnvironment,
   "metadata.annotations",

@@ -81,7 +81,7 @@ const isOnlyResized = (after: Container, before: Container): boolean =>
     { ...before, resources: fixedPart(before.resources) },
   );
 
-/** Everything but the amounts of CPU and memory. */
+/** Returns everything but the amounts of CPU and memory. */
 function fixedPart(resources: ResourceRequirements | undefined): ResourceRequirements {
   const others = ({ cpu: _cpu, memory: _memory, ...rest }: ResourceList = {}) => rest;
   return { requests: others(resources?.requests), limits: others(resources?.limits), claims: resources?.claims ?? [] };

@@ -187,7 +187,7 @@ function validateWindowsOptions(options: WindowsSecurityContextOptions | undefin
   return errors;
 }
 
-/** `USER` or `DOMAIN\USER`. */
+/** Accepts `USER` or `DOMAIN\USER`. */
 function checkUserName(name: string): string[] {
   if (name === "") return ["runAsUserName cannot be an empty string"];
   if (controlCharacters.test(name)) return ["runAsUserName cannot contain control characters"];

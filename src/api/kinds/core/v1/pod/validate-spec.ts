@@ -27,12 +27,12 @@ import { validateResourceClaims, validateVolumes } from "./validate-volumes.ts";
 export const int32Max = 2 ** 31 - 1;
 
 interface PodSpecContext {
-  /** The metadata of the pod. Absent for templates. */
+  /** `meta` is the metadata of the pod. It is absent for templates. */
   readonly meta?: ObjectMeta;
   readonly path: string;
 }
 
-/** JSON of valid specs. Pods of one template have equal specs, which are validated once. */
+/** `validSpecs` holds the JSON of valid specs. Pods of one template have equal specs, which are validated once. */
 const validSpecs = new Cache<string, true>({
   name: "valid-pod-specs",
   bytesMax: 2 * 1024 * 1024,
@@ -144,8 +144,8 @@ function validateGates(spec: PodSpec, path: string): FieldError[] {
 }
 
 /**
- * Pod-level resources (KEP-2837): requests must be at least the sum of the containers' requests, and the limits of each
- * container at most those of the pod.
+ * Validates pod-level resources (KEP-2837): requests must be at least the sum of the containers' requests, and the
+ * limits of each container at most those of the pod.
  */
 function validatePodResources(spec: PodSpec, path: string): FieldError[] {
   const resources = spec.resources;
@@ -189,7 +189,7 @@ function validateHostNetworkPorts(
   return errors;
 }
 
-// Limits of the resolver in libc.
+// The limits are those of the resolver in libc.
 const nameserversMax = 3;
 const searchesMax = 32;
 const searchesLengthMax = 2048;

@@ -108,7 +108,7 @@ function validateOnlyRemovedGates(
   return errors;
 }
 
-/** The new spec with the old values of all fields that may change. */
+/** Returns the new spec with the old values of all fields that may change. */
 function maskUpdatable(after: PodSpec, before: PodSpec): PodSpec {
   const withOldImages = (next: readonly Container[] | undefined, old: readonly Container[] | undefined): Container[] =>
     (next ?? []).map((each, index) => {

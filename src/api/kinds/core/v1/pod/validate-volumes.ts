@@ -30,7 +30,7 @@ import { validateDownwardFile, validateProjected } from "./validate-projections.
 export type VolumesByName = ReadonlyMap<string, VolumeSource>;
 
 interface ValidatedVolumes {
-  /** The valid volumes. A mount of an invalid volume is reported as not found, as upstream. */
+  /** `byName` holds the valid volumes. A mount of an invalid volume is reported as not found, as upstream. */
   readonly byName: VolumesByName;
   readonly errors: FieldError[];
 }
@@ -268,7 +268,7 @@ function validateClaimTemplate({ volumeClaimTemplate }: EphemeralVolumeSource, p
   ];
 }
 
-/** ResourceClaims (dynamic resource allocation), which containers refer to by name. */
+/** Validates ResourceClaims (dynamic resource allocation), which containers refer to by name. */
 export function validateResourceClaims(
   claims: readonly {
     name: string;
