@@ -35,7 +35,7 @@ export interface AccessWebhook {
   readonly name: string;
   readonly server: ReviewServer;
   readonly timeoutMs: number;
-  /** `authorizedMs` says how long an answer is valid; 0: for one request. */
+  /** `authorizedMs` says how long an answer is valid. With 0, it is valid for one request. */
   readonly authorizedMs: number;
   readonly unauthorizedMs: number;
   /** The version is that of `authorization.k8s.io`. */

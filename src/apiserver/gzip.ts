@@ -44,7 +44,7 @@ export function gzipStream(source: ReadableStream<Uint8Array>): ReadableStream<U
   });
 }
 
-/** Blocks of RFC 1951 that end at the end of a byte: deflated ones, or one that is stored. */
+/** Returns blocks of RFC 1951 that end at the end of a byte: deflated ones, or one that is stored. */
 async function blocksOf(chunk: Uint8Array): Promise<Uint8Array> {
   const { length } = chunk;
   if (length >= deflatedBytesMin) return deflate(chunk, { level, finishFlush: constants.Z_SYNC_FLUSH });

@@ -113,6 +113,6 @@ export interface ApiServerOptions {
   readonly largeBytesMin?: number;
   /** Tests shrink these; production takes the defaults of `limits.ts`. */
   readonly limits?: Partial<Limits>;
-  /** Connections to webhooks, extension servers, pods and Services. Tests of attacks reach nothing. */
+  /** The transport connects to webhooks, extension servers, pods and Services. Tests of attacks reach nothing. */
   readonly transport?: Transport;
 }

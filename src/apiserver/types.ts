@@ -17,7 +17,7 @@ export interface FrontProxy {
   readonly clientCa: string;
   /** `ca` holds the authorities of front proxy certificates only: their holders can name any user in headers. */
   readonly ca: string;
-  /** Authorities that are no longer trusted. */
+  /** `replaced` holds authorities that are no longer trusted. */
   readonly replaced?: readonly string[];
   /** `cert` is the certificate of this server. */
   readonly cert: string;

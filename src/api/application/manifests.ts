@@ -40,7 +40,10 @@ export function manifestsOf(application: Application, imageId?: string): readonl
 
 const metadataOf = (app: string, name = app) => ({ name, labels: { app, [managedBy.label]: managedBy.value } });
 
-/** Follows from the path alone, so the data stays when other volumes are added. The hash tells `/a/b` from `/a-b`. */
+/**
+ * The name follows from the path alone, so the data stays when other volumes are added. The hash tells `/a/b` from
+ * `/a-b`.
+ */
 function volumeName(path: string): string {
   const words = path.toLowerCase().match(/[a-z0-9]+/g) ?? [];
   return [...words.slice(-2).map((word) => word.slice(0, 20)), fnv1a32(path).toString(36)].join("-");

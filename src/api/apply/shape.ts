@@ -82,7 +82,7 @@ export class StructShape {
   }
 }
 
-/** Shapes of values with named fields. */
+/** NamedShape covers the shapes of values with named fields. */
 export type NamedShape = StructShape | MapShape | UntypedShape;
 
 /** Returns undefined for a field that the struct does not have. */

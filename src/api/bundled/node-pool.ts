@@ -39,7 +39,9 @@ export interface NodePoolStatus {
   readonly machines?: readonly Machine[];
   /** `allocatable` holds what the last new node really offered. It corrects `spec.capacity`. */
   readonly allocatable?: Readonly<Record<string, string>>;
-  /** Machines in a row that did not become nodes, and when the pool is tried again. */
+  /**
+   * `failures` counts the machines in a row that did not become nodes. `retryTime` says when the pool is tried again.
+   */
   readonly failures?: number;
   readonly retryTime?: string;
   readonly lastScaleUpTime?: string;

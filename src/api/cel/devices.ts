@@ -66,7 +66,9 @@ class DeviceValue extends StructValue {
   }
 }
 
-/** Maps by domain. A domain without entries gives an empty map, so that `has` works on its properties. */
+/**
+ * `Domains` holds maps by domain. A domain without entries gives an empty map, so that `has` works on its properties.
+ */
 class Domains extends MapValue {
   static readonly #empty = LiteralMap.of([]);
   readonly #domains: ReadonlyMap<Value, MapValue>;

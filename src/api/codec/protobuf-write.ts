@@ -151,7 +151,7 @@ class ObjectWriter extends WireWriter {
     }
   }
 
-  /** Scalars that are messages in protobuf. Null (a zero time, missing JSON) is an empty message. */
+  /** Writes the scalars that are messages in protobuf. Null (a zero time, missing JSON) is an empty message. */
   #message(scalar: Scalar, value: unknown): void {
     if (value === null) return;
     switch (scalar) {

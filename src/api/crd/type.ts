@@ -70,7 +70,7 @@ function typeOfObject(schema: Schema, name: string): Type {
     : structOf(schema, name);
 }
 
-/** Formats of strings that have their own type. */
+/** `stringFormats` holds formats of strings that have their own type. */
 const stringFormats: Readonly<Record<string, ScalarType["scalar"]>> = {
   byte: "bytes",
   "date-time": "time",

@@ -6,7 +6,7 @@ import type { KubeObject } from "../meta/object.ts";
 import { type Field, type StructType, type Type, typeOf } from "../schema/index.ts";
 import type { ResourceDefinition } from "./resource-definition.ts";
 
-/** Gates that are off upstream and whose fields work here. */
+/** `gatesOn` holds gates that are off upstream and whose fields work here. */
 const gatesOn: ReadonlySet<string> = new Set([
   "ContainerStopSignals",
   "CrossNamespaceVolumeDataSource",

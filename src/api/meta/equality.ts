@@ -153,7 +153,10 @@ export const mapFields: ReadonlySet<string> = new Set([
   "volumeAttributes",
 ]);
 
-/** Structs that are no pointers. A Go client writes them even if they were absent: `metadata: {}`. */
+/**
+ * `plainStructFields` holds structs that are no pointers. A Go client writes them even if they were absent:
+ * `metadata: {}`.
+ */
 export const plainStructFields: ReadonlySet<string> = new Set([
   "acceptedNames",
   "backend",

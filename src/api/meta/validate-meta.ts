@@ -9,7 +9,7 @@ import type { FieldError } from "./status.ts";
 const annotationsSizeMax = 256 * 1024;
 const immutableMessage = "field is immutable";
 
-/** Finalizers without a domain. */
+/** `standardFinalizers` holds finalizers without a domain. */
 const standardFinalizers = ["kubernetes", "orphan", "foregroundDeletion"];
 const finalizerOrphan = "orphan";
 const finalizerForeground = "foregroundDeletion";

@@ -208,7 +208,7 @@ interface Component {
 
 const component = (name: string, schema: Schema): Component => ({ name, schema: () => ({ ...schema }) });
 
-/** Scalars that are components. */
+/** `COMPONENTS` holds scalars that are components. */
 const COMPONENTS: Readonly<Partial<Record<ScalarType["scalar"], Component>>> = {
   time: component("meta/v1.Time", { type: "string", format: "date-time" }),
   microTime: component("meta/v1.MicroTime", { type: "string", format: "date-time" }),

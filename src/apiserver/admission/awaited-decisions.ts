@@ -17,7 +17,7 @@ class Undecided extends Error {
   }
 }
 
-/** Decisions of webhooks that one evaluation may need. */
+/** One evaluation may need at most this many decisions of webhooks. */
 const decisionsMax = 64;
 
 /** Returns an authorizer for use inside of `whenDecided`. Each decision of a webhook is asked for once. */

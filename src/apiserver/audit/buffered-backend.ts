@@ -27,7 +27,7 @@ export interface BackendOptions {
     readonly waitMs: number;
     /** The rate counts batches. */
     readonly throttle?: Rate | undefined;
-    /** Batches that are written at the same time. */
+    /** At most this many batches are written at the same time. */
     readonly parallelMax: number;
   };
   /** If `retryMs` is absent, a batch that cannot be written is lost. */
@@ -50,7 +50,7 @@ export class BufferedBackend implements AuditBackend {
   #waitingSize = 0;
   /** `#oldestMs` is the time at which the oldest waiting event came. */
   #oldestMs = 0;
-  /** Batches that are being written. */
+  /** `#writes` holds batches that are being written. */
   readonly #writes = new Set<Promise<void>>();
   #cancelTimer: Cancel | undefined;
   #isClosing = false;

@@ -24,7 +24,7 @@ export function defaultPolicy(parts: readonly string[]): Policy {
         verbs: [...reads, "update", "patch"],
         resources: [{ group: "coordination.k8s.io", resources: ["leases"] }],
       },
-      // Questions that are sent as objects, and batches, whose items are logged one by one.
+      // The rule covers questions that are sent as objects, and batches, whose items are logged one by one.
       {
         level: "None",
         resources: [

@@ -29,10 +29,10 @@ export interface EncryptionStatus {
     readonly name: string;
     readonly created: number;
     readonly isWriteKey: boolean;
-    /** Servers that do not have it yet. */
+    /** `missingOn` holds servers that do not have it yet. */
     readonly missingOn: readonly string[];
   }[];
-  /** Servers that do not store new values as this one does. */
+  /** `differing` holds servers that do not store new values as this one does. */
   readonly differing: readonly string[];
   /** `isSettled` says whether every value is stored as the settings demand. */
   readonly isSettled: boolean;

@@ -54,7 +54,7 @@ export function planServer({ records, servers, own }: ServerView): ServerSteps {
   };
 }
 
-/** Servers that store new values in another way: with the former key, or because their settings differ. */
+/** Returns servers that store new values in another way: with the former key, or because their settings differ. */
 export function serversUnlike(
   writeConfiguration: string,
   records: EncryptionRecords,

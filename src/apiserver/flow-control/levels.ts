@@ -2,11 +2,11 @@
 import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 
 export interface LevelSeats {
-  /** Seats that the level can always use. */
+  /** The level can always use this many seats. */
   readonly nominal: number;
   /** `lendable` is the part of `nominal` that other levels can use while this level does not. */
   readonly lendable: number;
-  /** Seats of other levels that this level can use. */
+  /** The level can use this many seats of other levels. */
   readonly borrowableMax: number;
 }
 

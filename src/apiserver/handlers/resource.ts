@@ -140,7 +140,7 @@ function handleSubresource(request: ResourceRequest): Promise<Response> {
   return handleParentSubresource(request, subresource);
 }
 
-/** Subresources that read and write their parent by rules of their own, such as status and finalize. */
+/** Handles the subresources that read and write their parent by rules of their own, such as status and finalize. */
 function handleParentSubresource(request: ResourceRequest, subresource: Subresource): Promise<Response> {
   const strategy = subresource.name === "status" ? statusStrategy : subresourceStrategy(subresource);
   switch (request.info.verb) {

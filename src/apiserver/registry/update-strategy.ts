@@ -31,7 +31,7 @@ export interface UpdateStrategy {
   warnings?(definition: ResourceDefinition, next: KubeObject, old: KubeObject): readonly string[];
 }
 
-/** Updates of the object itself. */
+/** The strategy serves updates of the object itself. */
 export const mainStrategy: UpdateStrategy = {
   prepare(definition, next, old, context) {
     definition.defaults?.(next);
@@ -55,13 +55,13 @@ export const statusStrategy: UpdateStrategy = {
   validate: validateForStatusUpdate,
 };
 
-/** Updates by the server itself, such as a binding: only metadata is validated. */
+/** The strategy serves updates by the server itself, such as a binding: only metadata is validated. */
 export const internalStrategy: UpdateStrategy = {
   keepsGeneration: true,
   validate: (definition, next, old) => validateObjectMetaUpdate(next.metadata, old.metadata, definition),
 };
 
-/** Subresources that read and write their parent by rules of their own, such as finalize. */
+/** Returns the strategy for subresources that read and write their parent by rules of their own, such as finalize. */
 export const subresourceStrategy = (subresource: Subresource): UpdateStrategy => ({
   prepare: (_, next, old, context) => subresource.prepareForUpdate?.(next, old, context),
   validate: (definition, next, old) => [

@@ -170,7 +170,7 @@ export interface IngressOptions {
 }
 
 export interface LoadBalancerOptions extends ReservedPorts {
-  /** Networks whose addresses no pool can have: by name, their CIDRs with commas. */
+  /** `networks` holds networks whose addresses no pool can have: by name, their CIDRs with commas. */
   readonly networks: ReadonlyMap<string, string>;
 }
 

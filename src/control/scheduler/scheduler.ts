@@ -33,7 +33,7 @@ export interface SchedulerOptions {
   readonly extenders?: readonly Extender[];
   /** `backoff` says how long a pod waits after a failed attempt. */
   readonly backoff?: Backoff;
-  /** Bindings and reports under way at once; beyond it scheduling pauses. */
+  /** At most this many bindings and reports are under way at once; beyond that, scheduling pauses. */
   readonly writesMax?: number;
 }
 

@@ -12,7 +12,7 @@ const dialect = {
 export const toYaml = (value: unknown): string =>
   stringify(value, { ...dialect, lineWidth: 0, aliasDuplicateObjects: false });
 
-/** Offsets in the text. */
+/** A Span holds offsets in the text. */
 export interface Span {
   readonly from: number;
   readonly to: number;

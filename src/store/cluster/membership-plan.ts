@@ -205,7 +205,7 @@ function votersNeeded({ servers, votersMax }: MembershipInput): number {
   return votersWanted(Math.max(1, mayVote), votersMax);
 }
 
-/** Learners that can become voters at once. */
+/** Returns learners that can become voters at once. */
 function candidates({ servers, learners }: MembershipInput): readonly ServerState[] {
   return servers.filter(
     ({ memberId, isCaughtUp, silentMs, wants }) =>

@@ -15,7 +15,7 @@ export type CompactionPolicy =
 /** kube-apiserver compacts etcd in the same way. */
 export const compactionPolicyDefault: CompactionPolicy = { type: "age", keepMs: 5 * 60_000 };
 
-/** Records per `keepMs`. History is kept for up to one interval longer than required. */
+/** This many records are made per `keepMs`. History is kept for up to one interval longer than required. */
 const recordsPerAge = 5;
 /** With `revisions`, compaction waits for this share more, so that it does not follow every write. */
 const revisionSlackShare = 0.1;

@@ -48,8 +48,8 @@ export interface MemberOptions {
    */
   readonly origin?: MemberOrigin;
   /**
-   * This member leads in `term`; undefined when it no longer leads. Called on every change, also before the member is
-   * open.
+   * This member leads in `term`; undefined when it no longer leads. It is called on every change, also before the
+   * member is open.
    */
   readonly onLeadership?: (term: number | undefined) => void;
   /** The cluster removed this member. It serves no requests any more, and its directory can be deleted. */
@@ -82,7 +82,7 @@ export interface Member {
   transferLeadership(to: MemberId): boolean;
   /** Asks the leader. Rejects with StorageError `NotLeader` when none answers in time. */
   followers(): Promise<Followers>;
-  /** Delays of the event loop that the consensus runs on; undefined when it is this one. */
+  /** Returns delays of the event loop that the consensus runs on, or undefined when it is this one. */
   consensusLag(): Promise<HistogramData | undefined>;
   /**
    * Finishes accepted proposals, transfers leadership, closes files and watches, and releases the directory. The call

@@ -14,7 +14,7 @@ import type { Entry } from "./messages.ts";
 
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
-/** Appends to one member that are not answered. */
+/** At most this many appends to one member are unanswered. */
 export const inflightMax = 256;
 /** At most this many bytes of entries to one member are unanswered; one append more may exceed the limit. */
 export const inflightSizeMaxBytes = 16 * 1024 * 1024;

@@ -51,7 +51,7 @@ export interface Persist {
 export interface DurableState {
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta | undefined;
-  /** Entries after the snapshot. */
+  /** `entries` holds entries after the snapshot. */
   readonly entries: readonly Entry[];
   /** This configuration is in force when there is no snapshot. */
   readonly configuration: Configuration;

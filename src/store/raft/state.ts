@@ -17,7 +17,7 @@ export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
 export interface RaftOptions {
   readonly id: MemberId;
-  /** Ticks without a leader before an election; the actual timeout is between this and twice this. */
+  /** An election begins after this many ticks without a leader; the actual timeout is between this and twice this. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** `recoveryTicks` is the limit of each phase of a recovery, see recovery.ts. */
@@ -62,7 +62,7 @@ export interface Recovery {
   /** Distinguishes the answers from those to earlier runs of this member. */
   readonly context: number;
   readonly answers: Map<MemberId, RecoveryAnswer>;
-  /** Ticks in the present phase since a voter answered. */
+  /** `elapsed` counts the ticks in the present phase since a voter answered. */
   elapsed: number;
   /** `bound` is the furthest end of a log among the answers, or undefined while asking. */
   bound: Position | undefined;
@@ -81,7 +81,10 @@ export interface RaftState {
   term: number;
   vote: MemberId;
   leader: MemberId;
-  /** Ticks since the leader was heard (follower), the election began (candidate), the quorum was checked (leader). */
+  /**
+   * `electionElapsed` counts the ticks since the leader was heard (follower), the election began (candidate), or the
+   * quorum was checked (leader).
+   */
   electionElapsed: number;
   heartbeatElapsed: number;
   electionTimeout: number;

@@ -6,7 +6,7 @@ import { parseManifests } from "./manifests.ts";
 const rereadMs = 10_000;
 
 export class StaticFolders {
-  /** Increases with each change of a folder. */
+  /** The count increases with each change of a folder. */
   changes = 0;
   readonly #world: World;
   readonly #cancels: Cancel[] = [];

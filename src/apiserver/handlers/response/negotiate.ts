@@ -28,7 +28,6 @@ export const contentTypes: Readonly<Record<Encoding, string>> = {
 };
 
 const encodings = Object.keys(contentTypes) as Encoding[];
-/** Encodings for streams. */
 const streamEncodings: readonly Encoding[] = ["json", "protobuf"];
 
 export const streamContentTypes: Readonly<Record<Encoding, string>> = {

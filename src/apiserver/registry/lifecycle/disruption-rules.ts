@@ -3,7 +3,7 @@ import { forbidden, formatTime, isConditionTrue, setCondition, tooManyRequests }
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 
-/** Evictions that one budget remembers until its controller has seen them. */
+/** One budget remembers at most this many evictions until its controller has seen them. */
 const disruptedPodsMax = 2_000;
 const retrySoonSeconds = 10;
 

@@ -34,7 +34,10 @@ export interface ServiceLifecycleOptions {
   readonly nodePorts: { readonly first: number; readonly last: number };
 }
 
-/** Offsets that are never chosen at random: the network address, the Service `kubernetes`, and DNS. */
+/**
+ * `reservedOffsets` holds offsets that are never chosen at random: the network address, the Service `kubernetes`, and
+ * DNS.
+ */
 const reservedOffsets: ReadonlySet<number> = new Set([0, 1, 10]);
 /** After this many random choices were taken, the free values are read from the store. */
 const drawsMax = 4;

@@ -8,7 +8,7 @@ export const checksumsAnnotation = "kubun.dev/config-checksums";
 /** The key is the source: `ConfigMap/name` or `Secret/name`. */
 export type Checksums = Readonly<Record<string, string>>;
 
-/** Sources of environment variables and of volumes. Secrets for pulling images do not reach the containers. */
+/** Returns sources of environment variables and of volumes. Secrets for pulling images do not reach the containers. */
 export function sourcesOf({ spec }: PodTemplateSpec = {}): readonly string[] {
   const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
   const variables = containers.flatMap(({ env = [] }) => env.flatMap(({ valueFrom }) => valueFrom ?? []));

@@ -9,7 +9,6 @@ const timestampAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 
 export interface CronJobFacts {
   readonly cronJob: CronJob;
-  /** Jobs that the CronJob controls. */
   readonly jobs: readonly Job[];
   readonly nowMs: number;
 }

@@ -12,7 +12,7 @@ export const revisionHistoryAnnotation = "deployment.kubernetes.io/revision-hist
 /** This annotation of a ReplicaSet is `step-N` or `failed` (`trial.ts`). */
 export const trialAnnotation = "kubun.dev/trial";
 
-/** Annotations that are about the Deployment itself, and are not copied to its ReplicaSets. */
+/** `ownAnnotations` holds annotations that are about the Deployment itself, and are not copied to its ReplicaSets. */
 const ownAnnotations: ReadonlySet<string> = new Set([
   "kubectl.kubernetes.io/last-applied-configuration",
   revisionAnnotation,

@@ -6,7 +6,7 @@ import type { IpFamily } from "#lib/base/index.ts";
 import { type KubeObject, semanticallyEqual } from "#api/index.ts";
 import type { Endpoint, EndpointPort, EndpointSlice } from "#api/types/discovery.v1.ts";
 
-/** Endpoints in one slice. */
+/** One slice has at most this many endpoints. */
 export const endpointsMax = 100;
 
 export interface SlicePlan {
@@ -15,7 +15,7 @@ export interface SlicePlan {
   readonly remove: readonly EndpointSlice[];
 }
 
-/** Endpoints that can be in one slice. */
+/** A Group holds endpoints that can be in one slice. */
 export interface Group {
   readonly addressType: EndpointSlice["addressType"];
   readonly ports: readonly EndpointPort[];

@@ -11,7 +11,9 @@ export const zoneLabel = "topology.kubernetes.io/zone";
 /** An endpoint may get this many times its even share of the requests. */
 const overloadMax = 1.2;
 
-/** Processors by zone, in thousandths. The map is undefined if a node has no zone or no processors. */
+/**
+ * `ZoneSizes` holds processors by zone, in thousandths. The map is undefined if a node has no zone or no processors.
+ */
 export type ZoneSizes = ReadonlyMap<string, number> | undefined;
 
 export function wantsTopologyHints({ metadata: { annotations = {} } }: Service): boolean {

@@ -12,7 +12,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { applyFailurePolicy, type FailurePolicyResult } from "./failure-policy.ts";
 import { earlierFailuresOf, hasFailed, hasSucceeded, indexOf, isIndexed, isTracked } from "./job-pod.ts";
 
-/** Uids in one status, to limit the size of the object. */
+/** One status has at most this many uids, to limit the size of the object. */
 const uncountedMax = 500;
 
 export interface Count {

@@ -77,7 +77,7 @@ export function finishedAtMs(pod: Pod): number {
   return Math.max(0, ...ends) || (parseTime(deletionTimestamp) ?? parseTime(creationTimestamp) ?? 0);
 }
 
-/** Restarts of containers, which count as failures. */
+/** Counts the restarts of containers, which count as failures. */
 export function restartsOf({ status }: Pod): number {
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return containers.reduce((sum, each) => sum + each.restartCount, 0);

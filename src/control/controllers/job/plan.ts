@@ -150,7 +150,7 @@ function failuresOf(job: Job, pods: readonly Pod[]): number {
   return Math.max(0, ...pods.filter((pod) => hasFailed(job, pod)).map((pod) => earlierFailuresOf(pod) + 1));
 }
 
-/** Doubles with each failure since the last success: 10 s, 20 s, … up to 10 minutes. */
+/** The back-off doubles with each failure since the last success: 10 s, 20 s, … up to 10 minutes. */
 function backOffMs(job: Job, pods: readonly Pod[], nowMs: number): number {
   const lastSuccess = Math.max(0, ...pods.filter(hasSucceeded).map(finishedAtMs));
   const failures = pods.filter((pod) => pod.status?.phase === "Failed" && hasFailed(job, pod)).map(finishedAtMs);

@@ -8,7 +8,7 @@ export interface Remainder {
   /** `resource` has resource and group as upstream prints them: `deployments.apps`, or `pods.` for the core group. */
   readonly resource: string;
   readonly count: number;
-  /** Finalizers of the remaining objects, with the number of objects that have each. */
+  /** `finalizers` holds finalizers of the remaining objects, with the number of objects that have each. */
   readonly finalizers: ReadonlyMap<string, number>;
 }
 

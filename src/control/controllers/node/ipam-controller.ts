@@ -21,7 +21,7 @@ export const nodeIpamController = defineController({
     const hold = (node: string, ranges: readonly string[]): void => {
       for (const pool of pools) pool.hold(node, ranges);
     };
-    /** Ranges that are written, but that the informer does not show yet. */
+    /** `assigned` holds ranges that are written, but that the informer does not show yet. */
     const assigned = new Map<string, string[]>();
     nodes.subscribe(({ type, object: { metadata, spec } }) => {
       const ranges = spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);

@@ -112,7 +112,7 @@ export function createPodControl(of: {
   };
 }
 
-/** Uids of deleted pods, with their number for each owner. */
+/** `GoingPods` holds the uids of deleted pods, with their number for each owner. */
 class GoingPods {
   readonly #owners = new Map<string, string>();
   readonly #counts = new Map<string, number>();

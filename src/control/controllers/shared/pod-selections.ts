@@ -71,7 +71,8 @@ const none: readonly string[] = [];
 type Labels = Pod["metadata"]["labels"];
 
 /**
- * Selectors by namespace, and by a label that all selected pods must have. Selectors without such a label are under "".
+ * A SelectorIndex holds the selectors by namespace, and by a label that all selected pods must have. Selectors without
+ * such a label are under "".
  */
 class SelectorIndex {
   readonly #namespaces = new Map<string, Map<string, Map<string, Selector>>>();

@@ -9,7 +9,7 @@ import {
 } from "#api/index.ts";
 import type { CapacityRequestPolicy, CapacityRequirements, Device, DeviceCapacity } from "#api/types/resource.v1.ts";
 
-/** Amounts by name of the capacity. */
+/** A Consumption holds amounts by name of the capacity. */
 export type Consumption = ReadonlyMap<string, Quantity>;
 
 /** Returns undefined if the device has too little capacity, or its policy does not permit the amount. */

@@ -135,7 +135,7 @@ export class Pools {
   readonly #pools = new Map<string, Pool>();
   readonly #byNode = new Map<string, Set<string>>();
   readonly #shared = new Set<string>();
-  /** Pools to make again, because their slices have changed. */
+  /** `#stale` holds pools to make again, because their slices have changed. */
   readonly #stale = new Set<string>();
   /**
    * `#changed` holds the names of nodes whose devices have changed, the latest last. `#forgotten` counts the changes
@@ -159,7 +159,7 @@ export class Pools {
     this.#stale.add(id);
   }
 
-  /** Pools that this node can reach, in a fixed order: those whose devices must be prepared come last. */
+  /** Returns pools that this node can reach, in a fixed order: those whose devices must be prepared come last. */
   at(node: Node): readonly PoolAtNode[] {
     this.#refresh();
     const ids = (this.#byNode.get(node.metadata.name!) ?? none).union(this.#shared);

@@ -31,7 +31,10 @@ const tablesMax = 256;
 
 const noFilters: readonly NamedFilter[] = [];
 
-/** Statuses by slot that differ from those of the prepared filters, because pods are nominated for the node. */
+/**
+ * `NominatedStatuses` holds statuses by slot that differ from those of the prepared filters, because pods are nominated
+ * for the node.
+ */
 type NominatedStatuses = ReadonlyMap<number, number>;
 
 /** `NarrowedNodes` holds the only nodes that can fit, and the plugins that say so. */

@@ -32,8 +32,8 @@ export function withStorage(snapshot: Snapshot, { claims, volumes }: PlannedStor
 }
 
 /**
- * Stands for volumes that will be provisioned, in a topology that is not known yet. Every node counts as able to use
- * them.
+ * This volume stands for volumes that will be provisioned, in a topology that is not known yet. Every node counts as
+ * able to use them.
  */
 const unprovisioned: PersistentVolume = { metadata: { name: "to be made" }, spec: {} };
 const placeholders = new Map([[unprovisioned.metadata.name!, unprovisioned]]);

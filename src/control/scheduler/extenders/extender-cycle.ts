@@ -21,7 +21,7 @@ type Context = Pick<SchedulerContext, "world" | "cluster" | "queue" | "loop" | "
   readonly failures: FailureHandler;
 };
 
-/** Preemptions that extenders choose from. */
+/** Extenders choose from at most this many preemptions. */
 const preemptionsMax = 100;
 const noCandidates = preemptionFailed("no candidate node for preemption");
 

@@ -80,7 +80,7 @@ function prepareScore({ template }: PodInfo, { cluster, namespaceLabels, profile
   };
 }
 
-/** Sums by topology domain: `zone=a` is one domain of the key `zone`. */
+/** `DomainSums` holds sums by topology domain: `zone=a` is one domain of the key `zone`. */
 class DomainSums {
   readonly #sums = new Map<string, number>();
 

@@ -37,7 +37,7 @@ export function activePlugins({ plugins, profile }: Snapshot): readonly Plugin[]
 export interface Plugin {
   /** `name` is upstream's name, where upstream has the plugin. Configuration and messages use it. */
   readonly name: PluginName;
-  /** Events after which a pod that this plugin refused is tried again. */
+  /** `events` holds the events after which a pod that this plugin refused is tried again. */
   readonly events: readonly ClusterEventType[];
   /**
    * The answer about a node depends on that node and its pods only. An event on one node then wakes a refused pod only

@@ -1,7 +1,7 @@
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Plugin } from "./plugin.ts";
 
-/** Disks that only one pod of a node can use, and claims that only one pod of the cluster may use. */
+/** The plugin checks disks that only one pod of a node can use, and claims that only one pod of the cluster may use. */
 export const volumeRestrictions: Plugin = {
   name: "VolumeRestrictions",
   events: ["nodeAdded", "assignedPodDeleted", "storage"],

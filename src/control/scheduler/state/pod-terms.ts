@@ -66,7 +66,7 @@ function podTerm(term: PodAffinityTerm, owner: Pod, weight: number): PodTerm {
   };
 }
 
-/** Requirements whose values are the pod's own labels, such as the hash of its Deployment's revision. */
+/** Returns requirements whose values are the pod's own labels, such as the hash of its Deployment's revision. */
 export function ownValues(
   keys: readonly string[] | undefined,
   { metadata: { labels } }: Pod,

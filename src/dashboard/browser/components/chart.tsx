@@ -16,7 +16,7 @@ export interface ChartProps {
 
 const height = 150;
 const spanMinSeconds = 300;
-/** Steps of the axis for bytes. */
+/** `powersOfTwo` holds steps of the axis for bytes. */
 const powersOfTwo = Array.from({ length: 50 }, (_, power) => 2 ** power);
 
 export function Chart({ description, timesMs, values, color, format, onPoint }: ChartProps) {

@@ -29,7 +29,7 @@ export interface TableProps<T> {
   readonly keyOf: (row: T) => string;
   /** Makes the first cell a link. */
   readonly hrefOf?: (row: T) => string | undefined;
-  /** Buttons for the row that has the pointer or the focus. */
+  /** Returns buttons for the row that has the pointer or the focus. */
   readonly actionsOf?: ((row: T) => ComponentChildren) | undefined;
   /** `sortBy` is the index of the column. The default is the first. */
   readonly sortBy?: number;

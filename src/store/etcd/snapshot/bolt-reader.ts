@@ -128,7 +128,7 @@ function* branchChildren(page: Uint8Array): Generator<bigint> {
   for (const at of elements(page, view)) yield view.getBigUint64(at + 8, true);
 }
 
-/** Offsets of the elements of a page. */
+/** Yields the offsets of the elements of a page. */
 function* elements(page: Uint8Array, view: DataView): Generator<number> {
   if (page.length < pageHead) throw new BoltError("a page is cut off");
   const count = view.getUint16(10, true);

@@ -58,7 +58,7 @@ interface Branch {
   readonly pages: number;
 }
 
-/** Buckets in any order; the file has them by name. */
+/** Takes buckets in any order; the file has them by name. */
 export function planBolt(buckets: readonly BoltBucket[]): BoltFile {
   let nextPage = firstTreePage;
   const trees = [...buckets]

@@ -95,7 +95,7 @@ export interface ConsensusHost {
   offerSnapshot(from: MemberId, message: SnapshotMessage): Promise<"taken" | "twice" | "unneeded">;
   send(to: MemberId, message: MemberMessage): void;
 
-  /** Delays of the event loop that the consensus runs on; undefined when it is this one. */
+  /** Returns delays of the event loop that the consensus runs on, or undefined when it is this one. */
   loopLag(): Promise<HistogramData | undefined>;
 
   /** Stops at once and leaves the log as it is. The call is idempotent, also before `start`. */

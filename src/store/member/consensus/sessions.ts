@@ -12,7 +12,7 @@ import type { MemberId } from "#store/raft/index.ts";
 
 export interface Origin {
   readonly member: MemberId;
-  /** Grows with every run of the member. */
+  /** The number grows with every run of the member. */
   readonly run: number;
   readonly sequence: number;
   readonly floor: number;

@@ -32,7 +32,7 @@ interface Inode {
 type NameChange = readonly (readonly [path: string, inode: Inode | undefined])[];
 
 const sectorBytes = 512;
-/** Syncs that a disk can have lied about. */
+/** A disk can have lied about at most this many syncs. */
 const liesMax = 64;
 
 export class FaultyDisk implements Disk {

@@ -452,7 +452,7 @@ function frameSizeMax(payloadBytes: number): number {
   return frameHeaderBytes + frameAlignment + 64 + payloadBytes;
 }
 
-/** Notes after the entries of a frame. */
+/** These notes follow the entries of a frame. */
 const note = {
   /** The entry at this position of the frame changes the configuration, which is its data. */
   configuration: 1,

@@ -68,7 +68,7 @@ function lengthOf(header: Uint8Array): number {
   return header[0]! | (header[1]! << 8) | (header[2]! << 16);
 }
 
-/** Frames that wait to be written. They are written in joined pieces. */
+/** A PeerFrameQueue holds frames that wait to be written. They are written in joined pieces. */
 export class PeerFrameQueue {
   #frames: { readonly kind: PeerFrameKind; readonly payload: Uint8Array }[] = [];
   #bytes = 0;

@@ -42,7 +42,7 @@ const queueMaxBytes = 16 * 1024 * 1024;
 const beatMs = 1_000;
 const retryMinMs = 50;
 const retryMaxMs = 1_000;
-/** Connections that other members may open; further ones are closed at once. */
+/** Other members may open this many connections; further ones are closed at once. */
 const incomingMax = 256;
 
 /** Listens from now on, but accepts no member before `start`. Throws when the address is not available. */

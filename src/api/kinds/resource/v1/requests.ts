@@ -161,7 +161,7 @@ function validateConstraint(constraint: DeviceConstraint, names: ReadonlySet<str
   return [...errors, required(path, detail)];
 }
 
-/** Parameters for the driver, which the API server does not interpret. */
+/** Validates the parameters for the driver, which the API server does not interpret. */
 export function validateDeviceConfiguration({ opaque }: DeviceConfiguration, path: string): FieldError[] {
   if (opaque === undefined) return [required(`${path}.opaque`)];
   return [

@@ -29,7 +29,7 @@ export interface FilterTables {
   readonly deviceFilters: readonly NamedFilter[];
   /** `deviceFit` holds the known answers of `deviceFilters`, where many pods share them. */
   readonly deviceFit: DeviceFit | undefined;
-  /** Filters without support by the engine (`Plugin.engine`). */
+  /** `otherFilters` holds filters without support by the engine (`Plugin.engine`). */
   readonly otherFilters: readonly NamedFilter[];
 }
 

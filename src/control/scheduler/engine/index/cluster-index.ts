@@ -47,7 +47,7 @@ export class ClusterIndex implements ClusterObserver {
   #countsOfTemplates = new WeakMap<PodTemplate, CountsOfTemplate>();
   /** `#placed` holds the number of placed pods by template and slot. A new count starts from it. */
   readonly #placed = new Map<PodTemplate, Map<number, number>>();
-  /** Templates of placed pods by label. */
+  /** `#templatesByLabel` holds templates of placed pods by label. */
   readonly #templatesByLabel = new Map<string, Set<PodTemplate>>();
   readonly #existingTerms = new ExistingTerms();
   /** `#priorities` holds the number of templates of placed pods by priority. */
@@ -125,7 +125,7 @@ export class ClusterIndex implements ClusterObserver {
     return labels.reduce((best, each) => (best === "" || commonness(each) < commonness(best) ? each : best), "");
   }
 
-  /** Terms of placed pods that match pods of this template. */
+  /** Returns terms of placed pods that match pods of this template. */
   existingTerms(kind: TermKind, template: PodTemplate, namespaceLabels: NamespaceLabels): readonly ExistingTerm[] {
     const terms = this.#existingTerms.matching(kind, template, namespaceLabels);
     if (terms.length === 0) return none;

@@ -12,7 +12,7 @@ const kinds: readonly TermKind[] = ["affinity", "antiAffinity", "preferredAffini
 
 interface CountedTerm {
   readonly term: PodTerm;
-  /** Templates with this term that have pods on nodes. */
+  /** `templates` counts the templates with this term that have pods on nodes. */
   templates: number;
 }
 
@@ -26,7 +26,7 @@ export class ExistingTerms {
   readonly #matching = byKind(() => new WeakMap<PodTemplate, MatchingTerms>());
   #version = 0;
 
-  /** Terms that match pods of this template. */
+  /** Returns terms that match pods of this template. */
   matching(kind: TermKind, template: PodTemplate, namespaceLabels: NamespaceLabels): readonly PodTerm[] {
     const existing = this.#terms[kind];
     if (existing.size === 0) return none;

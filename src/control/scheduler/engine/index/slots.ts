@@ -10,7 +10,7 @@ const capacityMin = 64;
 export class Slots {
   readonly #free: number[] = [];
   readonly #nodes: (NodeInfo | undefined)[] = [];
-  /** Hashes of the nodes' names, for breaking ties. */
+  /** `hashes` holds hashes of the nodes' names, for breaking ties. */
   hashes = new Uint32Array(capacityMin);
   /** `nodeChanges` holds the changes of Node objects: labels, taints, allocatable resources. */
   readonly nodeChanges = new ChangeLog();

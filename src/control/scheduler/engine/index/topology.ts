@@ -14,7 +14,7 @@ export class Topology {
   readonly #ids = new Map<string, number>();
   /** `#nodes` counts the nodes by domain. */
   readonly #nodes: number[] = [];
-  /** Domains with more than one node. */
+  /** `#sharedCount` counts the domains with more than one node. */
   #sharedCount = 0;
   readonly #unlabelled = new Set<number>();
 

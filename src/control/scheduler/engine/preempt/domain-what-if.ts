@@ -10,7 +10,7 @@ import { noDomain } from "../index/topology.ts";
 
 export class DomainWhatIf {
   readonly #check: DomainCheck;
-  /** Totals of `DomainCheck.selfAffinity`. */
+  /** `#totals` holds totals of `DomainCheck.selfAffinity`. */
   readonly #totals: readonly number[];
   readonly #emptiest: EmptiestDomain;
 

@@ -23,7 +23,7 @@ const base = 2 ** 17;
 const digitsMax = 3;
 /** Then all classes are made again, so that those without nodes disappear. */
 const classesMax = 10_000;
-/** Stands for the class of nodes that `nodeFit` or `resourceFit` refuses. */
+/** The value stands for the class of nodes that `nodeFit` or `resourceFit` refuses. */
 const unfit = -1;
 /** `refused` is the score of a class that a check refuses. */
 const refused = Number.NEGATIVE_INFINITY;

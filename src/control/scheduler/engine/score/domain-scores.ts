@@ -49,7 +49,7 @@ export class DomainScores {
     return true;
   }
 
-  /** Preferences of the pod about placed pods, and terms of placed pods that match the pod. */
+  /** Returns preferences of the pod about placed pods, and terms of placed pods that match the pod. */
   affinityTerms(template: PodTemplate): readonly AffinityTerm[] {
     const { profile, namespaceLabels } = this.#snapshot;
     const { hardPodAffinityWeight, ignorePreferredTermsOfExistingPods } = profile.interPodAffinity;
@@ -163,7 +163,7 @@ function markUnscored(raw: Float64Array, { slots, count }: FeasibleNodes, domain
   return marked;
 }
 
-/** Domains of the scored nodes; nodes without the label form one of their own. */
+/** Counts the domains of the scored nodes; nodes without the label form one of their own. */
 function countDomains(
   raw: Float64Array,
   { slots, count }: FeasibleNodes,

@@ -50,7 +50,7 @@ export class NodeScorer {
   /** The index is the position among the feasible nodes. */
   #totals = new Float64Array(0);
   #raw = new Float64Array(0);
-  /** Positions in order of name of the nodes that share the highest score. */
+  /** `#equals` holds positions in order of name of the nodes that share the highest score. */
   #equals = new Int32Array(0);
 
   constructor(
