@@ -49,7 +49,14 @@ const jobs = planJobs({
   withConformance: isWholeTier && tier === "full" && conformance,
   isRoot: process.getuid?.() === 0,
 });
+// Ctrl-C reaches the jobs by itself. A signal to this process alone would leave their clusters running.
+const termination = new AbortController();
+process.on("SIGTERM", () => {
+  termination.abort();
+  process.exit(143);
+});
 const hasPassed = await runJobs(jobs, {
+  signal: termination.signal,
   width,
   notes,
   testArguments: testNamePattern === undefined ? [] : ["--test-name-pattern", testNamePattern, "--pass-with-no-tests"],

@@ -14,6 +14,8 @@ export interface ExecuteOptions {
   readonly testArguments: readonly string[];
   /** Shows the output while the job runs. */
   readonly isVerbose: boolean;
+  /** When `signal` aborts, the process of the job is killed. */
+  readonly signal?: AbortSignal;
 }
 
 export interface Execution {
@@ -33,7 +35,7 @@ export async function execute({ name, work }: Job, options: ExecuteOptions): Pro
     case "download":
       return withoutProcess(await download(name, work.download));
     case "command": {
-      const { exitCode, output, processorSeconds } = await spawn(work.command, {}, options.isVerbose);
+      const { exitCode, output, processorSeconds } = await spawn(work.command, {}, options);
       return { outcome: exitCode === 0 ? succeeded : failed(name, tail(output)), output, processorSeconds };
     }
     case "tests":
@@ -57,8 +59,9 @@ async function download(name: string, what: Download): Promise<Outcome> {
 async function runTests(
   name: string,
   { files, environment }: { readonly files: readonly string[]; readonly environment: Environment },
-  { testArguments, isVerbose }: ExecuteOptions,
+  options: ExecuteOptions,
 ): Promise<Execution> {
+  const { testArguments, isVerbose } = options;
   const folder = mkdtempSync(join(tmpdir(), "kubun-report-"));
   try {
     const reportFile = Bun.file(join(folder, "junit.xml"));
@@ -76,7 +79,7 @@ async function runTests(
     const env: Record<string, string> = usesBinary(environment)
       ? { KUBUN_E2E: "1", KUBUN_KUBECTL: cachedTool("kubectl") ?? "" }
       : {};
-    const { exitCode, output, processorSeconds } = await spawn(command, env, isVerbose);
+    const { exitCode, output, processorSeconds } = await spawn(command, env, options);
     const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
     return { outcome: readTestRun({ name, files, exitCode, output, report }), output, processorSeconds };
   } finally {
@@ -91,7 +94,11 @@ function prefixOf(environment: Environment): readonly string[] {
   return environment === "docker" && Bun.which("dockerd") ? [...inNamespaces, "scripts/with-docker.sh"] : inNamespaces;
 }
 
-async function spawn(command: readonly string[], env: Readonly<Record<string, string>>, isVerbose: boolean) {
+async function spawn(
+  command: readonly string[],
+  env: Readonly<Record<string, string>>,
+  { isVerbose, signal }: ExecuteOptions,
+) {
   const child = Bun.spawn([...command], {
     stdin: "ignore",
     stdout: "pipe",
@@ -99,6 +106,7 @@ async function spawn(command: readonly string[], env: Readonly<Record<string, st
     env: { ...process.env, PATH: `${resolve("node_modules/.bin")}:${process.env.PATH}`, FORCE_COLOR: "0", ...env },
     timeout: jobMsMax,
     killSignal: "SIGKILL",
+    signal,
   });
   let output = "";
   const collect = async (stream: ReadableStream<Uint8Array>): Promise<void> => {

@@ -18,7 +18,7 @@ export const problemTexts = {
   },
   ComponentUnhealthy: {
     what: 'The component "{component}" of the node {name} does not work.',
-    remedy: "Remove the cause. The agent keeps trying, so it needs no restart.",
+    remedy: "Remove the cause. A component that has failed starts again by itself.",
   },
   NodeSilent: {
     what: "The node {name} has stopped reporting. Pods on it: {pods}.",

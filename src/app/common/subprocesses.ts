@@ -21,7 +21,7 @@ export const subprocesses = defineComponent({
   },
 });
 
-/** A subprocess that takes longer to answer is reported as a problem. */
+/** The status leaves out the components of a subprocess that takes longer to answer. */
 const statusMsMax = 2_000;
 
 export class Subprocesses {
@@ -88,7 +88,7 @@ export async function startSubprocess<Process extends AnySubprocess>(
 }
 
 /** `subprocessHealth` is the `health` of a component that is a subprocess. */
-export async function subprocessHealth(subprocess: AnySubprocess): Promise<Problem> {
-  if (await subprocess.answersWithin(statusMsMax)) return undefined;
+export function subprocessHealth(subprocess: AnySubprocess): Problem {
+  if (!subprocess.isSilent) return undefined;
   return `its process ${subprocess.pid} does not answer; the agent replaces it if that lasts for half a minute`;
 }

@@ -57,6 +57,11 @@ export class Subprocess<Methods> {
     return this.#process.pid;
   }
 
+  /** `isSilent` is true when the process has answered no ping for ten seconds. */
+  get isSilent(): boolean {
+    return this.#unanswered > 2;
+  }
+
   get hasEnded(): boolean {
     return this.#process.exitCode !== null || this.#process.signalCode !== null;
   }
@@ -64,14 +69,6 @@ export class Subprocess<Methods> {
   /** Rejects with the error of the method, or if the process ends before it has answered. */
   readonly call = ((method: string, ...parameters: unknown[]) => this.#call(method, ...parameters)) as Call<Methods> &
     Call<CommonMethods>;
-
-  answersWithin(ms: number): Promise<boolean> {
-    const result = this.#call("ping").then(
-      () => true,
-      () => false,
-    );
-    return within(this.#clock, ms, { result, late: false });
-  }
 
   /** Lets the process stop its components, and kills it if that takes too long. Never rejects, and may be called again. */
   stop(): Promise<void> {

@@ -20,7 +20,7 @@ const problemTexts: ProblemTexts = {
   },
   ComponentUnhealthy: {
     what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',
-    remedy: "원인을 제거하세요. 에이전트가 계속 재시도하므로 다시 시작할 필요는 없습니다.",
+    remedy: "원인을 제거하세요. 실패한 컴포넌트는 자동으로 다시 시작됩니다.",
   },
   NodeSilent: {
     what: "{name} 노드가 상태를 보고하지 않습니다. 이 노드의 파드: {pods}개.",
