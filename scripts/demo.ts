@@ -31,6 +31,7 @@ const cluster = new DemoCluster({ isReal });
 /** The Service of examples/web.yaml has this port on every node. */
 const url = "http://127.0.0.1:30080/";
 
+let building: Bun.Subprocess | undefined;
 let isEnding = false;
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   process.on(signal, () => void end(130, `\n${signal}: cleaning up …`));
@@ -51,9 +52,8 @@ try {
 
 async function build(): Promise<void> {
   step("Build dist/agent, the only file that a node needs");
-  const code = await Bun.spawn([process.execPath, "scripts/build.ts"], { stdio: ["ignore", "inherit", "inherit"] })
-    .exited;
-  if (code !== 0) throw new Error("the build failed");
+  building = Bun.spawn([process.execPath, "scripts/build.ts"], { stdio: ["ignore", "inherit", "inherit"] });
+  if ((await building.exited) !== 0) throw new Error("the build failed");
 }
 
 async function startFirstNode(): Promise<DemoNode> {
@@ -162,7 +162,7 @@ Run an image of your own, at https://app.localhost:${cluster.httpsPort}/:
   docker save app:1 | dist/agent image load - --data-dir ${node.dataDirectory}
   dist/agent deploy app --image app:1 --port 8080`;
   console.log(`
-The cluster is still running, and its logs are in ${cluster.folder}. Go on with:
+The cluster is still running, and its logs are in ${cluster.folder}. ${isReal ? "In a shell of root, go" : "Go"} on with:
 
   export KUBECONFIG=${node.kubeconfig}
   kubectl get pods -A              # or: dist/agent get pods -A
@@ -173,13 +173,15 @@ End the cluster with:
   sh ${cluster.leaveRunning()}`);
 }
 
-/** A second call, such as that of a second Ctrl-C, waits for the first one. */
+/** A further call, such as that of a second Ctrl-C, does nothing: the first one ends the process. */
 async function end(code: number, message: string): Promise<void> {
   if (isEnding) return;
   isEnding = true;
   console.log(message);
-  await cluster.remove();
-  if (code === 0)
-    console.log(`Nothing is left behind. To keep the cluster next time: ${bold("npm run demo -- --keep")}`);
+  building?.kill();
+  const failures = await cluster.remove();
+  for (const failure of failures) console.error(red(failure));
+  if (failures.length > 0) process.exit(1);
+  if (code === 0) console.log(`The cluster is gone. To keep it next time: ${bold("npm run demo -- --keep")}`);
   process.exit(code);
 }

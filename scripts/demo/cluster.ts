@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import type { ReplicaStatus } from "#app/index.ts";
 import { freePort } from "#test/support/free-ports.ts";
 import { run } from "../run.ts";
-import { dim, waitFor } from "./terminal.ts";
+import { dim, waitFor, waitMsMax } from "./terminal.ts";
 
 const agent = resolve("dist/agent");
 
@@ -63,11 +63,12 @@ export class DemoCluster {
     return path;
   }
 
-  /** Removes containers, rules and files. */
-  async remove(): Promise<void> {
+  /** Removes containers, rules and files. Resolves with a message for each node that is left, whose files then stay. */
+  async remove(): Promise<readonly string[]> {
     this.#removal.abort();
-    await Promise.all(this.nodes.map((node) => node.remove()));
-    rmSync(this.folder, { recursive: true, force: true });
+    const failures = (await Promise.all(this.nodes.map((node) => node.remove()))).filter((each) => each !== undefined);
+    if (failures.length === 0) rmSync(this.folder, { recursive: true, force: true });
+    return failures;
   }
 
   #add(flags: readonly string[]): DemoNode {
@@ -125,7 +126,8 @@ export class DemoNode {
     removal.throwIfAborted();
     console.log(dim(`$ agent ${words.join(" ")} --node-name ${name}`));
     // The log is a file, because with --keep the agent outlives the demo, and a pipe would keep its reader waiting.
-    const log = openSync(this.#logPath, "w");
+    const log = openSync(this.#logPath, "a");
+    const startsAt = this.log().length;
     const child = Bun.spawn([agent, ...words, "--node-name", name, "--data-dir", this.dataDirectory, ...flags], {
       stdio: ["ignore", log, log],
       env: { ...process.env, ...environment },
@@ -135,8 +137,8 @@ export class DemoNode {
     this.#process = child;
     closeSync(log);
     const output = await waitFor(`${name} is ready`, async () => {
-      if (child.exitCode !== null) throw new Error(`${name} did not start`);
-      return /^[^]* is ready after \d+ ms\./.exec(this.log())?.[0];
+      if (child.exitCode !== null || child.signalCode !== null) throw new Error(`${name} did not start`);
+      return /^[^]* is ready after \d+ ms\./.exec(this.log().slice(startsAt).trimStart())?.[0];
     });
     console.log(output);
   }
@@ -151,13 +153,14 @@ export class DemoNode {
     const child = Bun.spawn(this.#command(words), {
       stdio: [stdin === undefined ? "ignore" : new Blob([stdin]), "inherit", "inherit"],
       signal: this.#options.removal,
+      timeout: waitMsMax,
     });
     if ((await child.exited) !== 0) throw new Error(`agent ${words.join(" ")} failed`);
   }
 
   /** Runs a command of `agent` against this node, and resolves with its output. */
   async read(words: readonly string[], input: { readonly stdin?: string } = {}): Promise<string> {
-    const { code, stdout, stderr } = await run(this.#command(words), input);
+    const { code, stdout, stderr } = await run(this.#command(words), { ...input, timeoutMs: waitMsMax });
     if (code !== 0) throw new Error(`agent ${words.join(" ")} failed: ${stderr.trim()}`);
     return stdout;
   }
@@ -179,12 +182,16 @@ export class DemoNode {
     this.#process?.unref();
   }
 
-  /** The data is thrown away, so the node need not stop in order. */
-  async remove(): Promise<void> {
+  /** Resolves with what to do if that fails. The data is thrown away, so the node need not stop in order. */
+  async remove(): Promise<string | undefined> {
     await this.kill();
-    if (!existsSync(join(this.dataDirectory, "node.json"))) return;
-    const { code, stderr } = await run([agent, "reset", "--data-dir", this.dataDirectory]);
-    if (code !== 0) throw new Error(`${this.name} was not removed: ${stderr.trim()}`);
+    if (!existsSync(join(this.dataDirectory, "node.json"))) return undefined;
+    const command = [agent, "reset", "--data-dir", this.dataDirectory];
+    // A second Ctrl-C must not reach it.
+    const reset = Bun.spawn(command, { stdio: ["ignore", "ignore", "inherit"], detached: true });
+    return (await reset.exited) === 0
+      ? undefined
+      : `${this.name} was not removed. Try again with: ${command.join(" ")}`;
   }
 
   #command(words: readonly string[]): string[] {

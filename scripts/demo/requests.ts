@@ -84,6 +84,7 @@ async function httpsGet(port: number, ca: string): Promise<string> {
     servername: siteHost,
     headers: { host: siteHost },
     agent: false as const,
+    signal: AbortSignal.timeout(5000),
   };
   const sent = httpsRequest(options, (response) => {
     response.setEncoding("utf8");

@@ -14,7 +14,8 @@ export function step(title: string): void {
 /** `startMs` is a value of `performance.now()`. */
 export const secondsSince = (startMs: number): string => `${((performance.now() - startMs) / 1000).toFixed(2)} s`;
 
-const waitMsMax = 120_000;
+/** A step that takes longer ends the demo. */
+export const waitMsMax = 120_000;
 const pollMs = 20;
 
 /** Resolves with the first truthy result. `what` completes the sentence "The demo has waited until …". */

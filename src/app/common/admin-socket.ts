@@ -4,8 +4,6 @@ import type { Live } from "../components/component.ts";
 import type { ComponentRunner } from "../components/runner.ts";
 import { hasKubelet } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import type { KubeletMethods } from "../subprocesses/protocol.ts";
-import type { Subprocess } from "../subprocesses/subprocess.ts";
 import { remoteImageCommands } from "./kubelet.ts";
 import type { Subprocesses } from "./subprocesses.ts";
 
@@ -13,11 +11,12 @@ export function commonAdministration(of: {
   readonly config: NodeConfig;
   readonly runner: ComponentRunner;
   readonly subprocesses: Subprocesses;
-  readonly kubelet: Live<Subprocess<KubeletMethods>>;
+  readonly kubelet: Live<unknown>;
 }): AdministeredNode {
   const { config, runner, subprocesses, kubelet } = of;
   return {
-    images: hasKubelet(config) && config.runtime === "embedded" ? remoteImageCommands(kubelet) : undefined,
+    images:
+      hasKubelet(config) && config.runtime === "embedded" ? remoteImageCommands(kubelet, subprocesses) : undefined,
     subprocesses: () => subprocesses.list(),
     components: async () => (await Promise.all([runner.status(), subprocesses.components()])).flat(),
     injectError: (name) => runner.injectError(name),

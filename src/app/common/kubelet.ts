@@ -3,10 +3,8 @@ import { equalJson, followClockSteps } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { defineComponent, type Live, started, stoppedBy } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
-import type { KubeletMethods } from "../subprocesses/protocol.ts";
-import type { Subprocess } from "../subprocesses/subprocess.ts";
 import { nodeAccess, nodeIdentity, podNetwork } from "./node.ts";
-import { startSubprocess, subprocesses, subprocessHealth } from "./subprocesses.ts";
+import { startSubprocess, subprocesses, type Subprocesses, subprocessHealth } from "./subprocesses.ts";
 
 export const kubeletProcess = defineComponent({
   name: "kubelet",
@@ -55,18 +53,20 @@ export const kubeletClock = defineComponent({
   start({ world, subprocesses }) {
     const onStep = (stepMs: number): void => {
       world.log.warn("the clock was set, so the kubelet starts again", { seconds: stepMs / 1000 });
-      subprocesses.kill("kubelet");
+      subprocesses.find("kubelet")?.kill();
     };
     return stoppedBy(followClockSteps(world.clock, onStep));
   },
 });
 
 /** Returns commands that run in the subprocess of the kubelet. They wait while it starts again. */
-export function remoteImageCommands(kubelet: Live<Subprocess<KubeletMethods>>): ImageCommands {
+export function remoteImageCommands(kubelet: Live<unknown>, subprocesses: Subprocesses): ImageCommands {
   const remote =
     (method: keyof ImageCommands) =>
     async (...parameters: readonly unknown[]): Promise<never> => {
-      const subprocess = await kubelet.afterRestart();
+      await kubelet.afterRestart();
+      // The images are there before the kubelet has reached the API, which may take for ever.
+      const subprocess = subprocesses.find("kubelet");
       if (subprocess === undefined) throw new Error("the kubelet has not started yet; try again");
       return subprocess.call("callImages", method, parameters) as Promise<never>;
     };

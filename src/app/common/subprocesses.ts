@@ -39,13 +39,15 @@ export class Subprocesses {
 
   /** Returns the subprocess of this name, and starts it unless it lives. */
   open<Name extends SubprocessName>(name: Name): Subprocess<SubprocessMethods[Name]> {
-    if (this.#latest.get(name)?.hasEnded !== false)
-      this.#latest.set(name, new Subprocess(name, this.#clock, this.#config));
-    return this.#latest.get(name) as Subprocess<SubprocessMethods[Name]>;
+    const subprocess = this.find(name) ?? new Subprocess<SubprocessMethods[Name]>(name, this.#clock, this.#config);
+    this.#latest.set(name, subprocess);
+    return subprocess;
   }
 
-  kill(name: SubprocessName): void {
-    this.#latest.get(name)?.kill();
+  /** Returns the subprocess of this name if it lives. */
+  find<Name extends SubprocessName>(name: Name): Subprocess<SubprocessMethods[Name]> | undefined {
+    const latest = this.#latest.get(name);
+    return latest?.hasEnded === false ? (latest as Subprocess<SubprocessMethods[Name]>) : undefined;
   }
 
   list(): readonly SubprocessStatus[] {

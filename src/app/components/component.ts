@@ -86,7 +86,10 @@ export interface Component<Value = unknown> extends Dependency<Value> {
   readonly descriptor: ComponentDescriptor<Readonly<Record<string, unknown>>, unknown>;
 }
 
-/** The components start from top to bottom, and stop from bottom to top. Those of an inner list start side by side. */
+/**
+ * The components start from top to bottom, and stop from bottom to top. Those of an inner list start side by side, and
+ * stop from left to right.
+ */
 export type ComponentList = readonly (Component | readonly Component[])[];
 
 export function defineComponent<Needs, Value>(descriptor: ComponentDescriptor<Needs, Value>): Component<Value> {

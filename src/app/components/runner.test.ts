@@ -51,9 +51,16 @@ describe("a list", () => {
   test("starts from the top, stops from the bottom, and leaves out what is disabled", async () => {
     const { runner, events, recording } = setUp();
     const dns = recording("dns", { isEnabled: ({ disabled }) => !disabled.has("dns") });
-    await runner.start([recording("store"), dns, recording("api")]);
+    await runner.start([recording("store"), dns, [recording("kubelet"), recording("proxy")]]);
     await Promise.all([runner.stop(), runner.stop()]);
-    expect(events).toEqual(["store starts", "api starts", "api stops", "store stops"]);
+    expect(events).toEqual([
+      "store starts",
+      "kubelet starts",
+      "proxy starts",
+      "kubelet stops",
+      "proxy stops",
+      "store stops",
+    ]);
     expect(await runner.status()).toEqual([]);
   });
 
@@ -184,6 +191,16 @@ describe("a component that fails", () => {
     await runner.stop();
     expect(world.pendingTimers).toBe(0);
     expect(events).toEqual(["scheduler starts", "scheduler stops", "scheduler starts", "scheduler stops"]);
+  });
+
+  test("counts each start that fails afterwards, too", async () => {
+    const { world, runner, lifecycles, recording } = setUp();
+    let isBroken = false;
+    await runner.start([recording("kubelet", { onError: "restart" }, () => isBroken && refuse())]);
+    isBroken = true;
+    lifecycles.get("kubelet")!.fail(new Error("a bug"));
+    await world.advance(3_000);
+    expect(runner.restarts.get("kubelet")).toBe(3);
   });
 
   test("ends the process unless it may restart", async () => {

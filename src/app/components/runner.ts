@@ -137,11 +137,14 @@ export class ComponentRunner {
 
   /** The lines of the components are printed in the order of the list, whichever component is faster. */
   async #startSideBySide(components: readonly Component[]): Promise<void> {
+    const firstAt = this.#listed.length;
     const starts = components.map(async (component) => {
       const lines: Parameters<Environment["print"]>[] = [];
       await this.#startListed(component, (...line) => void lines.push(line));
       return lines;
     });
+    // `#listed` stops from its end, and these components stop in the order of their list.
+    this.#listed.push(...this.#listed.splice(firstAt).reverse());
     for (const line of (await Promise.all(starts)).flat()) this.#options.environment.print(...line);
   }
 

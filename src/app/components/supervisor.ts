@@ -115,7 +115,11 @@ export class Supervisor {
     const { descriptor, context, repeatsFirstStart } = this.#options;
     const { clock } = this.#world;
     const { signal } = this.#stopping;
-    if (descriptor.condition !== undefined) await descriptor.condition(context, signal);
+    try {
+      if (descriptor.condition !== undefined) await descriptor.condition(context, signal);
+    } catch (error) {
+      return this.#options.onFatal(error);
+    }
     let failures = 0;
     while (!signal.aborted) {
       const startedMs = clock.monotonicMs();
@@ -196,6 +200,7 @@ export class Supervisor {
   #reportFailedStart(error: unknown): void {
     this.#problem = `it cannot start: ${errorMessage(error)}`;
     this.#world.log.error(`${this.descriptor.name} cannot start; trying again`, { error });
+    if (this.#hasStarted) this.#options.onRestart();
     this.#finishAttempt();
   }
 

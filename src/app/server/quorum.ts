@@ -18,7 +18,7 @@ export const quorum = defineComponent({
   name: "quorum",
   runsIn: "agent",
   needs: { identity: nodeIdentity, certificates, store, addresses: firstAddresses },
-  async start({ world, config, print, identity, certificates, store: { storage }, addresses }) {
+  async start({ world, config, print, identity, certificates, store: { storage }, addresses }, { signal }) {
     for (let waitedMs = 0; !(await isReadable(storage)); waitedMs += pollMs) {
       if (waitedMs === 0) print("waiting", "for the other servers");
       if (waitedMs === suspicionMs) releaseClusterPorts(config, world.log);
@@ -26,6 +26,7 @@ export const quorum = defineComponent({
         await catchUpWithAuthorities(renewingServer(storage, certificates, { world, config, identity, addresses }));
       }
       await sleep(world.clock, pollMs);
+      signal.throwIfAborted();
     }
     return finished;
   },

@@ -21,7 +21,7 @@ export { type ListenAddress, reopenListener } from "./reopen-listener.ts";
 export { repeat } from "./repeat.ts";
 export { firstIndexes, repeatsIn } from "./repeats.ts";
 export { Semaphore } from "./semaphore.ts";
-export { sleep, within } from "./sleep.ts";
+export { sleep, untilAborted, within } from "./sleep.ts";
 export { Table } from "./table.ts";
 export { TokenBucket, type Rate } from "./token-bucket.ts";
 export { tlsCiphers } from "./tls-ciphers.ts";

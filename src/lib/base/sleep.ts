@@ -18,3 +18,16 @@ export async function within<T, Late>(
     cancel();
   }
 }
+
+/** Rejects with the reason of `signal` if that aborts before `result` has settled. The work behind `result` goes on. */
+export async function untilAborted<T>(result: Promise<T>, signal: AbortSignal): Promise<T> {
+  const { promise: aborted, reject } = Promise.withResolvers<never>();
+  const onAbort = (): void => reject(signal.reason);
+  if (signal.aborted) onAbort();
+  else signal.addEventListener("abort", onAbort);
+  try {
+    return await Promise.race([result, aborted]);
+  } finally {
+    signal.removeEventListener("abort", onAbort);
+  }
+}

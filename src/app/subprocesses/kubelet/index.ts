@@ -1,5 +1,5 @@
 /** The subprocess of the kubelet. It also has the container runtime, the pod network and the NetworkPolicies. */
-import type { ComponentList } from "../../components/component.ts";
+import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
 import type { KubeletMethods } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
@@ -30,7 +30,8 @@ export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
       runner.get(sharedImages)?.useCertificates(tls);
     },
     async callImages(method, parameters) {
-      const { commands } = runner.get(sharedImages)!;
+      const commands = runner.get(whileRunning(sharedImages)).current()?.commands;
+      if (commands === undefined) throw new Error("the kubelet has not started yet; try again");
       return (commands[method] as (...of: readonly unknown[]) => Promise<unknown>)(...parameters);
     },
   };

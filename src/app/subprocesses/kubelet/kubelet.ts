@@ -1,4 +1,5 @@
 /** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
+import { untilAborted } from "#lib/base/index.ts";
 import { createKubelet, type KubeletOptions, withSimulatedProbes } from "#node/kubelet/index.ts";
 import { createLinuxHost, createLogind, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
@@ -21,7 +22,7 @@ export const kubelet = defineComponent({
     images: sharedImages,
     policies: whileRunning(networkPolicies),
   },
-  async start({ world, config, paths, print, setup, runtime, nodes, images, policies }) {
+  async start({ world, config, paths, print, setup, runtime, nodes, images, policies }, { signal }) {
     const { role, addresses, api, tls } = setup;
     const periods = config.kubelet.shutdownPeriods;
     const admitToNetwork: KubeletOptions["admitToNetwork"] = async (pod, podAddresses) => {
@@ -69,8 +70,8 @@ export const kubelet = defineComponent({
     });
     stack.defer(() => server.close());
     stack.defer(servePodsApi(config.driverDir, instance.podsApi, world.log));
-    await instance.start();
     stack.defer(() => instance.stop());
+    await untilAborted(instance.start(), signal);
     print("runtime", runtime.runtime.name);
     return started(server, stack.move());
   },

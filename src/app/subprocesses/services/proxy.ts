@@ -1,6 +1,7 @@
 /** The Service proxy, and the announcer of the addresses of load balancers. */
 import { serviceTraffic } from "#api/index.ts";
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
@@ -17,7 +18,7 @@ export const serviceProxy = defineComponent({
   isEnabled: ({ disabled }) => !disabled.has("proxy"),
   needs: { api: proxyAccess },
   onError: "restart",
-  async start({ world, config, paths, print, api }) {
+  async start({ world, config, paths, print, api }, { signal }) {
     const { nodeName } = config;
     const dataplanes = await createDataplanes({
       world,
@@ -54,7 +55,7 @@ export const serviceProxy = defineComponent({
     });
     proxy.start();
     stack.defer(() => proxy.stop());
-    await proxy.synced;
+    await untilAborted(proxy.synced, signal);
     if (mode !== "userspace") raiseConntrackSettings(paths.network, world.log);
 
     // The rules come first, because a client that learns of an address must be served.

@@ -1,6 +1,6 @@
 /** Takes one container from nothing to running: image, configuration, create, start, postStart hook. */
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { untilAborted, type World } from "#lib/base/index.ts";
 import {
   type ContainerStatus,
   type ImageStatus,
@@ -25,7 +25,7 @@ import { type ClusterNames, hostsFileOf } from "./dns.ts";
 import type { DownwardFacts } from "./downward-api.ts";
 import { readEnvFiles } from "./env-file.ts";
 import { environmentOf } from "./environment.ts";
-import { type ImageManager, isStartFailure, rejectedOnAbort } from "./images.ts";
+import { type ImageManager, isStartFailure } from "./images.ts";
 import type { PodLogs } from "./pod-logs.ts";
 import { terminationMessageFile } from "./termination-message.ts";
 
@@ -86,7 +86,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const created = await create(request, image).catch((error: unknown) => creationFailed(request, error));
     if (typeof created !== "string") return created;
     events.container(pod, container, "Normal", "Created", "Container created");
-    const refusal = await Promise.race([request.network, rejectedOnAbort(signal)]);
+    const refusal = await untilAborted(request.network, signal);
     if (refusal !== undefined) {
       const retryAtMs = world.clock.now() + networkRetryMs;
       return { ...fail(request, "create", "NetworkNotReady", new Error(refusal)), retryAtMs };

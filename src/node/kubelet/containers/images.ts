@@ -1,13 +1,13 @@
 /** Makes the image of a container present, as its pull policy says, with back-off and events. */
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { untilAborted, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
-import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backoff.ts";
 import { formatGoDuration } from "../duration.ts";
-import type { References } from "./environment.ts";
 import type { KubeletEvents } from "../events.ts";
 import { specOf } from "../pod/pod-spec.ts";
+import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backoff.ts";
 import type { StartFailure } from "../pod/start-history.ts";
+import type { References } from "./environment.ts";
 import type { PrivateImages } from "./private-images.ts";
 import { registryAuthFor } from "./registry-auth.ts";
 
@@ -80,7 +80,7 @@ export function createImageManager(options: {
       return running;
     });
     // A terminating pod waits no longer. The pull goes on for the other containers.
-    return Promise.race([recorded, rejectedOnAbort(request.signal)]);
+    return untilAborted(recorded, request.signal);
   }
 
   async function ensure(request: ImageRequest): Promise<ImageStatus | StartFailure> {
@@ -177,14 +177,6 @@ const secretsOf = ({ pod, references }: ImageRequest) =>
 
 const secretUidsOf = (request: ImageRequest): string[] =>
   secretsOf(request).flatMap((each) => each?.metadata.uid ?? []);
-
-export function rejectedOnAbort(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    const abort = () => reject(new Error("the pod is being terminated"));
-    if (signal.aborted) abort();
-    else signal.addEventListener("abort", abort, { once: true });
-  });
-}
 
 /** A failed pull is reported as ErrImagePull for this long, then as ImagePullBackOff. */
 const errorShownMs = 1000;

@@ -324,7 +324,7 @@ export class PodWorker {
       parseTime(deletionTimestamp) ?? Number.POSITIVE_INFINITY,
       this.#options.world.clock.now() + graceSeconds * 1000,
     );
-    if (!this.#termination) this.#starting.abort();
+    if (!this.#termination) this.#starting.abort(new Error("the pod is being terminated"));
     this.#termination = { deadlineMs };
   }
 

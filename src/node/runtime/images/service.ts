@@ -1,9 +1,14 @@
 /** Pulls, loads, builds and copies images into the store. */
 import { join } from "node:path";
-import type { World } from "#lib/base/index.ts";
+import { untilAborted, type World } from "#lib/base/index.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import { type ImageService, type ImageStatus, type RegistryAuth, RuntimeError } from "../types.ts";
+import { ImageArchive } from "./archive.ts";
+import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
+import { selfTar } from "./build-self.ts";
+import { defaultPace, type Pace } from "./download.ts";
+import { Layers } from "./layers.ts";
 import {
   choosePlatform,
   type Descriptor,
@@ -16,11 +21,6 @@ import {
 import type { BlobSource, ImportOptions, LoadOptions, OwnImages, TaggedImage } from "./own-images.ts";
 import { formatReference, localRegistry, parseReference, type Reference, referenceName } from "./reference.ts";
 import { endpointsOf, noRegistries, type Registries, settingsOf } from "./registries.ts";
-import { ImageArchive } from "./archive.ts";
-import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
-import { selfTar } from "./build-self.ts";
-import { defaultPace, type Pace } from "./download.ts";
-import { Layers } from "./layers.ts";
 import { RegistryClient } from "./registry.ts";
 import { type ImageRecord, ImageStore, statusOf } from "./store.ts";
 
@@ -143,7 +143,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       if (--pull.waiting === 0) pull.controller.abort(signal?.reason);
     };
     try {
-      return await (signal ? Promise.race([pull.result, rejectOnAbort(signal)]) : pull.result);
+      return await (signal ? untilAborted(pull.result, signal) : pull.result);
     } finally {
       leave();
     }
@@ -357,10 +357,4 @@ function sha256(bytes: Uint8Array): string {
 
 function decode(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes);
-}
-
-function rejectOnAbort(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-  });
 }
