@@ -185,7 +185,14 @@ export async function settled(cluster: Cluster, timeoutMs = 90_000): Promise<rea
         (status.replicas ?? 0) === spec.replicas &&
         (status.readyReplicas ?? 0) === spec.replicas &&
         (status.updatedReplicas ?? 0) === spec.replicas;
-      return all.every(isReady) && deployments.every(isComplete) ? all : undefined;
+      const unsettled = [...all.filter((pod) => !isReady(pod)), ...deployments.filter((each) => !isComplete(each))];
+      if (unsettled.length === 0) return all;
+      const lines = unsettled.map(({ metadata: { name, deletionTimestamp }, status }) =>
+        JSON.stringify({ name, deletionTimestamp, status }),
+      );
+      throw new Error(
+        `${lines.slice(0, 5).join("\n")}\nThe agent's output ends with:\n${cluster.output.slice(-2_000)}`,
+      );
     },
     timeoutMs,
   );
