@@ -203,9 +203,21 @@ test("a patch can neither remove the metadata nor change the time of the creatio
   expect((await patch({ creationTimestamp: "2020-01-01T00:00:00Z" })).body).toEqual(created);
 });
 
-test("a name with half of a surrogate pair is refused, because no URL could name it (seed 4718)", async () => {
+test.each(["a\ud800", "a\0"])(
+  "the name %j is refused, because no URL could name it (seeds 4718, 146575842)",
+  async (name) => {
+    await using api = await start();
+    const role = { metadata: { name } };
+    const { code, body } = await api.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", role);
+    expect([code, body.details.causes[0].field]).toEqual([422, "metadata.name"]);
+  },
+);
+
+test("a schema that is nested too deeply is a bad request", async () => {
   await using api = await start();
-  const role = { metadata: { name: "a\ud800" } };
-  const { code, body } = await api.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", role);
-  expect([code, body.details.causes[0].field]).toEqual([422, "metadata.name"]);
+  const depth = 12_000;
+  const schema = `${'{"properties":{"a":'.repeat(depth)}{}${"}}".repeat(depth)}`;
+  const body = `{"metadata":{"name":"x"},"spec":{"versions":[{"schema":{"openAPIV3Schema":${schema}}}]}}`;
+  const answer = await api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", body);
+  expect([answer.code, answer.body.message]).toEqual([400, expect.stringContaining("exceeded max depth")]);
 });

@@ -59,6 +59,7 @@ class Reader implements ReadResult {
 
   struct(object: Record<string, unknown>, type: StructType): void {
     if (++this.#parts > partsMax) throw new DecodeError(`the object has more than ${partsMax} parts`);
+    if (this.#path.length > nestingMax) throw new DecodeError("exceeded max depth");
     const outer = this.#struct;
     const fields = type.fields;
     this.#struct = type;

@@ -220,6 +220,8 @@ export function checkPathSegment(value: string): string[] {
   if (value === "." || value === "..") return [`may not be '${value}'`];
   // No URL could name such an object. Upstream has no such names, because Go replaces half of a pair when it reads JSON.
   if (!value.isWellFormed()) return ["may not contain half of a surrogate pair"];
+  // The store ends the ranges of its keys with this character, so the API server refuses it in URLs.
+  if (value.includes("\0")) return ["may not contain the character NUL"];
   return ["/", "%"].filter((each) => value.includes(each)).map((each) => `may not contain '${each}'`);
 }
 
