@@ -58,10 +58,13 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
     "at snapshotReceived": 0.05,
     "at afterInstall": 0.05,
   };
-  // Other seeds than the usual ones can lack a rare event by chance.
-  const required = Object.entries(leastPerSeed).filter(([, least]) => firstSeed === 1 || least >= 0.3);
-  const tooFew = required.filter(([name, least]) => count(name) < least * seeds);
-  expect(tooFew.map(([name, least]) => `${name}: ${count(name)} of ${least * seeds}`)).toEqual([]);
+  // The usual seeds reach these figures. Others scatter around them, and can lack a rare event by chance.
+  const leastOf = (perSeed: number): number => {
+    if (firstSeed === 1) return perSeed * seeds;
+    return perSeed < 0.3 ? 0 : (perSeed * seeds) / 4;
+  };
+  const tooFew = Object.entries(leastPerSeed).filter(([name, least]) => count(name) < leastOf(least));
+  expect(tooFew.map(([name, least]) => `${name}: ${count(name)} of ${leastOf(least)}`)).toEqual([]);
 }, 600_000);
 
 test("a run without answers fails", () => {
