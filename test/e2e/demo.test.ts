@@ -7,9 +7,12 @@ import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { obstacle } from "./harness.ts";
 
-async function demo(...flags: readonly string[]) {
+/** Without capabilities, root can do no more than an ordinary user, but can still read this repository. */
+const unprivileged = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"];
+
+async function demo(prefix: readonly string[], ...flags: readonly string[]) {
   const folder = testFolder();
-  const command = [process.execPath, "scripts/demo.ts", "--no-build", ...flags];
+  const command = [...prefix, process.execPath, "scripts/demo.ts", "--no-build", ...flags];
   const { code, stdout, stderr } = await run(command, { env: { TMPDIR: folder } });
   expect({ code, output: code === 0 ? "" : stdout + stderr }).toEqual({ code: 0, output: "" });
   return {
@@ -20,14 +23,14 @@ async function demo(...flags: readonly string[]) {
 
 describe.skipIf(cannotRun(obstacle))("the demo", () => {
   test("runs real containers as root, which answer while the leader is dead", async () => {
-    const { stdout, leftovers } = await demo();
+    const { stdout, leftovers } = await demo([]);
     expect(stdout).toStartWith("This demo runs real containers.");
     expect(stdout).toMatch(/The next write was accepted[^]*Meanwhile [1-9]\d* requests were answered .* and 0 failed/);
     expect(leftovers()).toEqual([]);
   });
 
-  test("says when it simulates containers, and with --keep tells how to remove the cluster", async () => {
-    const { stdout, leftovers } = await demo("--simulated", "--keep");
+  test("simulates containers without privileges, and with --keep tells how to remove the cluster", async () => {
+    const { stdout, leftovers } = await demo(unprivileged, "--keep");
     expect(stdout).toStartWith("This demo simulates its containers.");
     expect(stdout).toContain("The next write was accepted");
     expect(leftovers()).not.toEqual([]);

@@ -4,4 +4,4 @@ export type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeF
 export { createMemoryHost, type MemoryHost } from "./memory-host.ts";
 export type { KubeletApi } from "./server/routes.ts";
 export type { ShutdownPeriod } from "./shutdown/plan.ts";
-export { withSimulatedProbes } from "./probes/simulated-probes.ts";
+export { hostForSimulation } from "./simulation-host.ts";

@@ -1,6 +1,6 @@
 /** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
 import { untilAborted } from "#lib/base/index.ts";
-import { createKubelet, type KubeletOptions, withSimulatedProbes } from "#node/kubelet/index.ts";
+import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
 import { createLinuxHost, createLogind, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { agentCommand } from "../../config/agent-command.ts";
@@ -34,7 +34,7 @@ export const kubelet = defineComponent({
       world,
       client: connectToApi(api.kubelet, "kubelet"),
       runtime: runtime.runtime,
-      host: config.runtime === "simulated" ? withSimulatedProbes(host) : host,
+      host: config.runtime === "simulated" ? hostForSimulation(host) : host,
       nodeName: config.nodeName,
       directory: paths.kubelet,
       driverDirectory: config.driverDir,
