@@ -552,26 +552,25 @@ describe("recovery", () => {
     const start = async (name: string, script: string) =>
       (await context.run({ name, command: ["sh", "-c", script], stdin: true, logPath: `${name}.log` }, id)).containerId;
     const ends = await start("ends", "read line; exit 3");
-    const talks = await start("talks", "while :; do echo line; done");
-    const answers = await start("answers", "while read line; do yes | head -n 2000; echo done; done");
-    await followUntil(runtime, talks, () => true);
+    // It writes only when it is asked to. Endless output would fill the disk again as soon as the ballast is gone.
+    const talks = await start("talks", "while read line; do yes | head -n 2000; echo done; done");
     expect(() => writeFileSync(ballast, new Uint8Array(64 * 1024 * 1024))).toThrow("ENOSPC");
-    const session = await runtime.attach(ends, { stdin: true, tty: false });
-    await session.writeStdin(new TextEncoder().encode("now\n"));
-    expect(await untilExited(runtime, ends)).toMatchObject({ exitCode: 3, reason: "Error" });
-    expect((await containerStatus(runtime, talks)).state).toBe("running");
-    expect(await execText(runtime, talks, "echo here")).toBe("here\n");
     // An attached client gets the output also when the log cannot take it. So these lines are certainly dropped.
-    const dialogue = await runtime.attach(answers, { stdin: true, tty: false });
+    const dialogue = await runtime.attach(talks, { stdin: true, tty: false });
     await dialogue.writeStdin(new TextEncoder().encode("first\n"));
     let answer = "";
     for await (const chunk of dialogue.stdout.values({ preventCancel: true })) {
       answer += Buffer.from(chunk).toString();
       if (answer.endsWith("done\n")) break;
     }
+    const session = await runtime.attach(ends, { stdin: true, tty: false });
+    await session.writeStdin(new TextEncoder().encode("now\n"));
+    expect(await untilExited(runtime, ends)).toMatchObject({ exitCode: 3, reason: "Error" });
+    expect((await containerStatus(runtime, talks)).state).toBe("running");
+    expect(await execText(runtime, talks, "echo here")).toBe("here\n");
     rmSync(ballast);
     await dialogue.writeStdin(new TextEncoder().encode("second\n"));
-    await followUntil(runtime, answers, (log) => log.includes("lines are missing here: the disk was full"));
+    await followUntil(runtime, talks, (log) => log.includes("lines are missing here: the disk was full"));
     dialogue.close();
     expect(() => writeFileSync(ballast, new Uint8Array(64 * 1024 * 1024))).toThrow("ENOSPC");
     await runtime.stopSandbox(id);
