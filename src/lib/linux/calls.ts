@@ -64,7 +64,7 @@ export interface MountAttributes {
   readonly propagation: number;
   /** `MOUNT_ATTR.RDONLY` also applies to the mounts below the root. */
   readonly isRecursiveReadOnly?: boolean | undefined;
-  /** `userNamespace` is a user namespace. The files belong to the users to whom it maps their owners. */
+  /** The descriptor of a user namespace makes the mount ID-mapped: it maps the owners of the files. */
   readonly userNamespace?: number | undefined;
 }
 

@@ -67,12 +67,10 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
       `keep their size, grow, and are restored from snapshots with ${make[0]}`,
       async () => {
         const root = (await newFileSystem(make, options))!;
-        const [one, other, snapshot, restored] = [
-          "volumes/one",
-          "volumes/other",
-          "snapshots/s",
-          "volumes/restored",
-        ].map((each) => join(root, each)) as [string, string, string, string];
+        const one = join(root, "volumes/one");
+        const other = join(root, "volumes/other");
+        const snapshot = join(root, "snapshots/s");
+        const restored = join(root, "volumes/restored");
         for (const path of [one, other]) expect(await here.prepareLocal(path, 8 * mebibyte)).toEqual({ isNew: true });
         fs.writeFileSync(join(one, "text"), "before");
         await here.copyLocal({ from: one, to: snapshot, sizeBytes: 0 }, signal);
