@@ -10,7 +10,7 @@ import { mustRun } from "./run.ts";
 const oldestCompatible = "aa6c4204f910815a5d648c02f09684ef5ccf8adf";
 
 const builds = resolve(import.meta.dir, "..", ".cache", "tools", "agents");
-const buildMsMax = 600_000;
+const buildMsMax = 20 * 60_000;
 
 export const earlierVersions = ["previous commit", "oldest compatible commit"] as const;
 export type EarlierVersion = (typeof earlierVersions)[number];

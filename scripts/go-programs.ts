@@ -9,8 +9,8 @@ export type GoProgram = "client-go" | "device-driver";
 const sourcesOf = (program: GoProgram) => resolve(import.meta.dir, "..", "test", "clients", program);
 const builds = resolve(import.meta.dir, "..", ".cache", "tools");
 const goMinorMin = 26;
-/** Enough time to download the modules and to build client-go for the first time. */
-const buildMsMax = 300_000;
+/** The limit only ends a build that hangs. Beside the other tests, the first one can take many minutes. */
+const buildMsMax = 20 * 60_000;
 /** 128 and the number of SIGKILL. */
 const exitCodeKilled = 137;
 

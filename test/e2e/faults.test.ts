@@ -134,8 +134,11 @@ describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
   };
   const once = async () => {
     const pods = await node.settled(cluster);
-    for (const each of pods)
-      expect(node.descendants(monitorOf(each).pid).filter(({ command }) => command.includes("httpd")).length).toBe(1);
+    for (const each of pods) {
+      const servers = node.descendants(monitorOf(each).pid).filter(({ command }) => command.includes("httpd"));
+      // httpd forks for each connection, and such a child can outlive its response.
+      expect(servers.filter(({ parent }) => !servers.some(({ pid }) => pid === parent)).length).toBe(1);
+    }
     await eventually("one monitor for each pod", async () => node.monitors(cluster).length === pods.length);
     expect(node.pauses(cluster).length).toBe(pods.length);
     expect(node.shims(cluster).length).toBe(1);
