@@ -1,5 +1,5 @@
 /** What only the embedded driver promises: isolation, recovery, clean-up. The contract suite is in test/conformance. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -13,7 +13,12 @@ import {
   until,
   untilExited,
 } from "#test/conformance/runtime/contract.ts";
-import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
+import {
+  createEmbeddedHarness,
+  type EmbeddedHarness,
+  type EmbeddedHarnessOptions,
+  testImage,
+} from "#test/conformance/runtime/embedded-harness.ts";
 import { mount, systemCallNumber, unmount } from "#lib/linux/io.ts";
 import { MS } from "#lib/linux/index.ts";
 import { containersObstacle } from "#test/conformance/runtime/packages.ts";
@@ -38,6 +43,13 @@ beforeAll(async () => {
 });
 
 afterAll(() => embedded?.dispose());
+
+/** Returns a runtime for one test. It is also removed when the test fails or runs out of time. */
+async function createOwnHarness(options?: EmbeddedHarnessOptions): Promise<EmbeddedHarness> {
+  const own = await createEmbeddedHarness(options);
+  onTestFinished(() => own.dispose());
+  return own;
+}
 
 function check(
   title: string,
@@ -525,7 +537,7 @@ describe("recovery", () => {
   });
 
   test.skipIf(!canRun)("half-made sandboxes and containers are cleaned up by the next start", async () => {
-    const own = await createEmbeddedHarness();
+    const own = await createOwnHarness();
     const { directory } = own;
     const { id } = await new Context({ ...own, image: testImage }).sandbox();
     const pid = pausePid(id);
@@ -540,11 +552,10 @@ describe("recovery", () => {
     expect(readdirSync(join(directory, "containers"))).toEqual([]);
     expect(readdirSync(join(directory, "sandboxes"))).toEqual([]);
     expect(existsSync(`/proc/${pid}/exe`)).toBe(false);
-    await own.dispose();
   });
 
   test.skipIf(!canRun)("a full disk stops no container, and states are true all the time", async () => {
-    const own = await createEmbeddedHarness({ diskBytes: 48 * 1024 * 1024 });
+    const own = await createOwnHarness({ diskBytes: 48 * 1024 * 1024 });
     const context = new Context({ ...own, image: testImage });
     const { runtime, directory } = own;
     const ballast = join(directory, "ballast");
@@ -578,11 +589,10 @@ describe("recovery", () => {
     expect(await containerStatus(runtime, ends)).toMatchObject({ exitCode: 3, reason: "Error" });
     await runtime.removeSandbox(id);
     expect(await runtime.listSandboxes()).toEqual([]);
-    await own.dispose();
   });
 
   test.skipIf(!canRun)("destroying leaves no process, mount, group or file", async () => {
-    const own = await createEmbeddedHarness();
+    const own = await createOwnHarness();
     const context = new Context({ ...own, image: testImage });
     const { containerId } = await context.run({ command: ["sleep", "54321"] });
     await context.run({ command: ["sleep", "54321"] });
@@ -599,7 +609,6 @@ describe("recovery", () => {
     expect(
       readdirSync("/sys/fs/cgroup").filter((name) => existsSync(join("/sys/fs/cgroup", name, own.cgroupRoot))),
     ).toEqual([]);
-    await own.dispose();
   });
 
   test.skipIf(
