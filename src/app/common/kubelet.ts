@@ -1,5 +1,5 @@
 /** Runs the subprocess of the kubelet. `subprocesses/kubelet/index.ts` lists the components in there. */
-import { equalJson, followClockSteps } from "#lib/base/index.ts";
+import { equalJson, errorMessage, followClockSteps } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { defineComponent, type Live, started, stoppedBy } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
@@ -12,7 +12,7 @@ export const kubeletProcess = defineComponent({
   isEnabled: hasKubelet,
   needs: { subprocesses, identity: nodeIdentity, network: podNetwork, access: nodeAccess },
   onError: "restart",
-  async start({ world, print, subprocesses, identity, network, access }, lifecycle) {
+  async start({ print, subprocesses, identity, network, access }, lifecycle) {
     const subprocess = subprocesses.open("kubelet");
     const tls = access.kubeletTls();
     await using stack = new AsyncDisposableStack();
@@ -30,8 +30,9 @@ export const kubeletProcess = defineComponent({
     stack.use(running);
 
     const sendCertificates = (): void => {
-      subprocess.call("useCertificates", access.kubeletTls()).catch((error: unknown) => {
-        world.log.warn("the kubelet did not take its new certificates", { error });
+      subprocess.call("useCertificates", access.kubeletTls()).catch((cause: unknown) => {
+        // Otherwise the kubelet would go on until its old certificates expire. A new process starts with the new ones.
+        lifecycle.fail(new Error(`it did not take its new certificates: ${errorMessage(cause)}`, { cause }));
       });
     };
     stack.defer(access.followKubeletTls(sendCertificates));
