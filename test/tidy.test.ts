@@ -218,7 +218,7 @@ const filesWithIo: readonly string[] = [
   "apiserver/audit/open.ts",
   "apiserver/authn/token-signature.ts",
   "apiserver/discovery/storage-version-hash.ts",
-  "apiserver/encryption/{ciphers,key-exchange}.ts",
+  "apiserver/encryption/{ciphers,key-exchange,secretbox}.ts",
   "apiserver/gzip.ts",
   "apiserver/offload/{worker-thread,worker}.ts",
   "apiserver/listener/{front,listen}.ts",

@@ -5,7 +5,6 @@
  * changed, or that belongs to another context, makes `open` throw.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync, randomBytes } from "node:crypto";
-import { xsalsa20poly1305 } from "@noble/ciphers/salsa.js";
 import { Cache } from "#lib/cache/index.ts";
 
 export interface Cipher {
@@ -16,7 +15,6 @@ export interface Cipher {
 const nonceBytes = 12;
 const tagBytes = 16;
 const blockBytes = 16;
-const boxNonceBytes = 24;
 
 const gcmName = (key: Uint8Array) => `aes-${key.length * 8}-gcm` as "aes-256-gcm";
 const cbcName = (key: Uint8Array) => `aes-${key.length * 8}-cbc`;
@@ -59,25 +57,6 @@ export function aesCbc(key: Uint8Array): Cipher {
       if (sealed.length < 2 * blockBytes) throw new Error("the stored data is too short");
       const decipher = createDecipheriv(name, key, sealed.subarray(0, blockBytes));
       return joined(decipher.update(sealed.subarray(blockBytes)), decipher.final());
-    },
-  };
-}
-
-/**
- * Encrypts with NaCl's secretbox, XSalsa20 and Poly1305, which `node:crypto` lacks. The context is not authenticated.
- */
-export function secretbox(key: Uint8Array): Cipher {
-  return {
-    seal(plain, head) {
-      const nonce = randomBytes(boxNonceBytes);
-      return joined(head, nonce, xsalsa20poly1305(key, nonce).encrypt(plain));
-    },
-    open(sealed) {
-      try {
-        return xsalsa20poly1305(key, sealed.subarray(0, boxNonceBytes)).decrypt(sealed.subarray(boxNonceBytes));
-      } catch (error) {
-        throw new Error("the stored data cannot be authenticated", { cause: error });
-      }
     },
   };
 }
@@ -142,7 +121,7 @@ export function fingerprint(key: Uint8Array): string {
 
 export const newKey = (): Uint8Array => new Uint8Array(randomBytes(32));
 
-function joined(...parts: readonly Uint8Array[]): Uint8Array {
+export function joined(...parts: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
   let at = 0;
   for (const part of parts) {

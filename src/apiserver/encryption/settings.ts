@@ -3,17 +3,8 @@
  * file with mistakes changes nothing, and the log says why.
  */
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
-import {
-  type EncryptionRule,
-  groupResourceOf,
-  parseEncryptionConfiguration,
-  type ProviderConfiguration,
-} from "./configuration.ts";
-import { aesCbc, aesGcm, secretbox } from "./ciphers.ts";
-import { kmsService } from "./kms/kms-service.ts";
-import { KmsTransformer } from "./kms/kms-transformer.ts";
+import type { KmsTransformer } from "./kms/kms-transformer.ts";
 import type { TransformerRule } from "./resource-transformers.ts";
-import { identity, keyedTransformer, type Transformer } from "./transformer.ts";
 
 export interface ConfigurationFile {
   read(): Promise<string>;
@@ -97,8 +88,9 @@ export class EncryptionSettings {
   }
 
   async #load(text: string): Promise<void> {
-    const kms: KmsTransformer[] = [];
-    const rules = parseEncryptionConfiguration(text).map((rule) => this.#ruleOf(rule, kms));
+    // Most clusters have no such file, and then need none of the providers in their memory.
+    const { createProviders } = await import("./providers.ts");
+    const { rules, kms } = createProviders(this.#world, text, this.#onChange);
     await Promise.all(kms.map((each) => each.start()));
     const former = this.#kms;
     this.#world.clock.after(retireMs, () => former.forEach((each) => each.close()));
@@ -107,26 +99,4 @@ export class EncryptionSettings {
     this.#kms = kms;
     this.#onChange();
   }
-
-  #ruleOf({ resources, providers }: EncryptionRule, kms: KmsTransformer[]): TransformerRule {
-    return {
-      resources: resources.map(groupResourceOf),
-      transformers: providers.map((provider) => this.#transformerOf(provider, kms)),
-    };
-  }
-
-  #transformerOf(provider: ProviderConfiguration, kms: KmsTransformer[]): Transformer {
-    if (provider.type === "identity") return identity;
-    if (provider.type === "kms") {
-      const of = { world: this.#world, service: kmsService(this.#world, provider), onKeyChange: this.#onChange };
-      const made = new KmsTransformer(provider, of);
-      kms.push(made);
-      return made;
-    }
-    const cipherOf = ciphers[provider.type];
-    const keys = provider.keys.map(({ name, secret }) => ({ name, cipher: cipherOf(secret) }));
-    return keyedTransformer(`k8s:enc:${provider.type}:v1:`, keys);
-  }
 }
-
-const ciphers = { aesgcm: aesGcm, aescbc: aesCbc, secretbox } as const;

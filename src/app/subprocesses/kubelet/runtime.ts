@@ -8,7 +8,6 @@ import { agentCommand } from "../../config/agent-command.ts";
 import { clusterPorts } from "../../config/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { containerdSocket, type DataPaths } from "../../config/paths.ts";
-import { readRegistries } from "../../config/registries-file.ts";
 import { ownPodCidr } from "./setup.ts";
 
 export interface NodeRuntime {
@@ -61,7 +60,8 @@ async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRunti
     ...common,
     agentCommand: agentCommand(),
     ...config.containerLogs,
-    registries: () => readRegistries(config),
+    // The check of the file needs the code of custom resources, which a kubelet has no other use for.
+    registries: async () => (await import("../../config/registries-file.ts")).readRegistries(config),
   });
   return startBoth({ runtime, network, images: runtime.images });
 }

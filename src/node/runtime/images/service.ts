@@ -31,7 +31,7 @@ export interface EmbeddedImagesOptions {
   /** Returns the layers of existing containers. */
   readonly layersInUse: () => ReadonlySet<number>;
   /** `registries` is called for each pull. The default is no mirrors and no settings. */
-  readonly registries?: (() => Registries) | undefined;
+  readonly registries?: (() => Registries | Promise<Registries>) | undefined;
   /** `pace` says how slow a registry may be. */
   readonly pace?: Pace;
 }
@@ -162,7 +162,7 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async #pull(reference: Reference, auth: RegistryAuth | undefined, signal: AbortSignal): Promise<string> {
     const { world, pace = defaultPace } = this.#options;
-    const registries = this.#options.registries?.() ?? noRegistries;
+    const registries = (await this.#options.registries?.()) ?? noRegistries;
     const tlsOf = (host: string) => settingsOf(registries, host)?.tls;
     const name = formatReference(reference);
     const failures: string[] = [];

@@ -85,7 +85,7 @@ export interface EmbeddedRuntimeOptions {
   /** `logFilesMax` says how many files of a log there may be; default 5. */
   readonly logFilesMax?: number;
   /** Returns the mirrors and settings of registries. Each pull calls it. */
-  readonly registries?: () => Registries;
+  readonly registries?: () => Registries | Promise<Registries>;
 }
 
 export interface EmbeddedRuntime extends Runtime {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { secretbox } from "./ciphers.ts";
+import { secretbox } from "./secretbox.ts";
 
 const cipher = secretbox(Buffer.from("abcdefghijklmnopqrstuvwxyz123456"));
 const plain = '{"kind":"Secret","data":{"password":"a value that is longer than one block of Salsa20"}}';
