@@ -9,7 +9,7 @@ import {
   purposeOf,
 } from "#cluster/certificates/index.ts";
 import { parseDuration } from "#lib/base/index.ts";
-import { openPkiFolder } from "#lib/pki/index.ts";
+import { openPkiFolder, renewBeforeDays } from "#lib/pki/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { type ConnectionOptions, requestJson } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
@@ -115,8 +115,6 @@ export function viewOf({ nodes, replacements, warnings }: CertificateList, nowMs
   };
 }
 
-/** lib/pki renews certificates this many days before their end. */
-const renewBeforeDays = 60;
 const namesShownMax = 3;
 
 export function formatCertificates(view: CertificatesView, hasNodes: boolean): string {

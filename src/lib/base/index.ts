@@ -25,4 +25,5 @@ export { sleep, untilAborted, within } from "./sleep.ts";
 export { Table } from "./table.ts";
 export { TokenBucket, type Rate } from "./token-bucket.ts";
 export { tlsCiphers } from "./tls-ciphers.ts";
+export { randomId } from "./random-id.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";

@@ -3,14 +3,13 @@
  * certificates. The record of the node is written before the answer is sent. A node that did not receive its answer can
  * ask again.
  */
-import { isLoopbackIp, type World } from "#lib/base/index.ts";
+import { isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { ClusterSettings, JoinAnswer, JoinRequest, ServerAddress } from "./protocol.ts";
 import { serversWanted } from "./promotion-plan.ts";
 import {
   decodeRecord,
   encodeRecord,
-  newMemberId,
   nodeKey,
   nodePrefix,
   nodePrefixEnd,
@@ -185,7 +184,7 @@ export class JoinService {
     const { name, wants, address, apiPort, zone } = node;
     const isEligible = tokenRole === "server" && wants !== "worker";
     const role = isEligible && this.#needsServer(others, wants) ? "server" : "worker";
-    const memberId = role === "server" && hasMembers ? newMemberId(world.random) : 0;
+    const memberId = role === "server" && hasMembers ? randomId(world.random) : 0;
     const peerAddress = isEligible && hasMembers ? node.peerAddress : "";
     // A server fills in `endpoint` and `etcdAddress` itself when its pod network runs.
     const reachableAt = { address, endpoint: "", apiPort, etcdAddress: "", zone };

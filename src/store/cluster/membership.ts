@@ -2,14 +2,13 @@
  * Changes the Raft membership until it is what the records of the servers ask for. A leader task. membership-plan.ts
  * decides each step, promotion-plan.ts which worker becomes a server.
  */
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, randomId, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader, type Storage, type WatchHandle } from "#store/mvcc/index.ts";
 import { planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
 import { workersToPromote } from "./promotion-plan.ts";
 import {
   decodeRecord,
   encodeRecord,
-  newMemberId,
   nodeKey,
   nodePrefix,
   nodePrefixEnd,
@@ -239,7 +238,7 @@ export class MembershipReconciler {
     for (const worker of workers) {
       if (!(await isNodeReady(worker.name))) continue;
       const key = nodeKey(worker.name);
-      const server: NodeRecord = { ...worker, role: "server", memberId: newMemberId(world.random) };
+      const server: NodeRecord = { ...worker, role: "server", memberId: randomId(world.random) };
       const request = {
         // The worker may have left in the meantime.
         compare: [{ key, target: "value", result: "=", value: encodeRecord(worker) }] as const,

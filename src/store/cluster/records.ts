@@ -2,7 +2,7 @@
  * One record for each node of the cluster, below `/kubun/nodes/`. The record of a server says which part it has in
  * Raft; membership.ts changes the Raft configuration accordingly.
  */
-import { type Random, refuseNewerFormat } from "#lib/base/index.ts";
+import { refuseNewerFormat } from "#lib/base/index.ts";
 import type { KeyValue, Storage } from "#store/mvcc/index.ts";
 import type { TokenRole } from "./token.ts";
 
@@ -79,11 +79,6 @@ export async function readNode(
 export async function readNodes(storage: Storage, serializable = false): Promise<readonly NodeRecord[]> {
   const { kvs } = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd, serializable });
   return kvs.map((kv) => decodeRecord<NodeRecord>(kv));
-}
-
-/** Returns an id that is positive, and small enough for a number. */
-export function newMemberId(random: Random): number {
-  return random.bytes(6).reduce((id, byte) => id * 256 + byte, 0) || 1;
 }
 
 /** Writes only changes, so that a server can start on a full disk. */

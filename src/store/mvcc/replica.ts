@@ -3,7 +3,7 @@
  * through `apply`; the owner decides what is between them: a log, a quorum, or nothing. Timers for leases, progress and
  * background work run only while they are needed.
  */
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, randomId, type World } from "#lib/base/index.ts";
 import type { ApplyResult, Command } from "./command.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { checkTxn } from "./request.ts";
@@ -181,7 +181,7 @@ export class Replica implements Storage, LeaseReader {
     const ttlSeconds = Math.max(1, Math.ceil(request.ttlSeconds));
     for (;;) {
       // The id is chosen before the command is proposed, so that it is the same on all members.
-      const id = request.id || randomLeaseId(this.#world.random.bytes(6));
+      const id = request.id || randomId(this.#world.random);
       const result = await this.#options.propose({ type: "leaseGrant", id, ttlSeconds });
       if (result.type !== "refused") return { id, ttlSeconds };
       if (request.id) throw result.error;
@@ -369,9 +369,4 @@ function isReadOnly(request: TxnRequest): boolean {
 
 function isReading(op: Op): boolean {
   return op.type === "range" || (op.type === "txn" && isReadOnly(op));
-}
-
-/** Returns an id that is positive and exactly representable. */
-function randomLeaseId(bytes: Uint8Array): number {
-  return bytes.reduce((id, byte) => id * 256 + byte, 0) || 1;
 }

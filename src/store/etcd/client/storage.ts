@@ -4,7 +4,7 @@
  * A call that failed before it was sent, and a read that failed in any way, is tried again on the next endpoint until
  * its time is up. A write that was sent and not answered is reported as `OutcomeUnknown` and never sent twice.
  */
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, randomId, type World } from "#lib/base/index.ts";
 import { connectGrpc, RpcError } from "#lib/grpc/index.ts";
 import type { ClientMethod, ClientTls, GrpcConnection, Init } from "#lib/grpc/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
@@ -168,7 +168,7 @@ class RemoteStorage implements EtcdStorage {
     const ttl = Math.max(1, Math.ceil(request.ttlSeconds));
     for (;;) {
       // The id is chosen here, because an id that etcd chooses may be too large for a number.
-      const id = request.id || randomLeaseId(this.#world.random.bytes(6));
+      const id = request.id || randomId(this.#world.random);
       try {
         const granted = await this.#unary(grantMethod, { id: BigInt(id), ttl }, { isWrite: true });
         return { id, ttlSeconds: granted.ttl };
@@ -367,9 +367,4 @@ function addressOf(endpoint: string): { readonly hostname: string; readonly port
     Number(url.port) ||
     (endpoint.replace(/\/+$/, "").endsWith(isSecure ? ":443" : ":80") ? (isSecure ? 443 : 80) : defaultPort);
   return { hostname: url.hostname.replace(/^\[|\]$/g, ""), port, isSecure };
-}
-
-/** Returns an id that is positive and exactly representable. */
-function randomLeaseId(bytes: Uint8Array): number {
-  return bytes.reduce((id, byte) => id * 256 + byte, 0) || 1;
 }

@@ -1,4 +1,4 @@
-import type { Random } from "#lib/base/index.ts";
+import { type Random, randomId } from "#lib/base/index.ts";
 import type { Configuration } from "#store/raft/index.ts";
 
 /**
@@ -21,17 +21,12 @@ export class DamageError extends Error {
 }
 
 export function randomIdentity(random: Random): Identity {
-  return { clusterId: random.uuid(), memberId: randomMemberId(random.bytes(6)) };
+  return { clusterId: random.uuid(), memberId: randomId(random) };
 }
 
 /** Returns a source of random start values for the checksums of files. */
 export function randomSeedFrom(random: Random): () => number {
   return () => random.bytes(4).reduce((seed, byte) => seed * 256 + byte, 0);
-}
-
-/** Returns an id that is positive and exactly representable. */
-function randomMemberId(bytes: Uint8Array): number {
-  return bytes.reduce((id, byte) => id * 256 + byte, 0) || 1;
 }
 
 export function isSameIdentity(left: Identity, right: Identity): boolean {
