@@ -175,7 +175,7 @@ class NodeAnnouncer implements Announcer {
     }
   }
 
-  /** A deputy asks whether the machine of the announcer is alive. */
+  /** As a deputy, this node asks whether the machine of the announcer is alive. */
   readonly #askMachines = (): void => {
     this.#answer();
     const asked = new Set<string>();

@@ -26,12 +26,9 @@ export interface Zone {
   readonly domain: string;
   readonly ttl: number;
   readonly serial: number;
-  /** `address` is the address of this server, for the zone's NS record. */
+  /** The zone's NS record leads to this address, which is the server's own. */
   readonly address: string;
-  /**
-   * `networks` are the networks of the cluster. Reverse names of all their addresses belong to the zone and are never
-   * forwarded.
-   */
+  /** Reverse names of all addresses in these networks of the cluster belong to the zone and are never forwarded. */
   readonly networks: readonly Cidr[];
   service(key: string): Service | undefined;
   slices(serviceKey: string): readonly EndpointSlice[];

@@ -146,7 +146,7 @@ function decodeEdns(message: Uint8Array, start: number): Query["edns"] | "FORMER
   return undefined;
 }
 
-/** A `RecordPlace` has the positions of a record in an answer. */
+/** The offsets count from the start of the message. */
 export interface RecordPlace {
   readonly section: "answer" | "authority" | "additional";
   readonly nameStart: number;
@@ -156,6 +156,7 @@ export interface RecordPlace {
   readonly dataEnd: number;
 }
 
+/** Returns undefined if the message is malformed. */
 export function locateRecords(message: Uint8Array): RecordPlace[] | undefined {
   const question = decodeQuestion(message);
   if (question === undefined) return undefined;

@@ -30,7 +30,7 @@ export interface KubeletHost {
   removeLinks(directory: string, begin: { readonly prefix: string; readonly target: string }): Promise<void>;
   /** Unmounts everything below `path`, then removes the tree. Does nothing for a missing path. */
   removeTree(path: string): Promise<void>;
-  /** Resolves with what a tree takes on the disk. `pauseMs`: idle time after every few milliseconds of work. */
+  /** Resolves with what a tree takes on the disk. `pauseMs` is the idle time after every few milliseconds of work. */
   diskUsage(path: string, options: { readonly pauseMs: number }): Promise<DiskSpace>;
   /** Mounts a tmpfs, or a hugetlbfs if `pageBytes` is given. Resolves with false if it is mounted already. */
   mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<boolean>;

@@ -16,7 +16,7 @@ const legacyNames = {
 } as const;
 
 export interface ForwardingOptions {
-  /** The socket has the same family. */
+  /** The NftSocket that is passed with these options must have the same family. */
   readonly family: IpFamily;
   readonly devicePrefix: string;
   readonly log: Logger;

@@ -37,7 +37,7 @@ export interface FixedRanges<Type extends string> {
   readonly ranges: Ranges;
 }
 
-/** An allowance has the connections that a rule allows. An absent part allows all. */
+/** An allowance describes the connections that a rule allows. An absent part allows all. */
 export interface Allowance {
   /** `peers` is the other end of the connection. */
   readonly peers?: PodAddresses | FixedRanges<"blocks">;

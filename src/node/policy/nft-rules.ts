@@ -1,9 +1,8 @@
 /**
- * Builds the batches that give the policies their shape in nf_tables. Each IP family has a table of its own.
+ * Builds the nf_tables batches for the policies. Each IP family has a table of its own.
  *
  *   forward ── client ──@egress──▶ chain of the pod ── a rule matches ──▶ return
- *      │                                            └─ none ──▶ refuse ── from a node, or from a pod to itself ──▶
- * return
+ *      │                                            └─ none ──▶ refuse ── from a node, or a pod to itself ──▶ return
  *      │                                                              └─▶ drop
  *      └────── server ──@ingress──▶ chain of the pod ── …
  *   input ──── client ──@egress──▶ …   (from a pod to this node; name servers are exempt)
@@ -90,7 +89,7 @@ export class PolicyRules {
   }
 
   /**
-   * The chain must be in force before an element leads to it: a packet during a commit sees new elements, but no new
+   * New chains must be in force before an element leads to them: a packet during a commit sees new elements, but no new
    * rules.
    */
   addChains({ newSets, newChains }: RuleChange, batch = this.#batch()): NftBatch {

@@ -3,7 +3,7 @@ import type { Cancel, World } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { TrafficReporter } from "./traffic-reporter.ts";
 
-/** `PacketCounters` has the counters of one IP family. */
+/** Each IP family has its own counters. */
 export interface PacketCounters {
   /** The key of `services` is `namespace/name`. All counters begin at zero. */
   replace(services: ReadonlyMap<string, readonly Frontend[]>): void;

@@ -1,9 +1,9 @@
 /**
- * Turns a Service and its EndpointSlices into the destinations of its packets. The code is pure.
+ * Turns a Service and its EndpointSlices into the destinations of its packets.
  *
- * Each IP family is planned by itself. A Service yields frontends: one for each address and port that clients may use. Each has a target: endpoints to
- * choose from, or a refusal. Which endpoints qualify (the rule is the same for all addresses of a Service, KEP-1669,
- * KEP-2086):
+ * Each IP family is planned by itself. A Service yields frontends: one for each address and port that clients may use.
+ * Each has a target: endpoints to choose from, or a refusal. Which endpoints qualify (the rule is the same for all
+ * addresses of a Service, KEP-1669, KEP-2086):
  *
  *   policy Cluster: ready ones; if there are none, those that still serve while terminating. Of the ready ones, those
  *                   that their hints give to this node, else to its zone, if there are any (KEP-4444, KEP-3015)
@@ -144,8 +144,8 @@ export function portOf(service: Service | undefined, wanted: number | string): S
 }
 
 /**
- * Says where programs of this node send requests for a port of the Service, given by its number or name: to its first
- * IP family.
+ * Says where programs of this node send requests for a port of the Service, given by its number or name. They use the
+ * first IP family of the Service.
  */
 export function endpointsOfPort(
   service: Service,

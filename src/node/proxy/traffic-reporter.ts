@@ -24,7 +24,7 @@ export interface TrafficReporterOptions {
 
 /** `Activity` is a Service with traffic. */
 interface Activity {
-  /** The counts run since the last report. They are undefined if nothing has happened. */
+  /** The counts cover the time since the last report. They are undefined if nothing has happened. */
   counts: TrafficCounts | undefined;
   running: number;
   reportedMs: number;

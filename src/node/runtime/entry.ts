@@ -1,6 +1,6 @@
 /** Entry points of hidden commands. Imports are lazy, so that the shim stays small. */
 
-/** Runs `agent shim <directory> <run directory>` */
+/** Runs `agent shim <directory> <run directory>`. */
 export async function runShim(argv: readonly string[]): Promise<void> {
   const { runShim: run } = await import("./embedded/shim/shim.ts");
   await run(argv);

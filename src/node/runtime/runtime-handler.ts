@@ -1,4 +1,4 @@
-/** Runtimes with one way to run containers share this code, which is pure. */
+/** Runtimes with one way to run containers share this check. */
 import { RuntimeError, type SandboxConfig } from "./types.ts";
 
 /** These handlers isolate by namespaces and control groups, as every runtime of kubun does. */

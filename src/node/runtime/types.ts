@@ -75,7 +75,7 @@ export interface Runtime {
   usage(): Promise<readonly SandboxUsage[]>;
   /** Resolves with what is left on the machine. `directory` is on the file system `nodefs`. The call is cheap. */
   nodeStats(directory: string): Promise<NodeStats>;
-  /** Costs time for each file. `pauseMs`: idle time after every few milliseconds of work. */
+  /** Costs time for each file. `pauseMs` is the idle time after every few milliseconds of work. */
   containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace>;
 
   readonly images: ImageService;
@@ -178,8 +178,8 @@ export interface SandboxConfig {
   /** Counts sandboxes of the same pod. */
   readonly attempt: number;
   /**
-   * `runtimeHandler` is the handler of the pod's RuntimeClass. If it is absent, the default handler applies. Runtimes
-   * reject one that they lack.
+   * The handler comes from the pod's RuntimeClass. If it is absent, the default handler applies. Runtimes reject one
+   * that they lack.
    */
   readonly runtimeHandler?: string | undefined;
   readonly hostname: string;
@@ -257,7 +257,7 @@ export interface ContainerConfig {
   readonly targetContainerId?: string;
   /** An example is `SIGQUIT`. The default is the image's signal. */
   readonly stopSignal?: string;
-  /** `devices` has the devices of the host that the container may use. */
+  /** The container may use these devices of the host. */
   readonly devices?: readonly DeviceMapping[];
   /** Hooks run one after another when all mounts are complete, before the container's own process. */
   readonly hooks?: readonly ContainerHook[];
@@ -340,7 +340,6 @@ export interface ContainerResources extends CgroupResources {
   readonly hugePages?: readonly HugePages[];
 }
 
-/** `HugePages` is an amount of memory in pages of one size. */
 export interface HugePages {
   readonly pageBytes: number;
   readonly bytes: number;
@@ -363,7 +362,7 @@ export interface ContainerSecurity {
   readonly supplementalGroups: readonly number[];
   /** The groups that the image's /etc/group gives the user are left out (KEP-3619). */
   readonly hasStrictGroups?: boolean;
-  /** A capability is written without `CAP_`, such as `NET_ADMIN`, or is `ALL`. */
+  /** An entry is `ALL`, or a name without `CAP_`, such as `NET_ADMIN`. */
   readonly addCapabilities: readonly string[];
   readonly dropCapabilities: readonly string[];
   /** `path` names a profile on the node, which is read when the container is created. */

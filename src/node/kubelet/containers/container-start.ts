@@ -62,7 +62,7 @@ export interface StartRequest {
   readonly signal: AbortSignal;
 }
 
-/** This pause follows all failures but a failed pull. A changed ConfigMap or Secret causes a try before that. */
+/** This pause follows every failure except a failed pull. A changed ConfigMap or Secret ends it early. */
 const retryMs = 10_000;
 const sandboxGoneRetryMs = 1_000;
 const networkRetryMs = 1_000;

@@ -46,7 +46,7 @@ export function fieldValue(pod: Pod, fieldPath: string, facts: DownwardFacts): s
   }
 }
 
-/** Writes one `key="value"` per line, sorted; values are quoted as in Go. */
+/** Returns one `key="value"` per line, sorted; values are quoted as in Go. */
 function formatMap(map: Readonly<Record<string, string>> | undefined): string {
   return Object.entries(map ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))

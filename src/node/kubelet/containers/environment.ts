@@ -6,9 +6,7 @@ import { envFileKey, envFileValue } from "./env-file.ts";
 import { Expander } from "./expansion.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
-/**
- * Looks up the objects that environment variables and volumes refer to. The result is undefined for a missing object.
- */
+/** Environment variables and volumes refer to these objects. The methods return undefined for a missing object. */
 export interface References {
   configMap(name: string): ConfigMap | undefined;
   secret(name: string): Secret | undefined;

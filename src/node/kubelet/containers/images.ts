@@ -44,8 +44,8 @@ export interface SharedImages extends Pick<ImageService, "pull"> {
 }
 
 /**
- * The next try after `ErrImageNeverPull` and `InvalidImageName` waits this long. The image may have been loaded by
- * hand.
+ * After `ErrImageNeverPull` or `InvalidImageName`, the kubelet tries again after this time, because the image may have
+ * been loaded by hand.
  */
 const recheckMs = 10_000;
 

@@ -17,7 +17,7 @@ export interface PressurePolicy {
 }
 
 export interface Pressure {
-  /** `since` has the thresholds below which the supply is, and since when. */
+  /** `since` says for each crossed threshold when the supply fell below it. */
   readonly since: ReadonlyMap<Threshold, number>;
   /** `observedAtMs` says when each condition was last observed. */
   readonly observedAtMs: ReadonlyMap<PressureCondition, number>;

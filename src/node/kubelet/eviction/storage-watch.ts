@@ -15,7 +15,7 @@ const periodMinMs = 10_000;
 const periodMaxMs = 60_000;
 /** The pause is this many times as long as the measurement, so idle pods cost at most 0.2 % of a core. */
 const pauseFactor = 500;
-/** A measurement pauses for this time, so it works for 4 ms in 20 ms. */
+/** A measurement pauses this long after every 4 ms of work. */
 const pauseMs = 16;
 const workPart = 0.2;
 

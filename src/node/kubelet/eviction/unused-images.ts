@@ -3,7 +3,7 @@ import type { ImageStatus, Supply } from "#node/runtime/index.ts";
 import { defaultDiskMax } from "./thresholds.ts";
 
 export interface ImagePolicy {
-  /** Images are removed when more than this percentage of the disk is used. The default is 85; see `isOver`. */
+  /** Images are removed when more than this percentage of the disk is used. The default is 85; see `bytesToFree`. */
   readonly highThresholdPercent: number | undefined;
   /** The removal of images goes on until less than this is used. */
   readonly lowThresholdPercent: number;
@@ -62,8 +62,8 @@ const compare = (a: number, b: number): number => (a === b ? 0 : a - b);
 const defaultHighThresholdPercent = 85;
 
 /**
- * Says how much must be freed to come back to the low threshold. 0 if the disk is not used above the high one. Without
- * a flag a large disk counts as one of 100 GiB.
+ * Returns how much must be freed to come back to the low threshold, or 0 if the disk is not used above the high one.
+ * Without a flag, a large disk counts as one of 100 GiB.
  */
 export function bytesToFree(policy: ImagePolicy, { available, capacity }: Supply): number {
   const { highThresholdPercent = defaultHighThresholdPercent, lowThresholdPercent } = policy;

@@ -67,7 +67,7 @@ export class PluginRegistry {
     this.#options = options;
   }
 
-  /** The caller must call this method before `start`. */
+  /** Call `handle` before `start`. */
   handle<T>(handler: PluginHandler<T>): Plugins<T> {
     this.#handlers.set(handler.type, handler);
     const get = (name: string) => this.#get(handler.type, name) as T | undefined;

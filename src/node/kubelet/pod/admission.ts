@@ -54,7 +54,8 @@ export function admitPod(input: AdmissionInput): Refusal | undefined {
 }
 
 /**
- * Repeats what the scheduler checks, for pods that have come around it. Other taints than NoExecute only keep it away.
+ * Repeats what the scheduler checks, for pods that have bypassed it. Taints other than NoExecute concern only the
+ * scheduler.
  */
 export function admitToNode(pod: Pod, node: Node): Refusal | undefined {
   const { nodeSelector = {}, affinity, tolerations } = specOf(pod);

@@ -111,7 +111,7 @@ export type PodAction =
       readonly round: number;
       /** `leftover` is the id of an instance of this attempt that was created but never ran. */
       readonly leftover?: string;
-      /** The back-off is in force for the next restart. */
+      /** This back-off applies to the next restart. */
       readonly backoff?: Backoff;
     }
   | {

@@ -103,7 +103,7 @@ export const units = (text: string | undefined): number =>
 export const claimNameOf = (pod: Pod, { name, persistentVolumeClaim, ephemeral }: Volume): string | undefined =>
   ephemeral ? `${pod.metadata.name}-${name}` : persistentVolumeClaim?.claimName;
 
-/** Returns the volumes that a container uses. As upstream, no others are set up, so their sources need not exist. */
+/** Returns the volumes that a container uses. As in upstream, no others are set up, so their sources need not exist. */
 export function usedVolumesOf(pod: Pod): readonly Volume[] {
   const names = containersOf(pod).flatMap(({ container: { volumeMounts = [], volumeDevices = [], env = [] } }) => [
     ...[...volumeMounts, ...volumeDevices].map(({ name }) => name),

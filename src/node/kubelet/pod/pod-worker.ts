@@ -108,7 +108,7 @@ type WorkerState =
 type PassState = "idle" | "running" | "again";
 
 const retryMs = 5_000;
-/** This grace period applies to a pod without an API object. It was deleted by force, or while the kubelet was down. */
+/** This grace period applies if the pod's object was deleted by force, or while the kubelet was down. */
 const graceSecondsWithoutObject = 1;
 
 export class PodWorker {
@@ -121,7 +121,7 @@ export class PodWorker {
   readonly #resize: PodResize;
   readonly #replacements = new Replacements();
   readonly #starts = new StartHistory();
-  /** `#network` is the network of the newest sandbox. */
+  /** `#network` remembers the admission of the newest sandbox to the network, unless it was refused. */
   #network: { readonly sandboxId: string; readonly admitted: Promise<string | undefined> } | undefined;
   /** `#busy` has the keys of the actions that are under way. */
   readonly #busy = new Set<string>();

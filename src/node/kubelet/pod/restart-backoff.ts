@@ -15,7 +15,7 @@ const maxMs = 300_000;
 /** A container that ran this long starts over at the initial delay. */
 const resetMs = 2 * maxMs;
 
-/** Returns the rest of the delay after a failure at `failedAtMs`. Undefined means to try at once. */
+/** Returns the rest of the delay after a failure at `failedAtMs`, or undefined if the next try is due. */
 export function remainingDelay(backoff: Backoff | undefined, failedAtMs: number, nowMs: number): number | undefined {
   if (!backoff || failedAtMs - backoff.sinceMs > resetMs || isFromFuture(failedAtMs, nowMs)) return undefined;
   const remaining = failedAtMs + backoff.delayMs - nowMs;
@@ -27,7 +27,6 @@ export function nextBackoff(backoff: Backoff | undefined, failedAtMs: number): B
   return { delayMs: Math.min(2 * backoff.delayMs, maxMs), sinceMs: failedAtMs };
 }
 
-/** `EndedRun` is a run of a container that is over. */
 export interface EndedRun {
   readonly attempt: number;
   readonly startedAtMs: number;

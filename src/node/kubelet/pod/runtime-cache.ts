@@ -4,7 +4,6 @@
  */
 import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/index.ts";
 
-/** `RuntimePod` is a pod as the runtime knows it. */
 export interface RuntimePod {
   /** The newest attempt is first. */
   readonly sandboxes: readonly SandboxStatus[];

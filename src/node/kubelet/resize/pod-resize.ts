@@ -97,7 +97,7 @@ export class PodResize {
    */
   #mayDiffer: boolean;
   #pending: ResizeView["pending"];
-  /** The generation of the spec whose sizes are allocated is kept until they are in force. */
+  /** `#started` has the generation of the spec whose sizes are allocated but not yet in force. */
   #started: { readonly generation: number | undefined } | undefined;
   #failure: { readonly message: string; readonly retryAtMs: number } | undefined;
 

@@ -5,7 +5,7 @@ import { instancesOf, reportedStatus } from "../pod/plan.ts";
 import { findContainer, specOf } from "../pod/pod-spec.ts";
 import { RequestError } from "./request-error.ts";
 
-/** Without a uid, it finds the pod of this name that there is now. */
+/** Without a uid, the result is the pod that has this name now. */
 export function findPod(
   pods: Iterable<Pod>,
   of: { readonly namespace: string; readonly pod: string; readonly uid?: string | undefined },

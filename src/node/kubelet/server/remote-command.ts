@@ -5,7 +5,7 @@
 import type { World } from "#lib/base/index.ts";
 import type { ProcessSession } from "#node/runtime/index.ts";
 
-/** `RemoteCommandClient` is the client of a session, after the handshake. */
+/** A client exists only after the handshake. */
 export interface RemoteCommandClient {
   /** Passes on the client's input. Resolves when the client is gone. */
   receive(input: RemoteCommandInput): Promise<void>;

@@ -46,7 +46,7 @@ export interface KubeletApiOptions {
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
   readonly check: ((query: URLSearchParams) => Promise<object>) | undefined;
-  /** `/configz` serves this object. */
+  /** Returns the object that `/configz` serves. */
   readonly configuration: () => object;
 }
 

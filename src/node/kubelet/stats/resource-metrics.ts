@@ -54,7 +54,7 @@ export function formatResourceMetrics({ usage, pods }: NodeSample): string {
   ].join("");
 }
 
-/** A scrape without a sample gets this metric, too. */
+/** A scrape without a sample gets only these metrics, with the value 1. */
 export const scrapeErrors = (value: 0 | 1): string =>
   [families.error, families.formerError].map((each) => formatFamily(each, [{ labels: "", value }])).join("");
 

@@ -52,7 +52,7 @@ export interface SamplerOptions {
 
 export interface Sampler {
   current(): Promise<NodeSample>;
-  /** `previous` is the sample before the current one, for averages. */
+  /** Averages need the previous sample. */
   readonly previous: NodeSample | undefined;
 }
 

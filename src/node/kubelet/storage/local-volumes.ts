@@ -27,7 +27,7 @@ const copiesAtOnce = 2;
 interface Copy {
   readonly done: Promise<void>;
   readonly abort: AbortController;
-  /** Returns false while it waits for its turn. */
+  /** Returns false while the copy waits for its turn. */
   isRunning(): boolean;
 }
 

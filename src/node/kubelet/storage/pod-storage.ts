@@ -28,7 +28,7 @@ export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: V
 interface Entry {
   ready: ReadyVolume;
   readonly persistent: PersistentVolume | undefined;
-  /** `sizeBytes` is the capacity that this node knows the volume with. */
+  /** `sizeBytes` is the capacity of the volume as far as this node knows. */
   sizeBytes: number;
   /** At most one measurement is under way, however long the volume hangs. */
   measured?: { readonly usage: Promise<FileSystemUsage | undefined>; validUntilMs: number };

@@ -4,8 +4,8 @@ import type { FileSystemUsage } from "../stats/machine-usage.ts";
 
 export interface VolumePlugin {
   /**
-   * Resolves with undefined for a volume of another type. The call must be idempotent: it is repeated after a failure,
-   * after a restart of kubelet or machine, and at `refreshAtMs`.
+   * Returns undefined, not a promise, for a volume of another type. The call must be idempotent: it is repeated after a
+   * failure, after a restart of kubelet or machine, and at `refreshAtMs`.
    */
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined;
   /** Undoes all `setUp` for the pod, also those that failed or that an earlier kubelet made. The call is idempotent. */

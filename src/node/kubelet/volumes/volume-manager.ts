@@ -139,7 +139,7 @@ function tmpfsBytes(pod: Pod, sizeLimit: string | undefined): number {
   return limits.length === 0 ? 0 : Math.min(...limits);
 }
 
-/** Returns the names of upstream's volume plugins, so that paths on disk are as in upstream. */
+/** Returns upstream's name of the volume's plugin, so that paths on disk are as in upstream. */
 function pluginOf(volume: Volume): string {
   if (volume.emptyDir) return "empty-dir";
   if (volume.configMap) return "configmap";

@@ -23,7 +23,7 @@ export class NftDataplane implements Dataplane {
   readonly family: IpFamily;
   readonly #options: NftDataplaneOptions;
   #socket: NftSocket | undefined;
-  /** `#layout` is the layout of the table in force, with its name. */
+  /** `#layout` describes the table in force, including its name. */
   #layout: Layout;
   #state = emptyState();
   #generation = 0;

@@ -27,8 +27,8 @@ const udpIdleMs = 60_000;
 const udpFlowsMax = 4096;
 
 /**
- * `ownFamilyOnly` has Bun's options for IPV6_V6ONLY, which its types lack: the dataplane of IPv4 has sockets of its own
- * on the same ports.
+ * `ownFamilyOnly` has Bun's options for IPV6_V6ONLY, which Bun's types lack. They are needed because the dataplane of
+ * IPv4 has sockets of its own on the same ports.
  */
 const ownFamilyOnly = { IPv4: { tcp: {}, udp: {} }, IPv6: { tcp: { ipv6Only: true }, udp: { flags: 8 } } } as const;
 

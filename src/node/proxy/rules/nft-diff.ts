@@ -1,4 +1,4 @@
-/** Turns changed frontends into changed set elements and chains of the nf_tables layout. The code is pure. */
+/** Turns changed frontends into changed set elements and chains of the nf_tables layout. */
 import type { IpFamily } from "#lib/base/index.ts";
 import type { Element } from "#lib/netlink/index.ts";
 import {

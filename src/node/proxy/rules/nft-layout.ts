@@ -1,5 +1,5 @@
 /**
- * Builds the batches that give the Service rules their shape in nf_tables. Each IP family has a table of its own.
+ * Builds the nf_tables batches for the Service rules. Each IP family has a table of its own.
  *
  *   prerouting ─┐   daddr . proto . dport  ──@services──▶ goto n3 ── . random mod 3 ──@endpoints──▶ dnat
  *   output ─────┘   0.0.0.0 . proto . dport (own address) ──┘      (one chain for each number of endpoints)
@@ -141,7 +141,7 @@ export function elementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
   return elements;
 }
 
-/** Returns one element for each endpoint on this node, shared by all its frontends. */
+/** Each endpoint on this node has one such element, which all its frontends share. */
 export function hairpinElement(address: string): SetElement {
   const bytes = ipBytes(address);
   return { set: setNames.hairpin, key: join(bytes, bytes) };

@@ -57,7 +57,7 @@ export interface CriRuntimeOptions {
   readonly logSizeMax: number;
   readonly logFilesMax: number;
   /**
-   * `upkeepPeriodMs` says how often logs are measured and the pod network is repaired. The default is 10 s, as
+   * `upkeepPeriodMs` says how often logs are measured and the pod network is repaired. The default is 10 s, as in
    * upstream.
    */
   readonly upkeepPeriodMs?: number;
@@ -79,7 +79,7 @@ export function createCriRuntime(options: CriRuntimeOptions): Runtime {
 }
 
 class CriRuntime implements Runtime {
-  /** The start sets the runtime's own name, because tools expect ids such as `containerd://…` in the status of pods. */
+  /** `start` sets the runtime's own name, because tools expect ids such as `containerd://…` in the status of pods. */
   name = "cri";
   readonly images: ImageService;
   readonly #options: CriRuntimeOptions;

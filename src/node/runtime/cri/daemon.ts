@@ -17,7 +17,7 @@ export interface CniDirectories {
 export interface DaemonAnswers {
   readonly runtimeName: string;
   readonly runtimeVersion: string;
-  /** The status is the verbose one. */
+  /** `status` is the answer to a verbose request. */
   readonly status: StatusResponse;
   /** `cgroupDriver` is undefined if the runtime lacks the call `RuntimeConfig`, as containerd 1 does. */
   readonly cgroupDriver: number | undefined;

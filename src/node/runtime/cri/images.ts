@@ -23,7 +23,7 @@ export function createCriImages(connection: CriConnection): ImageService {
       const { imageRef } = await pulled.catch(rethrowAs("ImagePullFailed"));
       return (await findImage(connection, imageRef))?.id ?? imageRef;
     },
-    /** While the runtime is down, the last list is returned: the node's status has it, and must tell of the problem. */
+    /** Returns the last list while the runtime is down. The node's status needs a list, and must report the problem. */
     async list() {
       try {
         lastList = (await connection.call(cri.listImages, {}, { timeoutMs: 10_000 })).images.map(statusOf);

@@ -14,7 +14,7 @@ export interface CriStateOptions {
   readonly owner: string;
   /**
    * `listPeriodMs` is the time between two lists, if the runtime has no events (containerd 1.6). The default is 1 s, as
-   * upstream's kubelet.
+   * in upstream's kubelet.
    */
   readonly listPeriodMs?: number | undefined;
   /** `onReady` is called before a sandbox is listed as ready. If it rejects, the sandbox counts as not ready. */

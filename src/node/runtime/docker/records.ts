@@ -1,4 +1,4 @@
-/** Turns Docker's inspection of a container into the statuses of the runtime interface. The code is pure. */
+/** Turns Docker's inspection of a container into the statuses of the runtime interface. */
 import type { ContainerInspectInfo } from "dockerode";
 import type { ContainerStatus, SandboxStatus } from "../types.ts";
 import { labels } from "./create-options.ts";

@@ -33,8 +33,8 @@ interface OutgoingStream {
 
 export class Connection {
   /**
-   * `#handlers` has the handlers for the current phase of the conversation. Frames that arrive without a handler wait
-   * for the next one.
+   * The handlers belong to the current phase of the conversation. Frames that arrive without a handler wait for the
+   * next one.
    */
   #handlers: ConnectionHandlers = {};
   readonly #early: { readonly kind: keyof ConnectionHandlers; readonly deliver: () => void }[] = [];

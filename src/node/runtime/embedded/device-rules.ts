@@ -64,7 +64,7 @@ interface Instruction {
   readonly value?: number;
 }
 
-/** Register 0 has the result, 1 the context, and after the loads a temporary value. */
+/** Register 0 has the result. Register 1 has the context, and after the loads a temporary value. */
 const result = 0;
 const context = 1;
 const type = 2;

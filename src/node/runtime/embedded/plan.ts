@@ -57,7 +57,7 @@ export interface BindMount {
   readonly fd: Argument;
   readonly containerPath: string;
   readonly isDirectory: boolean;
-  /** Messages name this source. */
+  /** `source` serves only for messages. */
   readonly source: string;
 }
 
@@ -132,7 +132,7 @@ export interface HookPlan {
 
 export interface ExecPlan extends ProcessPlan {
   readonly users?: UserNamespace | undefined;
-  /** `namespaces` has the namespaces of the running container, to be entered in this order. */
+  /** The process enters the namespaces of the running container in this order. */
   readonly namespaces: readonly { readonly fd: number; readonly kind: "mnt" | "cgroup" }[];
 }
 
@@ -199,7 +199,7 @@ export function planVolumeCheck(cgroupProcs: readonly number[], paths: readonly 
 const joinCgroup = (procs: readonly number[]): Step[] =>
   procs.map((fd) => step("write", "join control group", [fd, "0", 1]));
 
-/** Plans the step that takes privileges on the host. */
+/** Plans the steps that need privileges on the host. */
 function joinGroups(plan: ProcessPlan): Step[] {
   const score = step("openat", "open oom_score_adj", [AT_FDCWD, "/proc/self/oom_score_adj", O.WRONLY | O.CLOEXEC, 0]);
   const scoreText = String(plan.oomScoreAdj);

@@ -1,4 +1,4 @@
-/** Turns a container's configuration and its image into what execve gets. The code is pure. */
+/** Turns a container's configuration and its image into what execve gets. */
 import { resolveCapabilities } from "./capabilities.ts";
 import { defaultPath, parseSignal, signals } from "#lib/linux/index.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";

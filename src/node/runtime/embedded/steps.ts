@@ -94,7 +94,7 @@ export function depth(path: string): number {
   return path.split("/").filter(Boolean).length;
 }
 
-/** In a report to the shim, this mark takes the place of a step's index if the second word is a pid. */
+/** In a report to the shim, this mark in place of a step's index says that the second word is a pid. */
 export const pidMark = -1;
 
 export interface ForkOptions {

@@ -16,8 +16,8 @@ export interface UserNamespace {
 export const idsPerSandbox = 65_536;
 
 /**
- * `firstId` begins the range that systemd's documentation of user ids leaves to others, below 2^31: distributions give
- * ranges to people and to systemd from below it.
+ * `firstId` begins the range that systemd's documentation of user ids leaves to others, below 2^31: distributions take
+ * the ranges of people and of systemd from below `firstId`.
  */
 const firstId = 0x7000_0000;
 const blocks = (0x8000_0000 - firstId) / idsPerSandbox;

@@ -13,7 +13,7 @@ export interface LayeredFile {
   readonly stats: Stats;
 }
 
-/** The directories of the layers are ordered topmost first. */
+/** The constructor takes the directories of the layers, the topmost first. */
 export class LayeredRoot {
   readonly #layers: readonly string[];
 

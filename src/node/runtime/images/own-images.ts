@@ -5,7 +5,7 @@
 import type { RunConfig } from "./changes.ts";
 
 export interface OwnImages {
-  /** The architecture of this machine has Go's name: `amd64`, `arm64`. */
+  /** `architecture` is Go's name for this machine's processor, such as `amd64` or `arm64`. */
   readonly architecture: string;
   /**
    * Loads archives of `docker save` and OCI layouts, gzipped or not. Resolves with the names (or ids) that the archive

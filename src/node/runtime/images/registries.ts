@@ -28,7 +28,7 @@ export type Credentials = { readonly username: string; readonly password: string
 
 /** The certificates and the key are PEM. */
 export interface HostTls {
-  /** These authorities are trusted besides the authorities of the machine. */
+  /** These authorities are trusted besides those of the machine. */
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
@@ -41,7 +41,9 @@ export interface Endpoint {
   /** `url` is the URL of the API, such as `https://registry-1.docker.io/v2`. */
   readonly url: string;
   readonly repository: string;
-  /** A mirror names the registry that it stands for. Proxies of several registries expect it as `?ns=`. */
+  /**
+   * For a mirror, `mirrorOf` names the registry that it stands for. Proxies of several registries expect it as `?ns=`.
+   */
   readonly mirrorOf?: string;
   readonly credentials: Credentials | undefined;
 }

@@ -10,7 +10,7 @@ export interface SimulatedRuntimeOptions {
   readonly sandboxScript?: (sandbox: SandboxConfig) => { readonly delayMs?: number; readonly error?: string };
   /** `registry` decides what `pull` finds. By default, every reference exists. */
   readonly registry?: (reference: string, auth: string | undefined) => PullScript;
-  /** `images` has the images that are present from the start. */
+  /** These images are present from the start. */
   readonly images?: readonly string[];
   /** `addressPrefix` has the first two numbers of pod addresses; the last two count up. The default is `10.42`. */
   readonly addressPrefix?: string;

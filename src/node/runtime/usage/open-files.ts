@@ -27,7 +27,7 @@ export class OpenFiles {
     }
   };
 
-  /** Call `nextRound` between two rounds of reading: closes the files that the last round has not read. */
+  /** Call `nextRound` between two rounds of reading. It closes the files that the last round has not read. */
   nextRound(): void {
     for (const fd of this.#before.values()) if (fd !== undefined) closeSync(fd);
     this.#before = this.#open;

@@ -32,7 +32,7 @@ export async function mountNfs({ server, path, options }: NfsShare, target: stri
       if (!versionErrors.includes(error.code)) break;
     }
   }
-  // An error about a version that the server lacks says less than its answer with a version that it has.
+  // The error for a version that the server supports says more than the error for one that it lacks.
   const code = failures.find((each) => each !== "EPROTONOSUPPORT" && each !== "EINVAL") ?? failures[0]!;
   throw new Error(`mount of ${source} failed with ${code}${code in advice ? `: ${advice[code]}` : ""}`);
 }

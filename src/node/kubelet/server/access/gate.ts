@@ -18,7 +18,7 @@ export type Peer =
     }
   | undefined;
 
-/** `Subresource` is a subresource of `nodes`, as in the rules of RBAC. */
+/** Rules of RBAC name these subresources of `nodes`. */
 export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats";
 
 const verbs: Readonly<Record<string, string>> = {

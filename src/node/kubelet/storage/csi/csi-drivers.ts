@@ -35,7 +35,7 @@ export class CsiDrivers {
   readonly #options: CsiDriversOptions;
   readonly #registered: Plugins<CsiDriver>;
   readonly #writes = new KeyedLock();
-  /** The key is the name of the driver. The clean-up after a start has the empty name. */
+  /** The key is the name of the driver. The timer of the clean-up after a start has the empty key. */
   readonly #timers = new Map<string, Cancel>();
   #isStopped = false;
 

@@ -9,7 +9,7 @@ import { accessModes, nodeCapabilities, type VolumeCapability } from "./node-api
 export interface CsiFacts extends Omit<VolumeRequest, "signal"> {
   /** `object` is undefined for a driver without a CSIDriver. */
   readonly object: CSIDriver | undefined;
-  /** `capabilities` has the numbers of `nodeCapabilities`. */
+  /** `nodeCapabilities` names the numbers in this set. */
   readonly capabilities: ReadonlySet<number>;
   /** `root` says where drivers expect the kubelet, usually `/var/lib/kubelet`. */
   readonly root: string;

@@ -80,9 +80,9 @@ export interface EmbeddedRuntimeOptions {
   readonly cgroupRoot?: string;
   /** `runDirectory` holds sockets and mounts. By default it is below /run, named by a hash of `directory`. */
   readonly runDirectory?: string;
-  /** A container's log is rotated at this size; default 10 MiB. */
+  /** A container's log is rotated at this size. The default is 10 MiB. */
   readonly logSizeMax?: number;
-  /** `logFilesMax` says how many files of a log there may be; default 5. */
+  /** A log has at most this many files. The default is 5. */
   readonly logFilesMax?: number;
   /** Returns the mirrors and settings of registries. Each pull calls it. */
   readonly registries?: () => Registries | Promise<Registries>;

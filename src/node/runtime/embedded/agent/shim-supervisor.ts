@@ -16,7 +16,7 @@ interface ShimRecord extends ProcessIdentity {
 const pollMs = 5;
 /** A shim that is starting or retiring is killed after about this many polls. */
 const pollsMax = 30_000 / pollMs;
-/** One request may wear out this many shims. */
+/** A request is tried with at most this many shims. */
 const attemptsMax = 5;
 const missedChecksMax = 3;
 
@@ -51,10 +51,7 @@ export class ShimSupervisor {
     if (record?.origin !== originOf(this.#agentCommand)) await retireShim(this.#paths);
   }
 
-  /**
-   * The caller must call this method every few seconds. Kills a shim that has not answered for several calls, and then
-   * returns true.
-   */
+  /** Call `check` every few seconds. It kills a shim that has not answered for several calls, and then returns true. */
   check(): boolean {
     const record = readJson<ShimRecord>(shimRecordPath(this.#paths));
     if (!isAlive(record)) {

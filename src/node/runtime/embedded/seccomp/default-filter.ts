@@ -60,7 +60,7 @@ const rules: readonly Rule[] = [
   { unless: "DAC_READ_SEARCH", calls: ["open_by_handle_at"] },
   { unless: "SYS_MODULE", calls: ["init_module", "delete_module", "finit_module"] },
   { unless: "SYS_BOOT", calls: ["reboot", "kexec_load", "kexec_file_load"] },
-  // The list lacks adjtimex, which also reads.
+  // adjtimex stays allowed, because programs also read the clock's state with it.
   { unless: "SYS_TIME", calls: ["stime", "settimeofday", "clock_settime", "clock_settime64"] },
   { unless: "SYS_RAWIO", calls: ["iopl", "ioperm"] },
   { unless: "SYSLOG", calls: ["syslog"] },

@@ -21,7 +21,7 @@ export interface Rule {
 }
 
 export interface Condition {
-  /** `index` is the index of the argument, from 0 to 5. */
+  /** `index` selects the argument, from 0 to 5. */
   readonly index: number;
   readonly operator: Operator;
   /** With `MASKED_EQ`, `value` is the mask. */

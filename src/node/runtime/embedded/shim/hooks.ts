@@ -20,10 +20,7 @@ const timeoutMsMax = 60_000;
 export interface HookGate {
   /** The child writes to the first descriptor when its mounts are complete, and goes on when the second is readable. */
   readonly child: readonly [ready: number, go: number];
-  /**
-   * The caller must call this function once, right after the fork. If a hook fails, it ends the child and rejects with
-   * StartFailed.
-   */
+  /** Call `run` once, right after the fork. If a hook fails, it ends the child and rejects with StartFailed. */
   readonly run: (pid: number) => Promise<void>;
   close(): void;
 }

@@ -46,12 +46,12 @@ export interface MonitorStart {
 type OwnFiles = Readonly<Record<"record" | "lifeline" | "release", number>>;
 
 export class Monitor {
-  /** `pid` is the pid of the container's process. It is not reused before `release`. */
+  /** The pid of the container's process is not reused before `release`. */
   readonly pid: number;
   readonly startedAtMs: number;
   /** The caller closes them. */
   readonly streams: Streams;
-  /** `exited` is undefined when the monitor was killed. The container may still run then. */
+  /** `exited` resolves with undefined when the monitor was killed. The container may still run then. */
   readonly exited: Promise<ContainerExit | undefined>;
   readonly #files: OwnFiles;
 

@@ -17,7 +17,7 @@ export class Pause {
   readonly handle: number;
   readonly lifeline: number;
   readonly fence: number;
-  /** `pidNamespace` is the PID namespace, if the containers share one. */
+  /** `pidNamespace` is undefined unless the containers share one. */
   readonly pidNamespace: number | undefined;
   /** If `users` is absent, the sandbox has the users of the host. */
   readonly users: UserNamespace | undefined;
@@ -99,7 +99,7 @@ export class Pause {
     signalProcess(this.#identity);
   }
 
-  /** The caller must call this method after `ended`, when nothing uses the files any more. */
+  /** Call `close` after `ended`, when nothing uses the files any more. */
   close(): void {
     closeAll([this.handle, this.lifeline, this.fence, this.pidNamespace, this.users?.namespace]);
   }

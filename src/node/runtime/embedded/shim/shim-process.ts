@@ -16,7 +16,7 @@ export interface Streams {
 }
 
 export interface Stdio extends Streams {
-  /** `child` has the child's descriptors 0, 1, 2, …. The shim closes its copies after the start. */
+  /** `child` has the child's descriptors 0, 1 and 2. The shim closes its copies after the start. */
   readonly child: readonly [number, number, number];
 }
 
@@ -70,7 +70,7 @@ export function startFailure({ step, errno }: StepFailure, command: string): Run
   return new RuntimeError("StartFailed", describeFailure(step, errnoText(errno), command), cause);
 }
 
-/** `ChildTable` has the children by pid. The SIGCHLD handler is installed once per process. */
+/** The SIGCHLD handler is installed once per process. */
 export class ChildTable {
   readonly #waiting = new Map<number, (status: ExitStatus) => void>();
   /** `#unknown` has the exits of children that may turn out to be one that is starting. */
