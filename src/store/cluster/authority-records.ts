@@ -69,7 +69,7 @@ export interface KnownAuthority {
   readonly name: AuthorityName;
   readonly fingerprint: string;
   readonly notAfterMs: number;
-  /** `isSigning` says whether new certificates are signed by it. */
+  /** `isSigning` says whether this authority signs new certificates. */
   readonly isSigning: boolean;
 }
 

@@ -140,7 +140,7 @@ function leaderKeyRevision(response: TxnResponse): number | undefined {
 export interface LeaseElectionOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly storage: Storage;
-  /** The name of this server is the value of the key, for people who read it. */
+  /** The name of this server becomes the value of the key, so that people can see who leads. */
   readonly name: string;
   readonly callbacks: LeaderCallbacks;
 }

@@ -18,7 +18,6 @@ import {
 } from "./records.ts";
 import { tokenKey, tokenRefusal, type TokenRecord, type TokenRole, type TokenUser, withUse } from "./token.ts";
 
-/** A NodeState is the state of the Node object that has a given name. */
 export type NodeState = "absent" | "ready" | "not ready";
 
 export interface JoinOptions {
@@ -34,7 +33,7 @@ export interface JoinOptions {
   readonly votersMax: number;
   readonly sha256Hex: (text: string) => string;
   readonly nodeState: (name: string) => Promise<NodeState>;
-  /** Resolves with what a node receives that joins with this record. */
+  /** Resolves with the files for a node that joins with this record. */
   readonly files: (record: JoinRecord) => Promise<JoinAnswer["files"]>;
 }
 

@@ -44,7 +44,7 @@ export interface MembershipStep {
 /** A server that was silent for longer is not made a voter: its process may be paused. */
 const aliveMs = 3_000;
 
-/** Returns how many of `servers` vote, which is always an odd number. */
+/** Returns how many of the servers should vote. The number is always odd. */
 export function votersWanted(servers: number, votersMax: number): number {
   const most = Math.min(servers, votersMax);
   return most % 2 === 0 ? Math.max(1, most - 1) : most;

@@ -8,7 +8,7 @@ export interface PromotionInput {
   readonly votersMax: number;
 }
 
-/** Counts all voters and one learner, which can replace a dead voter at once. */
+/** A cluster wants all its voters and one learner, which can replace a dead voter at once. */
 export function serversWanted(votersMax: number): number {
   return votersMax + 1;
 }

@@ -96,7 +96,7 @@ export const renewalText = (name: string): string => `certificates of ${name}`;
 export interface Renewal {
   /** A worker gets its certificates here, by path below the data directory. */
   readonly files: JoinAnswer["files"];
-  /** A server gets its certificates and the keys of all authorities here, as JSON, encrypted for its node key. */
+  /** A server gets the certificates and keys of all authorities here, as JSON, encrypted for its node key. */
   readonly sealed?: string;
 }
 

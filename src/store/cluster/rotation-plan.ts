@@ -1,4 +1,4 @@
-/** The rotation of an authority takes its next step as soon as all nodes have followed. The code is pure. */
+/** The rotation of an authority takes its next step as soon as all nodes have followed. */
 import type { AuthorityName, AuthorityRecord, NodeCertificates, Rotation, RotationStep } from "./authority-records.ts";
 import type { NodeRecord } from "./records.ts";
 

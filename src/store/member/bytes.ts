@@ -1,7 +1,7 @@
 /** Binary encoding: variable-length integers, byte strings, and strings with one byte per character. */
 import { assert } from "#lib/base/index.ts";
 
-/** A ByteWriter is a buffer that grows. `take` returns a copy; the result of `view` is valid until the next write. */
+/** The buffer grows as needed. `take` returns a copy; the result of `view` is valid until the next write. */
 export class ByteWriter {
   #bytes: Uint8Array;
   #view: DataView;

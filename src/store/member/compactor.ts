@@ -19,7 +19,7 @@ export const compactionPolicyDefault: CompactionPolicy = { type: "age", keepMs: 
 const recordsPerAge = 5;
 /** With `revisions`, compaction waits for this share more, so that it does not follow every write. */
 const revisionSlackShare = 0.1;
-/** The history, which is in memory, holds at most this many bytes of values. */
+/** The history is in memory, so half of it is compacted when its values exceed this many bytes. */
 const historyBytesMax = 128 * 1024 * 1024;
 /** A compaction takes some time. It is not requested again before this many revisions. */
 const revisionsBetweenRequests = 64;

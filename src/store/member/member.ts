@@ -48,8 +48,8 @@ export interface MemberOptions {
    */
   readonly origin?: MemberOrigin;
   /**
-   * This member leads in `term`; undefined when it no longer leads. It is called on every change, also before the
-   * member is open.
+   * `onLeadership` gets the term in which this member leads, or undefined when it no longer leads. It is called on
+   * every change, even before the member is open.
    */
   readonly onLeadership?: (term: number | undefined) => void;
   /** The cluster removed this member. It serves no requests any more, and its directory can be deleted. */
@@ -64,8 +64,8 @@ export interface MemberOrigin {
   /** The member founds the cluster alone, with ids that were chosen before. */
   readonly isFounder?: true;
   /**
-   * These members found the cluster together, and each is given the same value. If they are absent, the member waits
-   * until the cluster adds it.
+   * All members that create a cluster together get the same `founders`. If the field is absent, the member waits until
+   * the cluster adds it.
    */
   readonly founders?: Configuration;
 }

@@ -13,10 +13,7 @@ export interface RestoreOptions {
   readonly disk: Disk;
   /** The directory must be empty. */
   readonly directory: string;
-  /**
-   * `revision` is the revision at which the store begins; everything before it is compacted. It is at least that of
-   * every key.
-   */
+  /** The store begins at this revision, and everything before it is compacted. It is at least that of every key. */
   readonly revision: number;
   readonly kvs: readonly KeyValue[];
   readonly leases: readonly { readonly id: number; readonly ttlSeconds: number }[];

@@ -27,7 +27,7 @@ export class EventLog {
     return this.#first;
   }
 
-  /** Returns the bytes of the values in the log. */
+  /** Returns the total size of the values in the log. */
   get bytes(): number {
     return this.#bytes;
   }

@@ -55,7 +55,7 @@ export interface StoreExport {
 interface KeyRecord {
   readonly key: string;
   head: KeyValue;
-  /** `digest` is the digest of the head, which is part of the store's digest. */
+  /** The digest covers the head, and is part of the store's digest. */
   digest: number;
   /**
    * The older versions ascend by modRevision, and are all below the head's. The field is undefined instead of empty.
@@ -68,7 +68,7 @@ interface LeaseRecord extends Lease {
 }
 
 /**
- * A TxnBranch holds the branches of a transaction. All comparisons, also nested ones, are evaluated before the first
+ * A TxnBranch is the branch that a transaction takes. All comparisons, also nested ones, are evaluated before the first
  * change.
  */
 interface TxnBranch {
@@ -91,7 +91,7 @@ export class Store {
   #history: EventLog;
   #revision: number;
   #compactRevision: number;
-  /** `#digest` is the digest of the leases and of the newest versions of existing keys. */
+  /** `#digest` covers the leases and the newest versions of existing keys. */
   #digest = 0;
   /** `#swept` is the compact revision up to which garbage has been collected. */
   #swept = 0;
@@ -115,7 +115,7 @@ export class Store {
     return this.#compactRevision;
   }
 
-  /** Returns the bytes of the values that were written since the last compaction. */
+  /** Returns the total size of the values that were written since the last compaction. */
   get historyBytes(): number {
     return this.#history.bytes;
   }

@@ -28,7 +28,7 @@ interface Watch {
   readonly interval: Interval;
   readonly request: WatchRequest;
   readonly sink: WatchSink;
-  /** `next` is the next revision to deliver. */
+  /** This revision is delivered next. */
   next: number;
   /** Something was delivered since the last call of `progress`. */
   active: boolean;

@@ -20,7 +20,7 @@ export type ChangeRefusal =
   | "notLeader"
   /** Another change is under way, no entry of this term is committed yet, or leadership is being transferred. */
   | "busy"
-  /** The membership has no voters, an id that occurs twice, or one that is not a positive integer. */
+  /** The membership lacks voters, or has an id that occurs twice or is not a positive integer. */
   | "invalid"
   /** Nothing would change. */
   | "unchanged"

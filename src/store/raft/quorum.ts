@@ -5,7 +5,7 @@ type Voters = Configuration["voters"];
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/** Returns the highest value that a majority of every list has reached. Returns Infinity when there are no voters. */
+/** Returns the highest value that a majority of every list has reached, or Infinity if there are no voters. */
 export function reachedByQuorum(voters: Voters, valueOf: (id: MemberId) => number): number {
   let reached = Number.POSITIVE_INFINITY;
   for (const list of voters) reached = Math.min(reached, reachedByMajority(list, valueOf));

@@ -51,7 +51,7 @@ export interface Persist {
 export interface DurableState {
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta | undefined;
-  /** `entries` holds entries after the snapshot. */
+  /** The entries follow the snapshot. */
   readonly entries: readonly Entry[];
   /** This configuration is in force when there is no snapshot. */
   readonly configuration: Configuration;
@@ -168,7 +168,9 @@ export class Raft {
     return this.#state.log.configuration;
   }
 
-  /** A leader names the best target of a leadership transfer, or `none` when no other voter is active. */
+  /**
+   * Returns the best target of a leadership transfer, or `none` if no other voter is active. It is meant for a leader.
+   */
   get transferTarget(): MemberId {
     return leader.transferTarget(this.#state);
   }
@@ -330,7 +332,7 @@ export class Raft {
   }
 
   /**
-   * The caller must report once for each snapshot message, when its contents have arrived or failed to. Until then the
+   * Call `reportSnapshot` once for each snapshot message, when its transfer has succeeded or failed. Until then the
    * member gets no entries.
    */
   reportSnapshot(member: MemberId, succeeded: boolean): void {

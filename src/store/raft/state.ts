@@ -22,7 +22,7 @@ export interface RaftOptions {
   readonly heartbeatTicks: number;
   /** `recoveryTicks` is the limit of each phase of a recovery, see recovery.ts. */
   readonly recoveryTicks: number;
-  /** `random` is uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
   /**
    * `firstReadContext` is the context of the first read. It must differ between two starts by more than the number of
@@ -74,7 +74,7 @@ export interface RaftState {
   readonly log: RaftLog;
   /** Members that need dropped entries are sent this snapshot, the newest durable one. */
   snapshot: SnapshotMeta | undefined;
-  /** This snapshot is received and not installed yet. */
+  /** This snapshot was received, but is not installed yet. */
   incomingSnapshot: SnapshotMeta | undefined;
 
   role: Role;
@@ -89,7 +89,7 @@ export interface RaftState {
   heartbeatElapsed: number;
   electionTimeout: number;
   readonly votes: Map<MemberId, boolean>;
-  /** Up to this index, a follower has in this run the same log as the leader of this term. */
+  /** A follower has learned in this run that its log equals that of this term's leader up to this index. */
   agreed: number;
   /** `recovery` is undefined if this member remembers everything that it has promised. */
   recovery: Recovery | undefined;
@@ -120,7 +120,7 @@ export interface RaftState {
   /** These messages wait until all of the present state is durable. */
   deferred: Message[];
   readStates: ReadState[];
-  /** These losses are noticed and not reported yet. */
+  /** These losses were noticed, but are not reported yet. */
   losses: Loss[];
   /** Losses up to this index were noticed. */
   lostUpTo: number;

@@ -88,7 +88,7 @@ export async function createEtcdStorage(options: EtcdStorageOptions): Promise<Et
 
 type Done = (error: RpcError | undefined, response: unknown) => void;
 
-/** An Attempt is one attempt at a call. The returned function gives it up. */
+/** The returned function gives the attempt up. */
 type Attempt = (connection: GrpcConnection, onDone: Done) => () => void;
 
 class RemoteStorage implements EtcdStorage {

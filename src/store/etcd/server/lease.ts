@@ -18,7 +18,7 @@ import {
 import type { ReadOnlyKeys } from "./read-only.ts";
 import type { EtcdApiOptions } from "./types.ts";
 
-/** The limit is etcd's own, about 285 years. */
+/** etcd has the same limit, which is about 285 years. */
 const ttlSecondsMax = 9_000_000_000;
 
 export function leaseMethods(

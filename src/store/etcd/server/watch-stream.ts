@@ -31,7 +31,7 @@ export interface WatchStreamOptions {
   readonly send: (response: SentWatchResponse) => void;
   /** Sends a response in two parts. Other watches get the same second part. */
   readonly sendEncoded: (own: Uint8Array, shared: Uint8Array) => void;
-  /** Returns the bytes that the client has not accepted yet. */
+  /** Returns the number of bytes that the client has not accepted yet. */
   readonly queuedBytes: () => number;
   /** Ends the whole stream. */
   readonly fail: (reason: StorageError | undefined) => void;
@@ -43,7 +43,7 @@ export interface WatchStreamOptions {
 const noWatch = -1;
 /** When more bytes than this wait for the client, its feeds pause. */
 export const queuedBytesHigh = 2 * 1024 * 1024;
-/** `watchesMax` is the limit for the watches of one stream. */
+/** One stream has at most this many watches. */
 export const watchesMax = 100_000;
 
 interface Feed {

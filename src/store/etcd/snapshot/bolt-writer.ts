@@ -231,7 +231,7 @@ function metaPage({
   // The root bucket's sequence stays 0.
   view.setBigUint64(48, 2n, true);
   view.setBigUint64(56, BigInt(pages), true);
-  // This field is the transaction: of the two metas, the higher one counts.
+  // This field is the transaction id. Of the two meta pages, the one with the higher id counts.
   view.setBigUint64(64, BigInt(page), true);
   view.setBigUint64(72, fnv64a(bytes.subarray(16, 72)), true);
   return bytes;

@@ -53,7 +53,7 @@ export interface ConsensusOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly memberId: MemberId;
   readonly wal: Wal;
-  /** The reserve is space for when the disk is full. */
+  /** The log continues in the reserve when the disk is full. */
   readonly reserve?: SpaceReserve | undefined;
   readonly durable: DurableState;
   readonly events: ConsensusEvents;
@@ -86,7 +86,7 @@ export class Consensus {
    * that are a little behind.
    */
   #previousSnapshot: number;
-  /** `#dropUpTo` is a new snapshot, up to which the log can be dropped once no write is under way. */
+  /** `#dropUpTo` is the index of a new snapshot, up to which the log can be dropped once no write is under way. */
   #dropUpTo: number | undefined;
   #isNotedComplete = false;
   #isScheduled = false;

@@ -15,7 +15,7 @@ export class LinearizableReads {
   /** Id of the reads that began since the last `ask`. */
   #newest: number | undefined;
   #nextId = 1;
-  /** These reads are asked and not answered, by the context that raft gave them. */
+  /** These reads wait for an answer. The key is the context that raft gave them. */
   readonly #asked = new Map<number, Read & { readonly askedTick: number }>();
   /** No leader could answer them so far. */
   #waiting: Read[] = [];

@@ -43,7 +43,7 @@ export class Sessions {
     return sessions;
   }
 
-  /** Returns whether a proposal must be applied; false for a copy of an applied one, and for one that was given up. */
+  /** Returns whether to apply a proposal: false for a copy of an applied one, and for one that was given up. */
   admit(origin: Origin): boolean {
     const { member, run, sequence, floor } = origin;
     assert(floor >= 1 && floor <= sequence, "sessions: a proposal below its own floor");

@@ -7,7 +7,7 @@ import { DiskError } from "./disk.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
 
 export interface FaultyDiskOptions {
-  /** `random` is uniform in [0, 1). It decides what a crash leaves. */
+  /** `random` returns uniformly distributed numbers in [0, 1). It decides what a crash leaves. */
   readonly random: () => number;
   /** `delay` delays an operation; by default there is no delay. After a crash, no operation completes. */
   readonly delay?: (operation: DiskOperation) => Promise<void>;

@@ -50,7 +50,7 @@ const segmentSizeBytesDefault = 16 * 1024 * 1024;
 /** Segments grow in steps, which double with the size of the segment between these limits. */
 const growthMinBytes = 256 * 1024;
 const growthMaxBytes = 4 * 1024 * 1024;
-/** The room is more than any header needs. */
+/** No header is as large as this. */
 const headerRoomBytes = 4096;
 /** This space is always kept free for the hard state and the closing frame, also on a full disk. */
 const spareBytes = 64 * 1024;
@@ -83,7 +83,7 @@ export class Wal {
   #isBusy = false;
   #bytesAppended = 0;
   #run: number;
-  /** `#notedRun` is the number of a run that the present segment tells, or 0 when there is none. */
+  /** `#notedRun` is the number of the run that is noted in the present segment, or 0 when there is none. */
   #notedRun = 0;
 
   private constructor(options: WalOptions, identity: Identity, found: Found) {
@@ -140,7 +140,7 @@ export class Wal {
     this.#run = Math.max(this.#run, known) + 1 + this.#options.randomSeed();
   }
 
-  /** Returns the bytes written since the log was opened or last cut. */
+  /** Returns the number of bytes written since the log was opened or last cut. */
   get bytesAppended(): number {
     return this.#bytesAppended;
   }
@@ -170,7 +170,7 @@ export class Wal {
     });
   }
 
-  /** Returns the bytes that can be written without more space on the disk. */
+  /** Returns how many bytes can be written without more space on the disk. */
   get roomBytes(): number {
     return this.#active.file.sizeBytes - this.#active.end;
   }
@@ -457,7 +457,7 @@ const note = {
   /** The entry at this position of the frame changes the configuration, which is its data. */
   configuration: 1,
   snapshot: 2,
-  /** The record holds the number of this run; see `Wal.run`. */
+  /** This note holds the number of this run; see `Wal.run`. */
   run: 3,
 } as const;
 

@@ -44,7 +44,7 @@ export interface PeerConnectionOptions {
 /** A peer of a later version is accepted: it knows this one, and decides whether it can speak it. */
 const protocolVersion = formats.raftPeers.writes;
 const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
-/** The limit for the TCP connection is shorter than the kernel's pauses between attempts. */
+/** The time limit for connecting is shorter than the kernel's pauses between attempts. */
 const connectTimeoutMs = 2_000;
 /** The greeting must be complete within this time after the TCP connection was made. */
 const greetingTimeoutMs = 5_000;
@@ -119,7 +119,7 @@ export class PeerConnection {
     return this.#state === "open";
   }
 
-  /** Returns the bytes that wait here, without those in the kernel's buffer. */
+  /** Returns the number of bytes that wait here, without those in the kernel's buffer. */
   get queuedBytes(): number {
     return this.#output.bytes;
   }

@@ -56,7 +56,7 @@ interface Peer {
   connection: PeerConnection;
   /** `failures` counts the failed attempts since the last success. */
   failures: number;
-  /** `reason` is the reason of the last failure; undefined after a success. */
+  /** `reason` explains the last failure. It is undefined after a success. */
   reason: string | undefined;
   cancelRetry: Cancel | undefined;
 }
