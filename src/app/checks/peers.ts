@@ -17,7 +17,7 @@ export interface Endpoint {
 
 export interface Neighbourhood {
   readonly config: NodeConfig;
-  /** `servers` has the ports of servers that this node needs. */
+  /** This node must be able to reach these ports of the servers. */
   readonly servers: readonly Endpoint[];
   /** `nodes` lists the other nodes, if this node has a pod network. */
   readonly nodes: readonly Node[];

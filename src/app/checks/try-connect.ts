@@ -9,7 +9,7 @@ const readMs = 100;
 
 /**
  * `refused` means that the machine answers, but no program listens. `none` means that it is down, or a firewall drops
- * the packets. The promise never rejects, although `connect` throws for an impossible port, which a kubelet may have
+ * the packets. The promise never rejects, even though `connect` throws for an impossible port, which a kubelet may have
  * written into its Node.
  */
 export function tryConnect(

@@ -22,7 +22,7 @@ export interface AccessConfig {
   readonly authorization: AuthorizationConfiguration;
 }
 
-/** Reads the files, also while the node runs, because they may change. Throws ConfigError. */
+/** Reads the files. It is called again while the node runs, because they may change. Throws ConfigError. */
 export function readAccessConfig(flags: FlagValues): AccessConfig {
   const { authentication, algorithms } = readAuthentication(flags);
   return { authentication, algorithms, authorization: readAuthorization(flags) };

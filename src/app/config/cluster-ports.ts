@@ -6,7 +6,7 @@ export function clusterPorts({ apiPort, kubeletPort, peerPort, etcdListen }: Nod
   return [apiPort, kubeletPort, peerPort, etcdListen.port];
 }
 
-/** The port is reserved also while no SSH server runs, because one may be starting. */
+/** The port is reserved even while no SSH server runs, because one may be starting. */
 const sshPort = 22;
 
 /**

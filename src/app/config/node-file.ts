@@ -18,7 +18,7 @@ export interface NodeFile {
   readonly runtime: string;
   readonly dnsAddress: string;
   readonly apiPort: number;
-  /** Commands print addresses with this port of the HTTP proxy. The default is 443. */
+  /** The HTTP proxy serves HTTPS on this port, and commands print addresses with it. The default is 443. */
   readonly httpsPort?: number | undefined;
   /** `dataplane` says whether the node makes network devices and rules on its machine. */
   readonly dataplane: boolean;

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 
 export interface DataPaths {
   readonly root: string;
-  /** `kubeconfig` is the kubeconfig of the administrator. Commands with `--data-dir` use it. */
+  /** The kubeconfig is the administrator's. Commands with `--data-dir` use it. */
   readonly kubeconfig: string;
   readonly pki: string;
   /**

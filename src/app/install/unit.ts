@@ -16,7 +16,7 @@ export const joinFiles = {
 
 export interface UnitOptions {
   readonly program: string;
-  /** A node that has joined never says `up`, which would found a cluster on an empty disk. */
+  /** The unit of a node that has joined never runs `up`, which would found a cluster on an empty disk. */
   readonly command: "up" | "join";
   readonly dataDirectory: string;
 }

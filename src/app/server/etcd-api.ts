@@ -12,7 +12,7 @@ import { nodeRecords } from "./node-records.ts";
 import { store } from "./store.ts";
 
 /**
- * `readOnlyPrefixes` are the keys of the Kubernetes API and of the cluster. They can be read here, but only the API
+ * Keys with these prefixes belong to the Kubernetes API and to the cluster. They can be read here, but only the API
  * server changes them.
  */
 const readOnlyPrefixes = ["/registry/", "/kubun/"];

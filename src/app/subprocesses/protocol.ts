@@ -38,7 +38,7 @@ export interface KubeletMethods {
    * has the same result.
    */
   readonly prepare: (podCidr: string) => Promise<readonly string[] | undefined>;
-  /** `start` follows `prepare`. */
+  /** `start` is called after `prepare`. */
   readonly start: (setup: KubeletSetup) => Promise<void>;
   readonly useCertificates: (tls: NodeTls) => void;
   readonly callImages: (method: keyof ImageCommands, parameters: readonly unknown[]) => Promise<unknown>;

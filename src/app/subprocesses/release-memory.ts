@@ -3,7 +3,7 @@ import { unmapUnusedCode } from "#lib/linux/io.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 
 const windowMs = 10_000;
-/** `idleShare` is the share of one core below which a process counts as idle. */
+/** A process that uses less than this share of one core counts as idle. */
 const idleShare = 0.05;
 
 /** Each process of the agent calls this function once. */

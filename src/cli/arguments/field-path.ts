@@ -3,7 +3,10 @@ import { UsageError } from "../errors.ts";
 
 export type FieldPath = readonly (string | number)[];
 
-/** Parses `.metadata.name`, `{.status.conditions[0].type}`, `.metadata.labels.kubernetes\.io/os`, `.data['a.b']`. */
+/**
+ * Parses a path such as `.metadata.name`, `{.status.conditions[0].type}`, `.metadata.labels.kubernetes\.io/os` or
+ * `.data['a.b']`.
+ */
 export function parseFieldPath(text: string): FieldPath {
   const inner = /^\{(.*)\}$/s.exec(text)?.[1] ?? text;
   const path: (string | number)[] = [];

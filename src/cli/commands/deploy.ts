@@ -212,7 +212,7 @@ function commandOf({ options: { kubeconfig, context, namespace } }: Run, words: 
   return asTyped(["agent", words, ...given].join(" "));
 }
 
-/** Runs `agent certs ingress-ca` */
+/** Runs `agent certs ingress-ca`. */
 export async function printIngressAuthority(io: Io, options: ConnectionOptions): Promise<void> {
   const certificate = await readIngressAuthority((await openSession(io, options)).client);
   if (certificate === undefined) throw new UsageError('the cluster has no Ingress yet; "agent deploy" creates one');

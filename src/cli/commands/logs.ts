@@ -20,7 +20,7 @@ export interface LogsOptions extends ConnectionOptions {
   readonly timestamps?: boolean;
 }
 
-/** At most this many streams run in parallel. Each needs a connection. */
+/** The command refuses more containers than this, because the stream of each needs a connection. */
 const streamsMax = 50;
 /** As in kubectl, a selector shortens the log of each container to this many lines. */
 const selectorTailLines = "10";

@@ -27,7 +27,7 @@ export async function runSim(io: Io, options: SimOptions): Promise<number> {
 /** Without a terminal, as in CI, progress is a line after this time. */
 const reportMs = 10_000;
 
-/** Runs the simulator, also for `npm run sim`. Resolves with the exit code. */
+/** Runs the simulator and resolves with the exit code. `npm run sim` calls it, too. */
 export async function simulate(
   io: Io,
   run: SimulationRun,

@@ -20,7 +20,7 @@ export interface TopOptions extends ConnectionOptions {
 /** A point has the time in ms since 1970, the cores and the bytes. */
 type Point = readonly [number, number, number];
 
-/** The key is the name of a node, or `namespace/name`. */
+/** The key is the name of a node, or `namespace/name` of a pod. */
 type Usages = Map<string, readonly Point[]>;
 
 /** Undefined selects nodes. A string selects the pods of this namespace, or of all if it is empty. */

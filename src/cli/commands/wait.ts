@@ -45,7 +45,7 @@ export async function wait(io: Io, words: readonly string[], options: WaitOption
   throwCollected(results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : [])));
 }
 
-/** Parses `condition=Ready`, `condition=Ready=false`, `delete`, `create`, `jsonpath={.status.phase}=Running`. */
+/** Parses `condition=Ready`, `condition=Ready=false`, `delete`, `create` or `jsonpath={.status.phase}=Running`. */
 export function parseGoal(text: string): Goal {
   const lower = text.toLowerCase();
   if (lower === "delete" || lower === "create") return { type: lower };

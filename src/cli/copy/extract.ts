@@ -10,7 +10,7 @@ import { oneLine } from "../output/text.ts";
 
 export interface Extraction {
   /**
-   * `name` is the file or folder that the container was asked for, without its parents. `.` for the contents of a
+   * `name` is the file or folder that the container was asked for, without its parents. It is `.` for the contents of a
    * folder.
    */
   readonly name: string;

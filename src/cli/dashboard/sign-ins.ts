@@ -46,7 +46,7 @@ export class SignIns {
     return { type: "signedIn", secret };
   }
 
-  /** Returns undefined if no browser has this secret. Otherwise a signal that aborts when it is signed out. */
+  /** Returns a signal that aborts when the browser is signed out, or undefined if no browser has this secret. */
   admit(secret: string): AbortSignal | undefined {
     return this.#browsers.get(this.#options.hash(secret))?.signal;
   }

@@ -5,7 +5,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Line } from "./text.ts";
 
-/** `Related` has other objects whose data is part of the description. */
+/** A description also shows data of these other objects. */
 export interface Related {
   readonly pods?: readonly Pod[];
   readonly replicaSets?: readonly ReplicaSet[];

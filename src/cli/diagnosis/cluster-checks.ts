@@ -64,7 +64,7 @@ async function askNode(client: Client, node: string, query: URLSearchParams, sig
       signal: limit(signal, answerWithinMs),
     });
     const { startedMs, endedMs, findings } = (await response.json()) as NodeCheck;
-    // NTP computes the same (RFC 5905, section 8).
+    // NTP computes the offset in the same way (RFC 5905, section 8).
     const there = startedMs - sentMs;
     const back = endedMs - Date.now();
     const clock: ClockReading = { node, offsetMs: (there + back) / 2, errorMs: (there - back) / 2 };

@@ -16,7 +16,7 @@ export interface Progress {
   readonly error: (text: string) => void;
 }
 
-/** `busy` has the `error` functions of the terminals that have a line. */
+/** A terminal that shows a progress line has its `error` function in this set. */
 const busy = new WeakSet<Io["error"]>();
 
 /** Shows `text` while `work` runs, if standard error is a terminal. Work inside of other work has no line of its own. */

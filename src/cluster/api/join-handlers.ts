@@ -41,10 +41,7 @@ export async function joinNode(call: ClusterCall): Promise<Response> {
   return new Response(joinAnswerFormat.pack(answer), { status: 201 });
 }
 
-/**
- * Answers a worker with new certificates for the keys with which it has joined, and a server that was off with all
- * authorities.
- */
+/** A worker gets new certificates for the keys with which it has joined. A server that was off gets all authorities. */
 export async function renewCertificates(call: ClusterCall): Promise<Response> {
   const { name, proof } = await readJson(call);
   if (typeof name !== "string" || typeof proof !== "string") throw badRequest("name and proof must be strings");

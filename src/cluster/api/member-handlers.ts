@@ -7,7 +7,7 @@ import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
 import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
 
-/** Lists the servers for workers, which keep a list of the servers. */
+/** Workers call this handler to keep their list of servers current. */
 export async function listServers(call: ClusterCall): Promise<Response> {
   const records = await readNodes(call.storage, true);
   const caller = records.find(({ name }) => name === callingNode(call));

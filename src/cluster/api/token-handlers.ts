@@ -1,4 +1,3 @@
-/** These handlers serve the requests about join tokens. */
 import { badRequest } from "#api/index.ts";
 import { fingerprintOf, sha256Hex } from "#lib/pki/index.ts";
 import {
@@ -21,10 +20,10 @@ export interface TokenInfo {
   readonly expires: string;
   readonly isExpired: boolean;
   readonly description: string;
-  /** `uses` says how many machines have joined with it, and may. A limit of 0 allows any number. */
+  /** `uses` counts the machines that have joined with the token. A `usesMax` of 0 allows any number. */
   readonly uses: number;
   readonly usesMax: number;
-  /** `lastUsed` names the last machine that joined, and when. It is empty for an unused token. */
+  /** `lastUsed` is the time of the last join, and `lastUsedBy` its node. Both are empty for an unused token. */
   readonly lastUsed: string;
   readonly lastUsedBy: string;
 }

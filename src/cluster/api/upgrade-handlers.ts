@@ -23,7 +23,7 @@ import { encodeRecord, nodePrefix, nodePrefixEnd } from "#store/cluster/index.ts
 import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound, readJson } from "./cluster-call.ts";
 
 export interface UpgradeStatus {
-  /** `upgrade` is the latest upgrade. */
+  /** `upgrade` is the latest one, which may have ended. */
   readonly upgrade?: Upgrade | undefined;
   /** The nodes are in the order in which they are upgraded. */
   readonly nodes: readonly ObservedNode[];

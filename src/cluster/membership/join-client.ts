@@ -77,7 +77,7 @@ async function fetchAuthorities(clock: Clock, url: string): Promise<PublicAuthor
   return answer;
 }
 
-/** Returns the authority with this hash, and its successors, or an empty result if there is none. */
+/** Returns the authority with this hash, and its successors, or an empty text if there is none. */
 function trustedBy(hash: string, { authorities, successions }: PublicAuthorities): string {
   const all = [...splitPem(authorities.ca!.trusted), ...successions.map(({ before }) => before)];
   const named = all.find((pem) => fingerprintOf(pem) === hash);

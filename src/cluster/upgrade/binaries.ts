@@ -26,7 +26,8 @@ export const readPiece = (path: string, offset: number): Promise<Uint8Array<Arra
     .bytes();
 
 /**
- * Says how much of the file `path` has arrived. It has this name only when it is complete and its checksum is right.
+ * Returns how much of the file `path` has arrived. The file has this name only when it is complete and its checksum is
+ * right.
  */
 export const receivedBytes = (path: string): number =>
   statSync(existsSync(path) ? path : `${path}.part`, { throwIfNoEntry: false })?.size ?? 0;

@@ -13,7 +13,6 @@ import { readState, statePath, type UpgradeState, uploadFolder, withProblem, wri
 /** A binary on trial ends as `proven`, and is then installed, or as `rejected`. */
 export type TrialEnd = "proven" | "rejected";
 
-/** `RunningBinary` is the binary that this process runs. */
 export interface RunningBinary {
   /** Reports show this text. */
   readonly version: string;
@@ -45,7 +44,10 @@ export interface FollowerOptions {
 
 /** This path leads to the running program even if its file was replaced since the start. */
 const runningProgram = "/proc/self/exe";
-/** The checksum of `runningProgram` is kept. A node that is left out of an upgrade hears of it again and again. */
+/**
+ * The checksum of `runningProgram` is cached, because a node that is left out of an upgrade hears of it again and
+ * again.
+ */
 let knownSha256: string | undefined;
 const retryMs = 250;
 const requestMsMax = 5_000;

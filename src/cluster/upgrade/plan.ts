@@ -66,9 +66,9 @@ function planPreparation(upgrade: Upgrade, nodes: readonly UpgradeNode[], waited
 }
 
 interface Waiting {
-  /** The trouble is that of the first node that is not healthy. */
+  /** `trouble` describes the first node that is not healthy. */
   readonly trouble: string | undefined;
-  /** The time runs since the last progress. */
+  /** This much time has passed since the last progress. */
   readonly waitedMs: number;
 }
 
@@ -168,7 +168,7 @@ class Stopwatch {
   #state = "";
   #sinceMs = 0;
 
-  /** Says how long `state` has been the same in all calls. */
+  /** Returns how long `state` has been the same in all calls. */
   sameForMs(state: unknown, nowMs: number): number {
     const text = JSON.stringify(state);
     if (text !== this.#state) {

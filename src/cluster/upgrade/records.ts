@@ -17,7 +17,6 @@ export interface Binary {
 /** `Side` is the program that a node ran when the upgrade began, or the one that the upgrade brings. */
 export type Side = "old" | "new";
 
-/** `UpgradeRequest` is what an administrator asks for. */
 export interface UpgradeRequest {
   readonly binaries: readonly Binary[];
   /** `without` lists the nodes that are left out, and whose health does not count. */
@@ -86,7 +85,7 @@ export const isUnderWay = (upgrade: Upgrade | undefined): upgrade is Upgrade =>
 export const wantedSide = ({ phase }: Upgrade): Side => (phase === "rollingBack" ? "old" : "new");
 
 export interface StoredUpgrade {
-  /** The last upgrade, which may have ended. It is undefined if there never was one. */
+  /** `upgrade` is the latest one, which may have ended. It is undefined if there never was one. */
   readonly upgrade: Upgrade | undefined;
   /** `modRevision` is 0 without an upgrade. */
   readonly modRevision: number;

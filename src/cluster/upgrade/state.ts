@@ -22,8 +22,8 @@ export interface UpgradeState {
 }
 
 /**
- * This folder holds programs that an administrator has sent, until their upgrade begins and they move to a folder with
- * its id.
+ * Programs that an administrator has sent wait in this folder. When their upgrade begins, they move to a folder that is
+ * named after its id.
  */
 export const uploadFolder = (folder: string): string => join(folder, "uploads");
 

@@ -11,7 +11,7 @@ export interface ConnectionsOptions<T> {
   readonly close: (connection: T) => void;
   /** This time limit is for the handshake and the headers of the first request, however slowly their bytes arrive. */
   readonly firstRequestMs?: number | undefined;
-  /** `openFilesMax` says how many files this process may open, and how many of them a connection needs. */
+  /** The process may open `openFilesMax` files, and each connection needs `filesPerConnection` of them. */
   readonly openFilesMax: number;
   readonly filesPerConnection: number;
 }

@@ -84,7 +84,7 @@ const compiledRoot = "/$bunfs/root/";
 export const builtPath = (name: string): string =>
   Bun.main.startsWith(compiledRoot) ? compiledRoot + name : `${import.meta.dir}/../../../dist/${name}`;
 
-/** Says how many files and connections this process may have open. */
+/** Returns how many files and connections this process may have open. */
 export function openFilesMax(): number {
   const [, max] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
   return max === undefined ? Infinity : Number(max);

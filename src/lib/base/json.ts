@@ -18,7 +18,7 @@ export function cloneJson<T>(value: T): T {
   return copy as T;
 }
 
-/** Returns about the length of the JSON text. Stops counting at `max`. */
+/** Returns the approximate length of the JSON text. Stops counting at `max`. */
 export function jsonLength(value: unknown, max: number): number {
   if (typeof value === "string") return value.length + 2;
   if (typeof value !== "object" || value === null) return 4;

@@ -32,7 +32,7 @@ const duplicateCloseOnExec = 1030;
 const symbols = { fcntl: { args: ["i32", "i32", "i32"], returns: "i32" } } as const;
 let library: Library<typeof symbols>["symbols"] | undefined;
 
-/** The result is negative when it fails. */
+/** Returns a negative number if the call fails. */
 function duplicate(descriptor: number): number {
   // Loaded here, because other runtimes import this folder, too, and lack the module.
   library ??= (require("bun:ffi") as typeof import("bun:ffi")).dlopen("libc.so.6", symbols).symbols;

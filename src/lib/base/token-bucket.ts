@@ -1,6 +1,6 @@
 export interface Rate {
   readonly perSecond: number;
-  /** `burst` says how many are allowed at once after a pause. */
+  /** `burst` says how many calls of `take` succeed at once after a pause. */
   readonly burst: number;
 }
 

@@ -20,7 +20,7 @@ export interface Clock {
 export type Cancel = () => void;
 
 export interface Random {
-  /** Returns a number that is uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   float(): number;
   bytes(length: number): Uint8Array;
   /** Returns a UUID of version 4 (RFC 9562), in lower case. */

@@ -19,7 +19,7 @@ export interface CacheOptions<K, V> {
   readonly bytesOf: (value: V, key: K) => number;
 }
 
-/** `expiryIntervalMs` is the time that one call of `expireCaches` stands for. */
+/** One call of `expireCaches` stands for this time. */
 export const expiryIntervalMs = 10_000;
 
 /** `entryBytes` is the memory that lru-cache and the header of a key need for each entry. */
@@ -29,7 +29,7 @@ const entryBytes = 100;
 let interval = 1;
 const intervalClock = { now: () => interval };
 
-/** These caches have held an entry. The references are weak, so that a cache needs no closing. */
+/** A cache joins this set with its first entry. The references are weak, so that a cache needs no closing. */
 const caches = new Set<WeakRef<Pick<Cache<{}, {}>, "name" | "bytes" | "expire">>>();
 
 export class Cache<K extends {}, V extends {}> {

@@ -1,7 +1,7 @@
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { cacheBytesByName } from "./cache.ts";
 
-/** Returns the caches of this thread, in Prometheus' text format. */
+/** Returns the metrics of this thread's caches, in Prometheus' text format. */
 export function formatCacheMetrics(): string {
   const registry = new Registry();
   const gauge = registry.gauge("kubun_cache_bytes", "Estimated memory of the entries of a cache");

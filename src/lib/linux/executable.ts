@@ -5,11 +5,11 @@
 import { type Architecture, type SystemCall, systemCallNumberOn } from "./numbers.ts";
 
 export type Operand =
-  /** A number is between 0 and 2^32 - 1. */
+  /** A number must be between 0 and 2^32 - 1. */
   | number
-  /** This argument is the address of this offset in the program's data. */
+  /** The operand is the address of this offset in the program's data. */
   | { readonly addressOf: number }
-  /** This argument is the four bytes at this offset in the program's data. */
+  /** The operand is the value of the four bytes at this offset in the program's data. */
   | { readonly valueAt: number };
 
 /** Operands that are left out are 0. */

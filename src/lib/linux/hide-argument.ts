@@ -1,8 +1,8 @@
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 
 /**
- * The arguments are at field 48 of `/proc/<pid>/stat` (proc_pid_stat(5)), counted from the one behind the name of the
- * program.
+ * Field 48 of `/proc/<pid>/stat` has the address of the arguments (proc_pid_stat(5)). Index 0 is the field after the
+ * name of the program.
  */
 const argumentsField = 48 - 3;
 

@@ -11,8 +11,8 @@ export interface ProcessIdentity {
 }
 
 /**
- * The indexes mean fields 3, 20 and 22 of `/proc/<pid>/stat` (proc_pid_stat(5)), counted from the one behind the name
- * of the program.
+ * The indexes stand for fields 3, 20 and 22 of `/proc/<pid>/stat` (proc_pid_stat(5)). Index 0 is the field after the
+ * name of the program.
  */
 const fields = { state: 0, threads: 17, startTime: 19 };
 let bootId: string | undefined;

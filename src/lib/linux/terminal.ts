@@ -3,12 +3,12 @@ export const terminalSettingsBytes = 36;
 export const TCGETS = 0x5401;
 export const TCSETS = 0x5402;
 
-/** The mask has IGNBRK, BRKINT, PARMRK, ISTRIP, INLCR, IGNCR, ICRNL, IXON */
+/** The mask has IGNBRK, BRKINT, PARMRK, ISTRIP, INLCR, IGNCR, ICRNL and IXON. */
 const inputProcessing = 0o2753;
 const OPOST = 1;
 const CSIZE_PARENB = 0o460;
 const CS8 = 0o60;
-/** The mask has ECHO, ECHONL, ICANON, ISIG, IEXTEN */
+/** The mask has ECHO, ECHONL, ICANON, ISIG and IEXTEN. */
 const lineEditing = 0o100113;
 const controlCharacters = 17;
 const VTIME = 5;

@@ -48,7 +48,7 @@ export class MessageWriter {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** `buffer` is the backing buffer, for a send that takes a length. */
+  /** Returns the backing buffer, for a send that takes a length. */
   get buffer(): Uint8Array {
     return this.#bytes;
   }

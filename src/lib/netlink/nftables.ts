@@ -54,7 +54,7 @@ const keyTypes = {
   port: { number: 13, bytes: 2 },
 } as const;
 type Part = keyof typeof keyTypes;
-/** `address` is an address of the table's family. */
+/** `address` stands for the IP family of the table. */
 export type KeyType = Exclude<Part, IpFamily> | "address";
 
 export interface Element {
@@ -393,8 +393,8 @@ export class NftSocket implements Disposable {
   }
 
   /**
-   * Returns the packets of each rule with a counter, in the order of the rules. The list is empty when the table does
-   * not exist.
+   * Returns the packet count of each rule with a counter, in the order of the rules. The list is empty when the table
+   * does not exist.
    */
   counters(table: string): { readonly chain: string; readonly packets: number }[] {
     const messages = this.#unlessAbsent(() =>

@@ -226,8 +226,8 @@ export class RouteSocket implements Disposable {
   }
 
   /**
-   * The link gets no IPv6 link-local address, so it sends no router solicitations and detects no duplicate addresses.
-   * Call this before the link is set up.
+   * The link gets no IPv6 link-local address, so it sends no router solicitations and skips duplicate address
+   * detection. Call this before the link is set up.
    */
   disableIpv6Autoconfiguration(index: number): void {
     this.#netlink.change(`configure link ${index}`, RTM.newLink, 0, (writer) => {

@@ -9,8 +9,8 @@ import type { KeyPair } from "./certificate.ts";
 /** The pair itself signs new certificates: the first key that has a certificate. */
 export interface Authority extends KeyPair {
   /**
-   * `published` signs certificates that programs outside of the cluster verify: the first certificate that has a key.
-   * Such programs may trust only the older one of two authorities.
+   * `published` is the first certificate that has a key. It signs what programs outside of the cluster verify. Such
+   * programs may trust only the older one of two authorities.
    */
   readonly published: KeyPair;
   /** `trusted` has all certificates, in PEM. */

@@ -85,7 +85,7 @@ export type AuthorityName = keyof typeof authorityNames;
 export const tokenKeyName = "service-account";
 
 const leafDays = 365;
-/** The remaining time is checked at each start, and while a node runs. */
+/** A certificate is renewed this many days before its end, at a start or while the node runs. */
 export const renewBeforeDays = 60;
 
 export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promise<ClusterPki> {
@@ -282,7 +282,7 @@ class PkiFiles {
     return made;
   }
 
-  /** Returns the text of a file with keys, which has one key at first. */
+  /** Returns the text of a file with keys. A missing file is created with one key. */
   key(name: string): string {
     const existing = this.#read(`${name}.key`);
     if (existing) return existing;

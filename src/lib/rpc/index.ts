@@ -14,7 +14,7 @@ export interface ChannelOptions {
   readonly functions?: object;
 }
 
-/** A `Channel` is one end of a channel. `Remote` is the type of the `functions` of the other end. */
+/** Each of the two ends has a `Channel`. `Remote` is the type of the `functions` of the other end. */
 export class Channel<Remote extends Functions<Remote> = object> {
   readonly #rpc: BirpcReturn<Record<string, AnyFunction>, object, false>;
   #onMessage: (message: unknown) => void = () => {};

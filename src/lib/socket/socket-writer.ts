@@ -13,7 +13,7 @@ export type WritableSocket = Pick<Socket<unknown>, "write" | "end" | "terminate"
 
 /** A source holds the bytes for a socket. It is usually one end of a protocol, written without I/O. */
 export interface OutputSource {
-  /** `output` is the next bytes to write. The array is empty if there are none. */
+  /** `output` has the next bytes to write. The array is empty if there are none. */
   readonly output: Uint8Array;
   /** The socket has taken the first `count` bytes of `output`. */
   sent(count: number): void;

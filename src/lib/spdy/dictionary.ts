@@ -1,6 +1,6 @@
 /** The preset dictionary of SPDY/3 header compression (draft-mbelshe-httpbis-spdy-00, 2.6.10.1). */
 
-/** Each word follows its length, which has four bytes. */
+/** In the dictionary, each word is preceded by its length in four bytes. */
 const words =
   `options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges age
 allow authorization cache-control connection content-base content-encoding content-language content-length

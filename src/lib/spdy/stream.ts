@@ -3,7 +3,6 @@ import type { SendableFrame, SpdyHeaders } from "./frames.ts";
 import { ReceiveQueue } from "./receive-queue.ts";
 import type { SendWindows } from "./send-windows.ts";
 
-/** `StreamConnection` is the connection, as its streams see it. */
 export interface StreamConnection {
   readonly isClosed: boolean;
   readonly windows: SendWindows;
@@ -33,8 +32,8 @@ export class SpdyStream {
   }
 
   /**
-   * The stream has the bytes from the peer. It fails when the stream is reset or the connection closes before the
-   * peer's end.
+   * Returns the bytes from the peer. Reading fails when this stream is reset or the connection closes before the peer's
+   * end.
    */
   get readable(): ReadableStream<Uint8Array> {
     return this.#received.readable;

@@ -15,7 +15,7 @@ export type EntryType =
   | "paxGlobal"
   | "gnuName"
   | "gnuLink"
-  /** This type is a file with holes in GNU's own format. The reader makes a `file` of it. */
+  /** This type marks a file with holes in GNU's own format. The reader makes a `file` of it. */
   | "gnuSparse"
   | "other";
 

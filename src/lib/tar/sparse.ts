@@ -2,7 +2,7 @@
 import { blockBytes, cString, parseNumber } from "./header.ts";
 
 export interface SparseMap {
-  /** `size` is the size of the whole file. */
+  /** `size` includes the holes. */
   readonly size: number;
   /** The content of the entry is these parts of the file, in this order. The rest is zeros. */
   readonly regions: readonly { readonly offset: number; readonly length: number }[];

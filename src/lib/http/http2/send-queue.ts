@@ -12,7 +12,7 @@ export class SendQueue {
     return this.#length;
   }
 
-  /** `chunk` is the first chunk. The queue must not be empty. */
+  /** Returns the first chunk. The queue must not be empty. */
   get chunk(): Uint8Array {
     return this.#chunks[this.#first]!;
   }
