@@ -19,7 +19,7 @@ export interface Owner extends Writer {
   readonly time: string | undefined;
 }
 
-/** The key is `idOf`. */
+/** The key is the result of `idOf`. */
 export type Owners = ReadonlyMap<string, Owner>;
 
 export const noOwners: Owners = new Map();

@@ -82,7 +82,7 @@ export class StructShape {
   }
 }
 
-/** NamedShape covers the shapes of values with named fields. */
+/** A NamedShape is the shape of a value with named fields. */
 export type NamedShape = StructShape | MapShape | UntypedShape;
 
 /** Returns undefined for a field that the struct does not have. */

@@ -31,8 +31,8 @@ export interface ClientOptions {
   readonly baseUrl?: string;
   readonly userAgent: string;
   /**
-   * Sends all writes of one turn of the event loop as one request, see batcher.ts. It works only for an API server in
-   * the same process.
+   * With `batches`, the client sends all writes of one turn of the event loop as one request, see batcher.ts. This
+   * works only for an API server in the same process.
    */
   readonly batches?: AfterTurn;
 }

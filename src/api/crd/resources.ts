@@ -41,7 +41,6 @@ export function resourcesOf(
     .map((version) => resourceOf(definition, version, { stored, isTerminating }));
 }
 
-/** Returns whether the definition is being deleted. */
 export const isBeingDeleted = ({ metadata }: CustomResourceDefinition): boolean =>
   metadata.deletionTimestamp !== undefined;
 

@@ -69,7 +69,7 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly resetFields?: { readonly main?: readonly string[]; readonly status?: readonly string[] };
   /** `validateCreate` is called in addition to `validate` for creates. */
   readonly validateCreate?: (object: T) => FieldError[];
-  /** `validateUpdate` is called in addition to `validate` for updates: which changes are allowed. */
+  /** `validateUpdate` is called in addition to `validate` for updates. It checks which changes are allowed. */
   readonly validateUpdate?: (next: T, old: T) => FieldError[];
   readonly validateStatusUpdate?: (next: T, old: T) => FieldError[];
   /** Checks a name, and returns messages. The default is a DNS-1123 subdomain. */

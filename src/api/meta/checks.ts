@@ -47,7 +47,6 @@ export function validateQualifiedName(value: string, path: string): FieldError[]
   return invalidEach(path, value, checkQualifiedName(value));
 }
 
-/** Requires a DNS label. */
 export function validateRequiredLabel(value: string | undefined, path: string): FieldError[] {
   return value ? validateDns1123Label(value, path) : [required(path)];
 }

@@ -178,7 +178,6 @@ export function checkRange(value: number, min: number, max: number): string[] {
   return value >= min && value <= max ? [] : [`must be between ${min} and ${max}, inclusive`];
 }
 
-/** Checks user and group ids. */
 export function checkUserId(value: number): string[] {
   return checkRange(value, 0, 2 ** 31 - 1);
 }

@@ -18,7 +18,7 @@ export function nodeTestFromSelector({ nodeSelectorTerms = [] }: NodeSelector): 
   return (node) => terms.some((matches) => matches(node));
 }
 
-/** Tests `nodeSelector` and the required node affinity of a pod. Returns undefined if the pod has neither. */
+/** Returns a test for `nodeSelector` and the required node affinity of a pod, or undefined if the pod has neither. */
 export function nodeTestFromPod({ spec }: Pod): NodeTest | undefined {
   const required = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   if (Object.keys(spec?.nodeSelector ?? {}).length === 0 && !required) return undefined;

@@ -174,7 +174,7 @@ function formatDecimal(nanos: bigint, asExponent: boolean): string {
   return `${rest}${decimalSuffixByExponent.get(exponent) ?? ""}`;
 }
 
-/** Tests fast for common quantities that are canonical: up to three digits, and a suffix that cannot change. */
+/** Recognizes common canonical quantities without parsing them: up to three digits, and a suffix that cannot change. */
 export const isCanonicalQuantity = (text: unknown): text is string =>
   typeof text === "string" && /^[1-9]\d{0,2}(?:m|k|M|G|Ki|Mi|Gi)?$/.test(text);
 

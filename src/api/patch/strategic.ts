@@ -16,7 +16,7 @@ export const RETAIN_KEYS = "$retainKeys";
 export const SET_ORDER = "$setElementOrder/";
 export const DELETE_FROM = "$deleteFromPrimitiveList/";
 
-/** Returns the result. The function may change `target`. `type` is the type of `target`, if known. */
+/** Returns the patched object, and may change `target`. `type` is the type of `target`, if known. */
 export function applyStrategicMergePatch(target: JsonObject, patch: JsonObject, type: Type | undefined): JsonObject {
   switch (getKey(patch, PATCH)) {
     case undefined:
@@ -44,9 +44,9 @@ export function applyStrategicMergePatch(target: JsonObject, patch: JsonObject, 
 export interface MergeRule {
   readonly type: Type | undefined;
   readonly mergeKey: string | undefined;
-  /** A list is merged element by element, not as a whole. */
+  /** If `merge` is true, a list is merged element by element. Otherwise it is replaced. */
   readonly merge: boolean;
-  /** An object is replaced as a whole. */
+  /** If `replace` is true, an object is replaced as a whole. */
   readonly replace: boolean;
   readonly retainKeys: boolean;
 }

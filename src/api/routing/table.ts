@@ -46,7 +46,7 @@ export class RouteTable {
     return this.#namesOf(host).some((name) => this.#hosts.has(name));
   }
 
-  /** Returns the host and the wildcards that stand for it, the most special one first. */
+  /** Returns the host and the wildcards that stand for it, the most specific one first. */
   #namesOf(host: string): readonly string[] {
     const names = [host, wildcardOf(host)];
     if (!this.#hasDeepWildcards) return names;

@@ -14,8 +14,8 @@ export interface InformerSet {
     selection?: Pick<InformerOptions<T>, "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly">,
   ): Informer<T>;
   /**
-   * Removes the informers of a kind that is served no longer. They stop when the server ends their watches, so no
-   * change is missed. Resolves then.
+   * Removes the informers of a kind that is no longer served. They stop when the server ends their watches, so that no
+   * change is missed. The promise resolves when they have stopped.
    */
   retire(resource: ResourceReference<KubeObject>): Promise<void>;
   /** Resolves when all informers of the set have their first list. */

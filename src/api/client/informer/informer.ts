@@ -30,8 +30,8 @@ export interface RunningInformer<T extends KubeObject> extends Informer<T> {
   /** Ends watch and timers for good. The copy can still be read; subscribers get no more changes. */
   stop(): void;
   /**
-   * Stops the informer of a kind that is served no longer, when the server ends the watch, so no change is missed.
-   * Resolves then.
+   * Stops the informer of a kind that is no longer served. It waits until the server ends the watch, so that no change
+   * is missed, and resolves then.
    */
   retire(): Promise<void>;
 }

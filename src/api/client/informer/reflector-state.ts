@@ -72,8 +72,8 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput): Ref
 }
 
 /**
- * Returns an exponential back-off with jitter: between half of the step and the full step. `chance` is uniform in [0,
- * 1).
+ * Returns an exponential back-off with jitter, between half of the step and the full step. The value of `chance` is
+ * uniform in [0, 1).
  */
 export function backoffMs(
   failures: number,

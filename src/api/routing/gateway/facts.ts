@@ -43,7 +43,6 @@ export interface GatewayFacts extends GatewayObjects {
 /** `gatewayController` is the `spec.controllerName` of the GatewayClasses that kubun serves. */
 export const gatewayController = "kubun.dev/gateway";
 
-/** Returns whether kubun serves the Gateway. */
 export const isServedGateway = ({ spec }: Gateway, classes: Pick<Objects<GatewayClass>, "get">): boolean =>
   classes.get(spec.gatewayClassName)?.spec.controllerName === gatewayController;
 

@@ -237,7 +237,7 @@ export function hostsOf(listener = "", hostnames: readonly string[]): readonly s
   });
 }
 
-/** Returns whether the wildcard stands for the host, or for the more special wildcard. */
+/** Returns whether the wildcard covers `host`, which may be a more specific wildcard. */
 const isBelow = (host: string, wildcard: string): boolean =>
   wildcard.startsWith("*.") && host.replace(/^\*/, "x").endsWith(wildcard.slice(1)) && host !== wildcard;
 

@@ -62,7 +62,7 @@ function validateRule(rule: RuleWithOperations, path: string): FieldError[] {
   ];
 }
 
-// In `pods`, `pods/status`, `pods/*`, `*` and `*/scale`, a wildcard must not cover a later entry.
+// Entries look like `pods`, `pods/status`, `pods/*`, `*` or `*/scale`. A wildcard must not cover a later entry.
 function validateResources(resources: readonly string[], path: string): FieldError[] {
   const errors = resources.length === 0 ? [required(path)] : [];
   const wholeResources = new Set<string>();

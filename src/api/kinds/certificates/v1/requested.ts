@@ -40,7 +40,7 @@ export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
   };
 }
 
-/** Returns the PEM text of the same field. */
+/** Returns the PEM text in the field `request` of a CertificateSigningRequest, or undefined if it is not base64. */
 export function requestPem(request: string): string | undefined {
   try {
     return latin1(Uint8Array.fromBase64(request));
