@@ -24,7 +24,7 @@ export interface Limits {
   /** `cacheWaitMs` says how long a read waits for the cache to reach a revision before it answers Timeout. */
   readonly cacheWaitMs: number;
   readonly bookmarkIntervalMs: number;
-  /** `unreadableRetryMs` says how often objects are tried again that could not be decrypted. */
+  /** `unreadableRetryMs` says how often objects that could not be decrypted are tried again. */
   readonly unreadableRetryMs: number;
   /** A watch without timeoutSeconds lasts between this time and twice this time, uniformly distributed. */
   readonly watchTimeoutMinMs: number;

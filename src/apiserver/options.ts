@@ -109,10 +109,13 @@ export interface ApiServerOptions {
    * between the parts.
    */
   readonly workerThread?: TaskRunner;
-  /** `largeBytesMin` is the size from which on objects are large. Tests lower it. */
+  /** Objects of at least this size count as large. Tests lower it. */
   readonly largeBytesMin?: number;
   /** Tests shrink these; production takes the defaults of `limits.ts`. */
   readonly limits?: Partial<Limits>;
-  /** The transport connects to webhooks, extension servers, pods and Services. Tests of attacks reach nothing. */
+  /**
+   * The transport connects to webhooks, extension servers, pods and Services. Tests of attacks pass one that reaches
+   * nothing.
+   */
   readonly transport?: Transport;
 }

@@ -99,7 +99,7 @@ export function checkSegments({ resource, subresource, name, namespace }: Resour
 
 function decodeParts(path: string): string[] | undefined {
   const split = path.split("/");
-  // This is fast because most paths have no empty parts except the first.
+  // Most paths have no empty part except the first, and so need no filter.
   const parts = split.indexOf("", 1) < 0 ? split.slice(1) : split.filter((part) => part !== "");
   if (!path.includes("%")) return parts;
   try {

@@ -29,7 +29,7 @@ export interface PluginContextOptions {
 
 const namespaces = { group: "", resource: "namespaces" };
 const serviceAccounts = { group: "", resource: "serviceaccounts" };
-/** `accountTriesMax` says how often, and in which intervals, to look for the `default` account of a new namespace. */
+/** These constants say how often, and at which interval, the `default` account of a new namespace is looked for. */
 const accountTriesMax = 20;
 const accountIntervalMs = 100;
 

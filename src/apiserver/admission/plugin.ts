@@ -17,7 +17,7 @@ import type { Reinvocation } from "./reinvocation.ts";
 export interface AdmissionPlugin {
   /** `name` is upstream's name, where upstream has the plugin. */
   readonly name: string;
-  /** The plugin is off, unless the flag `--enable-admission-plugins` names it. */
+  /** An optional plugin is off, unless the flag `--enable-admission-plugins` names it. */
   readonly isOptional?: true;
   /** No flag can disable it. Upstream has such checks outside of admission. */
   readonly isRequired?: true;
@@ -157,7 +157,7 @@ export interface ManifestFile {
 
 export interface AdmissionSettings {
   /**
-   * `enable` holds the names of plugins, as in the flags `--enable-admission-plugins` and
+   * `enable` and `disable` hold the names of plugins, as in the flags `--enable-admission-plugins` and
    * `--disable-admission-plugins`.
    */
   readonly enable: readonly string[];

@@ -58,7 +58,7 @@ function parseNames(text = "[]"): readonly string[] {
 
 const settleMs = 50;
 const retryMs = 5_000;
-/** `frontProxy` is compared with what was written at this interval. */
+/** At this interval, `frontProxy` is compared with what was written. */
 const checkMs = 10_000;
 
 /** Writes missing entries now, and after each change of the ConfigMap or of `frontProxy`. The returned function stops it. */

@@ -16,7 +16,6 @@ const managedLabel = "kube-aggregator.kubernetes.io/automanaged";
 
 export interface RegistrationPlan {
   readonly create: readonly APIService[];
-  /** `remove` holds the names of the registrations to remove. */
   readonly remove: readonly string[];
 }
 

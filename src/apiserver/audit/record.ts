@@ -71,7 +71,7 @@ export class AuditRecord {
     if (this.has("RequestResponse")) this.responseBody = body;
   }
 
-  /** Marks a response that goes on after its start. Call the returned function at their end. */
+  /** Marks a response that goes on after its start. Call the returned function at its end. */
   beginStream(): () => void {
     const stream: Stream = { hasEnded: false, onEnd: undefined };
     this.#stream = stream;

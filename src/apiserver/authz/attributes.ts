@@ -16,7 +16,7 @@ export interface ResourceAttributes {
   readonly name: string;
   /** The version of the API is empty if it is not known. */
   readonly version?: string;
-  /** `fieldSelector` holds the selectors of a list or watch, as they came. Only webhooks get them. */
+  /** `fieldSelector` and `labelSelector` are those of a list or watch, as they came. Only webhooks get them. */
   readonly fieldSelector?: string;
   readonly labelSelector?: string;
   /**

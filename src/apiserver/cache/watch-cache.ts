@@ -26,7 +26,7 @@ interface Waiter {
 /** While the cache is filled, each request to the store asks for this many keys. */
 const fillPageKeys = 5_000;
 const refillDelayMs = 200;
-/** At most this many objects of a resource are tried before it is listed again. */
+/** At most this many unreadable objects of a resource are tried, to learn whether listing it again would help. */
 const retriedKeysMax = 20;
 
 export class WatchCache {

@@ -29,7 +29,7 @@ export interface EncryptionStatus {
     readonly name: string;
     readonly created: number;
     readonly isWriteKey: boolean;
-    /** `missingOn` holds servers that do not have it yet. */
+    /** `missingOn` holds the servers that do not have the key yet. */
     readonly missingOn: readonly string[];
   }[];
   /** `differing` holds servers that do not store new values as this one does. */

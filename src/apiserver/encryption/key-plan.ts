@@ -24,11 +24,11 @@ export interface ServerSteps {
   readonly offer: readonly { readonly key: string; readonly server: string; readonly to: string }[];
   /** This server deletes these keys. */
   readonly drop: readonly string[];
-  /** `isRecordOld` says whether the record of this server is not what it has. */
+  /** `isRecordOld` says whether the stored record of this server differs from its present keys and settings. */
   readonly isRecordOld: boolean;
 }
 
-/** Returns what every server does. */
+/** Plans the steps that each server takes for itself, whether or not it leads. */
 export function planServer({ records, servers, own }: ServerView): ServerSteps {
   const { ring, handovers } = records;
   const names = ring?.keys.map(({ name }) => name) ?? [];
@@ -84,7 +84,7 @@ export interface LeaderView extends ServerView {
   readonly keepMs: number;
 }
 
-/** Returns what only the leader does: one step at a time. */
+/** Plans the next of the steps that only the leader takes. */
 export function planLeader(view: LeaderView): LeaderStep {
   const { records, servers, own, nowMs, writeConfiguration, keepMs } = view;
   const { ring } = records;
@@ -130,7 +130,10 @@ function doneHandovers({ records, servers }: ServerView): readonly string[] {
   return [...records.handovers.keys()].filter((id) => !awaited.has(id));
 }
 
-/** Returns the ring with keys that were lost. They only decrypt, and all values are looked at again. */
+/**
+ * Returns the ring with the imported keys `names`, which were lost. They only decrypt, and all values are looked at
+ * again.
+ */
 export function withImported(
   ring: RingRecord | undefined,
   names: readonly string[],

@@ -20,7 +20,7 @@ export interface RingRecord {
   /** The key encrypts new values. It is absent until all servers have a key. */
   readonly writeKey?: string;
   /**
-   * `settled` is the last time that every value was found to follow the write configuration which the settings demand.
+   * `settled` describes the last check which found that every value follows the write configuration of the settings.
    */
   readonly settled?: Settled;
   /** `retired` holds keys that no value needs any more. The servers delete them. */
@@ -65,7 +65,7 @@ export interface EncryptionRecords {
   /** The next change needs this revision of `ring`. It is 0 if there is no ring. */
   readonly ringRevision: number;
   readonly servers: ReadonlyMap<string, ServerRecord>;
-  /** The key is `handoverId`. */
+  /** The key is the result of `handoverId`. */
   readonly handovers: ReadonlyMap<string, HandoverRecord>;
 }
 

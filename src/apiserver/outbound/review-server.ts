@@ -11,7 +11,7 @@ export type SendReview = (server: ReviewServer, review: object, timeouts: Review
 export interface ReviewTimeouts {
   /** The timeout applies to all attempts together. */
   readonly timeoutMs: number;
-  /** The pause lies between the first two attempts. The default is 500. */
+  /** The first pause comes between the first two attempts. The default is 500. */
   readonly firstPauseMs?: number;
 }
 

@@ -31,7 +31,6 @@ export interface UpdateStrategy {
   warnings?(definition: ResourceDefinition, next: KubeObject, old: KubeObject): readonly string[];
 }
 
-/** The strategy serves updates of the object itself. */
 export const mainStrategy: UpdateStrategy = {
   prepare(definition, next, old, context) {
     definition.defaults?.(next);
@@ -89,7 +88,7 @@ export function prepareUpdate(
   checkUpdate(definition, next, old, preparation, preparation.strategy.validate(definition, next, old));
 }
 
-/** As the first half of `prepareUpdate`, sets what the client must not set. */
+/** Does the first half of `prepareUpdate`: sets what the client must not set. */
 export function completeUpdate(
   definition: ResourceDefinition,
   next: KubeObject,

@@ -16,7 +16,7 @@ export interface UsageReaderOptions {
 const freshMs = 5_000;
 /** An older sample says nothing about what is used now. */
 const oldMs = 2 * 60_000;
-/** The window lies between the first two samples of a node. Kubelets give the same sample for a second. */
+/** This time passes between the first two samples of a node. Kubelets give the same sample for a second. */
 const firstWindowMs = 1_200;
 const timeoutMs = 5_000;
 const kubeletsAtATime = 50;

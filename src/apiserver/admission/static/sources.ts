@@ -14,7 +14,7 @@ export interface SourcesOptions<T> {
 
 export interface Sources<T> {
   configure(configuration: PluginConfiguration): Promise<void>;
-  /** Returns those of the folder first. */
+  /** Returns the entries that apply to the request. Those of the folder come before those of the API. */
   of(request: AdmissionRequest): readonly T[];
 }
 

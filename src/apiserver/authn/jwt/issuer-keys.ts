@@ -17,7 +17,7 @@ import { type KeySet, readKeySet } from "./signature.ts";
 const answerWithinMs = 10_000;
 const waitMsMax = 5_000;
 const retryMs = 10_000;
-/** The pause lies between two fetches. Tokens with unknown keys cost an attacker nothing. */
+/** At least this time passes between two fetches, because tokens with unknown keys cost an attacker nothing. */
 const pauseMs = 1_000;
 
 export class IssuerKeys {

@@ -264,6 +264,6 @@ function userRuleProblems(rules: readonly { readonly expression?: string }[], pa
 const expressionProblems = ({ text, problem }: Expression, path: string): readonly FieldError[] =>
   problem === undefined ? [] : [invalidValue(path, text, problem)];
 
-/** Returns the texts that occur earlier in the list. Empty texts do not count. */
+/** Returns an error for each text that repeats an earlier one. Empty texts do not count. */
 export const duplicates = (texts: readonly string[], path: (index: number) => string): readonly FieldError[] =>
   texts.flatMap((text, index) => (text !== "" && texts.indexOf(text) < index ? [duplicate(path(index), text)] : []));

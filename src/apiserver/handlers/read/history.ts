@@ -21,7 +21,7 @@ const pageKeys = 10_000;
 /** These subresources return the parent object. Others have no history. */
 const subresources: ReadonlySet<string> = new Set(["", "status"]);
 
-/** Resolves with undefined for a request that does not read from history. */
+/** Returns undefined for a request that does not read from history. */
 export function historyHandler({
   context,
   info,

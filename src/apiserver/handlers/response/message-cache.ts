@@ -7,7 +7,7 @@ import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { CacheEntry } from "../../cache/entry.ts";
 
 const keptMs = 60_000;
-/** Further messages are not kept. The limit is enough for 25,000 small pods. */
+/** Beyond this size, no more messages are kept. It is enough for 25,000 small pods. */
 const bytesMax = 32 * 1024 * 1024;
 
 export class MessageCache {

@@ -125,10 +125,10 @@ export async function localListResponse(
   return localResponse(formOf(objects, metadata, { ...formatOf(options.context), definition, form, isList: true }));
 }
 
-/** Returns what tables have besides their cells. */
+/** Returns how much of each object the rows of a table carry besides their cells. */
 export const includeObjectOf = (context: RequestContext): IncludeObject => formatOf(context).includeObject;
 
-/** Returns an object that is computed from a stored one, such as a Scale. */
+/** Responds with an object that is computed from a stored one, such as a Scale. */
 export function derivedResponse(context: RequestContext, definition: ResourceDefinition, object: KubeObject): Response {
   const { resourceVersion } = object.metadata;
   return derived(context, [object], { resourceVersion }, { definition, isList: false });

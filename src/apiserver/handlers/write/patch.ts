@@ -25,8 +25,8 @@ const thenDo = <T>(value: T | Promise<T>, next: (value: T) => T): T | Promise<T>
   value instanceof Promise ? value.then(next) : next(value);
 
 /**
- * Reads a patch of a status. The result shares with the argument all parts that the patch does not name; they do not
- * change any more.
+ * Reads a patch of a status. The patched object shares with the present one all parts that the patch does not name.
+ * These parts must not change any more.
  */
 export async function readStatusPatch(
   context: RequestContext,

@@ -35,7 +35,7 @@ export interface Claim {
    * `replaces` is the revision of the present value, which the claim replaces. If it is absent, the claim must be free.
    */
   readonly replaces?: number;
-  /** Returns the error if the claim is taken. If it is absent, another value may be chosen. */
+  /** Returns the error for a claim that is taken. Without this function, another value may be chosen. */
   readonly taken?: () => ApiError;
 }
 
