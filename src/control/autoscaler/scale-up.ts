@@ -134,7 +134,7 @@ function without(pods: readonly Pod[], nodes: readonly NewNode[]): readonly Pod[
   return pods.filter((each) => !placed.has(each));
 }
 
-/** Pods of a higher priority come first. Among equals, large pods first leave the smallest gaps. */
+/** Pods of a higher priority come first. Among equals, large pods come first, which leaves the smallest gaps. */
 function largestFirst(pods: readonly Pod[]): readonly Pod[] {
   const ranked = pods.map((pod) => {
     const requests = aggregateRequests(pod.spec!);

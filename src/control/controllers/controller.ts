@@ -17,7 +17,7 @@ import type { HostCertificateIssuer } from "./ingress/host-certificates.ts";
 import type { ReservedPorts } from "./load-balancer/facts.ts";
 import type { ServedKinds } from "./shared/served-kinds.ts";
 
-/** A PolicyRule is that of RBAC. The role of the controller is made from these. */
+/** A PolicyRule is a rule of RBAC. The role of the controller is made from such rules. */
 export interface PolicyRule {
   readonly apiGroups: readonly string[];
   readonly resources: readonly string[];
@@ -74,7 +74,7 @@ export interface ControllerParts {
 /** A KindController is a controller of one kind. Each change of an object of that kind wakes its key. */
 export interface KindController<T extends KubeObject> extends ControllerIdentity {
   readonly for: ResourceReference<T>;
-  /** Says which objects wake the controller; all unless given. */
+  /** Says which objects wake the controller. Without a filter, all do. */
   readonly filter?: (object: T) => boolean;
   setUp(context: ControllerContext, objects: Informer<T>): KindControllerParts<T>;
 }

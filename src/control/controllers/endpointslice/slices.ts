@@ -19,7 +19,7 @@ export interface SlicePlan {
 export interface Group {
   readonly addressType: EndpointSlice["addressType"];
   readonly ports: readonly EndpointPort[];
-  /** The key is `endpointId`. */
+  /** The key is the result of `endpointId`. */
   readonly endpoints: Map<string, Endpoint>;
 }
 

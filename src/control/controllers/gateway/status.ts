@@ -95,7 +95,7 @@ export function statusOfRoute(planned: GatewayPlan["routes"][number], now: strin
 
 const isOwn = ({ controllerName }: RouteParentStatus): boolean => controllerName === gatewayController;
 
-/** Returns what is wrong by the next status and was not before. */
+/** Returns the problems that the status of `next` has and that of `before` did not have. */
 export function newProblems<T extends Gateway | GatewayRoute>(before: T, next: T): readonly Problem[] {
   const known = problemsOf(before);
   return [...problemsOf(next)].flatMap(([key, problem]) => (known.has(key) ? [] : [problem]));

@@ -111,7 +111,7 @@ class Certificates {
     return { requeueAfterMs: Math.min(isWaiting ? soonMs : periodMs, ...waitsMs) };
   }
 
-  /** `needed` holds the certificates that `issuer` has to sign. */
+  /** In the result, `needed` holds the certificates that `issuer` has to sign. */
   #plan(issuer: Issuer, acme: AcmeSettings | undefined) {
     const { world, options } = this.#context;
     const { ingresses, gateways } = this.#routing.source.plan(options.ingress!);

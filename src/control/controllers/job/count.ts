@@ -16,12 +16,12 @@ import { earlierFailuresOf, hasFailed, hasSucceeded, indexOf, isIndexed, isTrack
 const uncountedMax = 500;
 
 export interface Count {
-  /** The count includes the pods that are only listed so far. */
+  /** `succeeded` and `failed` include the pods that are only listed so far. */
   readonly succeeded: number;
   readonly failed: number;
   readonly completedIndexes: ReadonlySet<number>;
   readonly failedIndexes: ReadonlySet<number>;
-  /** `status` holds the same as fields of the Job's status. */
+  /** `status` has the counts as the Job's status stores them: listed pods are in `uncountedTerminatedPods` instead. */
   readonly status: {
     readonly succeeded?: number;
     readonly failed?: number;

@@ -153,7 +153,7 @@ describe("status", () => {
     const asClusterIp = (of: Service) => ({ ...of, spec: { ...of.spec, type: "ClusterIP" } }) as Service;
     const classed = balancer("a", [80], { loadBalancerClass: "example.com/other" });
     const table: [Service, string, string][] = [
-      // The cases are with and without load balancing by this cluster.
+      // Each row has a Service, and its result with and without load balancing by this cluster.
       [mine, "balance", "none"],
       [served, "balance", "release"],
       [deleted(served), "release", "release"],

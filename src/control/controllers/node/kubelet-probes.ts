@@ -33,7 +33,7 @@ export class KubeletProbes implements KeyMemory {
     this.#probeNodes = probeNodes;
   }
 
-  /** `observe` is called with each measurement. Probes the node from when its Lease is late until it is renewed. */
+  /** `observe` is called with each measurement. It probes the node from when its Lease is late until it is renewed. */
   observe(node: Node, silence: Silence): SilentNode {
     const name = node.metadata.name!;
     const isLate = silence.silentForMs >= lateMs(silence.graceMs);

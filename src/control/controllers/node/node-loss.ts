@@ -15,7 +15,7 @@ import type { ProbeAnswer } from "../controller.ts";
 import type { Silence } from "./heartbeats.ts";
 import { readinessTaint } from "./taints.ts";
 
-/** After this silence, a node is given up although its kernel answers. The longer one is upstream's 40 s and 300 s. */
+/** After this silence, a node is given up although its kernel answers. The longer one is upstream's 40 s plus 300 s. */
 const silenceMsMax = { refused: 60_000, accepted: 340_000 } as const;
 /** The kubelet itself reports that the node is not ready, for example while its runtime starts. */
 const notReadyGraceMs = 60_000;

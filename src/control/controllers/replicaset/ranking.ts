@@ -55,8 +55,8 @@ function compare(a: RankedPod, b: RankedPod): number {
 }
 
 /**
- * Returns ages on a logarithmic scale (KEP-2185): pods of about the same age are equal, and their random uid decides. A
- * missing time counts as now.
+ * Returns the age on a logarithmic scale (KEP-2185): pods of about the same age are equal, and their random uid
+ * decides. A missing time counts as now.
  */
 function ageBucket(sinceMs: number | undefined, nowMs: number): number {
   const ageMs = sinceMs === undefined ? 0 : nowMs - sinceMs;

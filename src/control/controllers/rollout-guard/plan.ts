@@ -7,7 +7,10 @@ import { isCanaryAvailable, type Trial } from "../deployment/trial.ts";
 export interface TrialFacts {
   readonly deployment: Deployment;
   readonly trial: Trial;
-  /** `inStep` holds the responses of the Deployment's Services since this step began, and in the last minutes. */
+  /**
+   * `inStep` counts the responses of the Deployment's Services since this step began, and `recent` those of the last
+   * minutes.
+   */
   readonly inStep: TrafficCounts;
   readonly recent: TrafficCounts;
   /**

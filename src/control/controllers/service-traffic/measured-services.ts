@@ -14,7 +14,7 @@ export function measuredService({ object }: MetricSpec): string | undefined {
   return isRate ? object.describedObject.name : undefined;
 }
 
-/** Returns the `namespace/name` of these Services. */
+/** Returns the `namespace/name` of the Services whose rate of requests the autoscaler follows. */
 export const measuredServices = ({ metadata, spec }: HorizontalPodAutoscaler): readonly string[] =>
   (spec?.metrics ?? []).flatMap((each) => measuredService(each) ?? []).map((name) => `${metadata.namespace}/${name}`);
 

@@ -37,7 +37,7 @@ export interface PodControl {
   delete(owner: KubeObject, pods: readonly Pod[]): Promise<PodFailure | undefined>;
   /** The pod was deleted here, and the informer does not show it yet. */
   isGoing(pod: Pod): boolean;
-  /** Returns whether this is so for any pod of the owner. */
+  /** Returns whether `isGoing` holds for any pod of the owner. */
   isAnyGoing(owner: KubeObject): boolean;
 }
 

@@ -97,7 +97,9 @@ async function migrate(client: Client, kind: DiscoveredResource): Promise<void> 
   await client.update(definitions, { ...definition, status }, { subresource: "status" });
 }
 
-/** Sends a patch without changes. An object that has changed since the list was written by that change. */
+/**
+ * Sends a patch without changes. A conflict does not matter: the change that caused it has written the object again.
+ */
 function rewrite(client: Client, kind: DiscoveredResource, { metadata }: KubeObject): Promise<unknown> {
   const { name = "", namespace, resourceVersion } = metadata;
   return unlessChanged(client.patch(kind, { name, namespace }, { metadata: { resourceVersion } }, { type: "merge" }));

@@ -30,7 +30,7 @@ export interface SchedulerContext {
   readonly onEvents: (events: readonly ClusterEvent[]) => void;
 }
 
-/** The counts run since the start. */
+/** The counts are totals since the start of the scheduler. */
 export interface SchedulerCounts {
   bound: number;
   unschedulable: number;

@@ -22,7 +22,7 @@ export function preemptionFailed(why: string): string {
   return `preemption: ${why}`;
 }
 
-/** `notes` say what plugins have tried for the pod since. */
+/** `notes` say what plugins have tried for the pod since it was refused. */
 export function withNotes(message: string, notes: readonly string[]): string {
   return notes.length > 0 ? `${message} ${notes.join(", ")}` : message;
 }

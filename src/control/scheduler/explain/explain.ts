@@ -39,7 +39,7 @@ export interface PlannedPod {
   readonly message?: string;
   /** `reason` is the message without the notes about preemption and claims. */
   readonly reason?: string;
-  /** `preempts` holds the `namespace/name` of the pods that would be preempted, and their node. */
+  /** `preempts` holds the `namespace/name` of the pods that would be preempted, and `preemptsOn` names their node. */
   readonly preempts?: readonly string[];
   readonly preemptsOn?: string;
 }

@@ -2,7 +2,7 @@ import type { PodSpec } from "#api/types/core.v1.ts";
 
 /**
  * Returns the nodes that required node affinity names, as the DaemonSet controller writes it for its pods. Returns
- * undefined if it names none, or empty if its terms contradict each other.
+ * undefined if it names none, and an empty set if its terms contradict each other.
  */
 export function namedNodes(spec: PodSpec | undefined): ReadonlySet<string> | undefined {
   const terms = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;

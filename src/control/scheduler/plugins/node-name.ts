@@ -1,6 +1,5 @@
 import type { Plugin } from "./plugin.ts";
 
-/** This plugin checks `spec.nodeName`. */
 export const nodeName: Plugin = {
   name: "NodeName",
   events: ["nodeAdded"],

@@ -61,7 +61,7 @@ interface Attachment {
 
 type Attachments = ReadonlyMap<string, Attachment>;
 
-/** Returns the attachments by volume. A volume that is not provisioned yet counts as another one. */
+/** Returns the attachments by volume. Each volume that is not provisioned yet counts as one more. */
 function attachments({ claims }: PodInfo, storage: StorageLister): Attachments {
   const found = new Map<string, Attachment>();
   for (const key of claims) {

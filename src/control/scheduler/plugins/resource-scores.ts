@@ -56,8 +56,8 @@ export function onShape(shape: readonly ShapePoint[], utilization: number): numb
 }
 
 /**
- * Returns whether the pod brings the use of resources closer together or further apart: 75 if it changes nothing, up to
- * 100 and down to 50.
+ * Returns 75 if the pod leaves the balance of the node's resources as it is, up to 100 if it evens out their use, and
+ * down to 50 if it makes their use less even.
  */
 export function balanceScore(
   resources: readonly WeightedResource[],

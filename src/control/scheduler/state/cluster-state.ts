@@ -225,7 +225,6 @@ export class ClusterState {
     return this.#nominations.size > 0;
   }
 
-  /** Returns the nodes that pods are nominated for. */
   get nominatedNodes(): Iterable<NodeInfo> {
     return this.#nominatedOn.keys();
   }

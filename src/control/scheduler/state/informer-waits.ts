@@ -43,6 +43,6 @@ export class InformerWaits {
 interface WaitOptions {
   readonly check: () => boolean;
   readonly timeoutMs: number;
-  /** `timeout` is the message of the error after the time. */
+  /** `timeout` is the message of the error when `timeoutMs` has passed. */
   readonly timeout: string;
 }

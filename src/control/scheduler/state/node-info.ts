@@ -50,7 +50,6 @@ export class NodeInfo {
   get imageSizes(): ReadonlyMap<string, number> {
     return this.#imageSizes;
   }
-  /** Returns the names of the extended resources that the node offers. */
   get extendedResources(): readonly string[] {
     return [...this.#allocatable].flatMap(([name, amount]) => (isExtended(name) && amount > 0 ? [name] : []));
   }

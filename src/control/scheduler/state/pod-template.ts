@@ -31,7 +31,6 @@ export interface PodTemplate extends PodRequests {
   readonly terms: PodTerms;
   /** `images` holds the image of each container, named as in the status of nodes. */
   readonly images: readonly string[];
-  /** `extendedResources` holds the names of the extended resources that the pod requests. */
   readonly extendedResources: readonly string[];
   /** The key is equal for templates with the same requests and priority. */
   readonly roomKey: string;

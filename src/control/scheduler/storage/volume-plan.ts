@@ -35,8 +35,8 @@ const conflicts = {
 const noProvisioner = "kubernetes.io/no-provisioner";
 
 /**
- * Prepares the search for many nodes. A string says why a node does not fit. Undefined means that all claims have
- * volumes that every node can reach.
+ * Prepares the search for many nodes. The returned function gives a plan, or the reasons why the node does not fit.
+ * Returns undefined if all claims have volumes that every node can reach.
  */
 export function volumePlanner(
   claims: readonly PersistentVolumeClaim[],

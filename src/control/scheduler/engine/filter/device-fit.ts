@@ -17,8 +17,8 @@ import { noNode, passes, type FilterStatuses } from "./filter-statuses.ts";
 export const namesClaim = -2;
 
 /**
- * The key is equal for all pods that can share a table. Returns undefined if a claim has its devices already, because
- * their place is its own.
+ * Returns a key that is equal for all pods that can share a table. Returns undefined if the pod has no claims, or if a
+ * claim has its devices already: their place is special to that claim.
  */
 export function deviceFitKey({ pod }: PodInfo, { devices }: Snapshot): string | undefined {
   const claims: readonly ResourceClaim[] = claimsOf(pod, devices);

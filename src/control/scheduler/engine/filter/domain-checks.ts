@@ -40,7 +40,7 @@ export interface DomainCheck {
 }
 
 export interface SpreadLimit {
-  /** `skewMax` says how many pods more than the emptiest domain another may have before the pod comes. */
+  /** Before the pod comes, a domain may have at most this many more pods than the emptiest one. */
   readonly skewMax: number;
   readonly minDomains: number;
 }

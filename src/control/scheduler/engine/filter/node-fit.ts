@@ -54,7 +54,7 @@ export class NodeFit extends SlotTable {
     return this.#taintedCount > 0;
   }
 
-  /** Returns the status of one node, past the table. */
+  /** Asks the filters for the status of one node, without a look at the table. */
   statusOf(info: NodeInfo): number {
     for (const { plugin, filter } of this.#filters) {
       const status = filter(info);

@@ -74,7 +74,7 @@ export class DomainScores {
     return terms;
   }
 
-  /** Does the same for PodTopologySpread, where lower is better. */
+  /** Does for PodTopologySpread what `affinity` does for InterPodAffinity. Here a lower raw score is better. */
   spread(template: PodTemplate, feasible: FeasibleNodes, raw: Float64Array): boolean {
     const { constraints, needsAllKeys } = this.#rules.constraintsOf(template, "ScheduleAnyway");
     if (constraints.length === 0) return false;
@@ -137,7 +137,7 @@ function addSpread(
   }
 }
 
-/** Serves constraints on the hostname, where each node is a domain of its own. */
+/** Adds the raw scores of a constraint on the hostname, where each node is a domain of its own. */
 function addSpreadByNode(
   raw: Float64Array,
   { slots, count }: FeasibleNodes,

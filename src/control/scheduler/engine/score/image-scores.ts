@@ -6,7 +6,6 @@ import type { Slots } from "../index/slots.ts";
 export class ImageScores {
   /** The index is the slot. */
   scores = new Int32Array(0);
-  /** `hasScores` says whether any score is above 0. */
   hasScores = false;
   readonly #images: readonly string[];
   readonly #cluster: ClusterState;

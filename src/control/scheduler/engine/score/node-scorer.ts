@@ -241,8 +241,8 @@ export class NodeScorer {
 }
 
 /**
- * Returns the lowest and the highest value, leaving out those that equal `except`. (With a default for `except` the
- * loop takes five times as long.).
+ * Returns the lowest and the highest value, leaving out those that equal `except`. With a default for `except`, the
+ * loop takes five times as long.
  */
 function boundsOf(values: Float64Array, count: number, except: number): Bounds {
   let least = Number.POSITIVE_INFINITY;
