@@ -3,7 +3,7 @@
 export interface Bar {
   readonly label: string;
   readonly value: number;
-  /** `floor` is the value for comparison. */
+  /** `floor` is the value below which upstream's CI fails. It is drawn as a thin bar. */
   readonly floor?: number;
 }
 

@@ -54,8 +54,8 @@ export interface MillionFigures {
   /** `events` is the number of Event objects at the end. */
   readonly events: number;
   /**
-   * `revisions` counts the revisions of the store, and how many of them can still be read at the end. A revision has
-   * one or several writes.
+   * `revisions` counts the revisions of the store, and `revisionsRetained` those that can still be read at the end. A
+   * revision has one or several writes.
    */
   readonly revisions: number;
   readonly revisionsRetained: number;

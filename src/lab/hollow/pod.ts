@@ -17,7 +17,7 @@ export interface PodLife {
   readonly runMs?: number;
   /** The default is 0. */
   readonly exitCode?: number;
-  /** The back-off before a restart. The default is the kubelet's: 10 s, and twice as long each time. */
+  /** `restartMs` is the back-off before a restart. The default is the kubelet's: 10 s, and twice as long each time. */
   readonly restartMs?: number;
   /** The time runs from the deletion mark until the pod is gone. */
   readonly stopMs: number;

@@ -384,7 +384,7 @@ interface ConsensusObserver {
   readonly onEntriesLost: (member: MemberId) => void;
 }
 
-/** `WatchedConsensus` is the production consensus, observed. */
+/** `WatchedConsensus` is the production consensus, which also reports to an observer. */
 class WatchedConsensus extends LocalConsensus {
   readonly #observer: ConsensusObserver;
   #lastIndex = 0;

@@ -166,7 +166,7 @@ function Common({ object }: ViewProps) {
   );
 }
 
-/** Returns whether `True` is good depends on the type, so conditions have no colour. */
+/** Conditions have no colour, because it depends on the type whether `True` is good. */
 function Conditions({ conditions }: { readonly conditions: readonly ConditionLike[] }) {
   return (
     <Card title={t.conditions}>

@@ -17,7 +17,7 @@ export interface Action {
   readonly run: () => Promise<string | void> | void;
 }
 
-/** A View says what the page of an object shows besides that which all kinds have. */
+/** A View says what the page of an object shows besides the parts that all kinds have. */
 export interface View<T extends KubeObject> {
   /** `Status` is shown beside the name. */
   readonly Status?: ComponentType<ViewProps<T>>;

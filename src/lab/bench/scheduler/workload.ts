@@ -33,7 +33,7 @@ export interface Group {
   readonly volume?: (index: number) => PersistentVolumeSpec;
   /** Each pod has a ResourceClaim from a template. */
   readonly claimsDevice?: true;
-  /** The group has `initPods` divided by this number. The default is 1. */
+  /** The number of pods in the group is `initPods` divided by `share`. The default is 1. */
   readonly share?: number;
   /** The pods cannot be bound, or the benchmark does not wait for them. */
   readonly staysPending?: boolean;

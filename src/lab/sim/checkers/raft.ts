@@ -64,7 +64,7 @@ export class RaftChecker {
     demand(this.#forgetful.has(member), () => `m${member} is said to have lost entries, and its disk has kept all`);
   }
 
-  /** Reports the state that a process found on its disk. */
+  /** Checks that the state which a process found on its disk keeps the promises of its member. */
   finds(member: MemberId, { term, lastIndex }: { readonly term: number; readonly lastIndex: number }): void {
     const promised = this.#promises.get(member);
     if (promised === undefined) return;
