@@ -26,6 +26,6 @@ export {
 } from "./authn/configuration.ts";
 export { workerGroup, workerOf } from "./authn/worker-group.ts";
 export type { JwtIssuer } from "./authn/jwt/issuer.ts";
-export { allAlgorithms as jwtAlgorithms } from "./authn/jwt/signature.ts";
+export { allAlgorithms as jwtAlgorithms } from "./authn/jwt/algorithms.ts";
 export { type AuthorizationConfiguration, authorizationConfiguration } from "./authz/configuration.ts";
 export { kubeletKeysClaim } from "./registry/keys.ts";

@@ -1,7 +1,6 @@
 /** Waits until this replica has everything that the cluster had committed when the server started. */
 import { catchUpWithAuthorities } from "#cluster/certificates/index.ts";
 import { cidrsOf, type Logger, sleep } from "#lib/base/index.ts";
-import { releasePorts } from "#node/proxy/io.ts";
 import { type Storage, StorageError } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../common/node.ts";
 import { defineComponent, finished } from "../components/component.ts";
@@ -21,7 +20,7 @@ export const quorum = defineComponent({
   async start({ world, config, print, identity, certificates, store: { storage }, addresses }, { signal }) {
     for (let waitedMs = 0; !(await isReadable(storage)); waitedMs += pollMs) {
       if (waitedMs === 0) print("waiting", "for the other servers");
-      if (waitedMs === suspicionMs) releaseClusterPorts(config, world.log);
+      if (waitedMs === suspicionMs) await releaseClusterPorts(config, world.log);
       if (waitedMs % suspicionMs === 0 && waitedMs > 0) {
         await catchUpWithAuthorities(renewingServer(storage, certificates, { world, config, identity, addresses }));
       }
@@ -43,8 +42,10 @@ async function isReadable(storage: Storage): Promise<boolean> {
   }
 }
 
-function releaseClusterPorts(config: NodeConfig, log: Logger): void {
+async function releaseClusterPorts(config: NodeConfig, log: Logger): Promise<void> {
   if (config.disabled.has("proxy")) return;
+  // This process has no other use for the code of the Service proxy.
+  const { releasePorts } = await import("#node/proxy/io.ts");
   const ports = clusterPorts(config);
   const count = cidrsOf(config.serviceCidr).reduce((sum, serviceCidr) => sum + releasePorts({ ports, serviceCidr }), 0);
   if (count > 0) log.warn(`removed ${count} Service rules that redirected the traffic between servers`);

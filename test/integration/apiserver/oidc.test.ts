@@ -5,7 +5,7 @@ import { createHmac } from "node:crypto";
 import { exportSPKI, importJWK } from "jose";
 import { type AccessSettings, defaultAccess } from "#apiserver/access-settings.ts";
 import type { JwtIssuer } from "#apiserver/authn/jwt/issuer.ts";
-import { allAlgorithms } from "#apiserver/authn/jwt/signature.ts";
+import { allAlgorithms } from "#apiserver/authn/jwt/algorithms.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type IssuerServer, newKey, seconds, startIssuer } from "./issuer-server.ts";
 

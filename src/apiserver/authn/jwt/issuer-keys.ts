@@ -12,7 +12,7 @@ import { parseAnswer } from "../../outbound/webhook-client.ts";
 import { TokenError } from "../token-authenticator.ts";
 import type { Claims } from "./claims.ts";
 import type { JwtIssuer } from "./issuer.ts";
-import { type KeySet, readKeySet } from "./signature.ts";
+import type { KeySet } from "./signature.ts";
 
 const answerWithinMs = 10_000;
 const waitMsMax = 5_000;
@@ -78,6 +78,8 @@ export class IssuerKeys {
     if (waitMs > 0) await sleep(clock, waitMs);
     this.#cancelRetry();
     try {
+      // Most clusters have no issuer, and then do not load jose.
+      const { readKeySet } = await import("./signature.ts");
       this.#keys = readKeySet(await this.#get(await this.#keysUrl()));
     } catch (error) {
       this.#problem = (error as Error).message;

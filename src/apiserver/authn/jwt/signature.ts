@@ -3,18 +3,6 @@ import { compactVerify, createLocalJWKSet, errors, type JSONWebKeySet, type JWK 
 import { TokenError } from "../token-authenticator.ts";
 import type { Claims } from "./claims.ts";
 
-export const allAlgorithms: readonly string[] = [
-  "RS256",
-  "RS384",
-  "RS512",
-  "ES256",
-  "ES384",
-  "ES512",
-  "PS256",
-  "PS384",
-  "PS512",
-];
-
 export interface KeySet {
   /**
    * Returns the claims of a token with a valid signature, or undefined if none of the keys has made the signature: the
