@@ -25,7 +25,7 @@ export interface Execution {
 }
 
 /** The limits only end tests and jobs that hang, so a slow machine must not reach them. */
-const testMsMax = 300_000;
+const testMsMax = 900_000;
 const jobMsMax = 3_600_000;
 
 export async function execute({ name, work }: Job, options: ExecuteOptions): Promise<Execution> {
