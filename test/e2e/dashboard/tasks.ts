@@ -92,9 +92,14 @@ export const tasks: Readonly<Record<string, (person: Person) => Promise<void>>> 
     await person.page.getByRole("row", { name: /database-0 shop Running 1\/1/ }).waitFor();
   },
   async "search the logs of all pods of a Deployment"(person) {
+    // The page reads only the end of each log, so lines from the start of the pods may be too old by now.
+    const pods = await person.cluster.must(["get", "pods", "-n", "shop", "-l", "app=web", "-o", "name"]);
+    for (const pod of pods.trim().split("\n")) {
+      await person.cluster.must(["exec", "-n", "shop", pod, "--", "sh", "-c", "echo reloaded > /proc/1/fd/1"]);
+    }
     await person.open("Workloads");
     await person.act("web", "Logs");
-    await person.page.getByRole("searchbox").fill("listening");
+    await person.page.getByRole("searchbox").fill("reloaded");
     await person.sees(/^2 lines$/);
   },
   async "open a shell in a container"(person) {
