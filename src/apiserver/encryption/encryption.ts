@@ -175,12 +175,12 @@ export class Encryption {
   async #leadOnce(leaderKey: LeaderKey, isStopped: () => boolean): Promise<number | undefined> {
     const { world, storage } = this.#options;
     const keepMs = Math.max(this.#options.keepKeysMs, keepMsMin);
-    const { writeConfiguration } = this.#transformers;
     const view = await this.#keys.view();
+    const { writeConfiguration } = view.own;
     const step = planLeader({ ...view, nowMs: world.clock.now(), writeConfiguration, keepMs });
     if (step.type === "wait") return step.untilMs;
     if (step.type !== "rewrite") {
-      await this.#keys.take(step, leaderKey);
+      await this.#keys.take(step, view.records, leaderKey);
       return undefined;
     }
     const transformers = (): ResourceTransformers => this.#transformers;
@@ -191,14 +191,9 @@ export class Encryption {
     // Values written before a change of the settings may follow the former write configuration.
     if (outcome === undefined || writeConfiguration !== this.#transformers.writeConfiguration) return undefined;
     if (outcome.rewritten > 0) world.log.info("values were encrypted anew", { count: outcome.rewritten });
-    await this.#keys.refresh();
-    const { ring } = this.#keys.records;
-    if (ring !== undefined) {
-      await this.#keys.change(
-        afterRewrite(ring, { ...outcome, writeConfiguration, nowMs: world.clock.now(), keepMs }),
-        leaderKey,
-      );
-    }
+    // The outcome holds only for the ring with which the scan began. After a rotation or an import, it is repeated.
+    const found = { ...outcome, writeConfiguration, nowMs: world.clock.now(), keepMs };
+    await this.#keys.change(afterRewrite(view.records.ring!, found), view.records, leaderKey);
     return undefined;
   }
 

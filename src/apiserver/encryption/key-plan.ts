@@ -105,6 +105,9 @@ export function planLeader(view: LeaderView): LeaderStep {
     if (!ring.settled?.writeConfiguration) return { type: "wait", untilMs: Number.POSITIVE_INFINITY };
     return { type: "change", ring: { ...ring, settled: { ...ring.settled, writeConfiguration: "" } } };
   }
+  // A key that was imported on another server is on its way. Without it, its values would count as unreadable.
+  const isAwaited = ring.keys.some(({ name }) => !own.keys.includes(name) && isOnOtherServer(view, name));
+  if (isAwaited) return { type: "wait", untilMs: Number.POSITIVE_INFINITY };
   if (ring.settled?.writeConfiguration !== writeConfiguration) return { type: "rewrite" };
   const isOld = ring.keys.length > 1 && ring.writeKey === newest;
   if (!isOld) return { type: "wait", untilMs: Number.POSITIVE_INFINITY };
@@ -116,6 +119,10 @@ export function planLeader(view: LeaderView): LeaderStep {
 function isLost({ records, servers, own }: ServerView, key: string): boolean {
   if (own.keys.includes(key)) return false;
   return servers.every((name) => name === own.name || records.servers.get(name)?.keys.includes(key) === false);
+}
+
+function isOnOtherServer({ records, servers, own }: ServerView, key: string): boolean {
+  return servers.some((name) => name !== own.name && records.servers.get(name)?.keys.includes(key));
 }
 
 /** Returns the handovers of keys that have arrived, and of servers that have left. */
@@ -153,8 +160,9 @@ export function withImported(
 const retiredMax = 100;
 
 /**
- * Plans the step after all values were looked at. Keys that no value needs are retired, once the newest has been in use
- * for `keepMs`: until then, a write may be on its way and the history has values of them.
+ * Plans the step after all values were looked at. Keys that are older than the write key are retired when no value has
+ * needed them for `keepMs`: until then, a write may be on its way and the history has values of them. A newer key is a
+ * rotation that has not taken effect yet.
  */
 export function afterRewrite(
   ring: RingRecord,
@@ -162,20 +170,23 @@ export function afterRewrite(
     readonly writeConfiguration: string;
     readonly nowMs: number;
     readonly keepMs: number;
+    /** `rewritten` counts the values that were written again. Their former versions are in the history now. */
+    readonly rewritten: number;
     readonly unreadable: readonly string[];
     readonly usedKeys: ReadonlySet<string>;
   },
 ): RingRecord {
-  const { writeConfiguration, nowMs, keepMs, unreadable, usedKeys } = found;
+  const { writeConfiguration, nowMs, keepMs, rewritten, unreadable, usedKeys } = found;
   const settled = { writeConfiguration, timeMs: nowMs, unreadable };
   const isFirst = ring.settled?.writeConfiguration !== writeConfiguration;
-  if (isFirst || nowMs - ring.settled!.timeMs < keepMs) return { ...ring, settled };
-  const isNeeded = (name: string): boolean => name === ring.writeKey || usedKeys.has(name);
-  const retired = ring.keys.map(({ name }) => name).filter((name) => !isNeeded(name));
+  if (isFirst || rewritten > 0 || nowMs - ring.settled!.timeMs < keepMs) return { ...ring, settled };
+  const names = ring.keys.map(({ name }) => name);
+  const older = ring.writeKey === undefined ? [] : names.slice(0, names.indexOf(ring.writeKey));
+  const retired = older.filter((name) => !usedKeys.has(name));
   return {
     ...ring,
     settled,
-    keys: ring.keys.filter(({ name }) => isNeeded(name)),
+    keys: ring.keys.filter(({ name }) => !retired.includes(name)),
     retired: [...(ring.retired ?? []), ...retired].slice(-retiredMax),
   };
 }

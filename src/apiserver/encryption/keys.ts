@@ -72,6 +72,10 @@ export class ClusterKeys {
   #exchange: KeyExchange;
   #keys: readonly DataKey[];
   #records: EncryptionRecords = { ring: undefined, ringRevision: 0, servers: new Map(), handovers: new Map() };
+  /** `#records` were read at this revision of the store. */
+  #revision = 0;
+  /** These keys are being imported. The ring may still call them retired, but they stay on the disk. */
+  readonly #imports = new Set<readonly string[]>();
   #state: State = { type: "starting" };
   readonly #request = oneAtATime(() => this.#run());
   #cancelRetry: Cancel | undefined;
@@ -88,10 +92,6 @@ export class ClusterKeys {
     this.#keys = options.file.read().map(named);
   }
 
-  get records(): EncryptionRecords {
-    return this.#records;
-  }
-
   /**
    * Resolves when this server can encrypt, as far as that is possible without other servers. The only server of a cluster
    * makes the first key, so that no Secret is ever written without.
@@ -102,10 +102,10 @@ export class ClusterKeys {
     if (others.length === 0) {
       for (let tries = 0; tries < writeTriesMax; tries++) {
         await this.#reconcile();
-        await this.refresh();
-        const step = planLeader({ ...(await this.#view()), nowMs: this.#now(), writeConfiguration: "", keepMs: 0 });
+        const view = await this.view();
+        const step = planLeader({ ...view, nowMs: this.#now(), writeConfiguration: "", keepMs: 0 });
         if (step.type === "rewrite" || step.type === "wait") break;
-        await this.take(step, undefined);
+        await this.take(step, view.records, undefined);
       }
     }
     this.#follow();
@@ -138,12 +138,16 @@ export class ClusterKeys {
 
   async view(): Promise<ServerView> {
     await this.refresh();
-    return this.#view();
+    return this.#view(await this.#options.servers());
   }
 
   /** Reads the records, and gives the ring the keys that this server has. */
   async refresh(): Promise<void> {
-    const { kvs } = await this.#options.storage.range({ key: encryptionPrefix, rangeEnd: "/kubun/encryption0" });
+    const { storage } = this.#options;
+    const { kvs, revision } = await storage.range({ key: encryptionPrefix, rangeEnd: "/kubun/encryption0" });
+    // An answer that was overtaken would bring a former write key back.
+    if (revision < this.#revision) return;
+    this.#revision = revision;
     this.#records = decodeRecords(kvs);
     this.#updateRing();
   }
@@ -153,9 +157,12 @@ export class ClusterKeys {
     const { name } = this.#make();
     for (let tries = 0; tries < writeTriesMax; tries++) {
       await this.refresh();
-      const { ring } = this.#records;
-      const keys = [...(ring?.keys ?? []), { name, createdMs: this.#now() }];
-      if (await this.change({ ...(ring ?? { format: formats.keyRing.writes }), keys }, undefined)) return name;
+      const records = this.#records;
+      const ring = records.ring ?? { format: formats.keyRing.writes, keys: [] };
+      // A leader that needs a new key takes one that lies unused on its disk.
+      if (ring.keys.some((key) => key.name === name)) return name;
+      const keys = [...ring.keys, { name, createdMs: this.#now() }];
+      if (await this.change({ ...ring, keys }, records, undefined)) return name;
     }
     throw new Error(contention);
   }
@@ -165,21 +172,29 @@ export class ClusterKeys {
    * it can be repeated after a crash.
    */
   async import(seeds: readonly Uint8Array[]): Promise<readonly string[]> {
-    const imported = seeds.map(named);
-    const names = imported.map(({ name }) => name);
-    this.#save([...imported.filter(({ name }) => !this.#keys.some((key) => key.name === name)), ...this.#keys]);
-    for (let tries = 0; tries < writeTriesMax; tries++) {
-      await this.refresh();
-      const ring = withImported(this.#records.ring, names, this.#now());
-      if (ring === undefined || (await this.change(ring, undefined))) return names;
+    // Copies of the file from different times have keys in common.
+    const imported = new Map(seeds.map(named).map((key) => [key.name, key]));
+    const names = [...imported.keys()];
+    const missing = [...imported.values()].filter(({ name }) => !this.#keys.some((key) => key.name === name));
+    this.#imports.add(names);
+    try {
+      this.#save([...missing, ...this.#keys]);
+      for (let tries = 0; tries < writeTriesMax; tries++) {
+        await this.refresh();
+        const records = this.#records;
+        const ring = withImported(records.ring, names, this.#now());
+        if (ring === undefined || (await this.change(ring, records, undefined))) return names;
+      }
+      throw new Error(contention);
+    } finally {
+      this.#imports.delete(names);
     }
-    throw new Error(contention);
   }
 
-  /** Takes a step of the leader, except for `rewrite` and `wait`. */
-  async take(step: LeaderStep, leaderKey: LeaderKey | undefined): Promise<void> {
+  /** Takes a step of the leader, except for `rewrite` and `wait`. The step was planned from the records `basis`. */
+  async take(step: LeaderStep, basis: EncryptionRecords, leaderKey: LeaderKey | undefined): Promise<void> {
     if (step.type === "makeKey") this.#make();
-    if (step.type === "change") await this.change(step.ring, leaderKey);
+    if (step.type === "change") await this.change(step.ring, basis, leaderKey);
     if (step.type === "forgetHandovers") {
       await this.#write(
         step.ids.map((id) => ({ type: "delete", key: handoverKey(id) })),
@@ -190,19 +205,18 @@ export class ClusterKeys {
   }
 
   /**
-   * Resolves with false if the ring has been changed since it was read. The record of this server is written with it,
-   * so a new key is never taken for a lost one.
+   * Resolves with false if the ring has been changed since the records `basis` were read. The record of this server is
+   * written with it, so a new key is never taken for a lost one.
    */
-  async change(ring: RingRecord, leaderKey: LeaderKey | undefined): Promise<boolean> {
-    const { ringRevision: value } = this.#records;
-    const compare = [{ key: ringKey, target: "modRevision", result: "=", value } as const];
-    const { own } = await this.#view();
-    const success: Op[] = [{ type: "put", key: ringKey, value: encodeRecord(ring) }, recordOf(own)];
+  async change(ring: RingRecord, basis: EncryptionRecords, leaderKey: LeaderKey | undefined): Promise<boolean> {
+    const compare = [{ key: ringKey, target: "modRevision", result: "=", value: basis.ringRevision } as const];
+    const success: Op[] = [{ type: "put", key: ringKey, value: encodeRecord(ring) }, recordOf(this.#own())];
     const request = { compare, success, failure: [] };
     const { storage } = this.#options;
     const { succeeded } = await (leaderKey === undefined
       ? storage.txn(request)
       : txnAsLeader(storage, request, leaderKey));
+    await this.refresh();
     return succeeded;
   }
 
@@ -214,18 +228,19 @@ export class ClusterKeys {
     return this.#options.world.clock.now();
   }
 
-  async #view(): Promise<ServerView> {
-    const servers = await this.#options.servers();
-    const keys = this.#keys.map(({ name }) => name);
+  #view(servers: readonly string[]): ServerView {
+    return { records: this.#records, servers, own: this.#own() };
+  }
+
+  #own(): ServerView["own"] {
     const { publicKey, secretName } = this.#exchange;
-    const own = {
+    return {
       name: this.#options.name,
-      keys,
+      keys: this.#keys.map(({ name }) => name),
       publicKey,
       secretName,
       writeConfiguration: this.#writeConfiguration(),
     };
-    return { records: this.#records, servers, own };
   }
 
   /** The new key is on the disk before anything depends on it. */
@@ -287,15 +302,16 @@ export class ClusterKeys {
   }
 
   async #reconcile(): Promise<void> {
-    const view = await this.#view();
-    const { accept, offer, drop } = planServer(view);
+    const view = this.#view(await this.#options.servers());
+    const { accept, offer, drop: retired } = planServer(view);
+    const drop = retired.filter((name) => !this.#imports.values().some((names) => names.includes(name)));
     const accepted = accept.flatMap((name) => this.#open(name, view) ?? []);
     if (accepted.length > 0 || drop.length > 0) {
       this.#save([...this.#keys.filter(({ name }) => !drop.includes(name)), ...accepted]);
     }
     const writes = offer.map((each) => this.#offer(each));
-    const { own, records } = await this.#view();
-    if (planServer({ ...view, records, own }).isRecordOld) writes.push(recordOf(own));
+    const own = this.#own();
+    if (planServer({ ...view, own }).isRecordOld) writes.push(recordOf(own));
     if (writes.length > 0) await this.#write(writes, undefined);
   }
 

@@ -12,6 +12,8 @@ export interface DataPaths {
    * folder.
    */
   readonly encryptionKeys: string;
+  /** `retiredEncryptionKeys` has the former keys, which only older backups need. */
+  readonly retiredEncryptionKeys: string;
   readonly member: string;
   readonly kubelet: string;
   readonly runtime: string;
@@ -46,6 +48,7 @@ export function dataPaths(root: string): DataPaths {
     kubeconfig: join(root, "admin.kubeconfig"),
     pki: join(root, "pki"),
     encryptionKeys: join(root, "encryption.keys"),
+    retiredEncryptionKeys: join(root, "encryption.keys.retired"),
     member: join(root, "member"),
     kubelet: join(root, "kubelet"),
     runtime: join(root, "runtime"),

@@ -23,7 +23,7 @@ export const encryption = defineComponent({
       world: { ...world, log: world.log.with({ component: "encryption" }) },
       storage,
       definitions: resources,
-      file: keyFile(paths.encryptionKeys),
+      file: keyFile(paths.encryptionKeys, paths.retiredEncryptionKeys),
       name: config.nodeName,
       async servers() {
         const nodes = await readNodes(storage, true);

@@ -48,7 +48,7 @@ export async function rotateKey(io: Io, options: EncryptionCommandOptions): Prom
     let shown = text;
     for (let polls = 1; ; polls++) {
       const now = await askStatus(options);
-      if (now.isSettled) return now;
+      if (isRotationDone(now, name)) return now;
       // A server that runs takes less than a second.
       const missing = polls < quietPolls ? "" : (now.keys.at(-1)?.missingOn.join(", ") ?? "");
       const next = missing === "" ? text : `waiting for ${missing}; if it is lost for good, run "agent member remove"`;
@@ -59,6 +59,18 @@ export async function rotateKey(io: Io, options: EncryptionCommandOptions): Prom
   });
   if (isDataFormat(options.output)) io.out(formatData(documentOf(status), options.output));
   else io.out(`${summaryOf(status)}\n`);
+}
+
+/**
+ * Returns whether the key `name` encrypts all values, or a key of a later rotation does. Throws if the cluster has lost
+ * the key.
+ */
+export function isRotationDone({ keys, isSettled }: EncryptionStatus, name: string): boolean {
+  const position = keys.findIndex((key) => key.name === name);
+  if (position < 0) {
+    throw new Error(`the cluster no longer has the key ${name}; run "agent encryption rotate" again`);
+  }
+  return isSettled && keys.slice(position).some(({ isWriteKey }) => isWriteKey);
 }
 
 const dataDirectoryOf = ({ dataDir }: EncryptionCommandOptions): string => findDataDirectory({ dataDir });

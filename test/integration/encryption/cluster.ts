@@ -33,7 +33,7 @@ export function serve(
 }
 
 /** The store ends with the cluster, not with one of its servers. */
-const viewOf = (storage: Storage): MemoryStorage => ({
+export const viewOf = (storage: Storage): MemoryStorage => ({
   get revision() {
     return storage.revision;
   },

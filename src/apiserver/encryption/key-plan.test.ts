@@ -1,0 +1,59 @@
+import { describe, expect, test } from "bun:test";
+import { afterRewrite, planLeader } from "./key-plan.ts";
+import type { RingRecord } from "./key-records.ts";
+
+const keepMs = 1_000;
+const ringOf = (names: readonly string[], writeKey?: string): RingRecord => ({
+  format: 1,
+  keys: names.map((name) => ({ name, createdMs: 0 })),
+  ...(writeKey && { writeKey }),
+  settled: { writeConfiguration: "w", timeMs: 0, unreadable: [] },
+});
+
+describe("a scan after the time of the history", () => {
+  const found = {
+    writeConfiguration: "w",
+    nowMs: keepMs,
+    keepMs,
+    rewritten: 0,
+    unreadable: [],
+    usedKeys: new Set<string>(),
+  };
+
+  test("retires only keys that are older than the write key", () => {
+    const { keys, retired } = afterRewrite(ringOf(["first", "second", "new"], "second"), found);
+    expect([keys.map(({ name }) => name), retired]).toEqual([["second", "new"], ["first"]]);
+    expect(afterRewrite(ringOf(["first", "second"]), found).retired).toEqual([]);
+  });
+
+  test("keeps a key that a value needs", () => {
+    const usedKeys = new Set(["first"]);
+    expect(afterRewrite(ringOf(["first", "second"], "second"), { ...found, usedKeys }).retired).toEqual([]);
+  });
+
+  test("that has written a value again waits for the history once more", () => {
+    const { retired, settled } = afterRewrite(ringOf(["first", "second"], "second"), { ...found, rewritten: 1 });
+    expect([retired, settled?.timeMs]).toEqual([undefined, keepMs]);
+  });
+});
+
+test("the leader scans only when it has each key that another server can give it", () => {
+  const serverWith = (...keys: string[]) => ({ keys, publicKey: "", secretName: "", writeConfiguration: "w" });
+  const stepWith = (own: string[], other: string[]) => {
+    const servers = new Map([
+      ["m1", serverWith(...own)],
+      ["m2", serverWith(...other)],
+    ]);
+    return planLeader({
+      records: { ring: ringOf(["imported", "present"], "present"), ringRevision: 1, servers, handovers: new Map() },
+      servers: ["m1", "m2"],
+      own: { name: "m1", ...serverWith(...own) },
+      nowMs: keepMs,
+      writeConfiguration: "w",
+      keepMs,
+    }).type;
+  };
+  expect(stepWith(["present"], ["imported", "present"])).toBe("wait");
+  expect(stepWith(["imported", "present"], ["imported", "present"])).toBe("rewrite");
+  expect(stepWith(["present"], ["present"])).toBe("rewrite");
+});

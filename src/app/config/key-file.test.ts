@@ -1,0 +1,22 @@
+import { expect, test } from "bun:test";
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { testFolder } from "#test/support/test-folder.ts";
+import { keyFile, readKeys } from "./key-file.ts";
+
+const key = (byte: number) => new Uint8Array(32).fill(byte);
+
+test("a key that leaves the file is kept for older backups, once, and only its owner can read it", () => {
+  const folder = testFolder();
+  const retired = join(folder, "retired");
+  const file = keyFile(join(folder, "keys"), retired);
+  file.write([key(1)]);
+  file.write([key(1), key(2)]);
+  expect(existsSync(retired)).toBe(false);
+  file.write([key(2), key(3)]);
+  // The first key is imported, and retired again.
+  file.write([key(1), key(2), key(3)]);
+  file.write([key(3)]);
+  expect([file.read(), readKeys(retired)]).toEqual([[key(3)], [key(1), key(2)]]);
+  expect(statSync(retired).mode & 0o777).toBe(0o600);
+});
