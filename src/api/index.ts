@@ -35,6 +35,7 @@ export { defaultBehavior } from "./kinds/autoscaling/v2/horizontalpodautoscaler.
 export { announcersAnnotation, announcersOf } from "./kinds/core/v1/service/announcers.ts";
 export { podSummary } from "./kinds/core/v1/pod/columns.ts";
 export type { PodSummary } from "./kinds/core/v1/pod/columns.ts";
+export * from "./kinds/core/v1/pod/default-tolerations.ts";
 export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
 export { classOfResource, deviceResources } from "./kinds/core/v1/pod/device-resources.ts";
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";

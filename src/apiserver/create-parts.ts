@@ -48,8 +48,6 @@ import { kubeletReader } from "./resource-metrics/kubelet-reader.ts";
 import { UsageReader } from "./resource-metrics/usage-reader.ts";
 import { EventLoop } from "./event-loop.ts";
 
-const defaultTolerationSeconds = 5;
-
 export function createParts(options: ApiServerOptions): ServerParts {
   const { storage, history, kubelet, transport = httpTransport } = options;
   const world = { ...options.world, log: options.world.log.with({ component: "apiserver" }) };
@@ -104,7 +102,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
       return found && registry.decode(definition, found);
     },
     yieldToEventLoop: () => eventLoop.yield(),
-    defaultTolerationSeconds: options.defaultTolerationSeconds ?? defaultTolerationSeconds,
+    defaultTolerationSeconds: options.defaultTolerationSeconds ?? {},
     externalIpRanges: options.externalIpRanges,
   });
   const admission = new AdmissionChain(allPlugins(pluginContext));

@@ -3,7 +3,7 @@ import type { ResourceDefinition } from "#api/index.ts";
 import type { Cidr, World } from "#lib/base/index.ts";
 import type { History, Storage } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
-import type { AdmissionSettings } from "./admission/plugin.ts";
+import type { AdmissionSettings, DefaultTolerationSeconds } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { HealthCheck } from "./discovery/health.ts";
@@ -63,11 +63,7 @@ export interface ApiServerOptions {
    * while its connection is open.
    */
   readonly isAccepted?: (user: CertificateUser) => Promise<boolean | undefined> | undefined;
-  /**
-   * `defaultTolerationSeconds` says how long pods without own tolerations stay on a node that is not ready or
-   * unreachable. The default is 5.
-   */
-  readonly defaultTolerationSeconds?: number;
+  readonly defaultTolerationSeconds?: DefaultTolerationSeconds;
   /**
    * The `externalIPs` of Services must be in these ranges. By default all addresses are allowed, as they are upstream.
    */

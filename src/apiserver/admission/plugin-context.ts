@@ -23,7 +23,7 @@ export interface PluginContextOptions {
   readonly sendReview: SendReview;
   readonly metrics: Metrics;
   readonly staticFolders: PluginContext["staticFolders"];
-  readonly defaultTolerationSeconds: number;
+  readonly defaultTolerationSeconds: PluginContext["defaultTolerationSeconds"];
   readonly externalIpRanges: readonly Cidr[] | undefined;
 }
 

@@ -122,7 +122,7 @@ export interface PluginContext {
   uuid(): string;
   /** Resolves in a later turn of the event loop, so that other requests are served. */
   yieldToEventLoop(): Promise<void>;
-  readonly defaultTolerationSeconds: number;
+  readonly defaultTolerationSeconds: DefaultTolerationSeconds;
   readonly externalIpRanges: readonly Cidr[] | undefined;
   readonly staticFolders: { follow(folder: StaticFolder): Promise<void> };
   readonly log: Logger;
@@ -164,4 +164,10 @@ export interface AdmissionSettings {
   readonly disable: readonly string[];
   /** The key is the name of the plugin. */
   readonly configurations?: ReadonlyMap<string, PluginConfiguration>;
+}
+
+/** Pods without tolerations of their own stay so long on such a node. Without a number, the time depends on the pod. */
+export interface DefaultTolerationSeconds {
+  readonly notReady?: number | undefined;
+  readonly unreachable?: number | undefined;
 }

@@ -31,6 +31,11 @@ describe("settings", () => {
     expect(config.disabled.size).toBe(0);
   });
 
+  test("the default tolerations are set only by their flags", () => {
+    const config = resolveConfig({ defaultUnreachableTolerationSeconds: "300" });
+    expect([config.notReadyTolerationSeconds, config.unreachableTolerationSeconds]).toEqual([undefined, 300]);
+  });
+
   test("the DNS address follows the Service range", () => {
     expect(resolveConfig({ serviceCidr: "172.20.0.0/16" }).dnsAddress).toBe("172.20.0.10");
     expect(resolveConfig({ serviceCidr: "172.20.7.9/16" }).dnsAddress).toBe("172.20.0.10");

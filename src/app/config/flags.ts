@@ -70,6 +70,16 @@ const node = {
     description: "AdmissionConfiguration, as kube-apiserver takes it",
     read: read.text,
   },
+  notReadyTolerationSeconds: {
+    flag: "--default-not-ready-toleration-seconds <number>",
+    description: "how long new pods stay on a node that is not ready (default: 5; without a controller: 300)",
+    read: read.integer(0, Number.MAX_SAFE_INTEGER),
+  },
+  unreachableTolerationSeconds: {
+    flag: "--default-unreachable-toleration-seconds <number>",
+    description: "how long new pods stay on a node that is unreachable (default: 5; without a controller: 300)",
+    read: read.integer(0, Number.MAX_SAFE_INTEGER),
+  },
   schedulerConfigFile: {
     flag: "--scheduler-config <file>",
     description: "KubeSchedulerConfiguration, as kube-scheduler takes it",

@@ -28,6 +28,8 @@ const sharedFlags: ReadonlyMap<string, NodeFlag> = new Map([
     nodeFlags.enabledAdmissionPlugins,
     nodeFlags.disabledAdmissionPlugins,
     nodeFlags.admissionConfigFile,
+    nodeFlags.notReadyTolerationSeconds,
+    nodeFlags.unreachableTolerationSeconds,
   ].map((flag): [string, NodeFlag] => [flagName(flag).slice("--".length), flag]),
   ["bind-address", nodeFlags.bind],
   ["secure-port", nodeFlags.apiPort],
@@ -70,7 +72,10 @@ export async function serveApi(flags: Flags): Promise<void> {
   const apiServer = await createApiServer({
     world,
     resources,
-    defaultTolerationSeconds,
+    defaultTolerationSeconds: {
+      notReady: config.notReadyTolerationSeconds ?? defaultTolerationSeconds,
+      unreachable: config.unreachableTolerationSeconds ?? defaultTolerationSeconds,
+    },
     version: versionInfo,
     isPlain: true,
     ...(audit ? { audit } : {}),

@@ -106,6 +106,10 @@ export const apiServer = defineComponent({
       controllerRules: controllerPermissions(config.isApiOnly ? alwaysOnControllers : undefined),
       isPlain: config.isApiOnly,
       admission: admissionSettings(config),
+      defaultTolerationSeconds: {
+        notReady: config.notReadyTolerationSeconds,
+        unreachable: config.unreachableTolerationSeconds,
+      },
       workerThread: createWorkerThread({ fieldTracking: "all" }),
       checks: encryption.checks,
       components: componentStatuses(config, storage),

@@ -381,7 +381,24 @@ describe("admission of pods", () => {
     expect(body.spec.containers[0].volumeMounts).toEqual([
       { name: volume.name, readOnly: true, mountPath: "/var/run/secrets/kubernetes.io/serviceaccount" },
     ]);
-    expect(body.spec.tolerations.map((each: { tolerationSeconds: number }) => each.tolerationSeconds)).toEqual([5, 5]);
+    expect(body.spec.tolerations.map((each: { tolerationSeconds: number }) => each.tolerationSeconds)).toEqual([
+      300, 300,
+    ]);
+  });
+
+  test.each([
+    [{}, [5, 5]],
+    [{ notReady: 60, unreachable: 0 }, [60, 0]],
+  ])("with a controller and the settings %j tolerates %j seconds", async (defaultTolerationSeconds, seconds) => {
+    await using api = await startServer({ defaultTolerationSeconds });
+    await api.call("POST", accounts, serviceAccount);
+    const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "r", uid: "r", controller: true }];
+    const sent = { ...pod("p", { nodeSelector: { disk: "ssd" } }), metadata: { name: "p", ownerReferences } };
+    const { body } = await api.call("POST", pods, sent);
+    expect(body.spec.tolerations.map((each: { tolerationSeconds: number }) => each.tolerationSeconds)).toEqual(seconds);
+    expect(body.metadata.annotations).toEqual({
+      "kubun.dev/default-tolerations": `node.kubernetes.io/not-ready=${seconds[0]},node.kubernetes.io/unreachable=${seconds[1]}`,
+    });
   });
 
   test("fails without the ServiceAccount", async () => {

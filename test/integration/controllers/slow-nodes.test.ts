@@ -6,7 +6,7 @@
 import { expect, test } from "bun:test";
 import { formatTime, setCondition } from "#api/index.ts";
 import { createClient, resourceReferences } from "#api/client/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { createFakeWorld, type FakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
 import { createMemoryHost } from "#node/kubelet/index.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
@@ -14,9 +14,9 @@ import { NodeAgent } from "#node/kubelet/node/node-agent.ts";
 import { type NodeRecord, NodeProber, type ProbeAnswer, ProbeResponder, putNode } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { admin } from "../apiserver/harness.ts";
-import { newDeployment, startCluster, type TestCluster } from "./cluster.ts";
+import { newDeployment, newPod, startCluster, type TestCluster } from "./cluster.ts";
 
-const { deployments, pods: podResource } = resourceReferences;
+const { deployments, nodes: nodeResource, pods: podResource } = resourceReferences;
 
 type Fault =
   | "none"
@@ -301,3 +301,67 @@ test("when most nodes fall silent at once, none is given up", async () => {
   expect(tainted.map(({ metadata }) => metadata.name)).toEqual([]);
   expect([...site.cluster.pods.list()].filter(({ metadata }) => metadata.deletionTimestamp)).toEqual([]);
 }, 120_000);
+
+test("a node without network keeps the pods that cannot move, unless their author or an administrator objects", async () => {
+  await using site = await TestSite.open(1, 3, 0);
+  const { client, pods } = site.cluster;
+  const victim = site.nodes[0]!;
+  const hostname = "kubernetes.io/hostname";
+  const nodeSelector = { [hostname]: victim.name };
+  const storage = { accessModes: ["ReadWriteOnce" as const], storageClassName: "" };
+  const nodeSelectorTerms = [{ matchExpressions: [{ key: hostname, operator: "In" as const, values: [victim.name] }] }];
+  await client.create(resourceReferences.persistentVolumes, {
+    metadata: { name: "disk" },
+    spec: {
+      ...storage,
+      capacity: { storage: "1Gi" },
+      local: { path: "/data" },
+      nodeAffinity: { required: { nodeSelectorTerms } },
+    },
+  });
+  await client.create(resourceReferences.persistentVolumeClaims, {
+    metadata: { name: "data", namespace: "default" },
+    spec: { ...storage, resources: { requests: { storage: "1Gi" } } },
+  });
+  const deploy = (name: string, spec: Partial<PodSpec>, annotations: Record<string, string> = {}) => {
+    const template = { metadata: { labels: { app: name }, annotations }, spec: newPod(name, spec).spec! };
+    return client.create(deployments, newDeployment(name, 1, { template }));
+  };
+  const unreachable = { key: "node.kubernetes.io/unreachable", operator: "Exists", effect: "NoExecute" } as const;
+  await deploy("database", { volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] });
+  await deploy("selecting", { nodeSelector });
+  await deploy("naming", { nodeName: victim.name });
+  await deploy("impatient", { nodeSelector, tolerations: [{ ...unreachable, tolerationSeconds: 5 }] });
+  await deploy("fenced", { nodeSelector }, { "kubun.dev/fence-after": "5s" });
+  await client.create(podResource, newPod("bare", { nodeName: victim.name }));
+  for (let steps = 0; site.running().length < 6 && steps < 300; steps++) await site.step();
+  const originals = site.running();
+  const remaining = () =>
+    originals
+      .filter(({ metadata }) => {
+        const now = pods.get(`default/${metadata.name}`);
+        return now !== undefined && !now.metadata.deletionTimestamp;
+      })
+      .map(({ metadata }) => metadata.labels?.["app"] ?? metadata.name)
+      .sort();
+  expect(remaining()).toHaveLength(6);
+
+  victim.suffer("dead");
+  await site.run(15);
+  victim.suffer("none");
+  await site.run(5);
+  expect(remaining()).toEqual(["bare", "database", "naming", "selecting"]);
+
+  victim.suffer("dead");
+  await site.run(310);
+  expect(remaining()).toEqual(["database", "naming", "selecting"]);
+
+  // The taint would evict each replacement of this pod at once, without end, and simulated time would stand still.
+  await client.delete(deployments, { name: "naming", namespace: "default" });
+  await site.run(1);
+  const { spec } = site.cluster.nodes.get(victim.name)!;
+  const taints = [...spec!.taints!, { key: "node.kubernetes.io/out-of-service", effect: "NoExecute" }];
+  await client.patch(nodeResource, { name: victim.name }, { spec: { taints } }, { type: "merge" });
+  await site.run(2);
+  expect(remaining()).toEqual([]);
+}, 300_000);

@@ -5,6 +5,7 @@ import { defineController, watch } from "../controller.ts";
 import { evictPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodActive } from "../shared/pods.ts";
 import { taintsThatEvict } from "./fence.ts";
+import { followClaimAffinities, withEffectiveTolerations } from "./pinned-pods.ts";
 import { evictionTimeMs } from "./taints.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
@@ -29,6 +30,7 @@ export const taintEvictionController = defineController({
       if (isTainted) tainted.add(metadata.name!);
       else tainted.delete(metadata.name!);
     });
+    const { affinityOfClaim, watches } = followClaimAffinities(informers, () => [...tainted]);
 
     async function evict(pod: Pod): Promise<void> {
       const { name, namespace } = pod.metadata;
@@ -43,16 +45,20 @@ export const taintEvictionController = defineController({
     }
 
     return {
-      watches: [watch(pods, ({ spec }) => (spec?.nodeName && tainted.has(spec.nodeName) ? [spec.nodeName] : []))],
+      watches: [
+        watch(pods, ({ spec }) => (spec?.nodeName && tainted.has(spec.nodeName) ? [spec.nodeName] : [])),
+        ...watches,
+      ],
       memories: [evicted],
-      async reconcile({ spec }, nodeName) {
+      async reconcile(node, nodeName) {
         if (!tainted.has(nodeName)) return undefined;
         const nowMs = world.clock.now();
         const evictions = pods
           .byIndex(byNodeName, nodeName)
           .filter(isPodActive)
           .flatMap((pod) => {
-            const atMs = evictionTimeMs(pod.spec?.tolerations, taintsThatEvict(pod, spec?.taints ?? []), nowMs);
+            const { spec } = withEffectiveTolerations(pod, node, affinityOfClaim);
+            const atMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, node.spec?.taints ?? []), nowMs);
             return atMs === undefined ? [] : [{ pod, atMs }];
           });
         const due = evictions.filter(({ atMs }) => atMs <= nowMs);

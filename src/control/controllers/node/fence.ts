@@ -2,9 +2,9 @@
  * When pods of a silent node can be replaced although the node is not given up. Pure. These are pods with a fence, which
  * stops them when their node loses its connection, and pods that have not started.
  */
-import { controllerOf, fenceAfterMs } from "#api/index.ts";
+import { controllerOf, fenceAfterMs, unreachableTaint } from "#api/index.ts";
 import type { Pod, Taint } from "#api/types/core.v1.ts";
-import { evictionTimeMs, unreachableTaint } from "./taints.ts";
+import { evictionTimeMs } from "./taints.ts";
 
 /** `clockDriftMax` says how much slower than ours the clock of the node may run. */
 const clockDriftMax = 0.01;

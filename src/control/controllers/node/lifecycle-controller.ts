@@ -13,6 +13,7 @@ import { isNodeReady, planHealth } from "./health.ts";
 import { Heartbeats, nodeLeaseNamespace } from "./heartbeats.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
 import { arePodsUnknown, isGivenUp } from "./node-loss.ts";
+import { followClaimAffinities } from "./pinned-pods.ts";
 import { SilentNodePods } from "./silent-node-pods.ts";
 import { plannedTaints } from "./taints.ts";
 
@@ -40,7 +41,9 @@ export const nodeLifecycleController = defineController({
     // this informer.
     const leases = informers.informer(leaseResource);
     const heartbeats = new Heartbeats({ client, clock, leases, graceMs: options.nodeMonitorGraceMs });
-    const silentNodePods = new SilentNodePods({ client, clock, recorder, pods, heartbeats });
+    // Silent nodes are looked at regularly, so no claim has to wake them.
+    const { affinityOfClaim, watches } = followClaimAffinities(informers, () => []);
+    const silentNodePods = new SilentNodePods({ client, clock, recorder, pods, heartbeats, affinityOfClaim });
     const probes = new KubeletProbes(world, options.probeNodes);
     const disruption = new ClusterDisruption({ clock, nodes, probes });
 
@@ -64,6 +67,7 @@ export const nodeLifecycleController = defineController({
       watches: [
         watch(leases, ({ metadata }) => (metadata.namespace === nodeLeaseNamespace ? [metadata.name!] : [])),
         probes.watch(),
+        ...watches,
       ],
       memories: [heartbeats, probes, { forget: silentNodePods.written.forget }],
       async reconcile(node, name) {

@@ -18,6 +18,7 @@ import { byNodeName, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";
 import { fencedPodGoesInMs, taintsOfSilence, unstartedPodGoesInMs } from "./fence.ts";
 import type { Heartbeats } from "./heartbeats.ts";
+import { type AffinityOfClaim, withEffectiveTolerations } from "./pinned-pods.ts";
 
 const podResource = resourceReferences.pods;
 
@@ -27,6 +28,7 @@ interface Dependencies {
   readonly recorder: EventRecorder;
   readonly pods: Informer<Pod>;
   readonly heartbeats: Heartbeats;
+  readonly affinityOfClaim: AffinityOfClaim;
 }
 
 export class SilentNodePods {
@@ -74,7 +76,9 @@ export class SilentNodePods {
       if (isPodTerminal(pod)) return [];
       const fencedMs = fencedPodGoesInMs({ pod, taints, silentForMs: of.silentForMs, nowMs });
       if (fencedMs !== undefined) return [{ inMs: fencedMs, replace: () => this.#replaceFenced(node, pod) }];
-      const unstartedMs = of.replacesUnstarted ? unstartedPodGoesInMs({ pod, taints, nowMs }) : undefined;
+      if (!of.replacesUnstarted) return [];
+      const effective = withEffectiveTolerations(pod, node, this.#of.affinityOfClaim);
+      const unstartedMs = unstartedPodGoesInMs({ pod: effective, taints, nowMs });
       return unstartedMs === undefined ? [] : [{ inMs: unstartedMs, replace: () => this.#replaceUnstarted(node, pod) }];
     });
     await Promise.all(idle.filter(({ inMs }) => inMs === 0).map(({ replace }) => ifFound(replace())));

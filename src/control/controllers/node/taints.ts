@@ -1,12 +1,10 @@
 /** Taints that follow from the conditions of a node, and the time at which taints evict a pod. Pure. */
-import { findCondition, formatTime, parseTime, tolerates } from "#api/index.ts";
+import { findCondition, formatTime, notReadyTaint, parseTime, tolerates, unreachableTaint } from "#api/index.ts";
 import type { Node, Taint, Toleration } from "#api/types/core.v1.ts";
 import type { DeviceTaint, DeviceToleration } from "#api/types/resource.v1.ts";
 import { isFromFuture } from "#lib/base/index.ts";
 
 const prefix = "node.kubernetes.io/";
-export const notReadyTaint = `${prefix}not-ready`;
-export const unreachableTaint = `${prefix}unreachable`;
 const pressureTaints: readonly (readonly [condition: string, key: string])[] = [
   ["MemoryPressure", `${prefix}memory-pressure`],
   ["DiskPressure", `${prefix}disk-pressure`],
