@@ -71,6 +71,8 @@ export function factsOf(
     daemonSets: [],
     budgetsOf: () => [],
     nodesWithVolumes: new Set<string>(),
+    nodesWithSnapshots: new Set<string>(),
+    loadedImages: [],
     outcomes: new Map(),
     nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),
     pending: pods.filter(({ spec }) => !spec?.nodeName),

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { nodeFor, planScaling, statusAfter } from "#control/autoscaler/plan.ts";
-import { factsOf, machine, node, pod, pool, startMs } from "./objects.ts";
+import { factsOf, machine, node, pod, pool } from "./objects.ts";
 
 type Given = Parameters<typeof factsOf>[0];
 
@@ -164,16 +164,5 @@ describe("scale-down", () => {
     expect(draining.spec).toMatchObject({ unschedulable: true, taints: [{ key: "kubun.dev/unneeded" }] });
     expect(nodeFor(pool("a"), machine("m"), draining).spec).toEqual({ taints: [] });
     expect(nodeFor(pool("a"), machine("m"), cordoned).spec?.unschedulable).toBe(true);
-  });
-
-  test("deletes the machine of a lost node, unless it has a volume", () => {
-    const conditions = [
-      { type: "Ready", status: "Unknown", lastTransitionTime: new Date(startMs - 601_000).toISOString() },
-    ];
-    const nodes = [{ ...node("m"), status: { ...node("m").status, conditions } }];
-    expect(changed(given("Running", 0, { nodes }))).toEqual([
-      "m Deleting: the node has not been ready for 600 seconds",
-    ]);
-    expect(changed(given("Running", 0, { nodes, nodesWithVolumes: new Set(["m"]) }))).toEqual([]);
   });
 });

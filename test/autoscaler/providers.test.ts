@@ -1,10 +1,10 @@
 /** The providers with real programs and servers. The provider `local` has an end-to-end test. */
 import { expect, test } from "bun:test";
-import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodePoolSpec } from "#api/index.ts";
 import { createProviders } from "#control/autoscaler/providers/index.ts";
-import { run, startScript, stopScript } from "#control/autoscaler/providers/join.ts";
+import { refuseVolumesScript, run, startScript, stopScript } from "#control/autoscaler/providers/join.ts";
 import { until } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { machine, pool } from "./objects.ts";
@@ -76,6 +76,18 @@ test("the scripts start one agent however often they run, and remove it", async 
   const starting = startScript(agent, ["join"], "secret");
   await run(["sh", "-e"], { input: starting + starting + stopScript(agent) + stopScript(agent) });
   expect([read("cloud.out"), existsSync(agent.folder)]).toEqual(["join secret\nreset \n", false]);
+});
+
+test.each(["volumes", "snapshots"])("a machine with files in its folder of %s is not wiped", async (kind) => {
+  const { folder, program } = start({ local: {} });
+  const agent = { agent: [program], folder: join(folder, "it's here") };
+  const data = join(agent.folder, "data/kubelet", kind, "pvc-1");
+  mkdirSync(data, { recursive: true });
+  const input = refuseVolumesScript(agent) + stopScript(agent);
+  await expect(run(["sh", "-e"], { input })).rejects.toThrow(`${kind}; move or delete it`);
+  rmSync(data, { recursive: true });
+  await run(["sh", "-e"], { input });
+  expect(existsSync(agent.folder)).toBe(false);
 });
 
 test("the start fails with the last words of an agent that ends", async () => {

@@ -132,7 +132,7 @@ const spec = object(
       minimum: 0,
       default: 1,
     }),
-    startTimeoutSeconds: described("A machine whose node is not ready for so long is deleted.", {
+    startTimeoutSeconds: described("A machine whose node is not ready for so long is replaced.", {
       ...count,
       minimum: 10,
       default: 600,

@@ -5,6 +5,7 @@ import {
   certificateProblems,
   componentProblems,
   extensionProblems,
+  nodePoolProblems,
   nodeProblems,
   storeProblems,
 } from "./rules/cluster.ts";
@@ -19,6 +20,7 @@ const rules: readonly Rule[] = [
   storeProblems,
   componentProblems,
   nodeProblems,
+  nodePoolProblems,
   certificateProblems,
   extensionProblems,
   claimProblems,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { resources } from "../index.ts";
+import { nodePools, resources } from "../index.ts";
 import {
   type ClusterState,
   explainProblem,
@@ -47,6 +47,7 @@ const ended = (exitCode: number, reason: string, secondsAgo = 5) => ({
 });
 const crashing = { ...waiting("CrashLoopBackOff"), ...ended(1, "Error") };
 const node = (...conditions: object[]) => ({ metadata: { name: "n1" }, status: { conditions } });
+const pool = (...conditions: object[]) => ({ metadata: { name: "small" }, status: { conditions } });
 const event = (uid: string, reason: string, secondsAgo = 5, type = "Warning") => ({
   ...meta("event"),
   involvedObject: { uid },
@@ -87,6 +88,8 @@ const examples: Record<keyof typeof problemTexts, object> = {
   NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },
   NodeDiskPressure: { nodes: [node(condition("Ready", "True"), condition("DiskPressure", "True"))] },
   NodePidPressure: { nodes: [node(condition("Ready", "True"), condition("PIDPressure", "True"))] },
+  NodePoolHalted: { nodePools: [pool(condition("Halted", "True"), condition("DeletionBlocked", "False"))] },
+  MachineNotDeleted: { nodePools: [pool(condition("Ready", "True"), condition("DeletionBlocked", "True"))] },
   CertificateEnds: certificates("CertificateEnds"),
   CertificateRenewalFailed: certificates("CertificateRenewalFailed"),
   CertificateNotYetValid: certificates("CertificateNotYetValid"),
@@ -145,6 +148,7 @@ describe("no problem", () => {
   const finished = { state: { terminated: { exitCode: 0 } }, restartCount: 1 };
   test.each(
     Object.entries({
+      "a short halt of a pool": { nodePools: [pool(condition("Halted", "True", { lastTransitionTime: ago(5) }))] },
       "a new pod without a node": { pods: [pod("a", {}, { metadata: young, spec: { nodeName: undefined } })] },
       "a crash of long ago": { pods: [pod("a", { ...running, ...ended(1, "Error", 700) }, { ready: true })] },
       "a single crash": { pods: [pod("a", { ...running, ...ended(1, "Error"), restartCount: 1 }, { ready: true })] },
@@ -225,7 +229,7 @@ test("a bundle for browsers is small", async () => {
 });
 
 test("each list is read from a path that the API serves", () => {
-  const served = resources.map(
+  const served = [...resources, nodePools].map(
     ({ group, version, plural }) => `/${group ? `apis/${group}` : "api"}/${version}/${plural}`,
   );
   const lists = Object.values(problemSources).filter(({ isList }) => isList);

@@ -1,4 +1,5 @@
 /** The objects from which problems are derived, and the paths from which clients read them. */
+import type { NodePool } from "../bundled/node-pool.ts";
 import type { APIService } from "../types/apiregistration.v1.ts";
 import type { DaemonSet, Deployment, StatefulSet } from "../types/apps.v1.ts";
 import type { Job } from "../types/batch.v1.ts";
@@ -9,6 +10,7 @@ import type { Ingress } from "../types/networking.v1.ts";
 /** An absent list is unknown, for example because the user may not read it. Rules that need it find nothing. */
 export interface ClusterState {
   readonly nodes?: readonly Node[];
+  readonly nodePools?: readonly NodePool[];
   readonly pods?: readonly Pod[];
   readonly deployments?: readonly Deployment[];
   readonly statefulSets?: readonly StatefulSet[];
@@ -64,6 +66,7 @@ const list = (path: string): ProblemSource => ({ path, isList: true });
 
 export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>> = {
   nodes: list("/api/v1/nodes"),
+  nodePools: list("/apis/kubun.dev/v1alpha1/nodepools"),
   pods: list("/api/v1/pods"),
   deployments: list("/apis/apps/v1/deployments"),
   statefulSets: list("/apis/apps/v1/statefulsets"),

@@ -40,6 +40,16 @@ export const problemTexts = {
     what: "The node {name} has too many processes and evicts pods.",
     remedy: "Find the pod that starts them, or raise kernel.pid_max.",
   },
+  NodePoolHalted: {
+    what: "The pool {name} removes and replaces no nodes, because too many nodes are not ready.",
+    remedy:
+      'Repair the network or the machines. If a machine is lost for good, "kubectl delete node NODE" lets the pool delete it.',
+  },
+  MachineNotDeleted: {
+    what: "The pool {name} keeps a machine that is broken or no longer wanted.",
+    remedy:
+      "Move or delete the data or the pod that the message names, or remove the annotation. If the pool has no room for a replacement, raise maxNodes or delete the Node. If the provider fails, repair it.",
+  },
   CertificateEnds: {
     what: "Certificates of the node {name} end soon or have ended.",
     remedy: "Start the node. It renews them when it reaches a server.",

@@ -176,6 +176,9 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("delete list update watch", core, "nodes"),
     rule("create", core, "pods/eviction"),
     paths("post", "/kubun/v1/tokens"),
+    // Machines with snapshots or loaded images are kept.
+    rule("list", "kubun.dev", "clusterimages"),
+    rule("list", "snapshot.storage.k8s.io", "volumesnapshotcontents"),
     // The what-if needs all that the scheduler reads.
     rule(
       "list watch",

@@ -22,7 +22,7 @@ export async function planScale(io: Io, { client }: Session, output: string | un
   const view = new ClusterView({ client, world: createSystemWorld({ level: "error" }) });
   await withProgress(io, "asking the cluster", () => view.informers.synced());
   view.informers.stop();
-  const plan = planScaling(view.facts(pools, new Map()));
+  const plan = planScaling(await view.facts(pools, new Map()));
   const nodes = pools.flatMap((pool) => rowsOf(pool, plan));
   const pendingPods = plan.unhelped.map(keyOf);
   const obstacles = pendingPods.length > 0 ? plan.obstacles : [];

@@ -11,12 +11,12 @@ import {
   type RunningInformer,
   type WorkQueue,
 } from "#api/client/index.ts";
-import { isReason, type NodePool, nodePools, semanticallyEqual } from "#api/index.ts";
+import { findCondition, isReason, type NodePool, nodePools, semanticallyEqual } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
 import { type Change, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
-import { isUnschedulable, nodeFor, planScaling, type ScalingPlan, statusAfter } from "./plan.ts";
+import { isUnschedulable, nodeFor, plannedStatus, planScaling, type ScalingPlan } from "./plan.ts";
 import { type Provider, ProviderCalls } from "./provider.ts";
 
 export interface AutoscalerOptions extends ClusterViewOptions {
@@ -86,7 +86,8 @@ export class NodeAutoscaler {
     const view = (this.#view ??= this.#openView());
     const isSynced = await Promise.race([view.informers.synced().then(() => true), this.#stopped.promise]);
     if (!isSynced) return undefined;
-    const facts = view.facts(await Promise.all(items.map((pool) => this.#keepFinalizer(pool))), this.#calls.outcomes);
+    const finalized = await Promise.all(items.map((pool) => this.#keepFinalizer(pool)));
+    const facts = await view.facts(finalized, this.#calls.outcomes);
     const plan = planScaling(facts);
     const pools: NodePool[] = [];
     for (const pool of facts.pools) pools.push(await this.#writeStatus(pool, plan, facts));
@@ -127,7 +128,7 @@ export class NodeAutoscaler {
   async #writeStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): Promise<NodePool> {
     const { client } = this.#options;
     const changes = plan.changes.filter((each) => each.pool === pool.metadata.name);
-    const status = statusAfter(pool, changes, facts);
+    const status = plannedStatus(pool, plan, facts);
     if (semanticallyEqual(status, pool.status)) return pool;
     // Without its Node, a machine that the provider has not really deleted has no access any more.
     for (const { machine, to } of changes) {
@@ -135,7 +136,19 @@ export class NodeAutoscaler {
     }
     const saved = await client.update(nodePools, { ...pool, status }, { subresource: "status" });
     for (const change of changes) this.#report(saved, change);
+    this.#reportConditions(saved, pool);
     return saved;
+  }
+
+  #reportConditions(pool: NodePool, before: NodePool): void {
+    for (const { type, status, message } of pool.status?.conditions ?? []) {
+      const old = findCondition(before.status?.conditions, type);
+      if (type === "Ready" || (old?.status === status && old.message === message)) continue;
+      if (status === "True") this.#recorder.event(pool, { type: "Warning", reason: type, message });
+      else if (type === "Halted") {
+        this.#recorder.event(pool, { type: "Normal", reason: "Resumed", message: "Enough nodes are ready again" });
+      }
+    }
   }
 
   #report(pool: NodePool, { machine, to, why, isFailure, pods = [] }: Change): void {

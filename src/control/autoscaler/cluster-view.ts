@@ -4,9 +4,18 @@ import {
   createInformerSet,
   type Informer,
   type InformerSet,
+  type ResourceReference,
   resourceReferences,
 } from "#api/client/index.ts";
-import type { NodePool } from "#api/index.ts";
+import {
+  clusterImages,
+  isReason,
+  type KubeObject,
+  localVolumeDriver,
+  type NodePool,
+  snapshotResources,
+  type VolumeSnapshotContent,
+} from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
@@ -38,8 +47,12 @@ export class ClusterView {
     this.#volumes = this.informers.informer(resourceReferences.persistentVolumes);
   }
 
-  facts(pools: readonly NodePool[], outcomes: ScalingFacts["outcomes"]): ScalingFacts {
+  async facts(pools: readonly NodePool[], outcomes: ScalingFacts["outcomes"]): Promise<ScalingFacts> {
     const { world, profiles } = this.#options;
+    const [snapshots, loadedImages] = await Promise.all([
+      this.#listIfServed(snapshotResources.contents),
+      this.#listIfServed(clusterImages),
+    ]);
     const nodes = [...this.nodes.list()];
     const pods = [...this.pods.list()];
     return {
@@ -51,11 +64,29 @@ export class ClusterView {
       pending: pods.filter(({ spec }) => !spec?.nodeName),
       daemonSets: [...this.#daemonSets.list()],
       nodesWithVolumes: new Set([...this.#volumes.list()].flatMap(namesInAffinity)),
+      nodesWithSnapshots: new Set(snapshots.flatMap(nodeOfSnapshot)),
+      loadedImages,
       whatIf: new WhatIf({ listers: this.#listers, nodes, pods, profiles }),
       newSuffix: () =>
         Array.from(world.random.bytes(6), (byte) => suffixAlphabet[byte % suffixAlphabet.length]).join(""),
     };
   }
+
+  /** A cluster may lack these kinds, and an informer would then wait for ever. */
+  async #listIfServed<T extends KubeObject>(resource: ResourceReference<T>): Promise<readonly T[]> {
+    try {
+      return (await this.#options.client.list(resource)).items;
+    } catch (error) {
+      if (isReason(error, "NotFound")) return [];
+      throw error;
+    }
+  }
+}
+
+/** The handle of a local snapshot begins with the name of its node. */
+function nodeOfSnapshot({ spec, status }: VolumeSnapshotContent): readonly string[] {
+  const handle = status?.snapshotHandle ?? spec.source.snapshotHandle;
+  return spec.driver === localVolumeDriver && handle ? handle.split("/", 1) : [];
 }
 
 /** Drivers of local volumes have labels of their own, but the value is always the name of the node. */

@@ -1,5 +1,5 @@
 /** What the autoscaler knows when it plans, and what it may decide. */
-import { type Machine, type NodePool, parseTime } from "#api/index.ts";
+import { type ClusterImage, isConditionTrue, type Machine, type NodePool, parseTime } from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
@@ -14,6 +14,9 @@ export interface ScalingFacts {
   readonly budgetsOf: (namespace: string) => Iterable<PodDisruptionBudget>;
   /** `nodesWithVolumes` holds the nodes that hold the data of a PersistentVolume. */
   readonly nodesWithVolumes: ReadonlySet<string>;
+  /** `nodesWithSnapshots` holds the nodes that hold the snapshot of a local volume. */
+  readonly nodesWithSnapshots: ReadonlySet<string>;
+  readonly loadedImages: readonly ClusterImage[];
   /** Calls of providers that have ended, by the name of the machine. */
   readonly outcomes: ReadonlyMap<string, Outcome>;
   /** The what-if has the present nodes and their pods. The plan changes it. */
@@ -51,6 +54,15 @@ export const machinesOf = ({ status }: NodePool): readonly Machine[] => status?.
 
 export const poolMachinesOf = (pools: readonly NodePool[]): readonly PoolMachine[] =>
   pools.flatMap((pool) => machinesOf(pool).map((machine) => ({ pool, machine })));
+
+/** Returns whether the machine has become a node, and is not being deleted. */
+export const isInService = ({ state }: Machine): boolean => state !== "Starting" && state !== "Deleting";
+
+export const isReady = (node: Node | undefined): boolean => isConditionTrue(node?.status?.conditions, "Ready");
+
+/** Returns whether the pool waits after a failure of its provider. A change of the pool may have mended the cause. */
+export const isBackingOff = ({ metadata, status }: NodePool, nowMs: number): boolean =>
+  status?.observedGeneration === metadata.generation && (parseTime(status?.retryTime) ?? 0) > nowMs;
 
 export const changeOf = ({ pool, machine }: PoolMachine, to: Change["to"], why: string): Change => ({
   pool: pool.metadata.name!,

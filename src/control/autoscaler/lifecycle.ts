@@ -3,37 +3,52 @@
  *
  *   Starting ──► Running ◄──► Unneeded ──► Draining ──► Deleting ──► (gone)
  *      │            ▲───────────────────────────┘           ▲
- *      └── the provider fails, or no Node is ready in time ─┘     From each state, also when the Node is lost.
+ *      └── the provider fails, or no Node is ready in time ─┘     From each state, also when the Node is deleted.
+ *
+ * A protected machine never enters `Deleting`, and leaves that state for `Running` unless it is too late.
  */
-import { findCondition } from "#api/index.ts";
+import { notReadyTaint } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type Change, changeOf, type PoolMachine, type ScalingFacts, secondsSince } from "./facts.ts";
+import type { Brakes } from "./brakes.ts";
+import { type Change, changeOf, isReady, type PoolMachine, type ScalingFacts, secondsSince } from "./facts.ts";
+import { podsToMove } from "./scale-down.ts";
 
-export function planLifecycle(poolMachine: PoolMachine, facts: ScalingFacts): Change | undefined {
-  const { pool, machine } = poolMachine;
-  const { nodes, outcomes, nodesWithVolumes, nowMs } = facts;
-  const node = nodes.get(machine.name);
-  const outcome = outcomes.get(machine.name);
-  const timeout = pool.spec.startTimeoutSeconds;
+export function planLifecycle(poolMachine: PoolMachine, facts: ScalingFacts, brakes: Brakes): Change | undefined {
+  const { machine } = poolMachine;
+  const outcome = facts.outcomes.get(machine.name);
+  const protection = brakes.protections.get(machine.name);
+  if (outcome?.verb === "delete" && outcome.error === undefined) {
+    return changeOf(poolMachine, "Gone", "the provider has deleted the machine");
+  }
   if (machine.state === "Deleting") {
-    const isDeleted = outcome?.verb === "delete" && outcome.error === undefined;
-    return isDeleted ? changeOf(poolMachine, "Gone", "the provider has deleted the machine") : undefined;
+    return protection === undefined ? undefined : changeOf(poolMachine, "Running", protection);
   }
-  if (machine.state === "Starting") {
-    const failed = (why: string): Change => ({ ...changeOf(poolMachine, "Deleting", why), isFailure: true });
-    if (node && takesPods(node)) return changeOf(poolMachine, "Running", "the node is ready");
-    if (outcome?.error !== undefined) return failed(`the provider has failed: ${outcome.error}`);
-    if (secondsSince(machine.since, nowMs) > timeout) return failed(`no node was ready within ${timeout} seconds`);
-    return pool.metadata.deletionTimestamp ? changeOf(poolMachine, "Deleting", "the pool is deleted") : undefined;
-  }
-  if (node === undefined) return changeOf(poolMachine, "Deleting", "its Node was deleted");
-  const ready = findCondition(node.status?.conditions, "Ready");
-  const isLost = ready?.status !== "True" && secondsSince(ready?.lastTransitionTime, nowMs) > timeout;
-  if (!isLost || nodesWithVolumes.has(machine.name)) return undefined;
-  return changeOf(poolMachine, "Deleting", `the node has not been ready for ${timeout} seconds`);
+  if (machine.state === "Starting") return planStart(poolMachine, facts, protection);
+  if (facts.nodes.has(machine.name) || protection !== undefined) return undefined;
+  return changeOf(poolMachine, "Deleting", "its Node was deleted");
+}
+
+function planStart(poolMachine: PoolMachine, facts: ScalingFacts, protection: string | undefined): Change | undefined {
+  const { machine } = poolMachine;
+  const node = facts.nodes.get(machine.name);
+  if (node && takesPods(node)) return changeOf(poolMachine, "Running", "the node is ready");
+  const deletion = abortedStart(poolMachine, facts);
+  if (deletion === undefined) return undefined;
+  // The node may have been ready and in use while no autoscaler ran.
+  const use = protection ?? (node && podsToMove(machine.name, facts).length > 0 ? "it has pods" : undefined);
+  return use === undefined ? deletion : changeOf(poolMachine, "Running", use);
+}
+
+function abortedStart(poolMachine: PoolMachine, { outcomes, nowMs }: ScalingFacts): Change | undefined {
+  const { pool, machine } = poolMachine;
+  const timeout = pool.spec.startTimeoutSeconds;
+  const error = outcomes.get(machine.name)?.error;
+  const failed = (why: string): Change => ({ ...changeOf(poolMachine, "Deleting", why), isFailure: true });
+  if (error !== undefined) return failed(`the provider has failed: ${error}`);
+  if (secondsSince(machine.since, nowMs) > timeout) return failed(`no node was ready within ${timeout} seconds`);
+  return pool.metadata.deletionTimestamp ? changeOf(poolMachine, "Deleting", "the pool is deleted") : undefined;
 }
 
 /** The node controller removes the taint a moment after the kubelet reports. */
-const takesPods = ({ spec, status }: Node): boolean =>
-  findCondition(status?.conditions, "Ready")?.status === "True" &&
-  !spec?.taints?.some(({ key }) => key === "node.kubernetes.io/not-ready");
+const takesPods = (node: Node): boolean =>
+  isReady(node) && !node.spec?.taints?.some(({ key }) => key === notReadyTaint);

@@ -8,32 +8,72 @@ import {
   setCondition,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type Change, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
+import type { Condition } from "#api/types/meta.v1.ts";
+import { brakesOf } from "./brakes.ts";
+import { type Change, isInService, isReady, limitsOf, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 import { labelsOf } from "./future-node.ts";
 import { planLifecycle } from "./lifecycle.ts";
+import { planReplacement } from "./replacement.ts";
 import { planScaleDown, type ScaleDown } from "./scale-down.ts";
 import { planScaleUp, type ScaleUp } from "./scale-up.ts";
 
-export type ScalingPlan = ScaleUp & ScaleDown;
+export interface ScalingPlan extends ScaleUp, ScaleDown {
+  /** `halts` says why a pool removes no node at present, by its name. */
+  readonly halts: ReadonlyMap<string, string>;
+  /** `blocked` says why a machine stays although it should go, by its name. */
+  readonly blocked: ReadonlyMap<string, string>;
+}
 
+/** The condition `DeletionBlocked` names at most this many machines. */
+const blockedNamesMax = 5;
 const backoffMs = { first: 30_000, max: 30 * 60_000 };
 /** Keeps new pods away from a node that will go. Its value is the state of the machine. */
 const unneededTaint = "kubun.dev/unneeded";
 
 export function planScaling(facts: ScalingFacts): ScalingPlan {
+  const brakes = brakesOf(facts);
   const poolMachines = poolMachinesOf(facts.pools);
-  const changes = poolMachines.flatMap((poolMachine) => planLifecycle(poolMachine, facts) ?? []);
+  const changes = poolMachines.flatMap((poolMachine) => planLifecycle(poolMachine, facts, brakes) ?? []);
   const changed = new Set(changes.map(({ machine }) => machine.name));
+  const poolsNow = () => facts.pools.map((pool) => ({ ...pool, status: statusAfter(pool, changes, facts) }));
   // Pods that the scheduler is about to place take their room first.
   const waiting = facts.pending.filter((pod) => facts.whatIf.place(pod) === undefined && isUnschedulable(pod));
-  const running = poolMachines.filter(
-    ({ machine }) => !changed.has(machine.name) && !["Starting", "Deleting"].includes(machine.state),
+  const ready = poolMachines.filter(
+    ({ machine }) => !changed.has(machine.name) && isInService(machine) && isReady(facts.nodes.get(machine.name)),
   );
   // Before the future nodes are added: no node is removed for the sake of one that may never come.
-  const down = planScaleDown(facts, running);
-  const pools = facts.pools.map((pool) => ({ ...pool, status: statusAfter(pool, changes, facts) }));
-  const up = planScaleUp({ ...facts, pools }, waiting);
-  return { ...up, ...down, changes: [...changes, ...down.changes, ...up.changes] };
+  const down = planScaleDown(facts, ready, brakes);
+  const pools = poolsNow();
+  const surging = new Set(pools.filter((pool) => planReplacement(pool, facts, brakes).needsSurge));
+  const up = planScaleUp({ ...facts, pools }, waiting, surging);
+  changes.push(...down.changes, ...up.changes);
+  // The replacement is planned again, because it waits for the machines that this plan adds and deletes.
+  const replacements = poolsNow().map((pool) => planReplacement(pool, facts, brakes));
+  const kept = new Map([...down.kept, ...replacements.flatMap((each) => [...each.kept])]);
+  const surplus = facts.pools.flatMap((pool) => (brakes.halts.has(pool.metadata.name!) ? [] : surplusOf(pool, down)));
+  const stuck = [...surplus, ...replacements.flatMap((each) => each.blocked)];
+  return {
+    ...up,
+    evictions: down.evictions,
+    changes: [...changes, ...replacements.flatMap((each) => each.changes)],
+    kept,
+    halts: brakes.halts,
+    blocked: new Map([...stuck.map((name) => [name, kept.get(name)!] as const), ...failedDeletions(facts)]),
+  };
+}
+
+/** Returns the machines that keep a pool larger than `maxNodes`, or a deleted pool in existence. */
+function surplusOf(pool: NodePool, { kept }: ScaleDown): readonly string[] {
+  const staying = machinesOf(pool).flatMap(({ name }) => (kept.has(name) ? [name] : []));
+  return staying.length > limitsOf(pool).max ? staying : [];
+}
+
+function failedDeletions({ pools, outcomes }: ScalingFacts): readonly (readonly [name: string, why: string])[] {
+  return poolMachinesOf(pools).flatMap(({ machine: { name, state } }) => {
+    const { verb, error } = outcomes.get(name) ?? {};
+    const hasFailed = state === "Deleting" && verb === "delete" && error !== undefined;
+    return hasFailed ? [[name, `the provider has failed to delete it: ${error}`] as const] : [];
+  });
 }
 
 /** A pod that has preempted others has its room already. */
@@ -41,6 +81,27 @@ export const isUnschedulable = ({ metadata, status }: Pod): boolean =>
   findCondition(status?.conditions, "PodScheduled")?.reason === "Unschedulable" &&
   !status?.nominatedNodeName &&
   !metadata.deletionTimestamp;
+
+/** Returns the status with the changes of the plan, and with the conditions that tell why machines are not deleted. */
+export function plannedStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): NodePoolStatus {
+  const status = statusAfter(pool, plan.changes, facts);
+  const blocked = machinesOf(pool).filter(({ name }) => plan.blocked.has(name));
+  const sentences = blocked.slice(0, blockedNamesMax).map(({ name }) => `${name}: ${plan.blocked.get(name)}`);
+  if (blocked.length > blockedNamesMax) sentences.push(`${blocked.length - blockedNamesMax} more machines stay`);
+  const obstacles = [
+    { type: "Halted", reason: "TooManyNodesNotReady", message: plan.halts.get(pool.metadata.name!) ?? "" },
+    { type: "DeletionBlocked", reason: "MachineKept", message: sentences.join("; ") },
+  ];
+  const now = formatTime(facts.nowMs);
+  let { conditions } = status;
+  for (const obstacle of obstacles) {
+    const isPresent = obstacle.message !== "";
+    if (!isPresent && !findCondition(conditions, obstacle.type)) continue;
+    const state = isPresent ? { status: "True" } : { status: "False", reason: "Resolved" };
+    conditions = setCondition<Condition>(conditions, { ...obstacle, ...state, lastTransitionTime: now }, now);
+  }
+  return { ...status, conditions };
+}
 
 /** `all` holds the changes of all pools. */
 export function statusAfter(
@@ -70,7 +131,7 @@ export function statusAfter(
   const isSettled = failures > 0 && failure === undefined;
   return {
     observedGeneration: metadata.generation,
-    nodes: [...machines.values()].filter(({ state }) => state !== "Starting" && state !== "Deleting").length,
+    nodes: [...machines.values()].filter(isInService).length,
     machines: [...machines.values()],
     allocatable: started ? facts.nodes.get(started.machine.name)?.status?.allocatable : known.allocatable,
     ...(failures > 0 && { failures, retryTime: failure ? formatTime(facts.nowMs + waitMs) : known.retryTime }),

@@ -24,6 +24,8 @@ interface Call {
   readonly verb: Outcome["verb"];
   readonly abort: AbortController;
   outcome?: Outcome;
+  /** `previous` is the failure that this call repeats. It is reported until this call has ended. */
+  readonly previous: Outcome | undefined;
   endMs?: number;
 }
 
@@ -39,7 +41,10 @@ export class ProviderCalls {
   }
 
   get outcomes(): ReadonlyMap<string, Outcome> {
-    return new Map([...this.#calls].flatMap(([name, { outcome }]) => (outcome ? [[name, outcome] as const] : [])));
+    const ended = [...this.#calls].flatMap(([name, { previous, outcome = previous }]) =>
+      outcome ? [[name, outcome] as const] : [],
+    );
+    return new Map(ended);
   }
 
   /**
@@ -53,7 +58,11 @@ export class ProviderCalls {
       const { name, state } = poolMachine.machine;
       const call = this.#calls.get(name);
       if (state === "Starting" && call === undefined && !hasJoined(name)) void this.#call("create", poolMachine);
-      if (state !== "Deleting") continue;
+      if (state !== "Deleting") {
+        // The machine has become protected during its deletion.
+        if (call?.verb === "delete") call.abort.abort();
+        continue;
+      }
       // A creation that goes on could bring the machine back after its deletion.
       if (call?.verb === "create" && call.outcome === undefined) call.abort.abort();
       else if (call?.verb !== "delete" || this.#isRetryDue(call)) void this.#call("delete", poolMachine);
@@ -70,7 +79,8 @@ export class ProviderCalls {
 
   async #call(verb: Outcome["verb"], poolMachine: PoolMachine): Promise<void> {
     const { world, provider, onEnd } = this.#options;
-    const call: Call = { verb, abort: new AbortController() };
+    const last = this.#calls.get(poolMachine.machine.name);
+    const call: Call = { verb, abort: new AbortController(), previous: last?.verb === verb ? last.outcome : undefined };
     const { signal } = call.abort;
     this.#calls.set(poolMachine.machine.name, call);
     const cancel: Cancel = world.clock.after(poolMachine.pool.spec.startTimeoutSeconds * 1000, () =>

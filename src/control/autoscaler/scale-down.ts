@@ -9,7 +9,18 @@ import {
   selectorMatches,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type Change, changeOf, limitsOf, type PoolMachine, type ScalingFacts, secondsSince } from "./facts.ts";
+import { type Brakes, isPoolDisrupted } from "./brakes.ts";
+import {
+  type Change,
+  changeOf,
+  isInService,
+  isReady,
+  limitsOf,
+  machinesOf,
+  type PoolMachine,
+  type ScalingFacts,
+  secondsSince,
+} from "./facts.ts";
 
 export interface ScaleDown {
   readonly changes: readonly Change[];
@@ -19,9 +30,8 @@ export interface ScaleDown {
   readonly kept: ReadonlyMap<string, string>;
 }
 
-/** These annotations are those of Kubernetes' Cluster Autoscaler, which charts already have. */
+/** The annotation is that of Kubernetes' Cluster Autoscaler, which charts already have. */
 const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
-const scaleDownDisabled = "cluster-autoscaler.kubernetes.io/scale-down-disabled";
 const drainSecondsMax = 600;
 /** After this many nodes whose pods fit nowhere else, the fuller ones are not tried. */
 const misfitsMax = 30;
@@ -34,10 +44,11 @@ interface Candidate extends PoolMachine {
   readonly percent: number;
 }
 
-/** `poolMachines` are the machines that have a Node. Each one that can go counts as gone for the next. */
-export function planScaleDown(facts: ScalingFacts, poolMachines: readonly PoolMachine[]): ScaleDown {
+/** `poolMachines` are the machines whose nodes are ready. Each one that can go counts as gone for the next. */
+export function planScaleDown(facts: ScalingFacts, poolMachines: readonly PoolMachine[], brakes: Brakes): ScaleDown {
   const candidates = poolMachines.map((poolMachine) => candidateOf(poolMachine, facts)).sort(compareCandidates);
   const sizes = new Map([...Map.groupBy(poolMachines, ({ pool }) => pool)].map(([pool, { length }]) => [pool, length]));
+  const unready = new Map(facts.pools.map((pool) => [pool, unreadyToReplace(pool, facts, brakes)]));
   const changes = [] as Change[];
   const evictions = [] as Pod[];
   const kept = new Map<string, string>();
@@ -47,7 +58,8 @@ export function planScaleDown(facts: ScalingFacts, poolMachines: readonly PoolMa
   for (const candidate of candidates) {
     const { pool, machine, pods } = candidate;
     const size = sizes.get(pool)!;
-    let obstacle = ruleAgainst(candidate, size, facts);
+    let obstacle =
+      brakeOn(candidate, { ready: size, unready: unready.get(pool)! }, brakes) ?? ruleAgainst(candidate, size, facts);
     if (obstacle === undefined) {
       obstacle =
         misfits < misfitsMax || pods.length === 0 ? moveAway(candidate, facts) : "emptier nodes are needed, too";
@@ -88,24 +100,45 @@ function nextStep(
 const isCooling = ({ spec, status }: NodePool, nowMs: number): boolean =>
   secondsSince(status?.lastScaleUpTime, nowMs) < spec.scaleDown.cooldownSeconds;
 
+/** Returns the number of the pool's nodes that are not ready, or 0 if none of them can be replaced. */
+function unreadyToReplace(pool: NodePool, { nodes }: ScalingFacts, { protections }: Brakes): number {
+  const unready = machinesOf(pool).filter(
+    (machine) => isInService(machine) && nodes.has(machine.name) && !isReady(nodes.get(machine.name)),
+  );
+  return unready.some(({ name }) => !protections.has(name)) ? unready.length : 0;
+}
+
+function brakeOn(
+  { pool, machine }: PoolMachine,
+  { ready, unready }: { readonly ready: number; readonly unready: number },
+  { protections, halts }: Brakes,
+): string | undefined {
+  const brake = protections.get(machine.name) ?? halts.get(pool.metadata.name!);
+  if (brake !== undefined) return brake;
+  // Without this node the pool would halt, and keep the broken machines for ever.
+  const wouldHalt = isPoolDisrupted({ unready, total: unready + ready - 1 });
+  return wouldHalt ? "nodes of the pool that are not ready are removed first" : undefined;
+}
+
 /** Returns undefined if the node may go, provided that its pods fit elsewhere. */
 function ruleAgainst(candidate: Candidate, poolSize: number, facts: ScalingFacts): string | undefined {
-  const { pool, machine, node, pods, percent } = candidate;
+  const { pool, machine, pods, percent } = candidate;
   const { min, max } = limitsOf(pool);
   if (poolSize <= min) return `the pool must have ${min} nodes`;
-  if (node.metadata.annotations?.[scaleDownDisabled] === "true") return `it has the annotation ${scaleDownDisabled}`;
-  if (facts.nodesWithVolumes.has(machine.name)) return "it has the data of a PersistentVolume";
   if (machine.state === "Draining") {
     const isStuck = pods.length > 0 && secondsSince(machine.since, facts.nowMs) > drainSecondsMax;
     if (isStuck) return `its pods were not evicted within ${drainSecondsMax} seconds`;
   } else if (pods.length > 0 && poolSize <= max && percent >= pool.spec.scaleDown.belowPercent) {
     return `${percent.toFixed(0)}% of it is requested`;
   }
+  // The drain itself uses a budget up for a moment. The API server then refuses the next eviction.
+  return whyPodsStay(pods, (pod) => (machine.state === "Draining" ? undefined : budgetAgainst(pod, facts)));
+}
+
+/** Returns why one of the pods must not be given up. `otherRule` is asked for each pod, too. */
+export function whyPodsStay(pods: readonly Pod[], otherRule?: (pod: Pod) => string | undefined): string | undefined {
   for (const pod of pods) {
-    // The drain itself uses a budget up for a moment. The API server then refuses the next eviction.
-    const why = pod.metadata.deletionTimestamp
-      ? undefined
-      : (whyPinned(pod) ?? (machine.state === "Draining" ? undefined : budgetAgainst(pod, facts)));
+    const why = pod.metadata.deletionTimestamp ? undefined : (whyPinned(pod) ?? otherRule?.(pod));
     if (why !== undefined) return `the pod ${keyOf(pod)} ${why}`;
   }
   return undefined;
@@ -146,9 +179,9 @@ function moveAway({ node, machine }: Candidate, { whatIf }: ScalingFacts): strin
   return `the pod ${keyOf(misfit)} fits on no other node`;
 }
 
-function candidateOf(poolMachine: PoolMachine, { nodes, whatIf }: ScalingFacts): Candidate {
-  const node = nodes.get(poolMachine.machine.name)!;
-  const pods = whatIf.podsOn(poolMachine.machine.name).filter((pod) => !staysWithNode(pod));
+function candidateOf(poolMachine: PoolMachine, facts: ScalingFacts): Candidate {
+  const node = facts.nodes.get(poolMachine.machine.name)!;
+  const pods = podsToMove(poolMachine.machine.name, facts);
   const requests = pods.map(({ spec }) => aggregateRequests(spec!));
   const percents = ["cpu", "memory"].map((name) => {
     const requested = requests.reduce((sum, each) => sum + Number(each.get(name)?.nanos ?? 0n), 0);
@@ -156,6 +189,9 @@ function candidateOf(poolMachine: PoolMachine, { nodes, whatIf }: ScalingFacts):
   });
   return { ...poolMachine, node, pods, percent: Math.max(...percents) };
 }
+
+export const podsToMove = (nodeName: string, { whatIf }: ScalingFacts): readonly Pod[] =>
+  whatIf.podsOn(nodeName).filter((pod) => !staysWithNode(pod));
 
 /** Pods of DaemonSets and static pods stay with their node. */
 const staysWithNode = (pod: Pod): boolean => ["DaemonSet", "Node"].includes(controllerOf(pod)?.kind ?? "");

@@ -1,7 +1,7 @@
 /** Which pools grow for the pods that fit on no node. Pure. */
-import { aggregateRequests, type NodePool, parseTime } from "#api/index.ts";
+import { aggregateRequests, type NodePool } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Change, limitsOf, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
+import { type Change, isBackingOff, limitsOf, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 import { hostsOf } from "./hosts.ts";
 import { addFutureNode } from "./future-node.ts";
 
@@ -18,7 +18,8 @@ interface NewNode {
   readonly pods: readonly Pod[];
 }
 
-export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[]): ScaleUp {
+/** The pools in `surging` get one machine more than `minNodes`, which replaces one that is lost. */
+export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[], surging: ReadonlySet<NodePool>): ScaleUp {
   const { pools } = facts;
   const growth = new Growth(facts);
   let rest = largestFirst(waiting);
@@ -26,9 +27,15 @@ export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[]): Scale
     if (machine.state === "Starting") rest = without(rest, [fill(facts, pool, machine.name, rest)]);
   }
   for (const pool of pools) {
-    while (growth.sizeOf(pool) < limitsOf(pool).min && growth.roomOf(pool) > 0) {
+    const { min } = limitsOf(pool);
+    while (growth.sizeOf(pool) < min + (surging.has(pool) ? 1 : 0) && growth.roomOf(pool) > 0) {
       const node = fill(facts, pool, nameIn(pool, facts), rest);
-      growth.add(pool, node, `the pool has fewer than ${pool.spec.minNodes} nodes`);
+      const isBelowMin = growth.sizeOf(pool) < min;
+      growth.add(
+        pool,
+        node,
+        isBelowMin ? `the pool has fewer than ${min} nodes` : "it replaces a node that is not ready",
+      );
       rest = without(rest, [node]);
     }
   }
@@ -73,10 +80,12 @@ function fill(facts: ScalingFacts, pool: NodePool, name: string, pods: readonly 
 class Growth {
   readonly changes: Change[] = [];
   readonly #nowMs: number;
+  readonly #nodes: ScalingFacts["nodes"];
   readonly #added = new Map<NodePool, number>();
   readonly #usedHosts: Set<string | undefined>;
 
-  constructor({ pools, nowMs }: ScalingFacts) {
+  constructor({ pools, nodes, nowMs }: ScalingFacts) {
+    this.#nodes = nodes;
     this.#nowMs = nowMs;
     this.#usedHosts = new Set(poolMachinesOf(pools).map(({ machine }) => machine.host));
   }
@@ -94,27 +103,26 @@ class Growth {
     });
   }
 
-  /** Machines that are being deleted do not count. */
+  /** Machines that are being deleted do not count, nor do those that are kept without a Node. */
   sizeOf(pool: NodePool): number {
-    return machinesOf(pool).filter(({ state }) => state !== "Deleting").length + (this.#added.get(pool) ?? 0);
+    const counted = machinesOf(pool).filter(
+      ({ name, state }) => state === "Starting" || (state !== "Deleting" && this.#nodes.has(name)),
+    );
+    return counted.length + (this.#added.get(pool) ?? 0);
   }
 
   /** Machines that are being deleted count here: they may still cost money. */
   roomOf(pool: NodePool): number {
-    if (this.#isBackingOff(pool)) return 0;
+    if (isBackingOff(pool, this.#nowMs)) return 0;
     const room = limitsOf(pool).max - machinesOf(pool).length - (this.#added.get(pool) ?? 0);
     return Math.max(0, Math.min(room, this.#freeHosts(pool)?.length ?? room));
   }
 
   obstacleOf(pool: NodePool): string | undefined {
-    if (this.#isBackingOff(pool)) return `its provider has failed, and is tried again at ${pool.status?.retryTime}`;
+    if (isBackingOff(pool, this.#nowMs))
+      return `its provider has failed, and is tried again at ${pool.status?.retryTime}`;
     if (this.#freeHosts(pool)?.length === 0) return "all of its machines are in use";
     return this.roomOf(pool) === 0 ? `it has reached maxNodes (${limitsOf(pool).max})` : undefined;
-  }
-
-  /** A change of the pool may have mended the cause. */
-  #isBackingOff({ metadata, status }: NodePool): boolean {
-    return status?.observedGeneration === metadata.generation && (parseTime(status?.retryTime) ?? 0) > this.#nowMs;
   }
 
   #freeHosts(pool: NodePool): readonly string[] | undefined {

@@ -1,7 +1,16 @@
 /** The node autoscaler with the real API server and scheduler, and a provider whose machines are Node objects. */
 import { expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
-import { type NodePool, nodePools } from "#api/index.ts";
+import {
+  clusterImages,
+  findCondition,
+  localVolumeDriver,
+  type NodePool,
+  nodePools,
+  snapshotDefinitions,
+  snapshotResources,
+} from "#api/index.ts";
+import { findProblems } from "#api/problems/index.ts";
 import { NodeAutoscaler, type Provider } from "#control/autoscaler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -76,6 +85,77 @@ test("nodes come from the pool that works, survive a new leader, and go with the
     await Promise.all(["spot", "steady"].map((name) => client.delete(nodePools, { name })));
     await until(() => [...pools.list()].length === 0, pools);
     expect([machines.size, (await client.list(resourceReferences.nodes)).items]).toEqual([0, []]);
+  } finally {
+    await autoscaler.stop();
+  }
+}, 120_000);
+
+test("a halt and a kept machine are conditions, Events and problems, and their remedies work", async () => {
+  await using cluster = await startCluster({ controllers: true });
+  const { client } = cluster;
+  const { nodes, events, customResourceDefinitions } = resourceReferences;
+  for (const each of snapshotDefinitions()) await client.create(customResourceDefinitions, each);
+  const machines = new Set<string>();
+  const autoscaler = startAutoscaler(cluster, {
+    async create({ machine }) {
+      machines.add(machine.name);
+      await addNode(cluster, newNode(machine.name));
+    },
+    delete: async ({ machine }) => void machines.delete(machine.name),
+  });
+  /** Waits for the problem. A change of the pool makes the autoscaler plan before its period ends. */
+  const problem = (code: string, detail: string) =>
+    eventually(
+      `${code} says "${detail}"`,
+      async () => {
+        const metadata = { annotations: { asked: String(performance.now()) } };
+        const pool = await client.get(nodePools, { name: "p" });
+        const problems = findProblems({ nodePools: [pool] }, { nowMs: Date.now(), graceMs: 0 });
+        if (problems.some((each) => each.code === code && each.detail?.includes(detail))) return true;
+        await client.patch(nodePools, { name: "p" }, { metadata }, { type: "merge" });
+        return false;
+      },
+      60_000,
+      1_000,
+    );
+  try {
+    await eventually("the pool is created", () => createPool(cluster, "p", { minNodes: 1 }));
+    await eventually("the node runs", async () => (await client.get(nodePools, { name: "p" })).status?.nodes === 1);
+    const [name = ""] = machines;
+    await client.create(snapshotResources.contents, {
+      metadata: { name: "s" },
+      spec: {
+        driver: localVolumeDriver,
+        deletionPolicy: "Retain",
+        source: { snapshotHandle: `${name}/snapshot-1` },
+        volumeSnapshotRef: { name: "s", namespace: "default" },
+      },
+    });
+    const digest = `sha256:${"0".repeat(64)}`;
+    const image = { reference: "kubun.local/web:1", architecture: "amd64", id: digest, digest, sizeBytes: 1 };
+    await client.create(clusterImages, {
+      metadata: { name: "i" },
+      spec: { ...image, nodeName: name, nodeRole: "worker" },
+    });
+
+    const status = { conditions: [{ type: "Ready", status: "False" }] };
+    await client.patch(nodes, { name }, { status }, { type: "merge", subresource: "status" });
+    await problem("NodePoolHalted", "1 of the 1 nodes");
+    await client.delete(nodes, { name });
+    await problem("MachineNotDeleted", "VolumeSnapshot");
+    await client.delete(snapshotResources.contents, { name: "s" });
+    await problem("MachineNotDeleted", image.reference);
+    expect(machines).toContain(name);
+    await client.delete(clusterImages, { name: "i" });
+    await eventually("the machine is deleted", async () => !machines.has(name));
+
+    const { conditions } = (await client.get(nodePools, { name: "p" })).status!;
+    expect(["Halted", "DeletionBlocked"].map((type) => findCondition(conditions, type)?.status)).toEqual([
+      "False",
+      "False",
+    ]);
+    const reasons = (await client.list(events)).items.map(({ type, reason }) => `${type} ${reason}`);
+    expect(reasons).toEqual(expect.arrayContaining(["Warning Halted", "Normal Resumed", "Warning DeletionBlocked"]));
   } finally {
     await autoscaler.stop();
   }

@@ -1,4 +1,4 @@
-/** Problems of the store, the nodes, their certificates, and extension servers. */
+/** Problems of the store, the nodes, their pools and certificates, and extension servers. */
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
 import type { ClusterState, LocalState } from "../state.ts";
@@ -66,6 +66,22 @@ export function* nodeProblems({ nodes = [], pods = [] }: ClusterState, context: 
     for (const [type, code] of pressures) {
       const pressure = findCondition(status?.conditions, type);
       if (pressure?.status === "True") yield { code, severity: "warning", ...node, since: pressure.lastTransitionTime };
+    }
+  }
+}
+
+const poolObstacles = [
+  ["Halted", "NodePoolHalted"],
+  ["DeletionBlocked", "MachineNotDeleted"],
+] as const;
+
+export function* nodePoolProblems({ nodePools = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
+  for (const { metadata, status } of nodePools) {
+    for (const [type, code] of poolObstacles) {
+      const condition = findCondition(status?.conditions, type);
+      const since = condition?.lastTransitionTime;
+      if (condition?.status !== "True" || !context.isOverdue(since)) continue;
+      yield { code, severity: "warning", ...described("NodePool", metadata), since, detail: condition.message };
     }
   }
 }

@@ -50,6 +50,21 @@ export function startScript({ agent, folder }: BackgroundAgent, join: readonly s
     fi`;
 }
 
+/**
+ * Returns shell commands. They fail if the agent has files of local volumes or snapshots. The API may not know these,
+ * for example after the restore of an older backup.
+ */
+export function refuseVolumesScript({ folder }: BackgroundAgent): string {
+  const folders = ["volumes", "snapshots"].map((name) => `${folder}/data/kubelet/${name}`);
+  return `
+    for folder in ${quote(folders)}; do
+      if [ -n "$(ls "$folder" 2>/dev/null)" ]; then
+        echo "the machine has data in $folder; move or delete it" >&2
+        exit 1
+      fi
+    done`;
+}
+
 /** Returns shell commands. They end the agent and its containers, and remove its files. */
 export function stopScript({ agent, folder }: BackgroundAgent): string {
   return `

@@ -5,7 +5,15 @@ import { cidrOf, Semaphore } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { localNetwork } from "../hosts.ts";
 import type { Provider } from "../provider.ts";
-import { joinArguments, type ProviderSettings, quote, run, startScript, stopScript } from "./join.ts";
+import {
+  joinArguments,
+  type ProviderSettings,
+  quote,
+  refuseVolumesScript,
+  run,
+  startScript,
+  stopScript,
+} from "./join.ts";
 
 /** The table of nf_tables has the same name. */
 const bridge = "kubun-local";
@@ -32,7 +40,10 @@ export function localProvider(settings: ProviderSettings): Provider {
       const input = startScript(agentOf(settings, name), [...joinArguments(settings, poolMachine), ...pods], token);
       await run(["sh", "-e"], { input, signal });
     },
-    delete: ({ machine }, signal) => run(["sh", "-e"], { input: removeScript(settings, machine.name), signal }),
+    delete({ machine: { name } }, signal) {
+      const input = refuseVolumesScript(agentOf(settings, name)) + removeScript(settings, name);
+      return run(["sh", "-e"], { input, signal });
+    },
   };
 }
 

@@ -3,9 +3,10 @@ import { createSocket } from "node:dgram";
 import { join } from "node:path";
 import type { PoolMachine } from "../facts.ts";
 import type { Provider } from "../provider.ts";
-import { joinArguments, type ProviderSettings, run, startScript, stopScript } from "./join.ts";
+import { joinArguments, type ProviderSettings, refuseVolumesScript, run, startScript, stopScript } from "./join.ts";
 
 const remote = { agent: ["agent"], folder: "/var/lib/kubun-pool" };
+const removeScript = refuseVolumesScript(remote) + stopScript(remote);
 const retryMs = 3_000;
 const wakePort = 9;
 
@@ -45,17 +46,13 @@ export function sshProvider(settings: ProviderSettings): Provider {
         await Bun.sleep(retryMs);
       }
       // The machine may have the files of an earlier node, which could not be removed then.
-      await ssh(
-        poolMachine,
-        stopScript(remote) + startScript(remote, joinArguments(settings, poolMachine), token),
-        signal,
-      );
+      await ssh(poolMachine, removeScript + startScript(remote, joinArguments(settings, poolMachine), token), signal);
     },
     async delete(poolMachine, signal) {
       // It is switched off or broken. The deletion of its Node shuts it out.
       if (!(await answers(poolMachine, signal))) return signal.throwIfAborted();
       const powerOff = macOf(poolMachine) ? "\nsetsid sh -c 'sleep 1; poweroff' >/dev/null 2>&1 </dev/null &" : "";
-      await ssh(poolMachine, stopScript(remote) + powerOff, signal);
+      await ssh(poolMachine, removeScript + powerOff, signal);
     },
   };
 }

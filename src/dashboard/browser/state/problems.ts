@@ -21,7 +21,14 @@ export interface Findings {
 }
 
 const names = Object.keys(problemSources) as SourceName[];
-const withoutNamespace: readonly SourceName[] = ["nodes", "namespaces", "apiServices", "members", "certificates"];
+const withoutNamespace: readonly SourceName[] = [
+  "nodes",
+  "nodePools",
+  "namespaces",
+  "apiServices",
+  "members",
+  "certificates",
+];
 const periodMs = 3_000;
 
 export function useProblems(namespace: string): Findings {

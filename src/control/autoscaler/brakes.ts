@@ -1,0 +1,113 @@
+/** What forbids the deletion of a machine: data on it, an annotation, or too many nodes that are not ready. Pure. */
+import type { ClusterImage, NodePool } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { isInService, isReady, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
+
+export interface Brakes {
+  /** `protections` says why a machine is never deleted, by its name. */
+  readonly protections: ReadonlyMap<string, string>;
+  /** `halts` says why a pool removes no node at present, by its name. */
+  readonly halts: ReadonlyMap<string, string>;
+}
+
+/** The annotation is that of Kubernetes' Cluster Autoscaler, which charts already have. */
+const scaleDownDisabled = "cluster-autoscaler.kubernetes.io/scale-down-disabled";
+/** These numbers are Cluster Autoscaler's `--max-total-unready-percentage` and `--ok-total-unready-count`. */
+const unreadyPercentMax = 45;
+const okUnreadyInCluster = 3;
+
+export const brakesOf = (facts: ScalingFacts): Brakes => ({ protections: protectionsOf(facts), halts: haltsOf(facts) });
+
+/**
+ * Returns whether so many nodes of a pool are not ready that the network is the likelier cause. Pools are small, so only
+ * a single node is exempt, and only beside one that is ready.
+ */
+export function isPoolDisrupted({ unready, total }: Readiness): boolean {
+  return unready > 0 && (unready === total || (unready > 1 && isLargeShare({ unready, total })));
+}
+
+interface Readiness {
+  readonly unready: number;
+  readonly total: number;
+}
+
+const isLargeShare = ({ unready, total }: Readiness): boolean => unready * 100 > total * unreadyPercentMax;
+
+const readinessOf = (nodes: readonly Node[]): Readiness => ({
+  unready: nodes.filter((node) => !isReady(node)).length,
+  total: nodes.length,
+});
+
+const describe = ({ unready, total }: Readiness, scope: string): string =>
+  `${unready} of the ${total} nodes of the ${scope} ${unready === 1 ? "is" : "are"} not ready`;
+
+/** Machines that are starting or being deleted are expected not to be ready, so they do not count. */
+function haltsOf({ pools, nodes }: ScalingFacts): ReadonlyMap<string, string> {
+  const inTransit = poolMachinesOf(pools).filter(({ machine }) => !isInService(machine));
+  const ignored = new Set(inTransit.map(({ machine }) => machine.name));
+  const counted = (names: Iterable<string>): readonly Node[] =>
+    [...names].flatMap((name) => (ignored.has(name) ? [] : (nodes.get(name) ?? [])));
+  const cluster = readinessOf(counted(nodes.keys()));
+  const isClusterDisrupted = cluster.unready > okUnreadyInCluster && isLargeShare(cluster);
+  const haltOf = (pool: NodePool): string | undefined => {
+    const own = readinessOf(counted(machinesOf(pool).map(({ name }) => name)));
+    if (isPoolDisrupted(own)) return describe(own, "pool");
+    return isClusterDisrupted && own.total > 0 ? describe(cluster, "cluster") : undefined;
+  };
+  const halts = new Map<string, string>();
+  for (const pool of pools) {
+    const halt = haltOf(pool);
+    if (halt !== undefined) halts.set(pool.metadata.name!, halt);
+  }
+  return halts;
+}
+
+function protectionsOf(facts: ScalingFacts): ReadonlyMap<string, string> {
+  const protections = lastCopiesOf(facts);
+  for (const name of facts.nodesWithSnapshots) protections.set(name, "it has the data of a VolumeSnapshot");
+  for (const name of facts.nodesWithVolumes) protections.set(name, "it has the data of a PersistentVolume");
+  for (const [name, { metadata }] of facts.nodes) {
+    if (metadata.annotations?.[scaleDownDisabled] !== "true") continue;
+    protections.set(name, `it has the annotation ${scaleDownDisabled}`);
+  }
+  return protections;
+}
+
+/** A node outside of all pools has the rank 0. The lower the rank, the longer the node will stay. */
+const stateRanks = { Starting: 1, Running: 1, Unneeded: 2, Draining: 3, Deleting: 4 } as const;
+
+/**
+ * Chooses for each loaded image one ready node that keeps it, so two nodes never count on each other's copies. Without
+ * a ready one, all nodes with a copy stay.
+ */
+function lastCopiesOf({ loadedImages, nodes, pools }: ScalingFacts): Map<string, string> {
+  const ranks = new Map(poolMachinesOf(pools).map(({ machine }) => [machine.name, stateRanks[machine.state]]));
+  const rankOf = (name: string): number => ranks.get(name) ?? 0;
+  const kept = new Map<string, string>();
+  for (const image of loadedImages) {
+    const holders = holdersOf(image, nodes)
+      .filter((name) => nodes.has(name) || ranks.has(name))
+      .sort((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
+    const staying = holders.filter((name) => rankOf(name) !== stateRanks.Deleting);
+    const ready = staying.find((name) => isReady(nodes.get(name)));
+    const keeping = ready === undefined ? (staying.length > 0 ? staying : holders) : [ready];
+    for (const name of keeping) kept.set(name, `it keeps the last copy of the loaded image ${image.spec.reference}`);
+  }
+  return kept;
+}
+
+/**
+ * Returns the node on which the image was loaded, and those whose status lists a copy. The status has no id of the image,
+ * so its size tells an older version, and a digest tells an image of a registry.
+ */
+function holdersOf({ spec }: ClusterImage, nodes: ScalingFacts["nodes"]): readonly string[] {
+  const entryOn = (node: Node | undefined) =>
+    node?.status?.images?.find(({ names }) => names?.includes(spec.reference));
+  const original = entryOn(nodes.get(spec.nodeName));
+  const copies = [...nodes].filter(([name, node]) => {
+    const entry = entryOn(node);
+    if (name === spec.nodeName || entry === undefined || entry.names!.some((each) => each.includes("@"))) return false;
+    return original === undefined || original.sizeBytes === entry.sizeBytes;
+  });
+  return [spec.nodeName, ...copies.map(([name]) => name)];
+}

@@ -1,0 +1,96 @@
+/**
+ * Replaces machines whose nodes are not ready, one in each pool at a time. Pure.
+ *
+ *   not ready for startTimeoutSeconds ──► a further machine starts, if minNodes needs it ──► no machine of the pool is
+ *   starting or being deleted ──► the machine is deleted
+ */
+import { findCondition, type Machine, type NodePool } from "#api/index.ts";
+import type { Brakes } from "./brakes.ts";
+import {
+  type Change,
+  changeOf,
+  isBackingOff,
+  isInService,
+  isReady,
+  limitsOf,
+  machinesOf,
+  poolMachinesOf,
+  type ScalingFacts,
+  secondsSince,
+} from "./facts.ts";
+import { podsToMove, whyPodsStay } from "./scale-down.ts";
+
+export interface Replacement {
+  readonly changes: readonly Change[];
+  /** `kept` says why a machine without a ready node stays, by its name. */
+  readonly kept: ReadonlyMap<string, string>;
+  /** `blocked` names those of the kept machines that stay until an administrator acts. */
+  readonly blocked: readonly string[];
+  /** `needsSurge` says that a machine can go only when the pool has one more than `minNodes`. */
+  readonly needsSurge: boolean;
+}
+
+/** The status of `pool` has the other changes of the plan already. */
+export function planReplacement(pool: NodePool, facts: ScalingFacts, brakes: Brakes): Replacement {
+  const { nodes, nowMs } = facts;
+  const inService = machinesOf(pool).filter(isInService);
+  const changes: Change[] = [];
+  const kept = new Map<string, string>();
+  const blocked: string[] = [];
+  const lost: Machine[] = [];
+  for (const machine of inService.filter(({ name }) => !isReady(nodes.get(name)))) {
+    const { name, state } = machine;
+    const delay = nodes.has(name) ? delayOf(pool, machine, facts, brakes) : undefined;
+    const protection = brakes.protections.get(name) ?? whyPodsStay(podsToMove(name, facts));
+    if (state !== "Running") changes.push(changeOf({ pool, machine }, "Running", "its node is not ready"));
+    else if (delay !== undefined) kept.set(name, delay);
+    else if (protection === undefined) lost.push(machine);
+    else {
+      kept.set(name, `${nodes.has(name) ? "its node is not ready" : "its Node was deleted"}, but ${protection}`);
+      blocked.push(name);
+    }
+  }
+  const [first, ...others] = lost;
+  if (first === undefined) return { changes, kept, blocked, needsSurge: false };
+
+  for (const { name } of others) kept.set(name, `${first.name} is replaced first`);
+  const { min } = limitsOf(pool);
+  const needsSurge = inService.filter(({ name }) => nodes.has(name)).length <= min;
+  const busy = machinesOf(pool).find((machine) => !isInService(machine));
+  if (busy) {
+    kept.set(first.name, `it waits until ${busy.name} is ${busy.state === "Starting" ? "ready" : "deleted"}`);
+  } else if (isBackingOff(pool, nowMs)) {
+    kept.set(first.name, "its node is not ready, but the provider has failed to create another machine");
+    blocked.push(first.name);
+  } else if (needsSurge) {
+    kept.set(first.name, `its node is not ready, but minNodes is ${min}, and the pool has no room for a replacement`);
+    blocked.push(first.name);
+  } else {
+    const why = `the node has not been ready for ${pool.spec.startTimeoutSeconds} seconds`;
+    changes.push(changeOf({ pool, machine: first }, "Deleting", why));
+  }
+  return { changes, kept, blocked, needsSurge };
+}
+
+/** Returns why it is too early to give the node up. */
+function delayOf(
+  pool: NodePool,
+  machine: Machine,
+  { pools, nodes, nowMs }: ScalingFacts,
+  brakes: Brakes,
+): string | undefined {
+  const halt = brakes.halts.get(pool.metadata.name!);
+  if (halt !== undefined) return halt;
+  // The halt has not counted a machine that enters service with this plan.
+  const before = poolMachinesOf(pools).find((each) => each.machine.name === machine.name);
+  if (!isInService(before!.machine)) return "its node has only now been seen in use";
+  const timeout = pool.spec.startTimeoutSeconds;
+  const ready = findCondition(nodes.get(machine.name)?.status?.conditions, "Ready");
+  if (secondsSince(ready?.lastTransitionTime ?? machine.since, nowMs) <= timeout) {
+    return `its node has ${timeout} seconds to become ready`;
+  }
+  // After an outage the nodes return one by one. The first ones end the halt, and the last ones are not lost.
+  const halted = findCondition(pool.status?.conditions, "Halted");
+  const isRecent = halted && (halted.status === "True" || secondsSince(halted.lastTransitionTime, nowMs) <= timeout);
+  return isRecent ? `its node has ${timeout} seconds after the halt of the pool to become ready` : undefined;
+}
