@@ -9,7 +9,7 @@ import { controllers } from "./leader/controllers.ts";
 import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
 import { deletedWorkers, raftMembership } from "./leader/membership.ts";
 import { nodeAutoscaler } from "./leader/node-autoscaler.ts";
-import { scheduledBackups } from "./leader/scheduled-backups.ts";
+import { scheduledBackups, snapshotWarnings } from "./leader/scheduled-backups.ts";
 import { scheduler } from "./leader/scheduler.ts";
 import { leaderKey, onSettled } from "./leader/term.ts";
 import { upgradeRollout } from "./leader/upgrade-rollout.ts";
@@ -26,6 +26,7 @@ export const leaderComponents: ComponentList = [
   scheduler,
   nodeAutoscaler,
   apiServiceAvailability,
+  snapshotWarnings,
   scheduledBackups,
   upgradeRollout,
 ];

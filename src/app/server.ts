@@ -23,6 +23,7 @@ import { nodeRecords, registration } from "./server/node-records.ts";
 import { earlyPodNetwork, serverPodNetwork } from "./server/pod-network.ts";
 import { probeResponder } from "./server/probe-responder.ts";
 import { quorum } from "./server/quorum.ts";
+import { snapshotSchedule } from "./server/snapshot-schedule.ts";
 import { store } from "./server/store.ts";
 import { upgradeWatch } from "./server/upgrade-watch.ts";
 
@@ -48,6 +49,7 @@ export const serverComponents: ComponentList = [
   registration,
   probeResponder,
   lostEntries,
+  snapshotSchedule,
   leadership,
   etcdApi,
   apiSocket,

@@ -2,6 +2,8 @@
 export interface S3Server extends Disposable {
   readonly endpoint: string;
   readonly objects: Map<string, Uint8Array>;
+  /** The server accepts these access keys. */
+  readonly keys: Set<string>;
   /** Requests answered, by method. */
   readonly counts: Map<string, number>;
 }
@@ -11,6 +13,7 @@ const listPageSize = 2;
 export function serveS3(): S3Server {
   const objects = new Map<string, Uint8Array>();
   const uploads = new Map<string, Map<number, Uint8Array>>();
+  const keys = new Set(["backup-key"]);
   const counts = new Map<string, number>();
   const xml = (body: string) =>
     new Response(`<?xml version="1.0" encoding="UTF-8"?>${body}`, { headers: { "content-type": "application/xml" } });
@@ -20,7 +23,7 @@ export function serveS3(): S3Server {
     const [, bucket = "", ...rest] = url.pathname.split("/");
     const id = `${bucket}/${decodeURIComponent(rest.join("/"))}`;
     counts.set(request.method, (counts.get(request.method) ?? 0) + 1);
-    if (!request.headers.get("authorization")?.includes("Credential=backup-key/")) {
+    if (!keys.has(/Credential=([^/]*)/.exec(request.headers.get("authorization") ?? "")?.[1] ?? "")) {
       return new Response("<Error><Code>AccessDenied</Code><Message>no</Message></Error>", { status: 403 });
     }
     const upload = url.searchParams.get("uploadId");
@@ -76,6 +79,7 @@ export function serveS3(): S3Server {
   return {
     endpoint: `http://127.0.0.1:${server.port}`,
     objects,
+    keys,
     counts,
     [Symbol.dispose]: () => void server.stop(true),
   };

@@ -78,6 +78,14 @@ describe.skipIf(cannotRun(obstacle))("agent snapshot", () => {
   test("refuses existing data directories and damaged backups", async () => {
     const file = join(folder, "good.db");
     await snapshot("save", file, ...local);
+    const first = statSync(file).ino;
+    expect(await snapshot("save", file, ...local)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("--force"),
+    });
+    expect(statSync(file).ino).toBe(first);
+    expect(await snapshot("save", file, "--force", ...local)).toMatchObject({ code: 0 });
+    expect(statSync(file).ino).not.toBe(first);
     const occupied = await snapshot("restore", file, ...local);
     expect([occupied.code, occupied.stderr]).toEqual([1, expect.stringContaining("is not empty")]);
     const damaged = join(folder, "damaged.db");
@@ -126,14 +134,56 @@ describe.skipIf(cannotRun(obstacle))("agent snapshot", () => {
 
   test("is made on a schedule, and a wrong schedule is refused", async () => {
     await cluster.stop();
-    await using scheduled = new Cluster([...flags, "--snapshot-schedule", "* * * * *", "--snapshot-keep", "1"]);
+    await using scheduled = new Cluster([...flags, "--snapshot-schedule", "@every 2s", "--snapshot-keep", "1"]);
     await scheduled.start();
     const names = () => readdirSync(join(scheduled.dataDirectory, "backups")).filter((name) => name.endsWith(".db"));
     const [first] = await eventually("a backup", async () => names().length > 0 && names(), 70_000);
-    expect((await snapshot("verify", join(scheduled.dataDirectory, "backups", first!))).code).toBe(0);
+    await eventually("the next one replaces it", async () => !names().includes(first!));
     await scheduled.stop();
+    expect((await snapshot("verify", join(scheduled.dataDirectory, "backups", names()[0]!))).code).toBe(0);
     const wrong = await cluster.cli(["up", ...local, ...flags, "--snapshot-schedule", "never"]);
     expect([wrong.code, wrong.stderr]).toEqual([1, expect.stringContaining("is no schedule")]);
+    await cluster.start();
+  });
+
+  test("that fails on its schedule is a problem, an Event and a metric, until the target is repaired", async () => {
+    await cluster.stop();
+    using s3 = serveS3();
+    const wrap = (command: readonly string[]) => [
+      "env",
+      "AWS_ACCESS_KEY_ID=backup-key",
+      "AWS_SECRET_ACCESS_KEY=x",
+      ...command,
+    ];
+    await using scheduled = new Cluster(
+      [...flags, "--snapshot-target", "s3://b/x", "--s3-endpoint", s3.endpoint, "--snapshot-schedule", "@every 2s"],
+      { wrap },
+    );
+    const on = (...words: string[]) => run([agentPath, ...words, "--data-dir", scheduled.dataDirectory]);
+    const lastSuccess = async () =>
+      Number(
+        /^kubun_scheduled_snapshot_last_success\w+ (\S+)/m.exec(
+          await scheduled.must(["get", "--raw", "/metrics"]),
+        )?.[1],
+      );
+    s3.keys.clear();
+    await scheduled.start();
+    await eventually("an Event", async () =>
+      (await scheduled.must(["get", "events", "-A"])).includes("ScheduledSnapshotFailed"),
+    );
+    const cause = expect.stringMatching(/refuses\s+the\s+keys/);
+    expect(await on("status")).toMatchObject({ code: 1, stdout: cause });
+    expect(await on("snapshot", "list", "-o", "json")).toMatchObject({ code: 1, stdout: "[]\n", stderr: cause });
+    await scheduled.stop();
+    await scheduled.start();
+    expect([await on("status"), await lastSuccess()]).toMatchObject([{ code: 1, stdout: cause }, 0]);
+
+    s3.keys.add("backup-key");
+    await eventually("no problem", async () => (await on("status")).code === 0);
+    expect(await lastSuccess()).toBeGreaterThan(0);
+    const listed = /^Schedule +"@every 2s" to s3:\/\/b\/x, on [^]*-scheduled-\w+\.db .* s3:\/\/b\/x\n$/;
+    expect(await on("snapshot", "list")).toMatchObject({ code: 0, stdout: expect.stringMatching(listed) });
+    await scheduled.stop();
     await cluster.start();
   });
 });

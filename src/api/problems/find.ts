@@ -7,6 +7,7 @@ import {
   extensionProblems,
   nodePoolProblems,
   nodeProblems,
+  snapshotProblems,
   storeProblems,
 } from "./rules/cluster.ts";
 import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
@@ -22,6 +23,7 @@ const rules: readonly Rule[] = [
   nodeProblems,
   nodePoolProblems,
   certificateProblems,
+  snapshotProblems,
   extensionProblems,
   claimProblems,
   creationProblems,

@@ -74,6 +74,10 @@ const voter = (name: string, more: object = {}) => ({ name, role: "voter", ...mo
 const leader = { name: "a", role: "leader" };
 const certificates = (reason: string) => ({ certificates: { warnings: [{ node: "n1", reason, message: "m" }] } });
 
+const snapshots = (reason: string) => ({
+  snapshotSchedule: { warnings: [{ reason, node: "n1", since: old, message: "m" }] },
+});
+
 const find = (state: object): readonly Problem[] => findProblems(state as ClusterState, { nowMs });
 
 const examples: Record<keyof typeof problemTexts, object> = {
@@ -83,6 +87,9 @@ const examples: Record<keyof typeof problemTexts, object> = {
   ComponentUnhealthy: {
     localNode: { name: "n1", components: [{ name: "store" }, { name: "ingress", problem: "no port" }] },
   },
+  ScheduledSnapshotFailed: snapshots("ScheduledSnapshotFailed"),
+  ScheduledSnapshotLate: snapshots("ScheduledSnapshotLate"),
+  OldSnapshotsNotDeleted: snapshots("OldSnapshotsNotDeleted"),
   NodeSilent: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
   NodeNotReady: { nodes: [node(condition("Ready", "False"))] },
   NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },

@@ -28,6 +28,7 @@ export interface ClusterState {
   readonly ingressEvents?: readonly Event[];
   readonly members?: readonly StoreMember[];
   readonly certificates?: { readonly warnings: readonly CertificateWarning[] };
+  readonly snapshotSchedule?: { readonly warnings: readonly SnapshotWarning[] };
 }
 
 /** Only the admin socket of a node tells this, so only `agent status` on that machine knows it. */
@@ -50,6 +51,13 @@ export interface StoreMember {
 export interface CertificateWarning {
   readonly node: string;
   readonly reason: "CertificateRenewalFailed" | "CertificateEnds" | "CertificateNotYetValid" | "AuthorityEnds";
+  readonly message: string;
+}
+
+export interface SnapshotWarning {
+  readonly reason: "ScheduledSnapshotFailed" | "ScheduledSnapshotLate" | "OldSnapshotsNotDeleted";
+  readonly node: string;
+  readonly since: string;
   readonly message: string;
 }
 
@@ -82,4 +90,5 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
   ingressEvents: list("/api/v1/events?fieldSelector=involvedObject.kind%3DIngress"),
   members: { path: "/kubun/v1/members", isList: false },
   certificates: { path: "/kubun/v1/certificates/nodes", isList: false },
+  snapshotSchedule: { path: "/kubun/v1/snapshots/schedule", isList: false },
 };

@@ -66,6 +66,19 @@ export const problemTexts = {
     what: "A certificate authority of the node {name} ends within a year.",
     remedy: 'Replace it with "agent certs rotate --authority".',
   },
+  ScheduledSnapshotFailed: {
+    what: "The server {node} cannot make the scheduled snapshots of the store.",
+    remedy:
+      "Repair the target, or start the servers with another --snapshot-target or other keys. The leader tries again within 15 minutes, and at once when it starts.",
+  },
+  ScheduledSnapshotLate: {
+    what: "A scheduled snapshot of the store is late.",
+    remedy: "Start all servers with the same --snapshot-schedule, and check that they reach its target.",
+  },
+  OldSnapshotsNotDeleted: {
+    what: "The server {node} makes the scheduled snapshots, but cannot delete old ones.",
+    remedy: "Allow it to list and delete files in the target. It tries again after the next snapshot.",
+  },
   ExtensionUnavailable: {
     what: "The extension server of {name} does not answer. Namespaces cannot be deleted meanwhile.",
     remedy: "Repair the pods of the extension, or delete the APIService.",

@@ -4,9 +4,10 @@
  */
 import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
 import { type LeaveAnswer, type LeaveRequest, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
-import type { BackupInfo } from "#store/backup/index.ts";
+import type { BackupInfo, BackupLocation, ScheduleStatus } from "#store/backup/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
@@ -25,7 +26,8 @@ export interface AdministeredNode {
   /** Renews all certificates of this node. */
   readonly rotateCertificates?: () => Promise<void>;
   /** Only servers have this and the following fields. */
-  readonly saveBackup?: (path: string | undefined) => Promise<MadeBackup>;
+  readonly saveBackup?: (path: string | undefined, options: { readonly mayReplace: boolean }) => Promise<MadeBackup>;
+  readonly backupSchedule?: { readonly status: () => Promise<ScheduleStatus>; readonly target: BackupLocation };
   readonly encryption?: Encryption;
   readonly storage?: Storage;
   /** `member` is absent with an external etcd. */
@@ -45,9 +47,23 @@ export const adminMethods = {
   },
 
   /** Writes a backup to `path`, a file of this machine, or by default into the data directory. */
-  async backup({ saveBackup }: AdministeredNode, { path }: { readonly path: string | undefined }) {
+  async backup(
+    { saveBackup }: AdministeredNode,
+    { path, mayReplace = false }: { readonly path: string | undefined; readonly mayReplace?: boolean },
+  ) {
     if (saveBackup === undefined) throw new Error("a worker holds no replica to back up; ask on a server");
-    return saveBackup(path);
+    return saveBackup(path, { mayReplace });
+  },
+
+  /** Resolves with undefined on a worker. The agent lists the target, because only it has the keys for S3. */
+  async backupSchedule({ backupSchedule }: AdministeredNode) {
+    if (backupSchedule === undefined) return undefined;
+    const { status, target } = backupSchedule;
+    const listed = await target.list().then(
+      (files) => ({ files, problem: undefined }),
+      (error: unknown) => ({ files: [], problem: errorMessage(error) }),
+    );
+    return { status: await status(), target: target.description, ...listed };
   },
 
   async encryptionStatus(node: AdministeredNode): Promise<EncryptionStatus> {

@@ -8,6 +8,10 @@ export function checkBackupSchedule(expression: string): void {
   throw new ConfigError(`--snapshot-schedule ${JSON.stringify(expression)} is no schedule such as "0 */6 * * *"`);
 }
 
+/** A schedule without a further time is never due. */
+export const nextScheduledMs = (expression: string, afterMs: number): number =>
+  nextTimeOrNone(expression, afterMs) ?? Number.MAX_SAFE_INTEGER;
+
 /** Returns undefined if the expression is invalid, or has no further time. */
 export function nextTimeOrNone(expression: string, afterMs: number): number | undefined {
   const schedule = parseSchedule(withoutCrontabSpellings(expression));

@@ -1,16 +1,69 @@
-/** One server makes the scheduled backups for all. */
-import { defineComponent, stoppedBy } from "../components/component.ts";
+/** One server makes the scheduled backups for all, and writes Events when they fail or are late. */
+import { createEventRecorder } from "#api/client/index.ts";
+import { repeat } from "#lib/base/index.ts";
+import { putOutcome, readScheduleRecords, startSchedule } from "#store/backup/index.ts";
+import { nodeIdentity } from "../common/node.ts";
+import { defineComponent, started, stoppedBy, whileRunning } from "../components/component.ts";
+import { nextScheduledMs } from "../config/backup-schedule.ts";
+import { apiServer } from "../server/api-server.ts";
 import { Backups } from "../server/backups.ts";
+import { controllerManager, localClient } from "../server/identities.ts";
+import { readScheduleStatus } from "../server/snapshot-schedule.ts";
 import { store } from "../server/store.ts";
+import { leaderKey } from "./term.ts";
+
+const warningPeriodMs = 5 * 60_000;
+
+/** This also runs on a leader without a schedule, under which the snapshots of the other servers become late. */
+export const snapshotWarnings = defineComponent({
+  name: "warnings about snapshots",
+  runsIn: "leader",
+  needs: { store, apiServer, leaderKey },
+  onError: "restart",
+  start({ world, store, apiServer, leaderKey }) {
+    const client = localClient(apiServer, { user: controllerManager, userAgent: "agent", leaderKey });
+    const recorder = createEventRecorder({ world, client, component: "snapshots" });
+    const report = async (): Promise<void> => {
+      try {
+        for (const { node: name, reason, message } of (await readScheduleStatus(world, store.storage)).warnings) {
+          recorder.event({ apiVersion: "v1", kind: "Node", name, uid: name }, { type: "Warning", reason, message });
+        }
+      } catch (error) {
+        world.log.warn("the scheduled snapshots were not checked", { error });
+      }
+    };
+    const cancel = repeat(world.clock, warningPeriodMs, report);
+    return started({ report }, () => {
+      cancel();
+      recorder.stop();
+    });
+  },
+});
 
 export const scheduledBackups = defineComponent({
   name: "scheduled backups",
   runsIn: "leader",
   isEnabled: ({ backupSchedule }) => backupSchedule !== undefined,
-  needs: { store },
+  needs: { store, identity: nodeIdentity, leaderKey, warnings: whileRunning(snapshotWarnings) },
   onError: "restart",
-  start({ world, config, paths, store }) {
-    const schedule = new Backups({ world, config, paths, store }).schedule();
-    return stoppedBy(() => schedule?.stop());
+  async start({ world, config, paths, store, identity, leaderKey, warnings }) {
+    const backups = new Backups({ world, config, paths, store });
+    const { schedules, outcome } = await readScheduleRecords(store.storage, { serializable: false });
+    const schedule = startSchedule({
+      world,
+      outcome,
+      clusterId: identity.cluster.clusterId,
+      nodeName: config.nodeName,
+      location: backups.target,
+      keep: config.backupsKept,
+      sinceMs: Math.min(world.clock.now(), ...schedules.map(({ sinceMs }) => sinceMs)),
+      nextAfter: (ms) => nextScheduledMs(config.backupSchedule!, ms),
+      save: (name) => backups.saveToTarget(name),
+      async record(next) {
+        await putOutcome(store.storage, next, leaderKey);
+        await warnings.current()?.report();
+      },
+    });
+    return stoppedBy(() => schedule.stop());
   },
 });

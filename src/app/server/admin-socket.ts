@@ -10,6 +10,7 @@ import { ownRunner } from "../components/runner.ts";
 import { Backups } from "./backups.ts";
 import { certificateRenewal } from "./certificate-renewal.ts";
 import { encryption } from "./encryption.ts";
+import { readScheduleStatus } from "./snapshot-schedule.ts";
 import { store } from "./store.ts";
 
 export const adminSocket = defineComponent({
@@ -43,7 +44,8 @@ export const adminSocket = defineComponent({
     const backups = new Backups({ world, config, paths, store });
     const socket = serveAdminSocket(paths.root, {
       ...commonAdministration({ config, runner, subprocesses, kubelet }),
-      saveBackup: (path) => backups.save(path),
+      saveBackup: (path, options) => backups.save(path, options),
+      backupSchedule: { status: () => readScheduleStatus(world, store.storage), target: backups.target },
       encryption,
       storage: store.storage,
       member: store.member,

@@ -22,6 +22,7 @@ import { history } from "./history.ts";
 import { administrator, localClient, nodeState, nodeUser } from "./identities.ts";
 import { nodeMetrics } from "./metrics.ts";
 import { builtSites } from "./sites.ts";
+import { readScheduleStatus, scheduleMetrics } from "./snapshot-schedule.ts";
 import { store } from "./store.ts";
 import { frontProxyTls, kubeletClientTls, serviceAccountKeys } from "./tls-options.ts";
 
@@ -96,6 +97,7 @@ export const apiServer = defineComponent({
           votersMax: config.votersMax,
           nodeState: (name) => nodeState(api, name),
           readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
+          readSnapshotSchedule: () => readScheduleStatus(world, storage),
           binaries: config.disabled.has("upgrade") ? undefined : binaries,
         }),
       sites: config.disabled.has("web") ? undefined : builtSites(),
@@ -116,7 +118,7 @@ export const apiServer = defineComponent({
       async moreMetrics() {
         const { nodes } = await readCertificateList(storage, { nowMs: world.clock.now(), serializable: true });
         const own = await nodeMetrics(member, loopLag.histogram(), runner.restarts, nodes);
-        return own + encryption.metrics();
+        return own + encryption.metrics() + scheduleMetrics(await readScheduleStatus(world, storage));
       },
     });
     await using stack = new AsyncDisposableStack();

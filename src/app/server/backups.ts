@@ -1,19 +1,18 @@
 /** Backups of a running node: on request over the admin socket, and on a schedule. */
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { formatTime } from "#api/index.ts";
 import type { World } from "#lib/base/index.ts";
 import {
-  backupName,
+  type BackupLocation,
+  freeBackupName,
+  isS3,
   openLocation,
   planBackup,
-  type Schedule,
-  startSchedule,
   writeFileDurably,
 } from "#store/backup/index.ts";
 import { createSha256 } from "#store/etcd/index.ts";
 import type { MadeBackup } from "../admin-socket/methods.ts";
-import { nextTimeOrNone } from "../config/backup-schedule.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { DataPaths } from "../config/paths.ts";
 import { kubunVersion } from "../config/version.ts";
@@ -27,14 +26,17 @@ export interface BackupsOptions {
 }
 
 export class Backups {
+  /** Scheduled backups go here. */
+  readonly target: BackupLocation;
   readonly #options: BackupsOptions;
 
   constructor(options: BackupsOptions) {
     this.#options = options;
+    this.target = openLocation(options.config.backupLocation ?? options.paths.backups, options.config.s3);
   }
 
   /** Writes a backup to a file of this machine. Resolves when the file is synced. */
-  async save(path?: string): Promise<MadeBackup> {
+  async save(path?: string, { mayReplace = false } = {}): Promise<MadeBackup> {
     const { config, paths, store, world } = this.#options;
     const time = formatTime(world.clock.now());
     const { info, file } = await planBackup({
@@ -47,32 +49,23 @@ export class Backups {
         version: kubunVersion,
       },
     });
-    const to = path ?? join(paths.backups, backupName(time));
-    const sizeBytes = await writeFileDurably(to, withHash(file.chunks()));
+    const isTaken = (name: string) => existsSync(join(paths.backups, name));
+    const to = path ?? join(paths.backups, freeBackupName(Date.parse(time), isTaken));
+    const sizeBytes = await writeFileDurably(to, withHash(file.chunks()), { mayReplace });
     return { path: to, sizeBytes, info };
   }
 
-  /** Starts the scheduled backups. Returns undefined without a schedule. */
-  schedule(): Schedule | undefined {
-    const { config, paths, world } = this.#options;
-    const { backupSchedule, backupLocation = paths.backups, backupsKept, s3 } = config;
-    if (backupSchedule === undefined) return undefined;
-    const location = openLocation(backupLocation, s3);
-    return startSchedule({
-      world,
-      location,
-      keep: backupsKept,
-      nextAfter: (ms) => nextTime(backupSchedule, ms),
-      save: async () => {
-        const made = await this.save();
-        await location.put(backupName(made.info.time), made.path);
-      },
-    });
+  /** Writes a backup to `target`, and leaves no other file behind. Resolves with its size. */
+  async saveToTarget(name: string): Promise<number> {
+    const { description } = this.target;
+    if (!isS3(description)) return (await this.save(join(description, name))).sizeBytes;
+    const uploads = join(this.#options.paths.backups, ".upload");
+    // An agent that was killed during an upload has left its file.
+    rmSync(uploads, { recursive: true, force: true });
+    const { path, sizeBytes } = await this.save(join(uploads, name));
+    await this.target.put(name, path).finally(() => rmSync(path, { force: true }));
+    return sizeBytes;
   }
-}
-
-function nextTime(schedule: string, afterMs: number): number {
-  return nextTimeOrNone(schedule, afterMs) ?? Number.MAX_SAFE_INTEGER;
 }
 
 /** Returns the CA keys and certificates, and node.json. */

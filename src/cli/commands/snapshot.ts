@@ -1,18 +1,22 @@
 /** `agent snapshot …`: backups of the store, in files or in a bucket of an S3 store. */
-import { statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { existsSync, rmSync, statSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
 import { askAgent, dataPaths, defaultDataDirectory, restoreNode, s3FromEnvironment } from "#app/index.ts";
 import {
   type Backup,
   BackupError,
-  backupName,
-  backupNames,
   type BackupLocation,
+  backupsAmong,
+  freeBackupName,
   isS3,
   openLocation,
   readBackup,
+  refuseExisting,
+  type ScheduleStatus,
   splitTarget,
+  type StoredBackup,
 } from "#store/backup/index.ts";
+import { limit } from "../connection/follow.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
@@ -23,6 +27,7 @@ import { withProgress } from "../terminal/progress.ts";
 
 export interface SnapshotOptions {
   readonly dataDir?: string;
+  readonly force?: boolean;
   readonly nodeName?: string;
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
@@ -33,36 +38,70 @@ export interface SnapshotOptions {
 export async function saveSnapshot(io: Io, target: string | undefined, options: SnapshotOptions): Promise<void> {
   const dataDirectory = findDataDirectory(options);
   const path = target === undefined || isS3(target) ? undefined : fileOf(target);
-  const backup = await withProgress(io, "saving the store", () => askAgent({ dataDirectory }, "backup", { path }));
+  const bucket = target !== undefined && isS3(target) ? locationOf(target, options) : undefined;
+  const { force: mayReplace = false } = options;
+  // An agent of an earlier version would replace the file.
+  if (path !== undefined) refuseExisting(path, { mayReplace });
+  const backup = await withProgress(io, "saving the store", () =>
+    askAgent({ dataDirectory }, "backup", { path, mayReplace }),
+  );
   let where = backup.path;
-  if (target !== undefined && isS3(target)) {
-    const location = locationOf(target, options);
-    const name = backupName(backup.info.time);
-    await withProgress(io, `copying to ${target}`, () => location.put(name, backup.path));
-    await openLocation(join(backup.path, ".."), {}).remove(name);
-    where = `${target.replace(/\/+$/, "")}/${name}`;
+  if (bucket !== undefined) {
+    const name = basename(backup.path);
+    await withProgress(io, `copying to ${target}`, () => bucket.put(name, backup.path)).finally(() =>
+      rmSync(backup.path),
+    );
+    where = `${bucket.description.replace(/\/+$/, "")}/${name}`;
   }
   const saved = { path: where, sizeBytes: backup.sizeBytes, ...backup.info };
   if (isDataFormat(options.output)) io.out(formatData(saved, options.output));
   else io.out(`saved ${saved.keys} keys at revision ${saved.revision} to ${where} (${formatBytes(saved.sizeBytes)})\n`);
 }
 
-export async function listSnapshots(io: Io, target: string | undefined, options: SnapshotOptions): Promise<void> {
-  const location = locationOf(target ?? defaultFolder(options), options);
-  const stored = await withProgress(io, `reading ${location.description}`, () => location.list());
-  const names = backupNames(stored.map(({ name }) => name));
-  const listed = names.map((name) => {
-    const { sizeBytes } = stored.find((each) => each.name === name)!;
-    return { name, time: timeOf(name), sizeBytes };
-  });
+/** Without `place`, it lists the folder in the data directory and the target of the schedule. */
+export async function listSnapshots(io: Io, place: string | undefined, options: SnapshotOptions): Promise<number> {
+  const location = locationOf(place ?? defaultFolder(options), options);
+  const [stored, schedule] = await withProgress(io, "listing the snapshots", () =>
+    Promise.all([location.list(), place === undefined ? askForSchedule(io, options) : undefined]),
+  );
+  const places = new Map<string, readonly StoredBackup[]>([[location.description, stored]]);
+  if (schedule) places.set(schedule.target, schedule.files);
+  const listed = [...places]
+    .flatMap(([place, files]) => backupsAmong(files).map((backup) => ({ ...backup, place })))
+    .sort((a, b) => a.time.localeCompare(b.time));
   if (isDataFormat(options.output)) {
     io.out(formatData(listed, options.output));
-  } else if (listed.length === 0) {
-    io.error(`No backups in ${location.description}. Make one with "agent snapshot save".\n`);
   } else {
-    const rows = listed.map(({ name, time, sizeBytes }) => [name, time, formatBytes(sizeBytes)]);
-    io.out(formatTable(["NAME", "TIME", "SIZE"], rows));
+    if (schedule) io.out(formatSchedule(schedule.status));
+    const rows = listed.map(({ name, time, sizeBytes, place }) => [name, time, formatBytes(sizeBytes), place]);
+    if (rows.length > 0) io.out(formatTable(["NAME", "TIME", "SIZE", "PLACE"], rows));
+    else if (!schedule?.problem)
+      io.error(`No backups in ${[...places.keys()].join(" or ")}. Make one with "agent snapshot save".\n`);
   }
+  if (schedule?.problem) io.error(`error: the scheduled snapshots cannot be listed: ${schedule.problem}\n`);
+  const warnings = schedule?.status.warnings ?? [];
+  for (const { reason, message } of warnings) io.error(`Warning: ${reason}: ${message}\n`);
+  return schedule?.problem || warnings.length > 0 ? 1 : 0;
+}
+
+const targetAnswersWithinMs = 30_000;
+
+/** Snapshots are also listed while the agent is down, which is when a restore needs them. */
+async function askForSchedule(io: Io, { dataDir }: SnapshotOptions) {
+  const agent = { dataDirectory: findDataDirectory({ dataDir }), signal: limit(io.signal, targetAnswersWithinMs) };
+  return askAgent(agent, "backupSchedule").catch((error: Error) => {
+    io.error(`Warning: the target of a schedule is not listed: ${error.message}\n`);
+    return undefined;
+  });
+}
+
+function formatSchedule({ schedules, success }: ScheduleStatus): string {
+  if (schedules.length === 0) return "";
+  const lines = [...Map.groupBy(schedules, ({ schedule, target }) => `"${schedule}" to ${target}`)].map(
+    ([flags, servers]) => `Schedule     ${flags}, on ${servers.map(({ node }) => node).join(", ")}\n`,
+  );
+  const last = success ? `${success.name}, made on ${success.node}` : "none yet";
+  return `${lines.join("")}Last good    ${last}\n\n`;
 }
 
 export async function verifySnapshot(io: Io, target: string, options: SnapshotOptions): Promise<void> {
@@ -129,10 +168,7 @@ function defaultFolder({ dataDir }: SnapshotOptions): string {
 function fileOf(target: string): string {
   const path = resolve(target);
   const isFolder = target.endsWith("/") || (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false);
-  return isFolder ? join(path, backupName(new Date().toISOString())) : path;
-}
-
-/** `kubun-20261201T150000Z.db` → `2026-12-01T15:00:00Z` */
-function timeOf(name: string): string {
-  return name.replace(/^kubun-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.db$/, "$1-$2-$3T$4:$5:$6Z");
+  if (!isFolder) return path;
+  const isTaken = (name: string) => existsSync(join(path, name));
+  return join(path, freeBackupName(Date.now(), isTaken));
 }

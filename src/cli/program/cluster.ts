@@ -166,9 +166,10 @@ function defineSnapshot(program: AgentCommand, io: Io): void {
       "of the cluster's authorities: protect it. The keys of its Secrets are not in it: keep encryption.keys, too.",
   )
     .option(...dataDir)
+    .option("--force", "replace the file if it exists")
     .examples("agent snapshot save", "agent snapshot save s3://backups/home")
     .runs(async ([target], options) => (await load()).saveSnapshot(io, target, options));
-  define("list [place]", "list snapshots")
+  define("list [place]", "list snapshots, also those of the schedule")
     .option(...dataDir)
     .examples("agent snapshot list", "agent snapshot list s3://backups/home")
     .runs(async ([place], options) => (await load()).listSnapshots(io, place, options));

@@ -26,6 +26,7 @@ export interface ClusterContext {
   readonly pki: ClusterPki;
   readonly serverFiles: () => Promotion["files"];
   readonly workerFiles: (record: NodeRecord & { readonly keys: WorkerKeys }) => Promise<Renewal["files"]>;
+  readonly readSnapshotSchedule: () => Promise<object>;
   /** `binaries` is undefined if this server takes no part in upgrades. */
   readonly binaries: BinaryStore | undefined;
   /** The client acts as an administrator. */

@@ -46,6 +46,8 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`GET ${clusterPaths.members}`]: listMembers,
   [`PATCH ${clusterPaths.members}/:name`]: changeMember,
   [`DELETE ${clusterPaths.members}/:name`]: removeMember,
+  [`GET ${clusterPaths.snapshotSchedule}`]: async ({ readSnapshotSchedule }) =>
+    Response.json(await readSnapshotSchedule()),
   [`GET ${clusterPaths.upgrade}`]: showUpgrade,
   [`POST ${clusterPaths.upgrade}`]: startUpgrade,
   [`DELETE ${clusterPaths.upgrade}`]: abortUpgrade,
@@ -75,6 +77,7 @@ export interface ClusterApiOptions {
   readonly nodeState: (name: string) => Promise<NodeState>;
   /** Returns the text of the file `encryption.keys`, which a new server needs. */
   readonly readEncryptionKeys: () => string;
+  readonly readSnapshotSchedule: ClusterContext["readSnapshotSchedule"];
   /** `binaries` is undefined if this server takes no part in upgrades. */
   readonly binaries: BinaryStore | undefined;
 }
@@ -95,6 +98,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
     client,
     pki,
     binaries,
+    readSnapshotSchedule: options.readSnapshotSchedule,
     families: cidrsOf(settings.podCidr).map(({ family }) => family),
     serverFiles: filesOfServer,
     workerFiles: filesOfWorker,

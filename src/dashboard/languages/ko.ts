@@ -68,6 +68,19 @@ const problemTexts: ProblemTexts = {
     what: "{name} 노드의 인증 기관이 1년 안에 만료됩니다.",
     remedy: '"agent certs rotate --authority"로 교체하세요.',
   },
+  ScheduledSnapshotFailed: {
+    what: "서버 {node}이(가) 저장소의 예약된 스냅샷을 만들지 못합니다.",
+    remedy:
+      "대상을 고치거나, 다른 --snapshot-target 또는 다른 키로 서버를 시작하세요. 리더는 15분 안에, 그리고 시작할 때 바로 다시 시도합니다.",
+  },
+  ScheduledSnapshotLate: {
+    what: "저장소의 예약된 스냅샷이 늦어지고 있습니다.",
+    remedy: "모든 서버를 같은 --snapshot-schedule로 시작하고, 서버가 대상에 연결되는지 확인하세요.",
+  },
+  OldSnapshotsNotDeleted: {
+    what: "서버 {node}이(가) 예약된 스냅샷을 만들지만 오래된 스냅샷을 삭제하지 못합니다.",
+    remedy: "대상의 파일을 나열하고 삭제할 권한을 주세요. 다음 스냅샷 뒤에 다시 시도합니다.",
+  },
   ExtensionUnavailable: {
     what: "{name}의 확장 서버가 응답하지 않습니다. 그동안 네임스페이스를 삭제할 수 없습니다.",
     remedy: "확장 서버의 파드를 고치거나 APIService를 삭제하세요.",

@@ -1,9 +1,11 @@
 /** Where backups lie: a folder, or a bucket of an S3-compatible store. */
-import { createReadStream } from "node:fs";
-import { mkdir, mkdtemp, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { createReadStream, lstatSync } from "node:fs";
+import { link, mkdir, mkdtemp, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import type { RandomAccess } from "#store/etcd/index.ts";
+import { folderFailure, s3Failure } from "./causes.ts";
 
 export interface StoredBackup {
   readonly name: string;
@@ -14,7 +16,9 @@ export interface BackupLocation {
   /** The description is a folder's path, or `s3://bucket/prefix`. */
   readonly description: string;
   list(): Promise<readonly StoredBackup[]>;
-  /** Copies the local file `path`. The copy gets its name when it is complete. */
+  /** Resolves with undefined if there is no such file. */
+  sizeOf(name: string): Promise<number | undefined>;
+  /** Copies the local file `path`. The copy gets its name when it is complete. A name that is taken is refused. */
   put(name: string, path: string): Promise<void>;
   /** Calls `use` with the file. Files of S3 are downloaded first. */
   read<T>(name: string, use: (file: RandomAccess) => Promise<T>): Promise<T>;
@@ -45,28 +49,53 @@ export function splitTarget(target: string): { readonly location: string; readon
   return { location: target.slice(0, at), name: target.slice(at + 1) };
 }
 
-/** Writes the file under another name, syncs it, and renames it. Resolves with the size. */
-export async function writeFileDurably(path: string, chunks: Iterable<Uint8Array>): Promise<number> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  const aside = `${path}.tmp`;
-  const file = await open(aside, "w", 0o600);
+/**
+ * Writes the file under another name, syncs it, and renames it. Resolves with the size. An existing file is replaced
+ * only with `mayReplace`, and only by a complete one.
+ */
+export async function writeFileDurably(
+  path: string,
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  { mayReplace = false } = {},
+): Promise<number> {
+  const aside = `${path}.${randomBytes(4).toString("hex")}.tmp`;
   let sizeBytes = 0;
   try {
-    for (const chunk of chunks) {
-      await file.write(chunk);
+    refuseExisting(path, { mayReplace });
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    await using file = await open(aside, "wx", 0o600);
+    for await (const chunk of chunks) {
+      // Unlike `write`, this fails if the disk takes only a part.
+      await file.writeFile(chunk);
       sizeBytes += chunk.length;
     }
     await file.sync();
+    await (mayReplace ? rename(aside, path) : linkIfFree(aside, path));
+    await using directory = await open(dirname(path), "r");
+    await directory.sync();
+    return sizeBytes;
   } catch (error) {
-    await rm(aside, { force: true });
-    throw error;
+    throw folderFailure(dirname(path), error);
   } finally {
-    await file.close();
+    // The file does not exist if the folder cannot be written, or after it was renamed.
+    await rm(aside).catch(() => undefined);
   }
-  await rename(aside, path);
-  const directory = await open(dirname(path), "r");
-  await directory.sync().finally(() => directory.close());
-  return sizeBytes;
+}
+
+/** Throws if `path` exists, unless it is a regular file that may be replaced. */
+export function refuseExisting(path: string, { mayReplace }: { readonly mayReplace: boolean }): void {
+  const existing = lstatSync(path, { throwIfNoEntry: false });
+  if (existing === undefined || (mayReplace && existing.isFile())) return;
+  const advice = existing.isFile() ? "name another file, or pass --force to replace it" : "name a regular file";
+  throw new Error(`${path} exists; ${advice}`);
+}
+
+/** A link fails if the name has been taken meanwhile. File systems such as FAT have no links. */
+async function linkIfFree(from: string, to: string): Promise<void> {
+  await link(from, to).catch(() => {
+    refuseExisting(to, { mayReplace: false });
+    return rename(from, to);
+  });
 }
 
 async function readLocal<T>(path: string, use: (file: RandomAccess) => Promise<T>): Promise<T> {
@@ -88,6 +117,12 @@ async function readLocal<T>(path: string, use: (file: RandomAccess) => Promise<T
 }
 
 function folder(path: string): BackupLocation {
+  const sizeOf = async (name: string): Promise<number | undefined> => {
+    const stats = await stat(join(path, name)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== "ENOENT") throw error;
+    });
+    return stats?.isFile() ? stats.size : undefined;
+  };
   return {
     description: path,
     async list() {
@@ -95,22 +130,14 @@ function folder(path: string): BackupLocation {
         if (error.code === "ENOENT") return [];
         throw error;
       });
-      const files = await Promise.all(names.map(async (name) => ({ name, stats: await stat(join(path, name)) })));
-      return files.filter(({ stats }) => stats.isFile()).map(({ name, stats }) => ({ name, sizeBytes: stats.size }));
+      const files = await Promise.all(names.map(async (name) => ({ name, sizeBytes: await sizeOf(name) })));
+      return files.flatMap(({ name, sizeBytes }) => (sizeBytes === undefined ? [] : [{ name, sizeBytes }]));
     },
-    async put(name, from) {
-      const to = join(path, name);
-      if (to !== from) await writeFileDurably(to, await chunksOf(from));
-    },
+    sizeOf,
+    put: async (name, from) => void (await writeFileDurably(join(path, name), createReadStream(from))),
     read: (name, use) => readLocal(join(path, name), use),
     remove: (name) => rm(join(path, name)),
   };
-}
-
-async function chunksOf(path: string): Promise<Iterable<Uint8Array>> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of createReadStream(path)) chunks.push(chunk as Uint8Array);
-  return chunks;
 }
 
 function s3Location(target: string, settings: S3Settings): BackupLocation {
@@ -118,37 +145,49 @@ function s3Location(target: string, settings: S3Settings): BackupLocation {
   const prefix = rest.filter((part) => part !== "").join("/");
   const keyOf = (name: string): string => (prefix === "" ? name : `${prefix}/${name}`);
   const client = new Bun.S3Client({ bucket, ...settings });
+  const explained = async <T>(request: () => Promise<T>): Promise<T> => {
+    try {
+      return await request();
+    } catch (error) {
+      throw s3Failure({ target, endpoint: settings.endpoint }, error);
+    }
+  };
+  /** Lists the files whose names begin with `start`. A list tells why it is refused, and a HEAD request does not. */
+  const list = async (start: string): Promise<readonly StoredBackup[]> => {
+    const found: StoredBackup[] = [];
+    for (let token: string | undefined, more = true; more;) {
+      const query = { ...(keyOf(start) && { prefix: keyOf(start) }), ...(token && { continuationToken: token }) };
+      const page: Bun.S3ListObjectsResponse = await explained(() => client.list(query));
+      for (const { key, size } of page.contents ?? []) {
+        const name = key.slice(keyOf("").length);
+        if (!name.includes("/")) found.push({ name, sizeBytes: size ?? 0 });
+      }
+      token = page.nextContinuationToken;
+      more = page.isTruncated === true && token !== undefined;
+    }
+    return found;
+  };
+  const sizeOf = async (name: string) => (await list(name)).find((each) => each.name === name)?.sizeBytes;
   return {
     description: target,
-    async list() {
-      const found: StoredBackup[] = [];
-      for (let token: string | undefined, more = true; more;) {
-        const page: Bun.S3ListObjectsResponse = await client.list({
-          ...(prefix === "" ? {} : { prefix: `${prefix}/` }),
-          ...(token === undefined ? {} : { continuationToken: token }),
-        });
-        for (const { key, size } of page.contents ?? []) {
-          const name = key.slice(prefix === "" ? 0 : prefix.length + 1);
-          if (!name.includes("/")) found.push({ name, sizeBytes: size ?? 0 });
-        }
-        token = page.nextContinuationToken;
-        more = page.isTruncated === true && token !== undefined;
-      }
-      return found;
-    },
+    list: () => list(""),
+    sizeOf,
     async put(name, from) {
-      await client.write(keyOf(name), Bun.file(from));
+      // Keys that may only write cannot list. Any other failure repeats itself in the upload.
+      const existingBytes = await sizeOf(name).catch(() => undefined);
+      if (existingBytes !== undefined) throw new Error(`${target} has a file ${name} already; try again`);
+      await explained(() => client.write(keyOf(name), Bun.file(from)));
     },
     async read(name, use) {
       const directory = await mkdtemp(join(tmpdir(), "kubun-backup-"));
       try {
         const path = join(directory, name);
-        await Bun.write(path, client.file(keyOf(name)));
+        await explained(() => Bun.write(path, client.file(keyOf(name))));
         return await readLocal(path, use);
       } finally {
         await rm(directory, { recursive: true, force: true });
       }
     },
-    remove: (name) => client.delete(keyOf(name)),
+    remove: (name) => explained(() => client.delete(keyOf(name))),
   };
 }

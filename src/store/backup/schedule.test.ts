@@ -1,80 +1,177 @@
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { backupName } from "./backup.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import type { BackupLocation } from "./location.ts";
-import { startSchedule } from "./schedule.ts";
+import { judgeSchedule, putServerSchedule, readScheduleRecords, type ScheduleOutcome } from "./schedule-status.ts";
+import { type ScheduleOptions, startSchedule } from "./schedule.ts";
 
-const hourMs = 3_600_000;
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
 const everyHour = (ms: number) => (Math.floor(ms / hourMs) + 1) * hourMs;
+const at = (time: string, day = "20260101") => `kubun-${day}T${time}00Z-scheduled-c1.db`;
+const yesterday = at("1200", "20251231");
 
-function memoryLocation(): BackupLocation & { readonly names: string[] } {
-  const names: string[] = [];
-  return {
-    names,
+/** A cluster has one server, which may lead several times. `fault` runs before each backup. */
+function createCluster(present: readonly string[] = []) {
+  const world = createFakeWorld();
+  const sinceMs = world.clock.now();
+  const files = new Map(present.map((name) => [name, 10]));
+  const location: BackupLocation = {
     description: "memory",
-    list: () => Promise.resolve(names.map((name) => ({ name, sizeBytes: 1 }))),
-    put: (name) => Promise.resolve(void names.push(name)),
+    list: async () => [...files].map(([name, sizeBytes]) => ({ name, sizeBytes })),
+    sizeOf: async (name) => files.get(name),
+    put: async (name) => void files.set(name, 10),
     read: () => Promise.reject(new Error("not here")),
-    remove: (name) => Promise.resolve(void names.splice(names.indexOf(name), 1)),
+    remove: async (name) => void files.delete(name),
   };
+  const state: { outcome: ScheduleOutcome; fault?: (() => Promise<never>) | undefined } = { outcome: {} };
+  const lead = (options: Partial<ScheduleOptions> = {}) =>
+    startSchedule({
+      world,
+      location,
+      sinceMs,
+      clusterId: "c1",
+      nodeName: "m1",
+      keep: 2,
+      nextAfter: everyHour,
+      outcome: state.outcome,
+      record: async (outcome) => void (state.outcome = outcome),
+      save: async (name) => {
+        await state.fault?.();
+        await location.put(name, "");
+        return 10;
+      },
+      ...options,
+    });
+  const warnings = (servers = ["m1"]) => {
+    const schedules = [{ node: "m1", schedule: "hourly", target: "memory", sinceMs }];
+    const facts = { nowMs: world.clock.now(), servers, nextAfter: (_: string, ms: number) => everyHour(ms) };
+    return judgeSchedule({ schedules, outcome: state.outcome }, facts).warnings;
+  };
+  return { world, files, location, state, lead, warnings, names: () => [...files.keys()] };
 }
 
-test("makes a backup at each scheduled time, keeps the newest ones, and deletes no other files", async () => {
-  const world = createFakeWorld();
-  const location = memoryLocation();
-  location.names.push("notes.txt");
-  const save = () => location.put(backupName(new Date(world.clock.now()).toISOString()), "");
-  const schedule = startSchedule({ world, location, keep: 2, nextAfter: everyHour, save });
-  await world.advance(5 * hourMs);
-  expect(location.names).toEqual(["notes.txt", "kubun-20260101T040000Z.db", "kubun-20260101T050000Z.db"]);
-  await schedule.stop();
-  await world.advance(5 * hourMs);
-  expect([location.names.length, world.pendingTimers]).toEqual([3, 0]);
+const failing = (message: string) => () => Promise.reject(new Error(message));
+
+describe("retention", () => {
+  test("keeps the newest backups of the schedule, and all files that the schedule has not made", async () => {
+    const foreign = ["notes.txt", "kubun-20200101T000000Z.db", yesterday.replace("c1", "c2"), `${yesterday}.bak`];
+    const { world, lead, names, warnings } = createCluster([...foreign, `${yesterday}.0a1b2c3d.tmp`]);
+    const schedule = lead();
+    await world.advance(5 * hourMs);
+    expect([names(), warnings()]).toEqual([[...foreign, at("0400"), at("0500")], []]);
+    await schedule.stop();
+    await world.advance(5 * hourMs);
+    expect([names().length, world.pendingTimers]).toEqual([6, 0]);
+  });
+
+  test("keeps the last good backup if the target truncates or loses the new one", async () => {
+    for (const keptBytes of [3, undefined]) {
+      const { world, lead, names, files, warnings } = createCluster([yesterday]);
+      lead({ keep: 1, save: async (name) => (keptBytes && files.set(name, keptBytes), 10) });
+      await world.advance(3 * hourMs);
+      expect(names()).toEqual([yesterday]);
+      expect(warnings()[0]?.message).toContain(`memory has kept ${keptBytes ?? 0} of the 10 bytes`);
+    }
+  });
+
+  test("deletes nothing in a target that cannot be listed, and warns until it can", async () => {
+    const { world, lead, names, location, warnings } = createCluster([yesterday]);
+    const allowed = { ...location };
+    Object.assign(location, { list: failing("denied"), sizeOf: failing("denied") });
+    lead({ keep: 1 });
+    await world.advance(1.5 * hourMs);
+    expect([names(), warnings()]).toMatchObject([[yesterday, at("0100")], [{ reason: "OldSnapshotsNotDeleted" }]]);
+    Object.assign(location, allowed);
+    await world.advance(hourMs);
+    expect([names(), warnings()]).toEqual([[at("0200")], []]);
+  });
+
+  test("deletes the backups from before first, after the clock was set back", async () => {
+    const { world, lead, names } = createCluster();
+    let offsetMs = 24 * hourMs;
+    const clock = { ...world.clock, now: () => world.clock.now() + offsetMs };
+    lead({ world: { ...world, clock }, sinceMs: clock.now() });
+    await world.advance(2 * hourMs);
+    offsetMs = 0;
+    await world.advance(3 * hourMs);
+    expect(names()).toEqual([at("0400"), at("0500")]);
+  });
 });
 
-test("a failed backup is logged, deletes nothing, and does not prevent the next", async () => {
-  const world = createFakeWorld();
-  const location = memoryLocation();
-  location.names.push("kubun-20250101T000000Z.db");
-  let tries = 0;
-  const save = async () => {
-    if (++tries === 1) throw new Error("disk full");
-    await location.put(backupName(new Date(world.clock.now()).toISOString()), "");
-  };
-  const schedule = startSchedule({ world, location, keep: 1, nextAfter: everyHour, save });
-  await world.advance(hourMs);
-  expect([location.names, world.logs.map(({ message }) => message)]).toEqual([
-    ["kubun-20250101T000000Z.db"],
-    ["a scheduled backup failed"],
-  ]);
-  await world.advance(hourMs);
-  expect(location.names).toEqual(["kubun-20260101T020000Z.db"]);
-  await schedule.stop();
+describe("a backup that fails", () => {
+  test("deletes nothing, is a warning with its cause, and is tried again before the next scheduled time", async () => {
+    const { world, lead, names, state, warnings } = createCluster([yesterday]);
+    state.fault = failing("the disk is full");
+    lead({ keep: 1 });
+    await world.advance(hourMs + 20 * minuteMs);
+    const message = "the disk is full. The schedule has made no snapshot yet.";
+    expect([names(), warnings()]).toEqual([
+      [yesterday],
+      [{ reason: "ScheduledSnapshotFailed", node: "m1", since: "2026-01-01T01:00:00Z", message }],
+    ]);
+    state.fault = undefined;
+    await world.advance(15 * minuteMs);
+    expect([names(), warnings()]).toEqual([[at("0130")], []]);
+  });
+
+  test("stays a warning without a leader, and the next leader makes it at once", async () => {
+    const { world, lead, state, warnings } = createCluster();
+    const first = lead();
+    await world.advance(hourMs);
+    state.fault = failing("refused");
+    await world.advance(hourMs);
+    await first.stop();
+    expect(warnings()[0]?.message).toBe("refused. The last good snapshot is of 2026-01-01T01:00:00Z.");
+    state.fault = undefined;
+    lead();
+    await world.advance(1);
+    expect(warnings()).toEqual([]);
+  });
+
+  test("because the target hangs is late at first and then failed, and does not hold up the next leader", async () => {
+    const { world, lead, state, warnings } = createCluster();
+    state.fault = () => new Promise(() => undefined);
+    const schedule = lead();
+    await world.advance(hourMs + 6 * minuteMs);
+    expect(warnings()).toMatchObject([{ reason: "ScheduledSnapshotLate", since: "2026-01-01T01:00:00Z" }]);
+    await world.advance(26 * minuteMs);
+    expect(warnings()[0]?.message).toStartWith("memory has not answered for 30 minutes");
+    await Promise.all([schedule.stop(), world.advance(5_000)]);
+  });
 });
 
-test("after the clock was set back, backups go on, and older ones are deleted first", async () => {
-  const world = createFakeWorld();
-  let offsetMs = 24 * hourMs;
-  const clock = { ...world.clock, now: () => world.clock.now() + offsetMs };
-  const location = memoryLocation();
-  const save = () => location.put(backupName(new Date(clock.now()).toISOString()), "");
-  const schedule = startSchedule({ world: { ...world, clock }, location, keep: 2, nextAfter: everyHour, save });
-  await world.advance(2 * hourMs);
-  offsetMs = 0;
-  await world.advance(3 * hourMs);
-  expect(location.names).toEqual(["kubun-20260101T040000Z.db", "kubun-20260101T050000Z.db"]);
-  await schedule.stop();
+test("under a leader without a schedule, backups are late until one with a schedule makes up for them", async () => {
+  const { world, lead, warnings } = createCluster();
+  await world.advance(hourMs + 4 * minuteMs);
+  expect(warnings(["m1", "m2"])).toEqual([]);
+  await world.advance(2 * minuteMs);
+  expect(warnings(["m1", "m2"])[0]?.message).toContain(
+    "no --snapshot-schedule, and make no snapshots while they lead: m2",
+  );
+  // The schedule of a server that has left the cluster does not count.
+  expect(warnings(["m2"])).toEqual([]);
+  lead();
+  await world.advance(1);
+  expect(warnings(["m1", "m2"])).toEqual([]);
+});
+
+test("a restart does not put off the time at which a backup is late, and a start without the flag ends the schedule", async () => {
+  const storage = createMemoryStorage(createFakeWorld());
+  const flags = { node: "m1", schedule: "@daily", target: "/b" };
+  const schedules = async () => (await readScheduleRecords(storage, { serializable: true })).schedules;
+  for (const sinceMs of [1, 2]) await putServerSchedule(storage, "m1", { ...flags, sinceMs });
+  expect(await schedules()).toEqual([{ ...flags, sinceMs: 1 }]);
+  await putServerSchedule(storage, "m1", undefined);
+  expect(await schedules()).toEqual([]);
 });
 
 test("a time months away is reached", async () => {
-  const world = createFakeWorld();
-  const location = memoryLocation();
-  let tries = 0;
+  const { world, lead, names } = createCluster();
   const atMs = world.clock.now() + 100 * 24 * hourMs;
-  const save = () => Promise.resolve(void tries++);
-  startSchedule({ world, location, keep: 1, nextAfter: (ms) => (ms < atMs ? atMs : Number.MAX_SAFE_INTEGER), save });
+  lead({ nextAfter: (ms) => (ms < atMs ? atMs : Number.MAX_SAFE_INTEGER) });
   await world.advance(99 * 24 * hourMs);
-  expect(tries).toBe(0);
+  expect(names()).toEqual([]);
   await world.advance(2 * 24 * hourMs);
-  expect(tries).toBe(1);
+  expect(names()).toHaveLength(1);
 });

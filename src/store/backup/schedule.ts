@@ -1,68 +1,135 @@
-/** Scheduled backups. Old backups are deleted when there are more than `keep`. */
-import type { Cancel, World } from "#lib/base/index.ts";
-import { backupName, backupNames } from "./backup.ts";
-import type { BackupLocation } from "./location.ts";
+/** Scheduled backups. The oldest ones of the schedule are deleted when there are more than `keep`. */
+import { type Cancel, errorMessage, within, type World } from "#lib/base/index.ts";
+import type { BackupLocation, StoredBackup } from "./location.ts";
+import { backupsAmong, scheduledName, scheduledSuffix } from "./names.ts";
+import type { ScheduleOutcome } from "./schedule-status.ts";
 
 export interface ScheduleOptions {
   readonly world: Pick<World, "clock" | "log">;
+  readonly clusterId: string;
+  readonly nodeName: string;
   /** Returns the next scheduled time after `ms`, in ms since the epoch. */
   readonly nextAfter: (ms: number) => number;
-  /** Makes a backup in the location. */
-  readonly save: () => Promise<void>;
+  /** Makes a backup of this name in the location. Resolves with its size. */
+  readonly save: (name: string) => Promise<number>;
   readonly location: BackupLocation;
   readonly keep: number;
+  /** The schedule has been in force since this time. */
+  readonly sinceMs: number;
+  /** `outcome` is what earlier leaders have recorded. */
+  readonly outcome: ScheduleOutcome;
+  readonly record: (outcome: ScheduleOutcome) => Promise<void>;
 }
 
 export interface Schedule {
-  /** Resolves when the backup that is being made is done. */
+  /** Resolves when the backup that is being made is done, or after a few seconds. */
   stop(): Promise<void>;
 }
 
 /** A timer cannot wait longer than about 24 days, so long waits are divided. */
 const waitMaxMs = 24 * 60 * 60 * 1000;
+const stepMinutesMax = 30;
+/** A target that does not answer must not hold up the next leader. */
+const stopMsMax = 5_000;
+const retryMs = { first: 60_000, max: 15 * 60_000 };
 
+/** A backup that has failed or was missed is made at once. */
 export function startSchedule(options: ScheduleOptions): Schedule {
-  const { world, nextAfter } = options;
+  const { world, nextAfter, sinceMs } = options;
   const log = world.log.with({ component: "backup" });
+  let { outcome } = options;
   let cancel: Cancel = () => undefined;
   let running = Promise.resolve();
   let isStopped = false;
+  let delayMs = retryMs.first;
 
-  const run = async (): Promise<void> => {
-    try {
-      await options.save();
-      await removeOld(options);
-    } catch (error) {
-      // The next backup is made as scheduled. No old backup is deleted.
-      log.error("a scheduled backup failed", { location: options.location.description, error });
-    }
-  };
+  async function run(): Promise<void> {
+    outcome = await attempt(options, outcome);
+    const { failure } = outcome;
+    if (failure) log.error("a scheduled backup failed", { cause: failure.message });
+    await options.record(outcome).catch((error: unknown) => {
+      // The backup then counts as late.
+      log.error("the result of a scheduled backup was not recorded", { error });
+    });
+    if (isStopped) return;
+    const nowMs = world.clock.now();
+    // More backups would only fill a target in which old ones cannot be deleted.
+    const mustRetry = failure !== undefined && !failure.isSaved;
+    wait(mustRetry ? Math.min(nowMs + delayMs, nextAfter(nowMs)) : nextAfter(nowMs));
+    delayMs = mustRetry ? Math.min(2 * delayMs, retryMs.max) : retryMs.first;
+  }
 
   function wait(untilMs: number): void {
     const leftMs = untilMs - world.clock.now();
     cancel = world.clock.after(Math.min(Math.max(0, leftMs), waitMaxMs), () => {
       // The clock may have been set back.
       if (world.clock.now() < untilMs) return wait(Math.min(untilMs, nextAfter(world.clock.now())));
-      running = run().then(() => {
-        if (!isStopped) wait(nextAfter(world.clock.now()));
-      });
+      running = run();
     });
   }
 
-  wait(nextAfter(world.clock.now()));
+  const nowMs = world.clock.now();
+  wait(outcome.failure ? nowMs : nextAfter(Math.min(nowMs, Math.max(sinceMs, outcome.success?.atMs ?? 0))));
   return {
     stop() {
       isStopped = true;
       cancel();
-      return running;
+      return within(world.clock, stopMsMax, { result: running, late: undefined });
     },
   };
 }
 
-async function removeOld({ world, location, keep }: ScheduleOptions): Promise<void> {
-  const present = backupNames((await location.list()).map(({ name }) => name));
+/** Never rejects. */
+async function attempt(options: ScheduleOptions, before: ScheduleOutcome): Promise<ScheduleOutcome> {
+  const { world, location, clusterId, nodeName: node } = options;
+  const atMs = world.clock.now();
+  const name = scheduledName(new Date(atMs).toISOString(), clusterId);
+  const failed = (error: unknown, isSaved: boolean) => {
+    const sinceMs = before.failure?.isSaved === isSaved ? before.failure.sinceMs : atMs;
+    return { sinceMs, node, isSaved, message: errorMessage(error).slice(0, 1000) };
+  };
+  const limited = async <T>(result: Promise<T>): Promise<T> => {
+    const late = Symbol("late");
+    const answer = await within(world.clock, stepMinutesMax * 60_000, { result, late });
+    if (answer === late) throw new Error(`${location.description} has not answered for ${stepMinutesMax} minutes`);
+    return answer as T;
+  };
+  let sizeBytes: number;
+  try {
+    sizeBytes = await limited(options.save(name));
+    // Keys of S3 may have the right to write, but not to list. Then `removeOld` fails before it deletes anything.
+    const storedBytes = await limited(location.sizeOf(name)).catch(() => sizeBytes);
+    if (storedBytes !== sizeBytes) {
+      if (storedBytes !== undefined) await limited(location.remove(name));
+      throw new Error(`${location.description} has kept ${storedBytes ?? 0} of the ${sizeBytes} bytes of ${name}`);
+    }
+  } catch (error) {
+    return { ...before, failure: failed(error, false) };
+  }
+  const success = { atMs, node, name, target: location.description };
+  return limited(removeOld(options, { name, sizeBytes })).then(
+    () => ({ success }),
+    (error: unknown) => ({ success, failure: failed(error, true) }),
+  );
+}
+
+/** Deletes nothing unless the location lists the newest backup completely. That one is never deleted. */
+async function removeOld(
+  { location, keep, clusterId }: ScheduleOptions,
+  { name: newest, sizeBytes }: StoredBackup,
+): Promise<void> {
+  const suffix = scheduledSuffix(clusterId);
+  const files = await location.list();
+  if (!files.some((file) => file.name === newest && file.sizeBytes === sizeBytes)) {
+    throw new Error(`${location.description} does not list ${newest}`);
+  }
+  const own = backupsAmong(files).flatMap(({ name }) => (name.endsWith(suffix) ? [name] : []));
   // If the clock was set back, backups from before seem to be newer than this one.
-  const own = backupName(new Date(world.clock.now()).toISOString());
-  const names = [...present.filter((name) => name > own), ...present.filter((name) => name <= own)];
-  for (const name of names.slice(0, Math.max(0, names.length - keep))) await location.remove(name);
+  const others = [...own.filter((name) => name > newest), ...own.filter((name) => name < newest)];
+  const unfinished = files
+    .map(({ name }) => name)
+    .filter((name) => name.includes(`${suffix}.`) && name.endsWith(".tmp"));
+  for (const name of [...others.slice(0, Math.max(0, others.length + 1 - keep)), ...unfinished]) {
+    await location.remove(name);
+  }
 }

@@ -27,6 +27,8 @@ export const clusterPaths = {
   tokens: "/kubun/v1/tokens",
   /** Administrators use GET, PATCH /<name> and DELETE /<name>. */
   members: "/kubun/v1/members",
+  /** Administrators GET the state of the scheduled snapshots. */
+  snapshotSchedule: "/kubun/v1/snapshots/schedule",
   /** Administrators show, start and abort an upgrade with GET, POST and DELETE. */
   upgrade: "/kubun/v1/upgrade",
   /** Administrators PUT /<sha256>, and nodes GET it. */

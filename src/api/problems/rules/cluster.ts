@@ -1,4 +1,4 @@
-/** Problems of the store, the nodes, their pools and certificates, and extension servers. */
+/** Problems of the store, the nodes, their pools and certificates, scheduled snapshots, and extension servers. */
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
 import type { ClusterState, LocalState } from "../state.ts";
@@ -90,6 +90,14 @@ export function* certificateProblems({ certificates }: ClusterState): Iterable<F
   for (const { node, reason, message } of certificates?.warnings ?? []) {
     const severity = reason === "AuthorityEnds" || reason === "CertificateRenewalFailed" ? "warning" : "critical";
     yield { code: reason, severity, object: nodeNamed(node), detail: message, command: "agent certs show" };
+  }
+}
+
+export function* snapshotProblems({ snapshotSchedule }: ClusterState): Iterable<Finding> {
+  for (const { reason: code, node, since, message: detail } of snapshotSchedule?.warnings ?? []) {
+    const severity = code === "OldSnapshotsNotDeleted" ? "warning" : "critical";
+    const object = { kind: "Cluster", name: "store" };
+    yield { code, severity, object, since, parameters: { node }, detail, command: "agent snapshot list" };
   }
 }
 

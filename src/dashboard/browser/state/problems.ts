@@ -28,6 +28,7 @@ const withoutNamespace: readonly SourceName[] = [
   "apiServices",
   "members",
   "certificates",
+  "snapshotSchedule",
 ];
 const periodMs = 3_000;
 

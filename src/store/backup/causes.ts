@@ -1,0 +1,42 @@
+/** Says in words why a folder or an S3 store has failed. Bun's own message for S3 names no cause. */
+import { errorMessage } from "#lib/base/index.ts";
+
+const codeOf = (error: unknown): string => String((error as { readonly code?: unknown } | undefined)?.code ?? "");
+
+const folderCauses: Readonly<Record<string, string>> = {
+  ENOSPC: "its disk is full",
+  EDQUOT: "the quota on its disk is used up",
+  EROFS: "its file system is read-only",
+  EACCES: "this user may not write there",
+  ENOTDIR: "a part of the path is no folder",
+  EEXIST: "a part of the path is no folder",
+  EIO: "its disk reports errors",
+};
+
+export function folderFailure(folder: string, error: unknown): unknown {
+  const code = codeOf(error);
+  if (!/^E[A-Z]+$/.test(code)) return error;
+  const cause = folderCauses[code] ? `${folderCauses[code]} (${code})` : errorMessage(error);
+  return new Error(`cannot write to ${folder}: ${cause}`, { cause: error });
+}
+
+const s3Causes: readonly (readonly [code: RegExp, cause: string])[] = [
+  [/MISSING_CREDENTIALS/, "cannot be used without AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"],
+  [/AccessDenied|InvalidAccessKeyId|SignatureDoesNotMatch|Token/, "refuses the keys, or they lack a right"],
+  [/NoSuchBucket/, "has no such bucket"],
+  [/NoSuchKey/, "has no such file"],
+  [/Quota|StorageFull|InsufficientStorage/, "is full"],
+  [/CERT|TLS|SSL|SIGNATURE/, "has no certificate that this machine trusts"],
+  [/Connection|Socket|Timeout|DNS|^E(CONN|HOST|NET|NOTFOUND|TIMEDOUT|AI_)/, "is unreachable"],
+  [/UnknownError/, "answers with an error that is not one of S3; check the endpoint"],
+];
+
+export function s3Failure(where: { readonly target: string; readonly endpoint?: string | undefined }, error: unknown) {
+  const code = codeOf(error);
+  const cause = s3Causes.find(([pattern]) => pattern.test(code))?.[1] ?? "refuses the request";
+  const own = errorMessage(error).replace(/^an unexpected error has occurred$/i, "");
+  const detail = [code, own].filter((part) => part !== "").join(": ");
+  // The endpoint may have a password.
+  const at = where.endpoint === undefined ? "" : ` at ${where.endpoint.replace(/\/\/[^/]*@/, "//")}`;
+  return new Error(`${where.target}: the S3 store${at} ${cause} (${detail})`, { cause: error });
+}

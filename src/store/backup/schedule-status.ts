@@ -1,0 +1,124 @@
+/**
+ * The schedules of the servers and the outcome of the last scheduled backup are records in the store. So every server
+ * knows whether backups are made, also after a restart and under another leader.
+ */
+import { refuseNewerFormat } from "#lib/base/index.ts";
+import { type KeyValue, type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
+
+/** A ServerSchedule has the flags of one server. */
+export interface ServerSchedule {
+  readonly node: string;
+  readonly schedule: string;
+  readonly target: string;
+  readonly sinceMs: number;
+}
+
+export interface ScheduleOutcome {
+  readonly success?: { readonly atMs: number; readonly node: string; readonly name: string; readonly target: string };
+  /** `failure` is absent if the last attempt has succeeded. */
+  readonly failure?: {
+    /** All attempts since this time have failed. */
+    readonly sinceMs: number;
+    readonly node: string;
+    readonly message: string;
+    /** The backup is complete, and only the deletion of old ones has failed. */
+    readonly isSaved: boolean;
+  };
+}
+
+export interface ScheduleStatus extends ScheduleOutcome {
+  /** The list is empty if no server has a schedule. */
+  readonly schedules: readonly ServerSchedule[];
+  readonly warnings: readonly ScheduleWarning[];
+}
+
+export interface ScheduleWarning {
+  readonly reason: "ScheduledSnapshotFailed" | "ScheduledSnapshotLate" | "OldSnapshotsNotDeleted";
+  readonly node: string;
+  readonly since: string;
+  readonly message: string;
+}
+
+export interface ScheduleFacts {
+  readonly nowMs: number;
+  /** `servers` has the names of the servers that are in the cluster. */
+  readonly servers: readonly string[];
+  readonly nextAfter: (schedule: string, ms: number) => number;
+}
+
+const prefix = "/kubun/snapshots/";
+const outcomeKey = `${prefix}outcome`;
+const serverKey = (node: string): string => `${prefix}servers/${node}`;
+
+/** A backup may take this long before it counts as late. */
+const lateAfterMs = 5 * 60_000;
+
+export function judgeSchedule(
+  records: { readonly schedules: readonly ServerSchedule[]; readonly outcome: ScheduleOutcome },
+  { nowMs, servers, nextAfter }: ScheduleFacts,
+): ScheduleStatus {
+  const schedules = records.schedules.filter(({ node }) => servers.includes(node));
+  if (schedules.length === 0) return { schedules, warnings: [] };
+  const { success, failure } = records.outcome;
+  const status = { schedules, ...records.outcome };
+  const time = (ms: number) => new Date(ms).toISOString().replace(/\.\d+/, "");
+  const last = success
+    ? `The last good snapshot is of ${time(success.atMs)}.`
+    : "The schedule has made no snapshot yet.";
+  const warnings: ScheduleWarning[] = [];
+  if (failure) {
+    const reason = failure.isSaved ? "OldSnapshotsNotDeleted" : "ScheduledSnapshotFailed";
+    warnings.push({ reason, node: failure.node, since: time(failure.sinceMs), message: `${failure.message}. ${last}` });
+    if (!failure.isSaved) return { ...status, warnings };
+  }
+  // Any server may lead, so the slowest schedule counts.
+  const fromMs = Math.max(Math.min(...schedules.map(({ sinceMs }) => sinceMs)), success?.atMs ?? 0);
+  const dueMs = Math.max(...schedules.map(({ schedule }) => nextAfter(schedule, fromMs)));
+  if (nowMs > dueMs + lateAfterMs) {
+    const without = servers.filter((name) => !schedules.some(({ node }) => node === name));
+    const cause =
+      without.length > 0
+        ? `These servers have no --snapshot-schedule, and make no snapshots while they lead: ${without.join(", ")}`
+        : "The leader has recorded no result, so its target is slow or hangs, or the store cannot be written";
+    const node = without[0] ?? success?.node ?? schedules[0]!.node;
+    warnings.push({ reason: "ScheduledSnapshotLate", node, since: time(dueMs), message: `${cause}. ${last}` });
+  }
+  return { ...status, warnings };
+}
+
+/** With `serializable`, only this replica is read, which also works without a quorum. */
+export async function readScheduleRecords(storage: Storage, { serializable }: { readonly serializable: boolean }) {
+  const { kvs } = await storage.range({ key: prefix, rangeEnd: `${prefix.slice(0, -1)}0`, serializable });
+  const outcome = kvs.find(({ key }) => key === outcomeKey);
+  return {
+    schedules: kvs.filter(({ key }) => key.startsWith(serverKey(""))).map((kv) => decode<ServerSchedule>(kv)),
+    outcome: outcome ? decode<ScheduleOutcome>(outcome) : {},
+  };
+}
+
+/** Records the flags of a server, or that it has no schedule. Only changes are written. */
+export async function putServerSchedule(
+  storage: Storage,
+  node: string,
+  next: ServerSchedule | undefined,
+): Promise<void> {
+  const key = serverKey(node);
+  const [kv] = (await storage.range({ key })).kvs;
+  const old = kv && decode<ServerSchedule>(kv);
+  if (old?.schedule === next?.schedule && old?.target === next?.target) return;
+  const change = next ? ({ type: "put", key, value: encode(next) } as const) : ({ type: "delete", key } as const);
+  await storage.txn({ compare: [], success: [change], failure: [] });
+}
+
+export async function putOutcome(storage: Storage, outcome: ScheduleOutcome, leaderKey: LeaderKey): Promise<void> {
+  const put = { type: "put", key: outcomeKey, value: encode(outcome) } as const;
+  await txnAsLeader(storage, { compare: [], success: [put], failure: [] }, leaderKey);
+}
+
+const encode = (record: object): Uint8Array => new TextEncoder().encode(JSON.stringify(record));
+
+function decode<T>({ key, value }: KeyValue): T {
+  const record = JSON.parse(new TextDecoder().decode(value)) as T & { readonly format?: number };
+  refuseNewerFormat("clusterRecord", key, record.format);
+  return record;
+}
