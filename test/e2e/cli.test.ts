@@ -510,7 +510,7 @@ describe.skipIf(cannotRun(obstacle))("agent", () => {
     test("list, remove", async () => {
       const at = ["--data-dir", cluster.dataDirectory];
       expect(await must(["image", "list", ...at])).toMatch(
-        /IMAGE +ID +SIZE\nkubun\.local\/agent:latest +[0-9a-f]{12} +\d+/,
+        /IMAGE +ID +SIZE +COPIES\nkubun\.local\/agent:latest +[0-9a-f]{12} +\d+/,
       );
       expect(await refused(["image", "rm", "no-such:1", ...at])).toContain('no image "no-such:1"');
       expect(await refused(["image", "pull", "localhost:1/x:1", ...at])).toContain("connection refused");

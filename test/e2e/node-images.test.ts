@@ -5,11 +5,11 @@ import { Segment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { Cluster, obstacle, run } from "./harness.ts";
+import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
 describe.skipIf(cannotRun(obstacle))("a server with a worker", () => {
-  test("an image that is imported on one of them runs on the other, and only nodes get its files", async () => {
+  test("an image that is imported on one of them runs on the other, only nodes get its files", async () => {
     using segment = new Segment(2);
     await using stack = new AsyncDisposableStack();
     const [server, worker] = segment.machines.map(({ name, inside }) =>
@@ -42,6 +42,19 @@ describe.skipIf(cannotRun(obstacle))("a server with a worker", () => {
       expect(await outputOf(await start("web:1", "m2"))).toBe(word);
     }
     expect((await importOn(worker, "nginx", "evil")).stderr).toContain("nginx:latest is only on this node");
+
+    const on = (node: Cluster, ...words: string[]) => run([agentPath, ...words, "--data-dir", node.dataDirectory]);
+    await importOn(server, "unused:1", "unused");
+    const listed = /library\/unused:1 .* m1,m2\n/;
+    await eventually("a second copy", async () => listed.test((await on(server, "image", "list")).stdout));
+    const file = join(testFolder(), "images.tar");
+    const save = ["image", "save", "unused:1", "web:1"];
+    expect(await on(worker, ...save, "-o", file)).toMatchObject({ code: 0, stderr: "" });
+    expect((await on(worker, ...save, "-o", file)).stderr).toContain("pass --force");
+    expect((await on(worker, "image", "save", "no:1", "-o", file, "--force")).stderr).toContain('no image "no:1"');
+    const piped = `${agentPath} ${save.join(" ")} --data-dir ${server.dataDirectory} | cmp - ${file}`;
+    expect(await run(["sh", "-c", piped])).toMatchObject({ code: 0, stderr: "" });
+    expect((await on(server, "image", "load", file)).stdout).toContain("loaded docker.io/library/unused:1");
 
     const digest = await server.must(["get", "clusterimages", "-o", "jsonpath={.items[0].spec.digest}"]);
     const url = `https://${segment.machines[0]!.address}:10250/images/blobs/${digest}`;

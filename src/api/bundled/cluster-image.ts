@@ -34,7 +34,8 @@ export const { reference: clusterImages, definition: clusterImageDefinition } = 
   kind: "ClusterImage",
   plural: "clusterimages",
   namespaced: false,
-  description: "An image that was loaded, imported or built on a node. Other nodes copy it when pods need it.",
+  description:
+    "An image that was loaded, imported or built on a node. Two nodes keep it, and others copy it when pods need it.",
   columns: [
     { name: "Image", type: "string", jsonPath: ".spec.reference" },
     { name: "Node", type: "string", jsonPath: ".spec.nodeName" },

@@ -5,6 +5,7 @@ import { nodePoolDefinition } from "./node-pool.ts";
 import { serviceTrafficDefinition } from "./service-traffic.ts";
 
 export * from "./gateway-api.ts";
+export * from "./image-report.ts";
 export * from "./volume-snapshots.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
 export { type ClusterImage, clusterImages, workerImagePrefix } from "./cluster-image.ts";

@@ -10,6 +10,7 @@ import {
   snapshotProblems,
   storeProblems,
 } from "./rules/cluster.ts";
+import { imageProblems } from "./rules/images.ts";
 import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
 import { podProblems } from "./rules/pods.ts";
 import { claimProblems, deletionProblems } from "./rules/storage.ts";
@@ -24,6 +25,7 @@ const rules: readonly Rule[] = [
   nodePoolProblems,
   certificateProblems,
   snapshotProblems,
+  imageProblems,
   extensionProblems,
   claimProblems,
   creationProblems,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { nodePools, resources } from "../index.ts";
+import { bundledDefinitions, resources } from "../index.ts";
 import {
   type ClusterState,
   explainProblem,
@@ -77,6 +77,20 @@ const certificates = (reason: string) => ({ certificates: { warnings: [{ node: "
 const snapshots = (reason: string) => ({
   snapshotSchedule: { warnings: [{ reason, node: "n1", since: old, message: "m" }] },
 });
+/** `reports` has the report of each node. The image was loaded on the first one. */
+const imageOn = (reports: readonly object[], { loadedAt = old, sizeBytes = 1000 } = {}) => ({
+  clusterImages: [
+    {
+      ...meta("web", { annotations: { "kubun.dev/loaded-at": loadedAt } }),
+      spec: { reference: "web:1", digest: "sha256:0123456789abcdef", architecture: "amd64", nodeName: "n0", sizeBytes },
+    },
+  ],
+  nodes: reports.map((report, index) => ({
+    ...meta(`n${index}`, { annotations: { "kubun.dev/loaded-images": JSON.stringify(report) } }),
+    status: { conditions: [condition("Ready", "True")], nodeInfo: { architecture: "amd64" } },
+  })),
+});
+const holding = { held: ["0123456789ab"] };
 
 const find = (state: object): readonly Problem[] => findProblems(state as ClusterState, { nowMs });
 
@@ -90,6 +104,8 @@ const examples: Record<keyof typeof problemTexts, object> = {
   ScheduledSnapshotFailed: snapshots("ScheduledSnapshotFailed"),
   ScheduledSnapshotLate: snapshots("ScheduledSnapshotLate"),
   OldSnapshotsNotDeleted: snapshots("OldSnapshotsNotDeleted"),
+  ImageNotCopied: imageOn([holding, {}]),
+  ImageUnavailable: imageOn([{}]),
   NodeSilent: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
   NodeNotReady: { nodes: [node(condition("Ready", "False"))] },
   NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },
@@ -157,6 +173,10 @@ describe("no problem", () => {
     Object.entries({
       "a short halt of a pool": { nodePools: [pool(condition("Halted", "True", { lastTransitionTime: ago(5) }))] },
       "a new pod without a node": { pods: [pod("a", {}, { metadata: young, spec: { nodeName: undefined } })] },
+      "an image on the only node": imageOn([holding]),
+      "an image on two nodes": imageOn([holding, {}, holding]),
+      "an image that was just loaded again": imageOn([{}, {}], { loadedAt: ago(5) }),
+      "a large image that is being copied": imageOn([holding, { copyingSince: ago(300) }], { sizeBytes: 1e9 }),
       "a crash of long ago": { pods: [pod("a", { ...running, ...ended(1, "Error", 700) }, { ready: true })] },
       "a single crash": { pods: [pod("a", { ...running, ...ended(1, "Error"), restartCount: 1 }, { ready: true })] },
       "a container that may end": { pods: [pod("a", finished, { ready: true, spec: { restartPolicy: "OnFailure" } })] },
@@ -238,6 +258,9 @@ test("a bundle for browsers is small", async () => {
 test("each list is read from a path that the API serves", () => {
   const served = [...resources, nodePools].map(
     ({ group, version, plural }) => `/${group ? `apis/${group}` : "api"}/${version}/${plural}`,
+  );
+  served.push(
+    ...bundledDefinitions.map(({ spec }) => `/apis/${spec.group}/${spec.versions[0]!.name}/${spec.names.plural}`),
   );
   const lists = Object.values(problemSources).filter(({ isList }) => isList);
   expect(served).toEqual(expect.arrayContaining(lists.map(({ path }) => path.split("?")[0])));

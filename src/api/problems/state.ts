@@ -1,5 +1,6 @@
 /** The objects from which problems are derived, and the paths from which clients read them. */
 import type { NodePool } from "../bundled/node-pool.ts";
+import type { ClusterImage } from "../bundled/cluster-image.ts";
 import type { APIService } from "../types/apiregistration.v1.ts";
 import type { DaemonSet, Deployment, StatefulSet } from "../types/apps.v1.ts";
 import type { Job } from "../types/batch.v1.ts";
@@ -21,6 +22,7 @@ export interface ClusterState {
   readonly persistentVolumeClaims?: readonly PersistentVolumeClaim[];
   readonly namespaces?: readonly Namespace[];
   readonly apiServices?: readonly APIService[];
+  readonly clusterImages?: readonly ClusterImage[];
   readonly secrets?: readonly { readonly metadata: ObjectMeta }[];
   /** Warnings are enough. */
   readonly events?: readonly Event[];
@@ -85,6 +87,7 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
   persistentVolumeClaims: list("/api/v1/persistentvolumeclaims"),
   namespaces: list("/api/v1/namespaces"),
   apiServices: list("/apis/apiregistration.k8s.io/v1/apiservices"),
+  clusterImages: list("/apis/kubun.dev/v1alpha1/clusterimages"),
   secrets: { ...list("/api/v1/secrets"), metadataOnly: true },
   events: list("/api/v1/events?fieldSelector=type%3DWarning"),
   ingressEvents: list("/api/v1/events?fieldSelector=involvedObject.kind%3DIngress"),

@@ -79,6 +79,16 @@ export const problemTexts = {
     what: "The server {node} makes the scheduled snapshots, but cannot delete old ones.",
     remedy: "Allow it to list and delete files in the target. It tries again after the next snapshot.",
   },
+  ImageNotCopied: {
+    what: "Only the node {node} can supply the loaded image {image}. The image is lost if that node fails.",
+    remedy:
+      'Remove the cause, and a second node copies it by itself. "agent image save" writes it to a file meanwhile.',
+  },
+  ImageUnavailable: {
+    what: "No ready node has the loaded image {image}, so new pods cannot start with it.",
+    remedy:
+      'Start a node that has it, or load it again with "agent image load". If it is no longer needed, run "agent delete clusterimage {name}".',
+  },
   ExtensionUnavailable: {
     what: "The extension server of {name} does not answer. Namespaces cannot be deleted meanwhile.",
     remedy: "Repair the pods of the extension, or delete the APIService.",

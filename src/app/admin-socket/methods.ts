@@ -95,6 +95,11 @@ export const adminMethods = {
 
   listImages: async (node: AdministeredNode) => imagesOf(node).list(),
   loadImages: async (node: AdministeredNode, { path }: { readonly path: string }) => imagesOf(node).load(path),
+  /** Writes the archive to a Unix socket on which the caller listens. */
+  saveImages: async (
+    node: AdministeredNode,
+    request: { readonly images: readonly string[]; readonly socket: string },
+  ) => imagesOf(node).save(request.images, request.socket),
   importImage: async (node: AdministeredNode, { path, ...options }: { readonly path: string } & ImportOptions) =>
     imagesOf(node).import(path, options),
   pullImage: async (node: AdministeredNode, { reference }: { readonly reference: string }) =>

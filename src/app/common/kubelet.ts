@@ -74,6 +74,7 @@ export function remoteImageCommands(kubelet: Live<unknown>, subprocesses: Subpro
   return {
     list: remote("list"),
     load: remote("load"),
+    save: remote("save"),
     import: remote("import"),
     pull: remote("pull"),
     buildSelf: remote("buildSelf"),

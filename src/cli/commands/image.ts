@@ -1,10 +1,13 @@
 /** `agent image …`: images of this node, through the admin socket of its agent. */
+import { once } from "node:events";
 import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
+import { createServer, type Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { askAgent } from "#app/index.ts";
 import { applyChanges, fullName } from "#node/runtime/images/index.ts";
 import type { ImageStatus } from "#node/runtime/index.ts";
+import { writeFileDurably } from "#store/backup/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
@@ -42,10 +45,63 @@ export async function listImages(io: Io, options: ImageOptions): Promise<void> {
       name,
       shortId(image.id),
       formatBytes(image.sizeBytes),
+      formatNodes(image.nodes),
     ]);
   });
   rows.sort(([a], [b]) => (a! < b! ? -1 : 1));
-  io.out(formatTable(["IMAGE", "ID", "SIZE"], rows));
+  io.out(formatTable(["IMAGE", "ID", "SIZE", "COPIES"], rows));
+}
+
+const nodesShownMax = 5;
+
+function formatNodes(nodes: readonly string[] = []): string {
+  const more = nodes.length > nodesShownMax ? ` + ${nodes.length - nodesShownMax} more` : "";
+  return nodes.length === 0 ? "<none>" : nodes.slice(0, nodesShownMax).join() + more;
+}
+
+export interface SaveOptions {
+  readonly dataDir?: string;
+  /** `output` is a file, or `-` for standard output. */
+  readonly output?: string;
+  readonly force?: boolean;
+}
+
+export async function saveImages(io: Io, images: readonly string[], options: SaveOptions): Promise<void> {
+  const { output = "-", force: mayReplace = false } = options;
+  if (output === "-" && process.stdout.isTTY) {
+    throw new UsageError("the archive is not written to a terminal; pass -o FILE, or redirect the output");
+  }
+  await withProgress(io, `saving ${images.join(", ")}`, async ({ update }) => {
+    let sizeBytes = 0;
+    async function* counted(): AsyncIterable<Uint8Array> {
+      for await (const chunk of archiveOf(images, options, io.signal)) {
+        update(`saving ${images.join(", ")}: ${formatBytes((sizeBytes += chunk.length))}`);
+        yield chunk;
+      }
+    }
+    if (output !== "-") return void (await writeFileDurably(resolve(output), counted(), { mayReplace }));
+    for await (const chunk of counted()) await io.write(chunk);
+  });
+  if (output !== "-") io.out(`saved ${images.join(", ")} to ${output}\n`);
+}
+
+/** The process of the kubelet sends the archive through a socket, and the answer of the agent says if it is complete. */
+async function* archiveOf(images: readonly string[], options: SaveOptions, signal: AbortSignal) {
+  using directory = temporaryDirectory();
+  using stack = new DisposableStack();
+  const socket = join(directory.path, "archive.sock");
+  const server = createServer().listen(socket);
+  stack.defer(() => void server.close());
+  await once(server, "listening");
+  const connected = once(server, "connection") as Promise<[Socket]>;
+  const answer = askAgent({ ...agentOf(options), signal }, "saveImages", { images, socket });
+  const [connection] = await Promise.race([connected, answer.then(() => connected)]);
+  stack.defer(() => void connection.destroy());
+  for await (const chunk of connection) {
+    signal.throwIfAborted();
+    yield chunk as Uint8Array;
+  }
+  await answer;
 }
 
 export async function loadImage(io: Io, archive: string, options: ImageOptions): Promise<void> {
@@ -110,22 +166,23 @@ function resultOf<T>(io: Io, { result, warnings }: { readonly result: T; readonl
   return result;
 }
 
-function agentOf(options: ImageOptions): { readonly dataDirectory: string } {
+function agentOf(options: Pick<ImageOptions, "dataDir">): { readonly dataDirectory: string } {
   return { dataDirectory: findDataDirectory(options) };
 }
 
 /** The agent reads files only. So standard input (`-`) and the content of a URL go into a temporary one. */
 async function withFile<T>(source: string, use: (path: string) => Promise<T>): Promise<T> {
   if (source !== "-" && !/^https?:\/\//.test(source)) return use(existing(source));
+  using directory = temporaryDirectory();
+  const path = join(directory.path, "image.tar");
+  await pipeline(source === "-" ? process.stdin : await bodyAt(source), createWriteStream(path));
+  return await use(path);
+}
+
+function temporaryDirectory(): Disposable & { readonly path: string } {
   // /tmp is often in memory, and images are large.
-  const directory = mkdtempSync(join(process.env["TMPDIR"] ?? "/var/tmp", "kubun-image-"));
-  try {
-    const path = join(directory, "image.tar");
-    await pipeline(source === "-" ? process.stdin : await bodyAt(source), createWriteStream(path));
-    return await use(path);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  const path = mkdtempSync(join(process.env["TMPDIR"] ?? "/var/tmp", "kubun-image-"));
+  return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 
 async function bodyAt(url: string): Promise<AsyncIterable<Uint8Array>> {

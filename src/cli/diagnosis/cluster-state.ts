@@ -21,13 +21,16 @@ export interface ReadState {
   readonly isLeaderless: boolean;
 }
 
+/** The API server may have no cache of a custom resource yet. */
+const needLeader: readonly Key[] = ["certificates", "clusterImages"];
+
 /** The lists come from the cache of the API server, which also answers without a quorum. Never rejects. */
 export async function readClusterState(client: Client, request: StateRequest): Promise<ReadState> {
   const { keys = Object.keys(problemSources) as Key[] } = request;
   const members = keys.includes("members") ? read(client, problemSources.members, request) : Promise.resolve([]);
   const isLeaderless = members.then(lacksLeader, () => false);
   const readKey = async (key: Key) => {
-    if (key === "certificates" && (await isLeaderless)) throw new Error("the store has no leader");
+    if (needLeader.includes(key) && (await isLeaderless)) throw new Error("the store has no leader");
     return key === "members" ? members : read(client, problemSources[key], request);
   };
   const results = await Promise.allSettled(keys.map(readKey));

@@ -221,6 +221,11 @@ function defineImage(program: AgentCommand, io: Io): void {
   define("load <archive>", "load an archive of docker save, or an OCI layout")
     .examples("agent image load web.tar", "docker save web:1 | agent image load -")
     .runs(async ([archive = ""], options) => (await load()).loadImage(io, archive, options));
+  define("save <image...>", "write loaded images to an archive")
+    .option("-o, --output <file>", "file to write (default: standard output)")
+    .option("--force", "replace the file if it exists")
+    .examples("agent image save web:1 -o web.tar", "agent image save web:1 | docker load")
+    .runs(async (images, options) => (await load()).saveImages(io, images, options));
   define("import <file|url|-> [reference]", "create an image from a root file system")
     .option("--name <reference>", "name of the image")
     .repeatable(

@@ -81,6 +81,15 @@ const problemTexts: ProblemTexts = {
     what: "서버 {node}이(가) 예약된 스냅샷을 만들지만 오래된 스냅샷을 삭제하지 못합니다.",
     remedy: "대상의 파일을 나열하고 삭제할 권한을 주세요. 다음 스냅샷 뒤에 다시 시도합니다.",
   },
+  ImageNotCopied: {
+    what: "불러온 이미지 {image}을(를) 노드 {node}만 제공할 수 있습니다. 이 노드가 고장 나면 이미지를 잃습니다.",
+    remedy: '원인을 없애면 두 번째 노드가 스스로 복사합니다. 그동안 "agent image save"로 파일에 저장할 수 있습니다.',
+  },
+  ImageUnavailable: {
+    what: "불러온 이미지 {image}을(를) 가진 준비된 노드가 없어 새 파드를 시작할 수 없습니다.",
+    remedy:
+      '이미지를 가진 노드를 시작하거나 "agent image load"로 다시 불러오세요. 더 필요하지 않으면 "agent delete clusterimage {name}"을(를) 실행하세요.',
+  },
   ExtensionUnavailable: {
     what: "{name}의 확장 서버가 응답하지 않습니다. 그동안 네임스페이스를 삭제할 수 없습니다.",
     remedy: "확장 서버의 파드를 고치거나 APIService를 삭제하세요.",

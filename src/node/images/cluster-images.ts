@@ -1,17 +1,35 @@
 /** Tells the cluster about the images that are loaded on this node, and copies those of other nodes. */
-import { type ClusterImage, clusterImages, isReason } from "#api/index.ts";
-import { type Client, compareResourceVersions, createInformer, type RunningInformer } from "#api/client/index.ts";
+import { type ClusterImage, clusterImages, formatTime, holdsImage, isReason, loadedAtAnnotation } from "#api/index.ts";
+import {
+  type Client,
+  compareResourceVersions,
+  createInformer,
+  ifFound,
+  type Informer,
+  type RunningInformer,
+} from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { KeyedLock, within, type World } from "#lib/base/index.ts";
+import { errorMessage, KeyedLock, within, type World } from "#lib/base/index.ts";
 import {
   type BlobSource,
   fullName,
+  type ImageToSave,
   type LoadOptions,
   type OwnImage,
   type OwnImages,
 } from "#node/runtime/images/index.ts";
-import { type ImageService, RuntimeError } from "#node/runtime/index.ts";
-import { type NameState, objectNameOf, type Peer, peersOf, stateOf } from "./plan.ts";
+import { type ImageService, type ImageStatus, RuntimeError } from "#node/runtime/index.ts";
+import { Keeper } from "./keeper.ts";
+import {
+  addressOf,
+  copiesWanted,
+  holdersBefore,
+  type NameState,
+  objectNameOf,
+  type Peer,
+  peersOf,
+  stateOf,
+} from "./plan.ts";
 
 export interface ClusterImagesOptions {
   readonly world: World;
@@ -20,7 +38,7 @@ export interface ClusterImagesOptions {
   readonly nodeName: string;
   readonly nodeRole: "server" | "worker";
   readonly images: OwnImages & ImageService;
-  readonly nodes: () => Promise<readonly Node[]>;
+  readonly nodes: Informer<Node>;
   readonly connect: (peer: Peer) => BlobSource;
 }
 
@@ -29,6 +47,21 @@ export interface Loaded<Result> {
   /** There is one warning for each name that other nodes will not know. */
   readonly warnings: readonly string[];
 }
+
+export interface LoadedImage extends Pick<OwnImage, "reference" | "id"> {
+  /** The image was loaded on another node. */
+  readonly isCopy: boolean;
+}
+
+export interface ListedImage extends ImageStatus {
+  /** These nodes have the original files of a loaded image. Agents of earlier versions do not send it. */
+  readonly nodes?: readonly string[];
+}
+
+/** A copy gets a name below this prefix if its ClusterImage is gone, and the node has not seen a deletion. */
+const unclaimedPrefix = "kubun.local/unclaimed/";
+/** No manifest is larger. */
+const manifestBytesMax = 1024 * 1024;
 
 /** Without the API, the node goes on with the images that it has. */
 const apiWaitMs = 10_000;
@@ -39,16 +72,34 @@ export class ClusterImages {
   readonly #entries: RunningInformer<ClusterImage>;
   readonly #names = new KeyedLock();
   readonly #known: Promise<void>;
+  #keeper: Keeper | undefined;
   #isStopped = false;
 
   constructor(options: ClusterImagesOptions) {
     this.#options = options;
-    const { world, client, images } = options;
+    const { world, client, images, nodes } = options;
     this.#entries = createInformer({ world, client, resource: clusterImages, transform: withoutExtras });
     this.#known = within(world.clock, apiWaitMs, { result: this.#startWhenServed(), late: undefined });
     void this.#entries.synced.then(() => {
-      this.#entries.subscribe(({ object }) => this.#follow(object.spec.reference));
-      for (const [reference, { isCopy }] of images.tags()) if (isCopy) this.#follow(reference);
+      this.#entries.subscribe(({ type, object: { metadata, spec } }) => {
+        // An entry that is only missing from a new list has an older version than that list.
+        const isDeleted = type === "deleted" && metadata.resourceVersion === this.#entries.resourceVersion;
+        this.#follow(spec.reference, isDeleted || metadata.deletionTimestamp !== undefined);
+      });
+      for (const [reference, { isCopy }] of images.tags()) if (isCopy) this.#follow(reference, false);
+    });
+    void Promise.all([this.#entries.synced, nodes.synced]).then(() => this.#startKeeper());
+  }
+
+  #startKeeper(): void {
+    const { images } = this.#options;
+    if (this.#isStopped) return;
+    this.#keeper = new Keeper({
+      ...this.#options,
+      images: () => [...this.#entries.list()].filter((entry) => this.#entryOf(entry.spec.reference) === entry),
+      holds: ({ spec }) => images.holds(spec),
+      copy: ({ spec }) => this.#names.run(spec.reference, () => this.#keep(spec.reference)),
+      onComplete: () => images.removeLeftovers(),
     });
   }
 
@@ -69,6 +120,7 @@ export class ClusterImages {
 
   stop(): void {
     this.#isStopped = true;
+    this.#keeper?.stop();
     this.#entries.stop();
   }
 
@@ -97,6 +149,94 @@ export class ClusterImages {
     return this.#options.images.blob(digest);
   }
 
+  /** Lists the images of this node, and the loaded images that only other nodes have. It does not wait for the API. */
+  async list(): Promise<readonly ListedImage[]> {
+    const { images, nodeName, nodes } = this.#options;
+    const local = await images.list();
+    const tags = images.tags();
+    const others = [...nodes.list()].filter(({ metadata }) => metadata.name !== nodeName);
+    const entries = Map.groupBy(this.#entries.list(), ({ spec }) => spec.id);
+    const otherHoldersOf = (id: string) =>
+      others
+        .filter((node) => entries.get(id)?.some((each) => holdsImage(node, each)))
+        .map((node) => node.metadata.name!);
+    const here = local.map((image) => {
+      const own = image.repoTags.some((tag) => tags.get(tag)?.isLoaded) ? [nodeName] : [];
+      return { ...image, nodes: [...own, ...otherHoldersOf(image.id)].sort() };
+    });
+    const elsewhere = [...entries].filter(([id]) => !local.some((image) => image.id === id));
+    const there = elsewhere.map(([id, named]) => {
+      const repoTags = named.map(({ spec }) => spec.reference);
+      const { sizeBytes } = named[0]!.spec;
+      return { id, repoTags, repoDigests: [], sizeBytes, pinned: false, user: "", nodes: otherHoldersOf(id).sort() };
+    });
+    return [...here, ...there];
+  }
+
+  /** Lists the names whose original files are on this node. It does not need the API. */
+  loaded(): readonly LoadedImage[] {
+    return [...this.#options.images.tags()].flatMap(([reference, { id, isCopy, isLoaded, digest }]) =>
+      isLoaded && digest !== undefined ? [{ reference, id, isCopy }] : [],
+    );
+  }
+
+  /**
+   * Returns the images as one archive for `agent image load` and `docker load`. An image is given by name or id, and may
+   * be on another node. The default is all that `loaded` lists, which needs neither the API nor other nodes.
+   */
+  async *archive(wanted?: readonly string[]): AsyncIterable<Uint8Array> {
+    const { images } = this.#options;
+    const found: ImageToSave[] = [];
+    if (wanted === undefined) found.push(...this.loaded().map(({ reference }) => this.#localToSave(reference)));
+    else for (const image of wanted) found.push(...(await this.#toSave(image)));
+    yield* images.archive(found);
+  }
+
+  async #toSave(image: string): Promise<readonly ImageToSave[]> {
+    const { images, nodes, world } = this.#options;
+    await this.#known;
+    await within(world.clock, apiWaitMs, { result: nodes.synced, late: undefined });
+    const reference = fullName(image) ?? image;
+    const ofCluster = (entry: ClusterImage) => ({ ...entry.spec, sources: this.#sourcesOf(entry) });
+    if (this.#stateOf(reference) !== "other") return [ofCluster(this.#entryOf(reference)!)];
+    const status = await images.status(image);
+    if (status === undefined) {
+      // The image may be for another processor, or be given by its id.
+      const isId = (id: string) => /^(sha256:)?[0-9a-f]{12,}$/.test(image) && id.includes(image);
+      const entry = [...this.#entries.list()].find(({ spec }) => spec.reference === reference || isId(spec.id));
+      if (entry !== undefined) return [ofCluster(entry)];
+      throw new Error(`no image ${JSON.stringify(image)}; "agent image list" shows the names`);
+    }
+    const names = status.repoTags.includes(reference) ? [reference] : status.repoTags;
+    if (names.length > 0 && images.tags().get(names[0]!)?.digest) return names.map((name) => this.#localToSave(name));
+    throw new Error(`${image} was not loaded, so no node has its original files; save it from its registry`);
+  }
+
+  #localToSave(reference: string): ImageToSave {
+    return { reference, digest: this.#options.images.tags().get(reference)!.digest!, sources: [] };
+  }
+
+  /**
+   * Resolves with false unless the image is the copy of one that another node has loaded, and also if enough other nodes answer right now that they have it.
+   * Their reports alone would not do, because those stay as they are while the API is down.
+   */
+  async isNeeded({ repoTags }: ImageStatus): Promise<boolean> {
+    const { images, nodes, nodeName, connect } = this.#options;
+    const tags = images.tags();
+    for (const reference of repoTags) {
+      if (tags.get(reference)?.isCopy && !(this.#entries.hasSynced && nodes.hasSynced)) return true;
+      const entry = this.#entryOf(reference);
+      if (entry === undefined || entry.spec.nodeName === nodeName || this.#stateOf(reference) === "other") continue;
+      const peers = holdersBefore(entry, [...nodes.list()], nodeName)
+        .slice(0, copiesWanted)
+        .flatMap(addressOf);
+      const ask = async (peer: Peer) => (await connect(peer).open(entry.spec.digest, manifestBytesMax)).cancel();
+      const answers = await Promise.allSettled(peers.map(ask));
+      if (answers.filter(({ status }) => status === "fulfilled").length < copiesWanted) return true;
+    }
+    return false;
+  }
+
   /** `load` calls one of the methods of `OwnImages` that load images. */
   async publishing<Result>(load: (options: LoadOptions) => Promise<Result>): Promise<Loaded<Result>> {
     const warnings: string[] = [];
@@ -106,23 +246,45 @@ export class ClusterImages {
         // A copy of the version before may have taken the name back meanwhile.
         if (this.#entryOf(image.reference)?.spec.id === image.id) await this.#copyIfMissing(image.reference);
       });
-    return { result: await load({ onLoaded }), warnings };
+    const result = await load({ onLoaded });
+    this.#keeper?.check();
+    return { result, warnings };
   }
 
   /** Removes an image by name or id. Names that were loaded here end in the whole cluster. */
   async remove(image: string): Promise<void> {
     const { client, images, nodeName } = this.#options;
+    await this.#known;
     const status = await images.status(image);
-    if (status === undefined) throw new Error(`no image ${JSON.stringify(image)}`);
-    const named = status.repoTags.filter((tag) => tag === fullName(image));
-    for (const reference of named.length > 0 ? named : status.repoTags) {
-      const { metadata, spec } = this.#entryOf(reference) ?? {};
-      if (spec?.nodeName !== nodeName) continue;
-      await client.delete(clusterImages, { name: metadata!.name! }).catch((error: unknown) => {
-        if (!isReason(error, "NotFound")) throw error;
-      });
+    const reference = fullName(image) ?? image;
+    if (status === undefined) {
+      const entry = this.#entryOf(reference);
+      throw new Error(entry ? `${image} is not on this node. ${howToEnd(entry)}` : `no image ${JSON.stringify(image)}`);
     }
-    await images.remove(image);
+    const isName = [...status.repoTags, ...status.repoDigests].includes(reference);
+    const repoTags = status.repoTags.filter((tag) => !isName || tag === reference);
+    const entries = repoTags.flatMap((tag) => this.#entryOf(tag) ?? []);
+    const foreign = entries.find(({ spec }) => spec.nodeName !== nodeName);
+    if (await this.isNeeded({ ...status, repoTags })) {
+      const advice = foreign ? howToEnd(foreign) : "Try again when the API answers";
+      throw new Error(`the copy of ${image} on this node stays, because too few other nodes have one. ${advice}`);
+    }
+    for (const { metadata, spec } of entries.filter((entry) => entry.spec.nodeName === nodeName)) {
+      await ifFound(client.delete(clusterImages, { name: metadata.name! }));
+      // While the informer has the entry, this node would fetch the image again.
+      await this.#untilEntries(() => this.#entryOf(spec.reference)?.metadata.uid !== metadata.uid);
+    }
+    await this.#names.run(reference, () => images.remove(image));
+    this.#keeper?.check();
+  }
+
+  /** Resolves with false if the informer does not get there in time. */
+  async #untilEntries(condition: () => boolean): Promise<boolean> {
+    const seen = Promise.withResolvers<true>();
+    const check = () => void (condition() && seen.resolve(true));
+    const unsubscribe = this.#entries.subscribe(check);
+    check();
+    return within(this.#options.world.clock, apiWaitMs, { result: seen.promise, late: false }).finally(unsubscribe);
   }
 
   #entryOf(reference: string): ClusterImage | undefined {
@@ -135,71 +297,97 @@ export class ClusterImages {
     return entry === undefined ? "other" : stateOf(entry, this.#options.images.tags().get(reference));
   }
 
-  /** A node that has the name gets its new version at once, while the source is still there. Others wait for a pod. */
-  #follow(reference: string): void {
+  /** A node that has the name gets its new version at once, while the source is still there. */
+  #follow(reference: string, isDeleted: boolean): void {
     const { images, world } = this.#options;
     const work = async () => {
       const local = images.tags().get(reference);
-      if (local?.isCopy && this.#entryOf(reference) === undefined) await images.remove(reference);
-      else if (local !== undefined) await this.#copyIfMissing(reference);
+      if (local === undefined) return;
+      if (!local.isCopy || this.#entryOf(reference) !== undefined) return this.#copyIfMissing(reference);
+      if (isDeleted) return images.remove(reference);
+      if (reference.startsWith(unclaimedPrefix)) return;
+      // The store may have been restored from an older backup, and this copy may be the last one.
+      const name = unclaimedPrefix + reference.replace(/^[^/]*/, (host) => host.toLowerCase().replace(/\W+/g, "-"));
+      images.renameCopy(reference, name);
+      world.log.warn("the cluster no longer knows a loaded image, so its copy has a new name", { reference, name });
     };
-    this.#names.run(reference, work).catch((error: unknown) => {
-      world.log.warn("an image is out of date; the next pod that needs it tries again", { reference, error });
-    });
+    void this.#names
+      .run(reference, work)
+      .catch((error: unknown) => {
+        world.log.warn("an image is out of date; the next pod that needs it tries again", { reference, error });
+      })
+      .then(() => this.#keeper?.check());
   }
 
   async #copyIfMissing(reference: string): Promise<void> {
-    const { world, images, nodeName, nodes, connect } = this.#options;
     if (this.#stateOf(reference) !== "missing") return;
     const entry = this.#entryOf(reference)!;
-    const shuffled = (await nodes())
-      .map((node) => ({ node, rank: world.random.float() }))
-      .sort((a, b) => a.rank - b.rank)
-      .map(({ node }) => node);
-    const sources = peersOf(entry, shuffled, nodeName).map(connect);
     try {
-      await images.copy(entry.spec, { sources, isOwn: entry.spec.nodeName === nodeName });
+      await this.#copy(entry);
     } catch (error) {
       const what = `image ${reference} was loaded on node ${entry.spec.nodeName} and cannot be copied`;
       const advice = `If that node is gone, load the image again, or delete the ClusterImage ${entry.metadata.name}`;
-      throw new RuntimeError("ImagePullFailed", `${what}: ${(error as Error).message}. ${advice}`, error);
+      throw new RuntimeError("ImagePullFailed", `${what}: ${errorMessage(error)}. ${advice}`, error);
     }
+    this.#keeper?.check();
+  }
+
+  /** Also fetches the original files of an image that can run here already. */
+  async #keep(reference: string): Promise<void> {
+    const { images } = this.#options;
+    const entry = this.#entryOf(reference);
+    if (entry === undefined || (await images.holds(entry.spec))) return;
+    if (this.#stateOf(reference) === "other") throw new Error("it has another image of this name");
+    await this.#copy(entry, { mustLeaveRoom: true });
+  }
+
+  async #copy(entry: ClusterImage, { mustLeaveRoom = false } = {}): Promise<void> {
+    const { images, nodeName, nodes } = this.#options;
+    await nodes.synced;
+    const local = images.tags().get(entry.spec.reference);
+    const wasLoadedHere = local?.id === entry.spec.id && local.isLoaded && !local.isCopy;
+    const isOwn = wasLoadedHere || entry.spec.nodeName === nodeName;
+    await images.copy(entry.spec, { sources: this.#sourcesOf(entry), isOwn, mustLeaveRoom });
+  }
+
+  #sourcesOf(entry: ClusterImage): BlobSource[] {
+    const { world, nodeName, nodes, connect } = this.#options;
+    const shuffled = [...nodes.list()]
+      .map((node) => ({ node, rank: world.random.float() }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ node }) => node);
+    return peersOf(entry, shuffled, nodeName).map(connect);
   }
 
   /** Resolves when the informer has the change, because until then the name would go back to the version before. */
   async #publish(image: OwnImage): Promise<void> {
     const { world } = this.#options;
-    const seen = Promise.withResolvers<true>();
-    let unsubscribe: (() => void) | undefined;
     const result = this.#entries.synced
       .then(() => this.#write(image))
-      .then(({ metadata }) => {
-        const check = () => {
-          if (compareResourceVersions(this.#entries.resourceVersion, metadata.resourceVersion!) >= 0)
-            seen.resolve(true);
-        };
-        unsubscribe = this.#entries.subscribe(check);
-        return seen.promise;
-      });
+      .then(({ metadata }) =>
+        this.#untilEntries(
+          () => compareResourceVersions(this.#entries.resourceVersion, metadata.resourceVersion!) >= 0,
+        ),
+      );
     const isDone = await within(world.clock, apiWaitMs, { result, late: false });
-    unsubscribe?.();
     if (!isDone) throw new Error("the API server does not answer");
   }
 
   async #write(image: OwnImage): Promise<ClusterImage> {
-    const { client, images, nodeName, nodeRole } = this.#options;
+    const { world, client, images, nodeName, nodeRole } = this.#options;
     const { architecture } = images;
     const name = objectNameOf(image.reference, architecture);
     const spec = { ...image, architecture, nodeName, nodeRole };
+    const annotations = { [loadedAtAnnotation]: formatTime(world.clock.now()) };
     for (let conflicts = 0; ; conflicts++) {
       try {
         const old = await client.get(clusterImages, { name }).catch((error: unknown) => {
           if (!isReason(error, "NotFound")) throw error;
         });
-        if (!old) return await client.create(clusterImages, { metadata: { name }, spec });
+        if (!old) return await client.create(clusterImages, { metadata: { name, annotations }, spec });
         // Finalizers and owners that a worker has set must not stay with the image of a server.
         const { resourceVersion = "" } = old.metadata;
-        return await client.update(clusterImages, { metadata: { name, resourceVersion }, spec });
+        return await client.update(clusterImages, { metadata: { name, annotations, resourceVersion }, spec });
       } catch (error) {
         if (conflicts === conflictsMax || !(isReason(error, "Conflict") || isReason(error, "AlreadyExists")))
           throw error;
@@ -215,6 +403,9 @@ export class ClusterImages {
     return [`${reference} stays the image from node ${entry!.spec.nodeName}, also on this node: ${why}`];
   }
 }
+
+const howToEnd = ({ metadata }: ClusterImage): string =>
+  `To remove the image from all nodes, run "agent delete clusterimage ${metadata.name}"`;
 
 /** Workers write entries, too, and their labels and annotations must not fill the memory of all nodes. */
 function withoutExtras({ metadata, spec }: ClusterImage): ClusterImage {

@@ -1,11 +1,20 @@
 /** The work of `agent image`. An image that arrives on this node becomes known to all nodes. */
-import type { ImportOptions } from "#node/runtime/images/index.ts";
+import { fullName, type ImportOptions } from "#node/runtime/images/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
 import type { ClusterImages } from "./cluster-images.ts";
 
-export const imageCommands = (images: EmbeddedImages, shared: ClusterImages) => ({
-  list: () => images.list(),
-  pull: (reference: string) => shared.pull(reference, {}),
+/** `send` writes to the Unix socket at `path`, and resolves when all bytes are written. */
+type Send = (path: string, bytes: AsyncIterable<Uint8Array>) => Promise<void>;
+
+export const imageCommands = (images: EmbeddedImages, shared: ClusterImages, send: Send) => ({
+  list: () => shared.list(),
+  async pull(reference: string) {
+    if ((await shared.stateOf(reference)) === "other" && images.tags().get(fullName(reference) ?? "")?.isLoaded) {
+      throw new Error(`${reference} was loaded on this node, and a pull would replace it; remove it first`);
+    }
+    return shared.pull(reference, {});
+  },
+  save: (references: readonly string[], socket: string) => send(socket, shared.archive(references)),
   remove: (reference: string) => shared.remove(reference),
   load: (path: string) => shared.publishing((hooks) => images.load(path, hooks)),
   import: (path: string, options: ImportOptions) =>

@@ -1,4 +1,6 @@
-/** Asks the kubelet of another node for blobs, with mutual TLS. */
+/** Asks the kubelet of another node for blobs, with mutual TLS, and sends archives to the command that saves them. */
+import { connect } from "node:net";
+import { pipeline } from "node:stream/promises";
 import { type Clock, joinHostPort, within } from "#lib/base/index.ts";
 import { type BlobSource, download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
@@ -37,4 +39,8 @@ export function connectToPeer(clock: Clock, { nodeName, address, port }: Peer, t
       throw failed(response.status === 404 ? "does not have it" : `status ${response.status}`);
     },
   };
+}
+
+export async function sendToSocket(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
+  await pipeline(bytes, connect(path));
 }

@@ -1,108 +1,22 @@
-/** Nodes with real image stores and a real API server. Their blobs go from store to store, without sockets. */
+/** Which image a name means on each node, and what nodes may do to each other. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { createClient, resourceReferences } from "#api/client/index.ts";
-import { type ClusterImage, clusterImages, formatTime } from "#api/index.ts";
-import type { UserInfo } from "#apiserver/index.ts";
-import { planStatus } from "#control/controllers/customresourcedefinition/plan.ts";
-import { createSystemWorld } from "#lib/base/io.ts";
-import { ClusterImages } from "#node/images/index.ts";
+import { type ClusterImage, clusterImages } from "#api/index.ts";
 import { objectNameOf } from "#node/images/plan.ts";
-import { download } from "#node/runtime/images/index.ts";
-import { RuntimeError } from "#node/runtime/index.ts";
 import { until } from "../../support/eventually.ts";
-import {
-  buildImage,
-  createService,
-  failure,
-  fakeRegistry,
-  scratch,
-  serveImage,
-  sha256,
-  tarOf,
-} from "../../support/registry.ts";
+import { buildImage, failure, fakeRegistry, serveImage, sha256, tarOf } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
-import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
+import { type ImageCluster, startCluster } from "./cluster.ts";
 
 describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
-  const world = createSystemWorld({ level: "error" });
-  let api: TestServer;
-  const nodes = new Map<string, ReturnType<typeof startNode>>();
-  /** What a node sends instead of a blob. */
-  const lies = new Map<string, (blob: Blob) => Blob | undefined>();
-  const asked: string[] = [];
-  const node = (name: string) => nodes.get(name)!;
-  const clientOf = (user: UserInfo) =>
-    createClient({ transport: (request) => api.server.handle(request, user), userAgent: "test" });
-
-  function startNode(nodeName: string) {
-    const nodeRole = nodeName.startsWith("s") ? "server" : "worker";
-    const groups = ["system:nodes", ...(nodeRole === "server" ? ["kubun:servers"] : [])];
-    const client = clientOf({ username: `system:node:${nodeName}`, groups });
-    const path = scratch();
-    const images = createService(path);
-    const shared = new ClusterImages({
-      world,
-      client,
-      nodeName,
-      nodeRole,
-      images,
-      nodes: async () => (await clientOf(admin).list(resourceReferences.nodes)).items,
-      connect: (peer) => ({
-        name: `node ${peer.nodeName}`,
-        async open(digest, bytesMax) {
-          asked.push(peer.nodeName);
-          const failed = (detail: string) => new RuntimeError("ImagePullFailed", detail);
-          const own = node(peer.nodeName).shared.blob(digest);
-          const blob = own && lies.has(peer.nodeName) ? lies.get(peer.nodeName)!(own) : own;
-          if (blob === undefined) throw failed("does not have it");
-          return download(blob.stream(), { ...world, pace: { bytesMin: 1, periodMs: 60_000 }, bytesMax, failed });
-        },
-      }),
-    });
-    return {
-      client,
-      images,
-      shared,
-      /** Imports an image whose only file has this text, and waits until all nodes know. */
-      async load(reference: string, text: string) {
-        const tar = join(scratch(), "root.tar");
-        writeFileSync(tar, tarOf(`printf ${text} > file`));
-        const loaded = await shared.publishing((hooks) => images.import(tar, { reference, ...hooks }));
-        if (loaded.warnings.length > 0) return loaded;
-        for (const { shared: other } of nodes.values())
-          await until(async () => (await other.stateOf(reference)) !== "other");
-        return loaded;
-      },
-      textOf(reference: string): string | undefined {
-        const [layer] = images.find(reference)?.layers ?? [];
-        return layer === undefined ? undefined : readFileSync(join(path, "layers", String(layer), "file"), "utf8");
-      },
-    };
-  }
-
+  let cluster: ImageCluster;
+  let nodes: ImageCluster["nodes"];
+  let lies: ImageCluster["lies"];
+  const node = (name: string) => cluster.node(name);
   beforeAll(async () => {
-    api = await startServer();
-    // The controller of definitions does not run here.
-    const definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/clusterimages.kubun.dev";
-    const { body } = await api.call("GET", definition);
-    await api.call("PUT", `${definition}/status`, { ...body, status: planStatus(body, [], formatTime(Date.now())) });
-    for (const name of ["s1", "s2", "w1", "w2"]) {
-      const status = {
-        addresses: [{ type: "InternalIP", address: "192.0.2.1" }],
-        daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
-        conditions: [{ type: "Ready", status: "True" }],
-      };
-      await api.call("POST", "/api/v1/nodes", { metadata: { name }, status });
-      nodes.set(name, startNode(name));
-    }
+    cluster = await startCluster(["s1", "s2", "w1", "w2"]);
+    ({ nodes, lies } = cluster);
   });
-
-  afterAll(async () => {
-    for (const { shared } of nodes.values()) shared.stop();
-    await api[Symbol.asyncDispose]();
-  });
+  afterAll(() => cluster[Symbol.asyncDispose]());
 
   test("a name is copied when it is needed, follows the last load, and ends where it was loaded", async () => {
     const { result: id, warnings } = await node("s1").load("web:1", "one");
@@ -134,7 +48,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
     expect(node("w1").textOf("app:1")).toBe("good");
     lies.set("s1", () => undefined).set("s2", () => undefined);
     await node("w2").shared.pull("app:1", {});
-    expect([node("w2").textOf("app:1"), asked.at(-1)]).toEqual(["good", "w1"]);
+    expect([node("w2").textOf("app:1"), cluster.asked.at(-1)]).toEqual(["good", "w1"]);
     lies.clear();
   });
 
@@ -146,6 +60,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
 
     await node("w1").load("kubun.local/tool:1", "first");
     await node("s1").shared.pull("kubun.local/tool:1", {});
+    await until(() => node("w2").textOf("kubun.local/tool:1") === "first");
     expect((await node("w2").load("kubun.local/tool:1", "second")).warnings[0]).toContain('belongs to node "w1"');
     expect(["s1", "w2"].map((name) => node(name).textOf("kubun.local/tool:1"))).toEqual(["first", "second"]);
 

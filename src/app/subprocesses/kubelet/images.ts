@@ -1,6 +1,6 @@
 /** The images of the embedded runtime, which the node shares with the other nodes. `agent image` manages them. */
 import { ClusterImages, type ImageCommands, imageCommands } from "#node/images/index.ts";
-import { connectToPeer } from "#node/images/io.ts";
+import { connectToPeer, sendToSocket } from "#node/images/io.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
 import { connectToApi } from "../api-access.ts";
 import type { NodeTls } from "../protocol.ts";
@@ -28,11 +28,13 @@ export const sharedImages = defineComponent({
       nodeName: config.nodeName,
       nodeRole: setup.role,
       client: connectToApi(setup.api.kubelet, "kubelet"),
-      nodes: () => nodes.synced.then(() => [...nodes.list()]),
+      nodes,
       connect: (peer) =>
         connectToPeer(world.clock, peer, { ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
     });
     const useCertificates = (next: NodeTls): void => void (tls = next);
-    return started({ shared, commands: imageCommands(images, shared), useCertificates }, () => shared.stop());
+    return started({ shared, commands: imageCommands(images, shared, sendToSocket), useCertificates }, () =>
+      shared.stop(),
+    );
   },
 });

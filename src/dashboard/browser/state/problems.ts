@@ -26,6 +26,7 @@ const withoutNamespace: readonly SourceName[] = [
   "nodePools",
   "namespaces",
   "apiServices",
+  "clusterImages",
   "members",
   "certificates",
   "snapshotSchedule",

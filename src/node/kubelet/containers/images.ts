@@ -39,6 +39,8 @@ export interface SharedImages extends Pick<ImageService, "pull"> {
   stateOf(image: string): Promise<"present" | "missing" | "other">;
   /** `onLoaded` is called when an image was loaded on any node. Returns unsubscribe. */
   onLoaded(listener: () => void): () => void;
+  /** Resolves with true if the cluster needs this node's copy of the image, so that it must not go to free space. */
+  isNeeded(image: ImageStatus): Promise<boolean>;
   /** Returns a file of a shared image, for other nodes. */
   blob(digest: string): Blob | undefined;
 }

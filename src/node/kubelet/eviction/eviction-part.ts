@@ -21,7 +21,7 @@ export interface EvictionPartOptions {
   readonly node: Pick<NodePart, "follow" | "refresh">;
   readonly pods: Pick<PodsPart, "workers" | "runtimeCache">;
   readonly volumes: VolumeManager;
-  readonly settings: Pick<KubeletOptions, "eviction" | "imageGarbageCollection">;
+  readonly settings: Pick<KubeletOptions, "eviction" | "imageGarbageCollection" | "sharedImages">;
 }
 
 export function createEvictionPart(
@@ -38,6 +38,7 @@ export function createEvictionPart(
     directory,
     policy: settings.imageGarbageCollection ?? defaultImagePolicy,
     pods: () => evictable().map(({ pod }) => pod),
+    isNeeded: async (image) => (await settings.sharedImages?.isNeeded(image)) ?? false,
     onRemoved: node.refresh,
   });
   const eviction = new EvictionManager({

@@ -1,7 +1,7 @@
 /** Removes images that no container needs when their disk fills up. unused-images.ts chooses them. */
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { Runtime } from "#node/runtime/index.ts";
+import type { ImageStatus, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { containersOf } from "../pod/pod-spec.ts";
 import { bytesToFree, type ImagePolicy, type ImageRecords, imagesToRemove, recordImages } from "./unused-images.ts";
@@ -14,6 +14,8 @@ export interface ImageCollectorOptions {
   readonly policy: ImagePolicy;
   /** Returns the pods whose containers run or may start. */
   readonly pods: () => readonly Pod[];
+  /** Resolves with true for a copy of a loaded image that too few other nodes have. */
+  readonly isNeeded: (image: ImageStatus) => Promise<boolean>;
   readonly onRemoved: () => void;
 }
 
@@ -60,12 +62,15 @@ export class ImageCollector {
   /** Resolves with the size of the removed images. */
   async #free(wanted: { readonly bytes: number; readonly minimumAgeMs: number }): Promise<number> {
     const { world, runtime, onRemoved } = this.#options;
-    const records = await this.#record();
+    const records = await this.#withoutNeeded(await this.#record());
     const nowMs = world.clock.monotonicMs();
     let freed = 0;
     for (const { id, repoTags, sizeBytes } of imagesToRemove(records, { ...wanted, nowMs })) {
-      world.log.info("removing an unused image", { image: repoTags[0] ?? id, bytes: sizeBytes });
       try {
+        // The image may have been loaded, or have got another name, since it was listed.
+        const present = await runtime.images.status(id);
+        if (present?.pinned || present?.repoTags.some((tag) => !repoTags.includes(tag))) continue;
+        world.log.info("removing an unused image", { image: repoTags[0] ?? id, bytes: sizeBytes });
         await runtime.images.remove(id);
         freed += sizeBytes;
       } catch (error) {
@@ -74,6 +79,12 @@ export class ImageCollector {
     }
     if (freed > 0) onRemoved();
     return freed;
+  }
+
+  async #withoutNeeded(records: ImageRecords): Promise<ImageRecords> {
+    const unused = [...records].filter(([, { image, isUsed }]) => !isUsed && !image.pinned);
+    const areNeeded = await Promise.all(unused.map(([, { image }]) => this.#options.isNeeded(image)));
+    return new Map(unused.filter((_, index) => !areNeeded[index]));
   }
 
   async #record(): Promise<ImageRecords> {

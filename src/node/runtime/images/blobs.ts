@@ -21,7 +21,9 @@ export interface BlobLease extends Disposable {
 export class Blobs {
   readonly #directory: string;
   readonly #store: Pick<ImageStore, "temporary" | "discard" | "list">;
-  readonly #leases = new Set<Set<string>>();
+  /** A power cut can take the record of an image and spare its blobs, from which the image can be made again. */
+  readonly #foundAtStart = new Set<string>();
+  readonly #leases = new Set<Set<string>>([this.#foundAtStart]);
 
   constructor(directory: string, store: Pick<ImageStore, "temporary" | "discard" | "list">) {
     this.#directory = directory;
@@ -30,7 +32,14 @@ export class Blobs {
 
   start(): void {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
-    this.collect();
+    const named = new Set(this.#named());
+    for (const hex of readdirSync(this.#directory)) {
+      if (!named.has(`sha256:${hex}`)) this.#foundAtStart.add(`sha256:${hex}`);
+    }
+  }
+
+  removeLeftovers(): void {
+    if (this.#leases.delete(this.#foundAtStart)) this.collect();
   }
 
   get(digest: string): Bun.BunFile | undefined {
@@ -51,9 +60,12 @@ export class Blobs {
   }
 
   /** Other nodes ask only for images that have a name. */
+  #named(): readonly string[] {
+    return this.#store.list().flatMap(({ repoTags, blobs = [] }) => (repoTags.length > 0 ? blobs : []));
+  }
+
   collect(): void {
-    const named = this.#store.list().flatMap(({ repoTags, blobs = [] }) => (repoTags.length > 0 ? blobs : []));
-    const needed = new Set([...named, ...[...this.#leases].flatMap((digests) => [...digests])]);
+    const needed = new Set([...this.#named(), ...[...this.#leases].flatMap((digests) => [...digests])]);
     for (const hex of readdirSync(this.#directory)) {
       if (!needed.has(`sha256:${hex}`)) this.#store.discard(join(this.#directory, hex));
     }

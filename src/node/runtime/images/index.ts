@@ -2,5 +2,13 @@
 export { applyChanges, type RunConfig } from "./changes.ts";
 export { type Credentials, type HostTls, type Mirror, parseEndpoint, type Registries } from "./registries.ts";
 export { download } from "./download.ts";
-export type { BlobSource, ImportOptions, LoadOptions, OwnImage, OwnImages, TaggedImage } from "./own-images.ts";
+export type {
+  BlobSource,
+  ImageToSave,
+  ImportOptions,
+  LoadOptions,
+  OwnImage,
+  OwnImages,
+  TaggedImage,
+} from "./own-images.ts";
 export { fullName } from "./reference.ts";

@@ -20,12 +20,23 @@ export interface OwnImages {
   buildSelf(options?: { readonly binary?: string } & LoadOptions): Promise<string>;
   /**
    * Gets each missing blob from the first source that has the right bytes, and gives the image its name. Changes the
-   * order of `sources`. `isOwn`: the image was loaded on this node, so it is never removed to free space.
+   * order of `sources`. `isOwn`: the image was loaded on this node, so it is never removed to free space. With
+   * `mustLeaveRoom`, an image that would nearly fill the disk is refused before its layers are fetched.
    */
   copy(
     image: Omit<OwnImage, "sizeBytes">,
-    options: { readonly sources: BlobSource[]; readonly isOwn: boolean },
+    options: { readonly sources: BlobSource[]; readonly isOwn: boolean; readonly mustLeaveRoom?: boolean },
   ): Promise<void>;
+  /** Resolves with whether the image has this name here, and all its original files. */
+  holds(image: Omit<OwnImage, "sizeBytes">): Promise<boolean>;
+  /**
+   * Returns the images as one archive that `load` and Docker accept. Blobs that this node lacks are fetched before the
+   * first byte, and removed after the last one.
+   */
+  archive(images: readonly ImageToSave[]): AsyncIterable<Uint8Array>;
+  renameCopy(from: string, to: string): void;
+  /** Removes the blobs that no image had when the runtime started. Until then, `copy` can use them. */
+  removeLeftovers(): void;
   /** Returns undefined for a text that is not the digest of a blob of this node. */
   blob(digest: string): Blob | undefined;
   /** Returns all `name:tag` of this node, in full form. */
@@ -47,6 +58,14 @@ export interface TaggedImage {
   readonly id: string;
   /** The name came from another node. */
   readonly isCopy: boolean;
+  /** The name was loaded on this node or another one, and not pulled from a registry. */
+  readonly isLoaded: boolean;
+  /** `digest` is that of a manifest among the image's blobs. It is undefined if the image has no blobs. */
+  readonly digest: string | undefined;
+}
+
+export interface ImageToSave extends Pick<OwnImage, "reference" | "digest"> {
+  readonly sources: BlobSource[];
 }
 
 export interface LoadOptions {

@@ -1,9 +1,11 @@
 /** Pulls, loads, builds and copies images into the store. */
+import { statfsSync } from "node:fs";
 import { join } from "node:path";
-import { untilAborted, type World } from "#lib/base/index.ts";
+import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import { type ImageService, type ImageStatus, type RegistryAuth, RuntimeError } from "../types.ts";
+import { type ImageToWrite, writeArchive } from "./archive-writer.ts";
 import { ImageArchive } from "./archive.ts";
 import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
 import { selfTar } from "./build-self.ts";
@@ -18,11 +20,11 @@ import {
   parseManifest,
   type Platform,
 } from "./manifest.ts";
-import type { BlobSource, ImportOptions, LoadOptions, OwnImages, TaggedImage } from "./own-images.ts";
+import type { BlobSource, ImageToSave, ImportOptions, LoadOptions, OwnImages, TaggedImage } from "./own-images.ts";
 import { formatReference, localRegistry, parseReference, type Reference, referenceName } from "./reference.ts";
 import { endpointsOf, noRegistries, type Registries, settingsOf } from "./registries.ts";
 import { RegistryClient } from "./registry.ts";
-import { type ImageRecord, ImageStore, statusOf } from "./store.ts";
+import { type ImageRecord, ImageStore, loadedTagsOf, statusOf } from "./store.ts";
 
 export interface EmbeddedImagesOptions {
   readonly world: World;
@@ -127,6 +129,9 @@ export class EmbeddedImageService implements EmbeddedImages {
     const { auth, signal } = options;
     signal?.throwIfAborted();
     if (reference.registry === localRegistry) return this.#localOnly(reference);
+    // A pull would take the name from a loaded image, whose files would then be removed.
+    const tagged = this.tags().get(formatReference(reference));
+    if (tagged?.isLoaded) return tagged.id;
     // Credentials are part of the key: a pod without access must not get the image through the pull of another pod.
     const key = JSON.stringify([formatReference(reference), auth?.username, auth?.password]);
     let shared = this.#pulls.get(key);
@@ -263,15 +268,66 @@ export class EmbeddedImageService implements EmbeddedImages {
     return id;
   }
 
-  async copy(...[{ reference, id, digest }, { sources, isOwn }]: Parameters<OwnImages["copy"]>): Promise<void> {
+  async copy(
+    ...[{ reference, id, digest }, { sources, isOwn, mustLeaveRoom }]: Parameters<OwnImages["copy"]>
+  ): Promise<void> {
     using lease = this.#blobs.lease();
+    if (mustLeaveRoom) {
+      await fetchBlob(lease, { digest, size: documentBytesMax }, sources);
+      this.#requireRoom((await this.#manifestOf(digest)).layers.filter((layer) => !lease.holds(layer.digest)));
+    }
+    const { config } = await this.#fetchBlobs(lease, digest, sources);
+    if (config.digest !== id) throw digestMismatch(id, config.digest);
+    await this.#installBlobs(digest, { repoTags: [reference], isCopy: !isOwn, mustProveLayers: true });
+  }
+
+  /** A layer takes room as it is sent, and about twice that when it is unpacked. */
+  #requireRoom(layers: readonly BlobDescriptor[]): void {
+    const { bavail, blocks, bsize } = statfsSync(this.#options.directory);
+    const reserveBytes = Math.min(1024 ** 3, (blocks * bsize) / 10);
+    const neededBytes = 3 * layers.reduce((sum, { size }) => sum + Math.max(0, size), 0) + reserveBytes;
+    if (layers.length === 0 || neededBytes <= bavail * bsize) return;
+    const [needed, free] = [neededBytes, bavail * bsize].map((bytes) => Math.round(bytes / 1e6));
+    throw new Error(`its disk needs ${needed} MB of free space for that, and has ${free} MB`);
+  }
+
+  async #fetchBlobs(lease: BlobLease, digest: string, sources: BlobSource[]): Promise<ImageManifest> {
     const fetch = (blob: BlobDescriptor) => fetchBlob(lease, blob, sources);
     await fetch({ digest, size: documentBytesMax });
-    const { config, layers } = await this.#manifestOf(digest);
-    if (config.digest !== id) throw digestMismatch(id, config.digest);
-    await fetch({ digest: config.digest, size: documentBytesMax });
-    for (const layer of layers) await fetch(layer);
-    await this.#installBlobs(digest, { repoTags: [reference], isCopy: !isOwn, mustProveLayers: true });
+    const manifest = await this.#manifestOf(digest);
+    await fetch({ digest: manifest.config.digest, size: documentBytesMax });
+    for (const layer of manifest.layers) await fetch(layer);
+    return manifest;
+  }
+
+  async holds({ reference, id, digest }: Parameters<OwnImages["holds"]>[0]): Promise<boolean> {
+    const record = this.#store.findByName(reference);
+    if (record?.id !== id || !record.blobs?.includes(digest) || !this.#blobs.get(digest)) return false;
+    // The manifest is damaged, or the image has just been removed.
+    const manifest = await this.#manifestOf(digest).catch(() => undefined);
+    return manifest !== undefined && [manifest.config, ...manifest.layers].every((each) => this.blob(each.digest));
+  }
+
+  async *archive(images: readonly ImageToSave[]): AsyncIterable<Uint8Array> {
+    using lease = this.#blobs.lease();
+    const blobOf = ({ digest }: BlobDescriptor) => ({ digest, content: this.#blobs.get(digest)! });
+    const toWrite: ImageToWrite[] = [];
+    for (const [digest, named] of Map.groupBy(images, (image) => image.digest)) {
+      const references = [...new Set(named.map(({ reference }) => reference))];
+      const { config, layers } = await this.#fetchBlobs(lease, digest, named[0]!.sources).catch((cause: unknown) => {
+        throw new Error(`the files of ${references[0]} cannot be fetched: ${errorMessage(cause)}`, { cause });
+      });
+      toWrite.push({ references, config: blobOf(config), layers: layers.map(blobOf) });
+    }
+    yield* writeArchive(toWrite);
+  }
+
+  renameCopy(from: string, to: string): void {
+    this.#store.renameCopy(from, to);
+  }
+
+  removeLeftovers(): void {
+    this.#blobs.removeLeftovers();
   }
 
   async #installBlobs(digest: string, { repoTags, isCopy, mustProveLayers }: Naming): Promise<string> {
@@ -302,11 +358,14 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   tags(): ReadonlyMap<string, TaggedImage> {
-    const entries = this.#store
-      .list()
-      .flatMap(({ id, repoTags, copiedTags = [] }) =>
-        repoTags.map((tag) => [tag, { id, isCopy: copiedTags.includes(tag) }] as const),
-      );
+    const entries = this.#store.list().flatMap((record) => {
+      const { id, repoTags, copiedTags = [], blobs = [] } = record;
+      const loadedTags = loadedTagsOf(record);
+      return repoTags.map((tag): [string, TaggedImage] => [
+        tag,
+        { id, isCopy: copiedTags.includes(tag), isLoaded: loadedTags.includes(tag), digest: blobs[0] },
+      ]);
+    });
     return new Map(entries);
   }
 }

@@ -46,6 +46,8 @@ export interface ImageRecord {
   readonly blobs?: readonly string[];
   /** These tags of `repoTags` came from other nodes. */
   readonly copiedTags?: readonly string[];
+  /** These tags of `repoTags` were loaded or copied, and not pulled. Older records lack it, so use `loadedTagsOf`. */
+  readonly loadedTags?: readonly string[];
 }
 
 export interface LayerRecord {
@@ -180,7 +182,19 @@ export class ImageStore {
         ...(existing?.copiedTags ?? []).filter((tag) => !image.repoTags.includes(tag)),
         ...(image.copiedTags ?? []),
       ],
+      loadedTags: [
+        ...(existing ? loadedTagsOf(existing) : []).filter((tag) => !image.repoTags.includes(tag)),
+        ...(image.blobs ? image.repoTags : []),
+      ],
     });
+  }
+
+  /** Gives a copy another name, which moves here from any other image. */
+  renameCopy(from: string, to: string): void {
+    const image = this.findByName(from);
+    if (!image) return;
+    this.putImage({ ...image, repoTags: [to], copiedTags: [to] });
+    this.untag(image.id, from);
   }
 
   /** Removes one name, and the image with its last name. */
@@ -265,10 +279,15 @@ export class ImageStore {
   }
 }
 
+export function loadedTagsOf({ repoTags, repoDigests, blobs = [], loadedTags }: ImageRecord): readonly string[] {
+  if (loadedTags) return repoTags.filter((tag) => loadedTags.includes(tag));
+  return blobs.length > 0 || repoDigests.length === 0 ? repoTags : [];
+}
+
 export function statusOf(image: ImageRecord): ImageStatus {
   const { id, repoTags, repoDigests, sizeBytes, copiedTags = [], tcpPorts = [] } = image;
-  // An image that neither a registry nor another node has given was loaded here. It is kept as long as it has a name.
-  const pinned = repoDigests.length === 0 && repoTags.some((tag) => !copiedTags.includes(tag));
+  // An image that was loaded here is kept as long as it has that name, also if a registry has given it another one.
+  const pinned = loadedTagsOf(image).some((tag) => !copiedTags.includes(tag));
   return {
     id,
     repoTags,

@@ -1,0 +1,74 @@
+/** Writes images as an OCI layout that also has Docker's `manifest.json`, as `docker save` does. */
+import { fileEntry, type NewEntry, writeTar } from "#lib/tar/index.ts";
+
+export interface ArchiveBlob {
+  readonly digest: string;
+  readonly content: Blob;
+}
+
+export interface ImageToWrite {
+  /** The names are in full form. */
+  readonly references: readonly string[];
+  readonly config: ArchiveBlob;
+  readonly layers: readonly ArchiveBlob[];
+}
+
+const mediaTypeOf = (suffix: string): string => `application/vnd.oci.image.${suffix}`;
+const pathOf = ({ digest }: ArchiveBlob): string => `blobs/${digest.replace(":", "/")}`;
+const jsonEntry = (name: string, value: unknown) => fileEntry(name, 0o644, Buffer.from(JSON.stringify(value)));
+
+/** The blobs keep their bytes, so an image has the same digest after it is loaded again. */
+export async function* writeArchive(images: readonly ImageToWrite[]): AsyncIterable<Uint8Array> {
+  const blobs = new Map<string, ArchiveBlob>();
+  const describe = (blob: ArchiveBlob, type: string) => {
+    blobs.set(blob.digest, blob);
+    return { mediaType: mediaTypeOf(type), digest: blob.digest, size: blob.content.size };
+  };
+  const manifests: object[] = [];
+  for (const image of images) {
+    const layers: object[] = [];
+    for (const layer of image.layers) layers.push(describe(layer, `layer.v1.tar${await compressionOf(layer)}`));
+    const config = describe(image.config, "config.v1+json");
+    const text = JSON.stringify({ schemaVersion: 2, mediaType: mediaTypeOf("manifest.v1+json"), config, layers });
+    const digest = `sha256:${new Bun.CryptoHasher("sha256").update(text).digest("hex")}`;
+    const manifest = describe({ digest, content: new Blob([text]) }, "manifest.v1+json");
+    for (const reference of image.references) {
+      const tag = reference.slice(reference.lastIndexOf(":") + 1);
+      const annotations = { "io.containerd.image.name": reference, "org.opencontainers.image.ref.name": tag };
+      manifests.push({ ...manifest, annotations });
+    }
+  }
+  const forDocker = images.map(({ references, config, layers }) => ({
+    Config: pathOf(config),
+    RepoTags: references,
+    Layers: layers.map(pathOf),
+  }));
+  yield* writeTar([
+    ...["blobs", "blobs/sha256"].map((name): NewEntry => ({ type: "directory", name, mode: 0o755 })),
+    ...[...blobs.values()].map(blobEntry),
+    // These files come last, so an archive that has broken off cannot be loaded.
+    jsonEntry("oci-layout", { imageLayoutVersion: "1.0.0" }),
+    jsonEntry("index.json", { schemaVersion: 2, mediaType: mediaTypeOf("index.v1+json"), manifests }),
+    jsonEntry("manifest.json", forDocker),
+  ]);
+}
+
+async function compressionOf({ content }: ArchiveBlob): Promise<string> {
+  const head = Buffer.from(await content.slice(0, 4).arrayBuffer()).toString("hex");
+  if (head.startsWith("1f8b")) return "+gzip";
+  return head === "28b52ffd" ? "+zstd" : "";
+}
+
+function blobEntry(blob: ArchiveBlob): NewEntry {
+  return { type: "file", name: pathOf(blob), mode: 0o644, size: blob.content.size, read: () => readVerified(blob) };
+}
+
+async function* readVerified({ digest, content }: ArchiveBlob): AsyncIterable<Uint8Array> {
+  const hasher = new Bun.CryptoHasher("sha256");
+  for await (const chunk of content.stream()) {
+    hasher.update(chunk);
+    yield chunk;
+  }
+  if (`sha256:${hasher.digest("hex")}` === digest) return;
+  throw new Error(`the file ${digest} is damaged on this node; check its disk, and save the image on another node`);
+}

@@ -1,0 +1,134 @@
+/** Nodes with real image stores and a real API server. Their blobs go from store to store, without sockets. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createClient, createInformer, resourceReferences } from "#api/client/index.ts";
+import { clusterImages, formatTime } from "#api/index.ts";
+import { findProblems } from "#api/problems/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { planStatus } from "#control/controllers/customresourcedefinition/plan.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { ClusterImages } from "#node/images/index.ts";
+import { download } from "#node/runtime/images/index.ts";
+import { RuntimeError } from "#node/runtime/index.ts";
+import { until } from "../../support/eventually.ts";
+import { createService, scratch, tarOf } from "../../support/registry.ts";
+import { admin, startServer } from "../apiserver/harness.ts";
+
+export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
+
+/** Names that begin with `s` are servers. */
+export async function startCluster(names: readonly string[]) {
+  const world = createSystemWorld({ level: "error" });
+  const api = await startServer();
+  const nodes = new Map<string, ReturnType<typeof createNode>>();
+  /** `lies` has what a node sends instead of a blob. */
+  const lies = new Map<string, (blob: Blob) => Blob | undefined>();
+  const asked: string[] = [];
+  const node = (name: string) => nodes.get(name)!;
+  const clientOf = (user: UserInfo) =>
+    createClient({ transport: (request) => api.server.handle(request, user), userAgent: "test" });
+  const administrator = clientOf(admin);
+  const nodeInformer = createInformer({ world, client: administrator, resource: resourceReferences.nodes });
+
+  function createNode(nodeName: string, path: string) {
+    const nodeRole = nodeName.startsWith("s") ? "server" : "worker";
+    const groups = ["system:nodes", ...(nodeRole === "server" ? ["kubun:servers"] : [])];
+    const client = clientOf({ username: `system:node:${nodeName}`, groups });
+    const images = createService(path);
+    const shared = new ClusterImages({
+      world,
+      client,
+      nodeName,
+      nodeRole,
+      images,
+      nodes: nodeInformer,
+      connect: (peer) => ({
+        name: `node ${peer.nodeName}`,
+        async open(digest, bytesMax) {
+          asked.push(peer.nodeName);
+          const failed = (detail: string) => new RuntimeError("ImagePullFailed", detail);
+          const own = nodes.get(peer.nodeName)?.shared.blob(digest);
+          const blob = own && lies.has(peer.nodeName) ? lies.get(peer.nodeName)!(own) : own;
+          if (blob === undefined) throw failed("does not have it");
+          return download(blob.stream(), { ...world, pace: { bytesMin: 1, periodMs: 60_000 }, bytesMax, failed });
+        },
+      }),
+    });
+    return {
+      path,
+      client,
+      images,
+      shared,
+      /** Imports an image whose only file has this text, and waits until all nodes know. */
+      async load(reference: string, text: string) {
+        const tar = join(scratch(), "root.tar");
+        writeFileSync(tar, tarOf(`printf ${text} > file`));
+        const loaded = await shared.publishing((hooks) => images.import(tar, { reference, ...hooks }));
+        if (loaded.warnings.length > 0) return loaded;
+        for (const { shared: other } of nodes.values())
+          await until(async () => (await other.stateOf(reference)) !== "other");
+        return loaded;
+      },
+      textOf(reference: string): string | undefined {
+        const [layer] = images.find(reference)?.layers ?? [];
+        return layer === undefined ? undefined : readFileSync(join(path, "layers", String(layer), "file"), "utf8");
+      },
+    };
+  }
+
+  /** Without `path`, the node starts with an empty disk. */
+  const start = (name: string, path = scratch()) => nodes.set(name, createNode(name, path)).get(name)!;
+
+  function stop(name: string): void {
+    node(name).shared.stop();
+    nodes.delete(name);
+  }
+
+  async function setReady(name: string, status: "True" | "Unknown", secondsAgo = 0): Promise<void> {
+    const conditions = [{ type: "Ready", status, lastTransitionTime: formatTime(Date.now() - secondsAgo * 1000) }];
+    const write = { type: "merge", subresource: "status" } as const;
+    await administrator.patch(resourceReferences.nodes, { name }, { status: { conditions } }, write);
+    await until(() => nodeInformer.get(name)?.status?.conditions?.[0]?.status === status);
+  }
+
+  /** Returns the problems of images that `agent status` would show in ten minutes. */
+  async function problems() {
+    const state = { nodes: [...nodeInformer.list()], clusterImages: (await administrator.list(clusterImages)).items };
+    return findProblems(state, { nowMs: Date.now() + 600_000 }).filter(({ object }) => object.kind === "ClusterImage");
+  }
+
+  // The controller of definitions does not run here.
+  const definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/clusterimages.kubun.dev";
+  const { body } = await api.call("GET", definition);
+  await api.call("PUT", `${definition}/status`, { ...body, status: planStatus(body, [], formatTime(Date.now())) });
+  nodeInformer.start();
+  for (const name of names) {
+    const status = {
+      addresses: [{ type: "InternalIP", address: "192.0.2.1" }],
+      daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
+      conditions: [{ type: "Ready", status: "True" }],
+      nodeInfo: { architecture: start(name).images.architecture },
+    };
+    const labels = name.startsWith("s") ? { "node-role.kubernetes.io/control-plane": "" } : {};
+    await api.call("POST", "/api/v1/nodes", { metadata: { name, labels }, status });
+  }
+  await until(() => names.every((name) => nodeInformer.get(name)?.metadata.annotations !== undefined));
+
+  return {
+    world,
+    administrator,
+    nodes,
+    node,
+    lies,
+    asked,
+    start,
+    stop,
+    setReady,
+    problems,
+    async [Symbol.asyncDispose]() {
+      for (const { shared } of nodes.values()) shared.stop();
+      nodeInformer.stop();
+      await api[Symbol.asyncDispose]();
+    },
+  };
+}
