@@ -12,7 +12,7 @@ import type { RestoreOutcome } from "./offline/restore.ts";
 
 export type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 export type { EncryptionStatus } from "#apiserver/encryption/index.ts";
-export type { AgentStatus, ReplicaStatus } from "./admin-socket/methods.ts";
+export type { AgentStatus, ReplicaStatus, WorkerConnection } from "./admin-socket/methods.ts";
 export { type NodeFile, readNodeFile } from "./config/node-file.ts";
 export type { Finding } from "./checks/finding.ts";
 export type { NodeCheck } from "./checks/index.ts";
@@ -35,6 +35,10 @@ export async function askAgent<Name extends keyof AdminMethods>(
 
 export async function checkMachine(config: NodeConfig, peer?: string): Promise<readonly Finding[]> {
   return (await import("./checks/index.ts")).checkMachine(config, peer);
+}
+
+export async function probePort(target: { readonly address: string; readonly port: number }) {
+  return (await import("./checks/try-connect.ts")).tryConnect(target);
 }
 
 export async function startNode(config: NodeConfig, print: Environment["print"]): Promise<RunningNode> {

@@ -9,7 +9,7 @@ import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
 describe.skipIf(cannotRun(obstacle))("a server with a worker", () => {
-  test("an image that is imported on one of them runs on the other, only nodes get its files", async () => {
+  test("an image that is imported on one of them runs on the other, only nodes get its files, and the worker tells its status", async () => {
     using segment = new Segment(2);
     await using stack = new AsyncDisposableStack();
     const [server, worker] = segment.machines.map(({ name, inside }) =>
@@ -68,5 +68,18 @@ describe.skipIf(cannotRun(obstacle))("a server with a worker", () => {
       return (await run(segment.machines[1]!.inside(["curl", "-sko/dev/null", "-w%{http_code}", ...pair, url]))).stdout;
     };
     expect([await statusAs("kubelet"), await statusAs("dns")]).toEqual(["200", "403"]);
+
+    const status = () => run(segment.machines[1]!.inside([agentPath, "status", "--data-dir", worker.dataDirectory]));
+    expect(await status()).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/Servers +m1 at \S+ answers\n[^]*\nimages +kubelet +running +yes\n[^]*No problems/),
+    });
+    await server.stop();
+    expect(await status()).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/cannot use the API of the servers[^]*Why +m1 at \S+ refuses connections/),
+    });
+    await server.start();
+    await eventually("the worker is healthy again", async () => (await status()).code === 0);
   });
 });

@@ -101,6 +101,7 @@ const examples: Record<keyof typeof problemTexts, object> = {
   ComponentUnhealthy: {
     localNode: { name: "n1", components: [{ name: "store" }, { name: "ingress", problem: "no port" }] },
   },
+  ServersUnreachable: { localNode: { name: "n1", components: [], disconnection: "no answer" } },
   ScheduledSnapshotFailed: snapshots("ScheduledSnapshotFailed"),
   ScheduledSnapshotLate: snapshots("ScheduledSnapshotLate"),
   OldSnapshotsNotDeleted: snapshots("OldSnapshotsNotDeleted"),

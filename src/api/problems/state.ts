@@ -39,6 +39,8 @@ export interface LocalState {
     readonly name: string;
     /** `problem` is absent if the component is healthy. */
     readonly components: readonly { readonly name: string; readonly problem?: string }[];
+    /** `disconnection` says why a worker cannot use the API. */
+    readonly disconnection?: string | undefined;
   };
 }
 

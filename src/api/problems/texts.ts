@@ -20,6 +20,10 @@ export const problemTexts = {
     what: 'The component "{component}" of the node {name} does not work.',
     remedy: "Remove the cause. A component that has failed starts again by itself.",
   },
+  ServersUnreachable: {
+    what: "The worker {name} cannot use the API of the servers. Its running pods go on.",
+    remedy: 'Check the network between this machine and the servers, and run "agent status" on a server.',
+  },
   NodeSilent: {
     what: "The node {name} has stopped reporting. Pods on it: {pods}.",
     remedy: 'Check that the machine is on and reaches the servers. Run "agent status" and "agent check" there.',

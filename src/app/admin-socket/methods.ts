@@ -2,6 +2,7 @@
  * What the admin socket offers: requests that only the administrator of this machine may make, and that have no place
  * in the Kubernetes API, such as loading an image from a file. The types of the client follow from this list.
  */
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
 import { type LeaveAnswer, type LeaveRequest, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -25,6 +26,8 @@ export interface AdministeredNode {
   readonly leave?: (request: LeaveRequest) => Promise<LeaveAnswer>;
   /** Renews all certificates of this node. */
   readonly rotateCertificates?: () => Promise<void>;
+  /** Only workers have this field. */
+  readonly checkConnection?: () => Promise<WorkerConnection>;
   /** Only servers have this and the following fields. */
   readonly saveBackup?: (path: string | undefined, options: { readonly mayReplace: boolean }) => Promise<MadeBackup>;
   readonly backupSchedule?: { readonly status: () => Promise<ScheduleStatus>; readonly target: BackupLocation };
@@ -40,10 +43,18 @@ export interface MadeBackup {
   readonly info: BackupInfo;
 }
 
+/** A worker that reaches the API tells its Node and its pods. */
+export type WorkerConnection = { readonly node: Node; readonly pods: readonly Pod[] } | { readonly problem: string };
+
 export const adminMethods = {
   async status(node: AdministeredNode) {
     const [agent, replica] = await Promise.all([agentStatus(node), replicaStatus(node)]);
     return { agent, replica };
+  },
+
+  async workerConnection({ checkConnection }: AdministeredNode) {
+    if (checkConnection === undefined) throw new Error("this node is no worker");
+    return checkConnection();
   },
 
   /** Writes a backup to `path`, a file of this machine, or by default into the data directory. */

@@ -8,6 +8,7 @@ import { subprocesses } from "../common/subprocesses.ts";
 import { defineComponent, stoppedBy, whileRunning } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { certificates } from "./certificates.ts";
+import { checkConnection } from "./connection.ts";
 
 export const adminSocket = defineComponent({
   name: "admin socket",
@@ -24,6 +25,7 @@ export const adminSocket = defineComponent({
   start({ world, config, paths, runner, subprocesses, kubelet, identity, client, certificates, endNode }) {
     const socket = serveAdminSocket(paths.root, {
       ...commonAdministration({ config, runner, subprocesses, kubelet }),
+      checkConnection: () => checkConnection(world, client, config.nodeName),
       async rotateCertificates() {
         const outcome = await renewWorkerCertificates(certificates, { isForced: true });
         if (typeof outcome === "object") throw new Error(outcome.problem);

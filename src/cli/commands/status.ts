@@ -5,11 +5,12 @@
 import { formatHumanDuration, isConditionTrue, isReason, podSummary } from "#api/index.ts";
 import { type ClusterState, explainProblem, findProblems, type Problem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type AgentStatus, askAgent, dataPaths, readNodeFile, type ReplicaStatus } from "#app/index.ts";
+import { type AgentStatus, askAgent, dataPaths, type NodeFile, readNodeFile, type ReplicaStatus } from "#app/index.ts";
 import { limit } from "../connection/follow.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { readClusterState } from "../diagnosis/cluster-state.ts";
+import { hasKubeconfig, readWorkerState, type ServerLine } from "../diagnosis/worker-state.ts";
 import { describeError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
@@ -61,11 +62,21 @@ export interface PodLine {
   readonly status: string;
 }
 
+export interface WorkerStatus {
+  readonly servers: readonly ServerLine[];
+  /** A server has answered a request of this node that needs a quorum. */
+  readonly reachesApi: boolean;
+  /** `pods` counts the pods of this node. */
+  readonly pods?: ClusterStatus["pods"];
+}
+
 export interface Status {
   readonly healthy: boolean;
   /** `node` is absent if this machine has no node, or --kubeconfig names another cluster. */
   readonly node?: NodeStatus;
   readonly cluster?: ClusterStatus;
+  /** A worker without a kubeconfig has `worker` instead of `cluster`. */
+  readonly worker?: WorkerStatus;
   /** `problem` gives the reason if `cluster` is absent. */
   readonly problem?: string;
   readonly problems: readonly (Problem & { readonly what: string; readonly remedy: string })[];
@@ -84,7 +95,13 @@ export async function status(io: Io, options: StatusOptions): Promise<number> {
 
 export async function collectStatus(io: Io, options: StatusOptions): Promise<Status> {
   const { dataDirectory, connection } = locateNode(options);
-  const [node, { cluster, problem, state }] = await Promise.all([nodeStatus(dataDirectory), askCluster()]);
+  const file = readableNodeFile(dataDirectory);
+  const kubeconfigs = { chosen: options.kubeconfig, implied: connection.kubeconfig };
+  if (file?.cluster.role === "worker" && !hasKubeconfig(kubeconfigs)) return workerStatus(dataDirectory, file);
+  const [node, { cluster, problem, state }] = await Promise.all([
+    file && nodeStatus(dataDirectory, file),
+    askCluster(),
+  ]);
   // The replica of this node knows the members also when the API does not answer.
   const members = state?.members ?? node?.replica?.members ?? [];
   const localNode = node && { name: node.nodeName, components: node.agent?.components ?? [] };
@@ -103,23 +120,41 @@ export async function collectStatus(io: Io, options: StatusOptions): Promise<Sta
   }
 }
 
-async function nodeStatus(dataDirectory: string): Promise<NodeStatus | undefined> {
+/** Only the node itself is judged. The problems of its pods belong to their workloads, which a worker may not read. */
+async function workerStatus(dataDirectory: string, file: NodeFile): Promise<Status> {
+  const [node, { servers, connection }] = await Promise.all([
+    nodeStatus(dataDirectory, file),
+    readWorkerState(dataDirectory, file),
+  ]);
+  const known = "node" in connection ? connection : undefined;
+  const isCutOff = servers.every(({ problem }) => problem !== undefined);
+  const ports = servers.map(({ name, address, problem }) => `${name} at ${address} ${problem}`).join("; ");
+  const failure = "problem" in connection && node.agent ? connection.problem : undefined;
+  const disconnection = known === undefined && isCutOff ? ports : failure;
+  const localNode = { name: node.nodeName, components: node.agent?.components ?? [], disconnection };
+  const state = known && { nodes: [known.node], pods: known.pods };
+  const problems = findProblems({ ...state, localNode }, { nowMs: Date.now() })
+    .filter(({ object }) => object.kind === "Node")
+    .map((each) => ({ ...each, ...explainProblem(each) }));
+  const worker = { servers, reachesApi: known !== undefined, ...(known && { pods: summarisePods(known.pods) }) };
+  return { healthy: worker.reachesApi && node.agent !== undefined && problems.length === 0, node, worker, problems };
+}
+
+function readableNodeFile(dataDirectory: string): NodeFile | undefined {
   try {
-    const file = readNodeFile(dataPaths(dataDirectory).node);
-    if (!file) return undefined;
-    const { nodeName, runtime, server } = file;
-    const known = { dataDirectory, nodeName, runtime, server };
-    try {
-      const { agent, replica } = await askAgent(
-        { dataDirectory, signal: AbortSignal.timeout(answerWithinMs) },
-        "status",
-      );
-      return { ...known, agent, ...(replica ? { replica } : {}) };
-    } catch (error) {
-      return { ...known, problem: (error as Error).message };
-    }
+    return readNodeFile(dataPaths(dataDirectory).node);
   } catch {
     return undefined; // this user cannot read the data directory
+  }
+}
+
+async function nodeStatus(dataDirectory: string, { nodeName, runtime, server }: NodeFile): Promise<NodeStatus> {
+  const known = { dataDirectory, nodeName, runtime, server };
+  try {
+    const { agent, replica } = await askAgent({ dataDirectory, signal: AbortSignal.timeout(answerWithinMs) }, "status");
+    return { ...known, agent, ...(replica ? { replica } : {}) };
+  } catch (error) {
+    return { ...known, problem: (error as Error).message };
   }
 }
 
@@ -178,15 +213,17 @@ export function summarisePods(pods: readonly Pod[]): ClusterStatus["pods"] {
 
 const problemsShownMax = 20;
 
-export function formatStatus({ cluster, node, problem, problems }: Status, nowMs: number): string {
+export function formatStatus({ cluster, healthy, node, problem, problems, worker }: Status, nowMs: number): string {
   const more = problems.length - problemsShownMax;
   return [
     ...(node ? [formatNode(node)] : []),
     ...(cluster ? [formatCluster(cluster)] : []),
+    ...(worker ? [formatWorker(worker, node?.agent?.components)] : []),
     ...(problem === undefined ? [] : [line("API server", problem)]),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
     ...(cluster?.ready && problems.length === 0 ? ["\nNo problems.\n"] : []),
+    ...(worker && healthy ? ["\nNo problems on this worker. A server shows those of the cluster.\n"] : []),
   ].join("");
 }
 
@@ -222,6 +259,17 @@ function formatReplica({ isRecovering, leader, members, revision, term, voters }
   }
   const name = members.find(({ id }) => id === leader)?.name ?? leader;
   return line("Store", `led by ${name} in term ${term}, ${count}, revision ${revision}`);
+}
+
+function formatWorker({ pods, reachesApi, servers }: WorkerStatus, components: AgentStatus["components"] = []): string {
+  const rows = components.map(({ name, runsIn, state, problem }) => [name, runsIn, state, problem ? "no" : "yes"]);
+  const reach = ({ name, address, problem = "answers" }: ServerLine) => `${name} at ${address} ${problem}`;
+  return (
+    servers.map((server, index) => line(index === 0 ? "Servers" : "", reach(server))).join("") +
+    line("API server", reachesApi ? "accepts this worker" : "NOT REACHED") +
+    (pods ? line("Pods", `${pods.running} of ${pods.total} running on this node`) : "") +
+    (rows.length > 0 ? `\n${formatTable(["COMPONENT", "PROCESS", "STATE", "HEALTHY"], rows)}` : "")
+  );
 }
 
 function formatCluster({ failing, nodes, pods, ready, server, version, unread }: ClusterStatus): string {

@@ -22,6 +22,10 @@ const problemTexts: ProblemTexts = {
     what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',
     remedy: "원인을 제거하세요. 실패한 컴포넌트는 자동으로 다시 시작됩니다.",
   },
+  ServersUnreachable: {
+    what: "워커 {name}이(가) 서버의 API를 사용할 수 없습니다. 실행 중인 파드는 계속 실행됩니다.",
+    remedy: '이 머신과 서버 사이의 네트워크를 확인하고, 서버에서 "agent status"를 실행하세요.',
+  },
   NodeSilent: {
     what: "{name} 노드가 상태를 보고하지 않습니다. 이 노드의 파드: {pods}개.",
     remedy: '머신이 켜져 있고 서버에 연결되는지 확인하세요. 해당 머신에서 "agent status"와 "agent check"를 실행하세요.',

@@ -26,6 +26,10 @@ export function* storeProblems({ members = [] }: ClusterState): Iterable<Finding
 
 export function* componentProblems({ localNode }: LocalState): Iterable<Finding> {
   if (localNode === undefined) return;
+  if (localNode.disconnection !== undefined) {
+    const object = nodeNamed(localNode.name);
+    yield { code: "ServersUnreachable", severity: "critical", object, detail: localNode.disconnection };
+  }
   for (const { name: component, problem: detail } of localNode.components) {
     if (detail === undefined) continue;
     const object = nodeNamed(localNode.name);
