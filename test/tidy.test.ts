@@ -91,6 +91,7 @@ const layers: Record<string, readonly string[]> = {
   "node/images": ["node/runtime", "api/client", "api", "lib/base"],
   "node/kubelet": [
     "lib/spdy",
+    "lib/pack",
     "node/runtime",
     "node/network",
     "api/client",

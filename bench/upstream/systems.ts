@@ -42,7 +42,7 @@ async function prepareKubun(folder: string): Promise<System> {
     startControlPlane: () => agent.start(),
     async stop() {
       await agent.kill("SIGTERM");
-      await mustRun([agentPath, "reset"]);
+      await mustRun([agentPath, "reset", "--yes"]);
     },
   };
 }

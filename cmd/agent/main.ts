@@ -16,7 +16,7 @@ function start(): Promise<unknown> {
       return import("#node/runtime/entry.ts").then((module) => module.runShim(rest));
     case "init":
       return import("#node/runtime/entry.ts").then((module) => module.runInit(rest));
-    case "volume":
+    case "storage-operation":
       return import("#node/kubelet/entry.ts").then((module) => module.runOperation(rest));
     case "part":
       return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(rest));

@@ -70,6 +70,21 @@ export const benchmarks: readonly Benchmark[] = [
       "Twelve registries fail in twelve ways, and the disk is full in every second round. All pods must start without help.",
   },
   {
+    name: "volumes",
+    title: "Snapshots and moves of a volume",
+    about:
+      "The volume has 10,000 small files and a file of 1 GB, 2 GB in all, and its pod writes to both kinds. Both nodes share one disk.",
+    goals: [
+      { title: "freeze for a snapshot, ms", figure: ["freezeMaxMs"], atMost: 1_000 },
+      { title: "interruption by a move, ms", figure: ["moveInterruptionMaxMs"], atMost: 5_000 },
+    ],
+  },
+  {
+    name: "snapshots",
+    title: "Snapshots of running databases",
+    about: "PostgreSQL and SQLite are started from each snapshot, and checked. The benchmark fails if one is damaged.",
+  },
+  {
     name: "store",
     title: "The store beside etcd",
     about:

@@ -78,7 +78,7 @@ async function prepareMounts(folder: string): Promise<void> {
 async function remove(agent: Agent, binary: string): Promise<void> {
   await agent.signal("SIGTERM");
   const { code, stderr } = await run(
-    agent.machine.inside([binary, "reset", "--yes", "--data-dir", agent.dataDirectory]),
+    agent.machine.inside([binary, "reset", "--yes", "--delete-volumes", "--data-dir", agent.dataDirectory]),
   );
   if (code !== 0) console.log(`agent reset on ${agent.name} failed: ${stderr}`);
 }

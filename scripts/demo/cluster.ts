@@ -186,7 +186,7 @@ export class DemoNode {
   async remove(): Promise<string | undefined> {
     await this.kill();
     if (!existsSync(join(this.dataDirectory, "node.json"))) return undefined;
-    const command = [agent, "reset", "--data-dir", this.dataDirectory];
+    const command = [agent, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory];
     // A second Ctrl-C must not reach it.
     const reset = Bun.spawn(command, { stdio: ["ignore", "ignore", "inherit"], detached: true });
     return (await reset.exited) === 0

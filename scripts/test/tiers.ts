@@ -28,7 +28,7 @@ export const table: readonly Row[] = [
   // End-to-end tests.
   ["test/e2e/{slow-nodes,chaos}", "full", "alone"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker"],
-  ["test/e2e/{faults,node-loss,upgrade,soak,install}", "full", "binary"],
+  ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
   ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],
   ["test/e2e/join", "full", "binary", "etcdctl"],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
@@ -56,7 +56,7 @@ export const table: readonly Row[] = [
   ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "default", "root"],
   ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "default", "root"],
   ["src/node/{network/network,network/dual-stack,policy/nft-policy-table,dns/address}", "default", "root"],
-  ["src/node/kubelet/linux/{linux-host,storage/storage-host}", "default", "root"],
+  ["src/node/kubelet/linux/{linux-host,storage/storage-host,storage/freezer}", "default", "root"],
   ["{src/lib/netlink/netlink,test/integration/images/*}", "default", "root"],
 
   // Comparisons with programs of other projects.

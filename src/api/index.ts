@@ -57,6 +57,7 @@ export {
 export { isSidecar } from "./kinds/core/v1/pod/sidecar.ts";
 export { defineResource, listKindOf, separateStatus, statusSubresource } from "./kinds/resource-definition.ts";
 export * from "./quota/index.ts";
+export * from "./kinds/storage/local-volumes.ts";
 export * from "./kinds/storage/volumes.ts";
 export { formatIndexes, readIndexes } from "./kinds/batch/v1/indexes.ts";
 export { nextTime } from "./kinds/batch/v1/schedule-times.ts";

@@ -19,6 +19,7 @@ export type { NodeCheck } from "./checks/index.ts";
 export { clockDifferenceMsMax } from "./checks/limits.ts";
 export { dataPaths, defaultDataDirectory } from "./config/paths.ts";
 export { architecture, gitCommit, kubernetesVersion, kubunVersion, userAgent } from "./config/version.ts";
+export type { UserData } from "./offline/user-data.ts";
 export type { EndReason } from "./common/node.ts";
 
 export async function resolveConfig(settings: NodeSettings, peer?: string): Promise<NodeConfig> {
@@ -49,6 +50,7 @@ export { isOnTrial, provenExitCode } from "./trial/trial-protocol.ts";
 
 export const loadInstall = () => import("./install/install.ts");
 export const loadUninstall = () => import("./install/uninstall.ts");
+export const loadUserData = () => import("./offline/user-data.ts");
 export const loadTrial = () => import("./trial/trial.ts");
 
 export { countFailure, restartDelayMs } from "./components/restart-delay.ts";

@@ -1,6 +1,14 @@
 /** Each way in which the node autoscaler deletes a machine, and what stops it. */
 import { describe, expect, test } from "bun:test";
-import { type ClusterImage, formatTime, type Machine, type NodePool, type NodePoolSpec } from "#api/index.ts";
+import {
+  imageKey,
+  imageReportAnnotation,
+  type ClusterImage,
+  formatTime,
+  type Machine,
+  type NodePool,
+  type NodePoolSpec,
+} from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { machinesOf, type Outcome } from "#control/autoscaler/facts.ts";
 import { nodeFor, plannedStatus, planScaling } from "#control/autoscaler/plan.ts";
@@ -183,7 +191,8 @@ describe("lost machines", () => {
 });
 
 const reference = "docker.io/library/web:1";
-const imageOn = (nodeName: string) => ({ metadata: {}, spec: { reference, nodeName } }) as ClusterImage;
+const imageOn = (nodeName: string) =>
+  ({ metadata: {}, spec: { reference, nodeName, digest: "sha256:0123456789ab" } }) as ClusterImage;
 
 describe("a protected machine", () => {
   interface Path {
@@ -257,9 +266,9 @@ test("a pool says that its provider cannot delete a machine", () => {
 });
 
 describe("of the idle machines with a loaded image", () => {
-  const holding = (base: Node, sizeBytes = 100, names = [reference]): Node => ({
+  const holding = (base: Node, key = imageKey(imageOn("m1"))): Node => ({
     ...base,
-    status: { ...base.status, images: [{ names, sizeBytes }] },
+    metadata: { ...base.metadata, annotations: { [imageReportAnnotation]: JSON.stringify({ held: [key] }) } },
   });
   const deletedBeside = (other: Node) => {
     const nodes = [holding(node("m0")), holding(node("m1")), other];
@@ -274,8 +283,7 @@ describe("of the idle machines with a loaded image", () => {
   test.each([
     ["lacks it", node("server")],
     ["is not ready", holding(lost("server"))],
-    ["has another version", holding(node("server"), 99)],
-    ["has the name from a registry", holding(node("server"), 100, ["docker.io/library/web@sha256:1", reference])],
+    ["has another version", holding(node("server"), "another")],
   ])("one stays if the other node %s", (_, other) => {
     expect(deletedBeside(other)).toEqual(["m1"]);
   });

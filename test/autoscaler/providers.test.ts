@@ -1,6 +1,6 @@
 /** The providers with real programs and servers. The provider `local` has an end-to-end test. */
 import { expect, test } from "bun:test";
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodePoolSpec } from "#api/index.ts";
 import { createProviders } from "#control/autoscaler/providers/index.ts";
@@ -70,7 +70,7 @@ test("a webhook gets JSON and the bearer token, and no redirect is followed", as
 });
 
 test("the scripts start one agent however often they run, and remove it", async () => {
-  const script = `echo "$1 $KUBUN_TOKEN" >>"$0.out"; [ $1 = join ] || exit 0; mkdir data; touch data/node.json; echo is ready; exec sleep 600`;
+  const script = `echo "$1 $KUBUN_TOKEN" >>"$0.out"; [ $1 = join ] || exec rm -r data; mkdir data; touch data/node.json; echo is ready; exec sleep 600`;
   const { folder, program, read } = start({ local: {} }, script);
   const agent = { agent: [program], folder: join(folder, "it's here") };
   const starting = startScript(agent, ["join"], "secret");
@@ -79,7 +79,7 @@ test("the scripts start one agent however often they run, and remove it", async 
 });
 
 test.each(["volumes", "snapshots"])("a machine with files in its folder of %s is not wiped", async (kind) => {
-  const { folder, program } = start({ local: {} });
+  const { folder, program } = start({ local: {} }, "rm -r data");
   const agent = { agent: [program], folder: join(folder, "it's here") };
   const data = join(agent.folder, "data/kubelet", kind, "pvc-1");
   mkdirSync(data, { recursive: true });
@@ -94,4 +94,13 @@ test("the start fails with the last words of an agent that ends", async () => {
   const { folder, program } = start({ local: {} }, "echo the token has expired; exit 1");
   const input = startScript({ agent: [program], folder: join(folder, "m") }, ["join"], "secret");
   await expect(run(["sh", "-e"], { input })).rejects.toThrow("the token has expired");
+});
+
+test("the folder of a machine stays when the reset has kept something", async () => {
+  const { folder, program } = start({ local: {} }, "rm data/node.json");
+  const agent = { agent: [program], folder: join(folder, "machine") };
+  mkdirSync(join(agent.folder, "data/backups"), { recursive: true });
+  writeFileSync(join(agent.folder, "data/node.json"), "{}");
+  await run(["sh", "-e"], { input: stopScript(agent) });
+  expect(readdirSync(join(agent.folder, "data"))).toEqual(["backups"]);
 });

@@ -586,9 +586,9 @@ describe.skipIf(cannotRun(obstacle))("agent", () => {
     const foreign = join(scratch, "foreign");
     mkdirSync(foreign);
     writeFileSync(join(foreign, "precious"), "");
-    expect(await refused(["reset", "--data-dir", foreign])).toContain("is not the data directory of a node");
+    expect(await refused(["reset", "--yes", "--data-dir", foreign])).toContain("is not the data directory of a node");
     expect(existsSync(join(foreign, "precious"))).toBe(true);
-    expect(await refused(["reset", "--data-dir", cluster.dataDirectory])).toContain("runs on");
+    expect(await refused(["reset", "--yes", "--data-dir", cluster.dataDirectory])).toContain("runs on");
     const kept = await run(["script", "-qec", `${agentPath} reset --data-dir ${foreign}`, "/dev/null"], {
       stdin: "n\n",
     });

@@ -120,7 +120,10 @@ describe.skipIf(cannotRun(obstacle, noTool("containerd")))("containerd", () => {
 
   test("agent reset removes the pods and the CNI plugin", async () => {
     await cluster.stop();
-    expect(await cluster.cli(["reset", "--data-dir", cluster.dataDirectory])).toMatchObject({ code: 0, stderr: "" });
+    expect(await cluster.cli(["reset", "--yes", "--data-dir", cluster.dataDirectory])).toMatchObject({
+      code: 0,
+      stderr: "",
+    });
     expect(await containerd.ctr("containers", "ls", "-q")).toBe("");
     expect(["bin", "net.d"].flatMap((name) => readdirSync(join(containerd.directory, "cni", name)))).toEqual([]);
   });

@@ -501,7 +501,7 @@ class SmallDisk implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.cluster.stop();
-    const reset = await run([agentPath, "reset", "--data-dir", this.cluster.dataDirectory]);
+    const reset = await run([agentPath, "reset", "--yes", "--data-dir", this.cluster.dataDirectory]);
     const left = readdirSync(this.cluster.dataDirectory);
     await run(["umount", "-l", this.cluster.dataDirectory]);
     rmSync(this.cluster.dataDirectory, { recursive: true });

@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
       copyFileSync(agentPath, next);
       appendFileSync(next, "next");
       await eventually("the node is ready", () => agent("upgrade", next, "--dry-run"), 120_000, 250);
-      expect(await agent("upgrade", next, "--settle=0s", "--timeout=4m")).toContain("The upgrade is complete");
+      expect(await agent("upgrade", next, "--yes", "--settle=0s", "--timeout=4m")).toContain("The upgrade is complete");
       await machine.must("cmp", next, "/usr/local/bin/agent");
       expect(await mainPid()).toBe(pid);
       expect(await sleepers()).toEqual(before);
@@ -97,7 +97,7 @@ describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
   test(
     "uninstalling leaves nothing",
     async () => {
-      await agent("uninstall");
+      await agent("uninstall", "--yes");
       expect(await sleepers()).toEqual([]);
       const places = ["/etc/kubun", "/etc/systemd/system", "/usr/local/bin", "/var/lib/kubun"];
       const { stdout } = await machine.run("find", ...places, "-name", "*kubun*", "-o", "-name", "agent*");

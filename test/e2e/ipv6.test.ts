@@ -151,7 +151,9 @@ describe.skipIf(cannotRun(obstacle, noIpv6)).each([...clusters])("$name", ({ fam
   test("agent reset leaves no device, address, route or rule", async () => {
     const { inside } = segment.machines[1]!;
     await nodes[1]!.stop();
-    expect(await run(inside([agentPath, "reset", "--data-dir", nodes[1]!.dataDirectory]))).toMatchObject({ code: 0 });
+    expect(await run(inside([agentPath, "reset", "--yes", "--data-dir", nodes[1]!.dataDirectory]))).toMatchObject({
+      code: 0,
+    });
     segment.machines[1]!.run(() => {
       using route = new RouteSocket();
       expect(route.links().map(({ name }) => name)).toEqual(["lo", "eth0"]);

@@ -230,7 +230,7 @@ describe.skipIf(cannotRun(obstacle))("a cluster that has lost its quorum for goo
       expect(stale.stdout + stale.stderr).toContain("Expired");
       expect(await roles(first)).toEqual({ n1: "leader" });
       // A node with the old log belongs to another cluster and changes nothing.
-      await run([agentPath, "reset", "--data-dir", second.dataDirectory]);
+      await run([agentPath, "reset", "--yes", "--data-dir", second.dataDirectory]);
       await eventually("the node is NotReady", async () =>
         (await first.must(["get", "node", "n2"])).includes("NotReady"),
       );

@@ -90,7 +90,7 @@ describe.skipIf(cannotRun(obstacle))("agent upgrade", () => {
       100,
     );
   const upgrade = (...words: string[]) =>
-    run(segment.machines[0]!.inside([agentPath, "upgrade", ...words]), {
+    run(segment.machines[0]!.inside([agentPath, "upgrade", "--yes", ...words]), {
       env: { KUBECONFIG: first().kubeconfig },
       timeoutMs,
     });

@@ -198,7 +198,7 @@ describe.skipIf(cannotRun(obstacle))("volumes", () => {
     await apply(pod("files", of("files")));
     await ready("files");
     await cluster.stop();
-    expect((await cluster.cli(["reset", "--data-dir", cluster.dataDirectory])).code).toBe(0);
+    expect((await cluster.cli(["reset", "--yes", "--data-dir", cluster.dataDirectory])).code).toBe(0);
     expect([await mounts(), readdirSync(join(root, "pods")), readdirSync(join(disks, "files"))]).toEqual([
       [],
       [],

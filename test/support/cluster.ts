@@ -91,7 +91,9 @@ export class Cluster {
   /** Stops the agent and removes everything that it has created. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
-    const reset = await run(this.#wrap([agentPath, "reset", "--data-dir", this.dataDirectory]));
+    const reset = await run(
+      this.#wrap([agentPath, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory]),
+    );
     rmSync(this.dataDirectory, { recursive: true, force: true });
     if (reset.code !== 0) throw new Error(`agent reset failed: ${reset.stderr}`);
   }

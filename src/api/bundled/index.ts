@@ -1,20 +1,31 @@
 import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
 import { addressPoolDefinition } from "./address-pool.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
+import { localVolumeInventoryDefinition } from "./local-volume-inventory.ts";
 import { nodePoolDefinition } from "./node-pool.ts";
 import { serviceTrafficDefinition } from "./service-traffic.ts";
+import { volumeMoveDefinition } from "./volume-move.ts";
 
 export * from "./gateway-api.ts";
 export * from "./image-report.ts";
 export * from "./volume-snapshots.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
 export { type ClusterImage, clusterImages, workerImagePrefix } from "./cluster-image.ts";
+export {
+  inventoryFoldersMax,
+  type LocalFolder,
+  localVolumeInventories,
+  type LocalVolumeInventory,
+} from "./local-volume-inventory.ts";
 export { type Machine, type NodePool, nodePools, type NodePoolSpec, type NodePoolStatus } from "./node-pool.ts";
 export * from "./service-traffic.ts";
+export { hasMoveEnded, type MovingVolume, type VolumeMove, volumeMoves, type VolumeMoveStatus } from "./volume-move.ts";
 
 export const bundledDefinitions: readonly CustomResourceDefinition[] = [
   addressPoolDefinition,
   clusterImageDefinition,
+  localVolumeInventoryDefinition,
   nodePoolDefinition,
   serviceTrafficDefinition,
+  volumeMoveDefinition,
 ];

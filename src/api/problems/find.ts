@@ -11,6 +11,7 @@ import {
   storeProblems,
 } from "./rules/cluster.ts";
 import { imageProblems } from "./rules/images.ts";
+import { localVolumeProblems } from "./rules/local-volumes.ts";
 import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
 import { podProblems } from "./rules/pods.ts";
 import { claimProblems, deletionProblems } from "./rules/storage.ts";
@@ -27,6 +28,7 @@ const rules: readonly Rule[] = [
   snapshotProblems,
   imageProblems,
   extensionProblems,
+  localVolumeProblems,
   claimProblems,
   creationProblems,
   podProblems,

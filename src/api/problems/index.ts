@@ -1,5 +1,13 @@
 /** Runs in browsers, too: import this file, not `api/index.ts`, which holds the definitions of all kinds. */
 export { findProblems, type Observation } from "./find.ts";
+export {
+  type ListedFolder,
+  listLocalFolders,
+  placeOf,
+  surveyLocalVolumes,
+  type UnknownFolder,
+  type VolumeSurvey,
+} from "./local-volumes.ts";
 export type { Problem, ProblemObject } from "./problem.ts";
 export { type ClusterState, type ProblemSource, problemSources, type StoreMember } from "./state.ts";
 export { explainProblem, type ProblemCode, type ProblemTexts, problemTexts } from "./texts.ts";

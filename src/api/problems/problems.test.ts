@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { bundledDefinitions, resources } from "../index.ts";
+import { affinityToNode, bundledDefinitions, localVolumeDriver, resources, snapshotDefinitions } from "../index.ts";
 import {
   type ClusterState,
   explainProblem,
@@ -91,6 +91,29 @@ const imageOn = (reports: readonly object[], { loadedAt = old, sizeBytes = 1000 
   })),
 });
 const holding = { held: ["0123456789ab"] };
+const localVolume = {
+  metadata: { name: "pvc-1", annotations: { "local.kubun.dev/used": old } },
+  spec: {
+    csi: { driver: localVolumeDriver, volumeHandle: "pvc-1" },
+    claimRef: { namespace: "shop", name: "data" },
+    nodeAffinity: affinityToNode("n1"),
+  },
+  status: { phase: "Bound" },
+};
+/** The node n1 is ready, and has these folders. */
+const disks = (folders: object[], more: object = {}) => ({
+  nodes: [node(condition("Ready", "True"))],
+  localVolumeInventories: [{ metadata: { name: "n1" }, spec: { folders } }],
+  persistentVolumes: [],
+  volumeMoves: [],
+  volumeSnapshotContents: [],
+  ...more,
+});
+const volumeMove = (phase: string) => ({
+  metadata: { name: "pvc-1" },
+  spec: { volumeName: "pvc-1", from: "n1" },
+  status: { phase, to: "n2", volumes: [{ name: "pvc-1", fromFolder: "pvc-1", toFolder: "pvc-1.2" }] },
+});
 
 const find = (state: object): readonly Problem[] => findProblems(state as ClusterState, { nowMs });
 
@@ -124,6 +147,11 @@ const examples: Record<keyof typeof problemTexts, object> = {
     events: [event("data", "ProvisioningFailed")],
   },
   ClaimLost: { persistentVolumeClaims: [claim("Lost", { volumeName: "v" })] },
+  VolumeMissing: disks([], { persistentVolumes: [localVolume] }),
+  VolumeNodeLost: disks([], { persistentVolumes: [localVolume], nodes: [] }),
+  VolumeUnknown: disks([{ kind: "localVolumes", name: "pvc-0", claim: "shop/data" }]),
+  SnapshotUnknown: disks([{ kind: "localSnapshots", name: "snapshot-0" }]),
+  VolumeMoveFailed: disks([], { volumeMoves: [volumeMove("Failed")] }),
   PodsNotCreated: { statefulSets: [meta("db")], events: [event("db", "FailedCreate")] },
   PodUnschedulable: { pods: [pod("a", {}, { phase: "Pending", spec: { nodeName: undefined } })] },
   ImageNotPulled: { pods: [pod("a", waiting("ImagePullBackOff"))] },
@@ -247,6 +275,27 @@ test("critical problems come first, and the newest Warning explains a state", ()
   ]);
 });
 
+test("folders that a volume, a snapshot or a move has are no problem, and neither is a volume that is new", () => {
+  const folder = { kind: "localVolumes", name: "pvc-1" };
+  const contents = [{ spec: { source: {} }, status: { snapshotHandle: "n1/snapshot-0" } }];
+  const states = [
+    disks([folder], { persistentVolumes: [localVolume] }),
+    disks([folder], { volumeMoves: [volumeMove("Finishing")] }),
+    disks([{ kind: "localSnapshots", name: "snapshot-0" }], { volumeSnapshotContents: contents }),
+    disks([], { persistentVolumes: [{ ...localVolume, metadata: { name: "pvc-1" } }] }),
+    disks([folder], { persistentVolumes: undefined }),
+  ];
+  expect(states.flatMap(find)).toEqual([]);
+});
+
+test("a pod that waits for the volume of a lost node gets no advice about its requests", () => {
+  const spec = { nodeName: undefined, volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] };
+  const problems = find({ ...examples.VolumeNodeLost, pods: [pod("a", {}, { phase: "Pending", spec })] });
+  expect(problems.map((each) => explainProblem(each).remedy)).toEqual([
+    expect.stringContaining("agent volume restore data -n shop --empty"),
+  ]);
+});
+
 test("a bundle for browsers is small", async () => {
   const { outputs } = await Bun.build({
     entrypoints: [`${import.meta.dir}/index.ts`],
@@ -257,7 +306,12 @@ test("a bundle for browsers is small", async () => {
 });
 
 test("each list is read from a path that the API serves", () => {
-  const served = [...resources, nodePools].map(
+  const custom = [...bundledDefinitions, ...snapshotDefinitions()].map(({ spec }) => ({
+    group: spec.group,
+    version: spec.versions[0]!.name,
+    plural: spec.names.plural,
+  }));
+  const served = [...resources, ...custom].map(
     ({ group, version, plural }) => `/${group ? `apis/${group}` : "api"}/${version}/${plural}`,
   );
   served.push(

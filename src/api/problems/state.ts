@@ -1,10 +1,23 @@
 /** The objects from which problems are derived, and the paths from which clients read them. */
-import type { NodePool } from "../bundled/node-pool.ts";
-import type { ClusterImage } from "../bundled/cluster-image.ts";
+import type {
+  ClusterImage,
+  LocalVolumeInventory,
+  NodePool,
+  VolumeMove,
+  VolumeSnapshotContent,
+} from "../bundled/index.ts";
 import type { APIService } from "../types/apiregistration.v1.ts";
 import type { DaemonSet, Deployment, StatefulSet } from "../types/apps.v1.ts";
 import type { Job } from "../types/batch.v1.ts";
-import type { Event, Namespace, Node, PersistentVolumeClaim, Pod, Service } from "../types/core.v1.ts";
+import type {
+  Event,
+  Namespace,
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+  Service,
+} from "../types/core.v1.ts";
 import type { ObjectMeta } from "../types/meta.v1.ts";
 import type { Ingress } from "../types/networking.v1.ts";
 
@@ -20,6 +33,10 @@ export interface ClusterState {
   readonly services?: readonly Service[];
   readonly ingresses?: readonly Ingress[];
   readonly persistentVolumeClaims?: readonly PersistentVolumeClaim[];
+  readonly persistentVolumes?: readonly PersistentVolume[];
+  readonly localVolumeInventories?: readonly LocalVolumeInventory[];
+  readonly volumeMoves?: readonly VolumeMove[];
+  readonly volumeSnapshotContents?: readonly VolumeSnapshotContent[];
   readonly namespaces?: readonly Namespace[];
   readonly apiServices?: readonly APIService[];
   readonly clusterImages?: readonly ClusterImage[];
@@ -87,6 +104,10 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
   services: list("/api/v1/services"),
   ingresses: list("/apis/networking.k8s.io/v1/ingresses"),
   persistentVolumeClaims: list("/api/v1/persistentvolumeclaims"),
+  persistentVolumes: list("/api/v1/persistentvolumes"),
+  localVolumeInventories: list("/apis/kubun.dev/v1alpha1/localvolumeinventories"),
+  volumeMoves: list("/apis/kubun.dev/v1alpha1/volumemoves"),
+  volumeSnapshotContents: list("/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents"),
   namespaces: list("/api/v1/namespaces"),
   apiServices: list("/apis/apiregistration.k8s.io/v1/apiservices"),
   clusterImages: list("/apis/kubun.dev/v1alpha1/clusterimages"),

@@ -105,6 +105,30 @@ export const problemTexts = {
     what: "The volume {volume} of the claim is gone.",
     remedy: "Restore the PersistentVolume, or replace the claim and restore its data from a backup.",
   },
+  VolumeMissing: {
+    what: "The files of the volume are gone from the node {node}, which has had them since {usedSince}. Pods with this claim do not start.",
+    remedy:
+      'Restore the files: bring back the disk, or put a copy into kubelet/volumes/{folder} below the data directory of {node}. Or accept an empty volume: "agent volume restore {claim} --empty".',
+  },
+  VolumeNodeLost: {
+    what: "The volume lies on the node {node}, which is not ready or deleted. The cluster has no other copy of it.",
+    remedy:
+      'Bring the node back, or let it join again with its data directory. If its disk is lost for good, accept an empty volume elsewhere: "agent volume restore {claim} --empty --node NODE".',
+  },
+  VolumeUnknown: {
+    what: "The folder {folder} holds the files of a volume that the cluster does not know. Its last claim was {claim}.",
+    remedy:
+      'Give it to a claim with "agent volume restore CLAIM --folder {folder}", or delete it with "agent volume delete {folder}".',
+  },
+  SnapshotUnknown: {
+    what: "The folder {folder} holds a snapshot of a volume that the cluster does not know.",
+    remedy:
+      'Copy what you need from kubelet/snapshots on the node, then delete it with "agent volume delete {folder}".',
+  },
+  VolumeMoveFailed: {
+    what: "The volume {volume} could not be moved. Its files are still on the node {node}.",
+    remedy: 'Remove the cause and move it again. "agent delete volumemove {name}" ends this problem.',
+  },
   PodsNotCreated: {
     what: "The API refuses to create its pods.",
     remedy: "Change the pod template, or the quota or policy that the message names.",

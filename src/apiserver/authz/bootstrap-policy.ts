@@ -82,6 +82,8 @@ export const nodeRules: readonly PolicyRule[] = [
   rule(read, "node.k8s.io", "runtimeclasses"),
   rule("create delete get list update watch", "kubun.dev", "clusterimages"),
   rule("get", core, "nodes/images"),
+  rule("create get update", "kubun.dev", "localvolumeinventories"),
+  rule("create", core, "nodes/volumes"),
   rule("get", "resource.k8s.io", "resourceclaims"),
   rule(read, "certificates.k8s.io", "clustertrustbundles"),
   rule("create get list watch", "certificates.k8s.io", "podcertificaterequests"),

@@ -193,11 +193,13 @@ const checkPodCertificateRequest: Check = (_relations, node, attributes) => {
 };
 
 const csiNodeVerbs: ReadonlySet<string> = new Set(["get", "create", "update", "patch", "delete"]);
+const inventoryVerbs: ReadonlySet<string> = new Set(["get", "create", "update"]);
 
 const checks: Readonly<Record<string, Check>> = {
   configmaps: readReferred("configmaps"),
   "csinodes.storage.k8s.io": ownNamed(csiNodeVerbs, "CSINode"),
   "leases.coordination.k8s.io": checkLease,
+  "localvolumeinventories.kubun.dev": ownNamed(inventoryVerbs, "LocalVolumeInventory"),
   nodes: checkNode,
   persistentvolumeclaims: checkClaim,
   persistentvolumes: getReferred("persistentvolumes"),

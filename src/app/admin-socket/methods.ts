@@ -2,9 +2,16 @@
  * What the admin socket offers: requests that only the administrator of this machine may make, and that have no place
  * in the Kubernetes API, such as loading an image from a file. The types of the client follow from this list.
  */
+import type { VolumeMove } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
-import { type LeaveAnswer, type LeaveRequest, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
+import {
+  type LeaveAnswer,
+  type LeaveRequest,
+  type MemberInfo,
+  type MoveStep,
+  readMemberInfos,
+} from "#cluster/membership/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
@@ -24,6 +31,7 @@ export interface AdministeredNode {
   /** Returns false if no component of this name can restart in the agent's process. */
   readonly injectError: (component: string) => boolean;
   readonly leave?: (request: LeaveRequest) => Promise<LeaveAnswer>;
+  readonly moveVolumes?: (step: MoveStep) => Promise<readonly VolumeMove[]>;
   /** Renews all certificates of this node. */
   readonly rotateCertificates?: () => Promise<void>;
   /** Only workers have this field. */
@@ -89,6 +97,11 @@ export const adminMethods = {
   async leave({ leave }: AdministeredNode, request: LeaveRequest) {
     if (leave === undefined) throw new Error("this node has nothing to leave");
     return leave(request);
+  },
+
+  async moveVolumes({ moveVolumes }: AdministeredNode, step: MoveStep) {
+    if (moveVolumes === undefined) throw new Error("this node has nothing to leave");
+    return moveVolumes(step);
   },
 
   async rotateCertificates({ rotateCertificates }: AdministeredNode) {

@@ -5,7 +5,7 @@ import { readYamlMap } from "../config/config-file.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { readNodeFile } from "../config/node-file.ts";
 import { dataPaths, systemDataDirectory } from "../config/paths.ts";
-import { resetNode } from "../offline/reset.ts";
+import { resetNode, type ResetOptions } from "../offline/reset.ts";
 import { hasSystemd, systemctl } from "./systemd.ts";
 import { installedFiles, programOfUnit, unitName } from "./unit.ts";
 
@@ -32,11 +32,12 @@ export function findInstalled(): Installed {
 /** Unit and program go last, so that a run that has failed can be repeated. */
 export async function uninstall(
   { program, dataDirectory }: Installed,
-  { keepData, onStep }: { readonly keepData: boolean; readonly onStep: (what: string) => void },
+  options: Required<Omit<ResetOptions, "dataDirectory">>,
 ): Promise<void> {
+  const { keepData, onStep } = options;
   onStep("service");
   if (hasSystemd()) await systemctl("disable", "--now", unitName);
-  await resetNode({ dataDirectory, keepData, onStep });
+  await resetNode({ ...options, dataDirectory });
   const { unit, config } = installedFiles;
   for (const path of [...(keepData ? [] : [config]), unit, program]) rmSync(path, { force: true });
   const folder = dirname(config);

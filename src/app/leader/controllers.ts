@@ -6,6 +6,7 @@ import {
   type LoadBalancerOptions,
   startControllers,
 } from "#control/controllers/index.ts";
+import { planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
 import { type Cidr, cidrsOf, followClockSteps, type World } from "#lib/base/index.ts";
 import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
 import { NodeProber } from "#store/cluster/index.ts";
@@ -17,7 +18,7 @@ import { clusterPorts, portUser } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { apiServer } from "../server/api-server.ts";
 import { certificates } from "../server/certificates.ts";
-import { controllerUser, localClient } from "../server/identities.ts";
+import { controllerUser, localClient, systemUser } from "../server/identities.ts";
 import { store } from "../server/store.ts";
 import { hostCertificateIssuer } from "./host-certificates.ts";
 import { leaderKey, onSettled } from "./term.ts";
@@ -54,6 +55,14 @@ export const controllers = defineComponent({
         ...(config.isApiOnly ? {} : { disabledParts: config.disabled }),
         volumeSnapshots: !config.disabled.has("volume-snapshots"),
         certificateSigner: certificateSigner(pki, cidrsOf(config.serviceCidr)),
+        async chooseNodeForVolumes(move) {
+          const client = localClient(apiServer, {
+            user: systemUser("system:kube-scheduler"),
+            userAgent: "agent",
+            leaderKey,
+          });
+          return planVolumeMove(move, await takeSnapshot({ client, world }));
+        },
         probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),
       },
     });

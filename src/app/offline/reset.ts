@@ -1,11 +1,12 @@
-/** `agent reset`: removes what a stopped node made on its machine: containers, mounts, devices, rules, and its data. */
-import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+/** `agent reset`: removes what a stopped node made on its machine: containers, mounts, devices, rules, and its state. */
+import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { removeLocalMachines } from "#control/autoscaler/providers/index.ts";
-import { createSystemWorld } from "#lib/base/io.ts";
-import { removeTree, unmountTree } from "#lib/linux/io.ts";
+import { createSystemWorld, writePrivate } from "#lib/base/io.ts";
+import { mountPointsBelow, removeTree, unmountTree } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
+import { localDirectories } from "#node/kubelet/index.ts";
 import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "#node/kubelet/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
@@ -19,10 +20,14 @@ import { dataPaths, type DataPaths } from "../config/paths.ts";
 import { claimDataplane } from "../preflight/dataplane-claim.ts";
 import { refuseSecondAgent } from "../preflight/preflight.ts";
 import { createNetwork } from "../subprocesses/kubelet/runtime.ts";
+import { findUserData, keptKeysPrefix, pathsOf } from "./user-data.ts";
 
 export interface ResetOptions {
   readonly dataDirectory: string;
+  /** With `keepData`, the whole data directory stays. */
   readonly keepData: boolean;
+  /** Without `deleteVolumes`, volumes, their snapshots and backups stay. */
+  readonly deleteVolumes?: boolean;
   /** `onStep` is called when a step begins. */
   readonly onStep?: (what: string) => void;
 }
@@ -39,25 +44,53 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   if (node) await removeTraces(paths, node, options.onStep ?? (() => undefined));
   if (!options.keepData) {
     options.onStep?.("data");
-    await removeFolder(paths.root);
+    if (options.deleteVolumes) await unmountUserData(paths);
+    else keepKeysOfBackups(paths);
+    const kept = options.deleteVolumes ? [] : findUserData(paths.root).flatMap(pathsOf);
+    await removeFolder(paths.root, { kept, mountPoints: await mountPointsBelow(paths.root) });
   }
   return "removed";
 }
 
-/** A mount point cannot be removed, so only its contents are. */
-async function removeFolder(path: string): Promise<void> {
-  for (const name of readdirSync(path)) await removeTree(join(path, name));
+/** Without these keys, the Secrets in a backup cannot be read. The name keeps a new node from taking them for its own. */
+function keepKeysOfBackups(paths: DataPaths): void {
+  const hasBackups = findUserData(paths.root).some(({ type }) => type === "backup");
+  if (!hasBackups || !existsSync(paths.encryptionKeys)) return;
+  const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  const files = [paths.retiredEncryptionKeys, paths.encryptionKeys].filter((path) => existsSync(path));
+  writePrivate(join(paths.root, keptKeysPrefix + time), files.map((path) => readFileSync(path, "utf8")).join(""));
+}
+
+/** A file system that is mounted inside of a volume is no part of it. */
+async function unmountUserData({ root }: DataPaths): Promise<void> {
+  for (const { path } of findUserData(root)) await unmountTree(path);
+}
+
+/** Removes all but the `kept` paths and the folders that lead to them. Of a mount point, only the contents go. */
+async function removeFolder(
+  path: string,
+  of: { readonly kept: readonly string[]; readonly mountPoints: readonly string[] },
+): Promise<void> {
+  const staying = [...of.kept, ...of.mountPoints];
+  for (const inner of readdirSync(path).map((name) => join(path, name))) {
+    if (of.kept.includes(inner)) continue;
+    if (staying.some((each) => each === inner || each.startsWith(`${inner}/`))) await removeFolder(inner, of);
+    else await removeTree(inner);
+  }
   try {
     rmdirSync(path);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EBUSY") throw error;
+    // The path may also be a link to a folder with volumes.
+    if (!["EBUSY", "ENOTEMPTY", "ENOTDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }
 
 /** A start that failed early leaves no node.json. Other folders without one may belong to other programs. */
 function refuseForeignFolder(paths: DataPaths): void {
   const own = new Set(Object.values(paths).map((path) => basename(path)));
-  const foreign = readdirSync(paths.root).filter((name) => !own.has(name));
+  const foreign = readdirSync(paths.root).filter(
+    (name) => !own.has(name) && !name.startsWith(keptKeysPrefix) && name !== "lost+found",
+  );
   if (foreign.length === 0) return;
   throw new ConfigError(
     `${paths.root} is not the data directory of a node (it holds ${foreign.slice(0, 3).join(", ")}); nothing was removed`,
@@ -90,8 +123,8 @@ async function removeTraces(paths: DataPaths, node: NodeFile, onStep: (what: str
   const { log } = createSystemWorld({ level: "warn" });
   if (node.driverDir) await destroyCsiMounts({ root: node.driverDir, nodeName: node.nodeName, log });
   if (node.driverDir) destroyPodsSocket(node.driverDir);
-  // Volumes in memory and on NFS servers are mounts.
-  await unmountTree(paths.kubelet);
+  // Volumes in memory and on NFS servers are mounts. A disk that holds the local volumes stays mounted.
+  for (const folder of foldersOfPods(paths)) await unmountTree(folder);
   if (node.dataplane === false || process.getuid?.() !== 0) return;
   const claim = await claimDataplane();
   // Another agent uses the devices and rules now.
@@ -102,6 +135,12 @@ async function removeTraces(paths: DataPaths, node: NodeFile, onStep: (what: str
   } finally {
     claim.release();
   }
+}
+
+function foldersOfPods({ kubelet }: DataPaths): readonly string[] {
+  const local: readonly string[] = Object.values(localDirectories);
+  const names = existsSync(kubelet) ? readdirSync(kubelet) : [];
+  return names.filter((name) => !local.includes(name)).map((name) => join(kubelet, name));
 }
 
 async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> {

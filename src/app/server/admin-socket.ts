@@ -1,5 +1,5 @@
 import { renewAllCertificates } from "#cluster/certificates/index.ts";
-import { leaveCluster } from "#cluster/membership/index.ts";
+import { leaveCluster, moveVolumesAway } from "#cluster/membership/index.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { commonAdministration } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.ts";
@@ -50,6 +50,7 @@ export const adminSocket = defineComponent({
       storage: store.storage,
       member: store.member,
       rotateCertificates: () => renewAllCertificates(renewal),
+      moveVolumes: (step) => moveVolumesAway(client, step),
       async leave(request) {
         const replica = store.member && { member: store.member, isRemoved: store.expectRemoval() };
         const answer = await leaveCluster({ world, client, replica, stopKubelet: kubelet.stop }, request);

@@ -1,5 +1,5 @@
 import { renewWorkerCertificates } from "#cluster/certificates/index.ts";
-import { leaveCluster } from "#cluster/membership/index.ts";
+import { leaveCluster, moveVolumesAway } from "#cluster/membership/index.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { commonAdministration } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.ts";
@@ -31,6 +31,7 @@ export const adminSocket = defineComponent({
         if (typeof outcome === "object") throw new Error(outcome.problem);
         endNode("renewed");
       },
+      moveVolumes: (step) => moveVolumesAway(client, step),
       async leave(request) {
         const answer = await leaveCluster({ world, client, stopKubelet: kubelet.stop }, request);
         identity.changeCluster({ hasLeft: true });

@@ -1,12 +1,14 @@
 /** `agent cordon`, `agent uncordon` and `agent drain`: keep pods away from a node, and move its pods to others. */
 import { ifFound, resourceReferences } from "#api/client/index.ts";
-import { isReason, keyOf, parseTime } from "#api/index.ts";
+import { isReason, keyOf, parseTime, usesVolume, volumeMoves } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
+import { findMovableVolumes, startMove } from "#cluster/membership/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import type { ChosenObject } from "../arguments/targets.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { type Change, type ChangeOptions, changeObjects, objectsToChange } from "../changes/change-objects.ts";
 import { type DrainPermissions, planDrain } from "../changes/drain-plan.ts";
+import { followMoves } from "../changes/follow-moves.ts";
 import { openSession, type Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import { dryRunNote } from "../output/format.ts";
@@ -16,6 +18,7 @@ import { withProgress } from "../terminal/progress.ts";
 
 export interface DrainOptions extends ChangeOptions, DrainPermissions {
   readonly disableEviction?: boolean;
+  readonly keepVolumes?: boolean;
   readonly gracePeriod?: string;
   readonly podSelector?: string;
   readonly skipWaitForDeleteTimeout?: string;
@@ -69,6 +72,8 @@ export async function drain(io: Io, words: readonly string[], options: DrainOpti
     }
     if (warnings.length > 0) io.error(`Warning: ${warnings.join("; ")}\n`);
     for (const pod of evicted) io.out(`evicting pod ${keyOf(pod)}${dryRunNote(dryRun)}\n`);
+    if (dryRun === "none" && !options.keepVolumes)
+      await moveVolumesOf(io, session, { node, pods: evicted, force: options.force });
     const evict = (pod: Pod) => evictPod(session, pod, { ...options, gracePeriodSeconds });
     if (dryRun === "server") for (const pod of evicted) await evict(pod);
     const verb = options.disableEviction ? "deleted" : "evicted";
@@ -77,6 +82,28 @@ export async function drain(io: Io, words: readonly string[], options: DrainOpti
     if (io.interactive && dryRun === "none")
       io.error(`When it may run pods again: ${asTyped(`agent uncordon ${node}`)}\n`);
   }
+}
+
+/** A move evicts the pods of its volume itself. The others keep running if a volume cannot be moved. */
+async function moveVolumesOf(
+  io: Io,
+  { client }: Session,
+  {
+    node,
+    pods,
+    force = false,
+  }: { readonly node: string; readonly pods: readonly Pod[]; readonly force: boolean | undefined },
+): Promise<void> {
+  if (!pods.some(({ spec }) => spec?.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim))) return;
+  const volumes = (await findMovableVolumes(client, node)).filter((volume) =>
+    pods.some((pod) => usesVolume(pod, volume)),
+  );
+  const names = volumes.map(({ metadata }) => metadata.name!);
+  for (const volumeName of names) await startMove(client, { volumeName, from: node, force });
+  if (await followMoves(io, names, async () => (await client.list(volumeMoves, {})).items)) return;
+  throw new UsageError(
+    `unable to drain node "${node}"; it stays cordoned. --keep-volumes evicts the pods without their volumes`,
+  );
 }
 
 interface Evictions {

@@ -10,11 +10,12 @@ import {
   resolveConfig,
 } from "#app/index.ts";
 import { UsageError } from "../errors.ts";
-import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 import { formatFindings } from "./check.ts";
+import { isRemovalConfirmed, type RemovalOptions } from "./reset.ts";
 import { readToken } from "./up.ts";
+import { reportKeptData } from "./user-data.ts";
 
 export type InstallOptions = NodeSettings & {
   readonly join?: string;
@@ -57,13 +58,12 @@ async function isMachineFit(io: Io, config: NodeConfig, peer: string | undefined
   return findings.every(({ status }) => status !== "failed");
 }
 
-export interface UninstallOptions {
-  readonly keepData?: boolean;
+export interface UninstallOptions extends RemovalOptions {
   readonly force?: boolean;
-  readonly yes?: boolean;
 }
 
-export async function uninstall(io: Io, { keepData = false, force, yes }: UninstallOptions): Promise<number> {
+export async function uninstall(io: Io, options: UninstallOptions): Promise<number> {
+  const { keepData = false, deleteVolumes = false, force } = options;
   const installer = await loadUninstall();
   const installed = installer.findInstalled();
   const { program, dataDirectory, membership } = installed;
@@ -73,13 +73,13 @@ export async function uninstall(io: Io, { keepData = false, force, yes }: Uninst
         "and its vote, or pass --force",
     );
   }
-  const effect = keepData ? "ends all containers" : `ends all containers, deletes all data in ${dataDirectory},`;
-  if (!yes && io.canAsk && !(await isConfirmed(io, `This ${effect} and removes kubun. Continue?`))) return 1;
+  if (!(await isRemovalConfirmed(io, dataDirectory, options))) return 1;
   await withProgress(io, "uninstalling", ({ update }) =>
-    installer.uninstall(installed, { keepData, onStep: (step) => update(`removing the ${step}`) }),
+    installer.uninstall(installed, { keepData, deleteVolumes, onStep: (step) => update(`removing the ${step}`) }),
   );
   io.out(`The service, its containers and ${program} are gone. `);
-  io.out(keepData ? `Settings and ${dataDirectory} were kept.\n` : `So is ${dataDirectory}.\n`);
+  io.out(keepData ? `Settings and ${dataDirectory} were kept.\n` : "So is the state of the node.\n");
+  if (!keepData) await reportKeptData(io, dataDirectory, `rm -r ${dataDirectory}`);
   if (membership) io.out(`If the cluster lives on, run there: agent member remove ${membership.nodeName}\n`);
   return 0;
 }

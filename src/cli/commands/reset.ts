@@ -1,32 +1,54 @@
-/** `agent reset`: ends every container of the node and removes its mounts, devices, rules and data. */
+/** `agent reset`: ends every container of the node and removes its mounts, devices, rules and state. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { defaultDataDirectory, resetNode } from "#app/index.ts";
+import { UsageError } from "../errors.ts";
 import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
+import { announceDeletion, reportKeptData } from "./user-data.ts";
 
-export interface ResetCommandOptions {
-  readonly dataDir?: string;
+export interface RemovalOptions {
   readonly keepData?: boolean;
+  readonly deleteVolumes?: boolean;
   readonly yes?: boolean;
 }
 
-/** Asks for confirmation only on a terminal. Resolves with the exit code. */
-export async function reset(io: Io, options: ResetCommandOptions): Promise<number> {
+/** Resolves with the exit code. */
+export async function reset(io: Io, options: RemovalOptions & { readonly dataDir?: string }): Promise<number> {
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
-  const keepData = options.keepData === true;
-  if (!options.yes && io.canAsk && existsSync(dataDirectory)) {
-    const effect = keepData ? "ends all containers" : "ends all containers and deletes all data";
-    if (!(await isConfirmed(io, `This ${effect} of the node in ${dataDirectory}. Continue?`))) return 1;
+  const { keepData = false, deleteVolumes = false } = options;
+  if (!existsSync(dataDirectory)) {
+    io.out(`${dataDirectory} does not exist: nothing to remove\n`);
+    return 0;
   }
-  const outcome = await withProgress(io, `removing the node in ${dataDirectory}`, ({ update }) =>
-    resetNode({ dataDirectory, keepData, onStep: (step) => update(`removing its ${step}`) }),
+  if (!(await isRemovalConfirmed(io, dataDirectory, options))) return 1;
+  await withProgress(io, `removing the node in ${dataDirectory}`, ({ update }) =>
+    resetNode({ dataDirectory, keepData, deleteVolumes, onStep: (step) => update(`removing its ${step}`) }),
   );
-  if (outcome === "nothing") io.out(`${dataDirectory} does not exist: nothing to remove\n`);
-  else {
-    const data = keepData ? "" : ", and so is its data";
-    io.out(`${dataDirectory}: containers, mounts, devices and rules of this node are gone${data}\n`);
-  }
+  io.out(
+    `${dataDirectory}: containers, mounts, devices and rules of this node are gone${keepData ? "" : ", and so is its state"}\n`,
+  );
+  if (!keepData) await reportKeptData(io, dataDirectory);
   return 0;
+}
+
+/** Says what `reset` or `uninstall` will delete, and asks. */
+export async function isRemovalConfirmed(
+  io: Io,
+  dataDirectory: string,
+  { keepData, deleteVolumes, yes }: RemovalOptions,
+): Promise<boolean> {
+  if (keepData && deleteVolumes)
+    throw new UsageError("--keep-data and --delete-volumes contradict each other; give one");
+  if (deleteVolumes) await announceDeletion(io, dataDirectory);
+  const state = ", and deletes its images, its keys and its copy of the cluster's state";
+  const volumes = deleteVolumes || keepData ? "" : " Volumes and backups stay.";
+  return (
+    yes === true ||
+    isConfirmed(
+      io,
+      `This ends all containers of the node in ${dataDirectory}${keepData ? "" : state}.${volumes} Continue?`,
+    )
+  );
 }

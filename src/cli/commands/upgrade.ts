@@ -94,7 +94,7 @@ async function start({ io, client, options }: Command, release: string, status: 
       io.out("The upgrade can begin. This was a dry run: nothing was changed.\n");
       return "checked";
     }
-    if (!options.yes && io.canAsk && !(await isConfirmed(io, "Upgrade these nodes?"))) return "declined";
+    if (!options.yes && !(await isConfirmed(io, "Upgrade these nodes?"))) return "declined";
     for (const binary of local) await withProgress(io, "sending", (progress) => upload(client, binary, progress));
     await client.raw(upgradePath, { method: "POST", body });
     return "started";

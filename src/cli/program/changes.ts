@@ -120,11 +120,13 @@ function defineDrain(program: AgentCommand, io: Io): void {
     .define(
       "drain [node...]",
       "move the pods of a node to others",
-      "Cordon a node and evict its pods, as fast as disruption budgets allow. Ends when the pods are gone.",
+      "Cordon a node and evict its pods, as fast as disruption budgets allow. Local volumes move with their pods. " +
+        "Ends when the pods are gone.",
     )
     .option("--ignore-daemonsets", "leave the pods of DaemonSets")
     .option("--delete-emptydir-data", "also pods with emptyDir volumes, whose files are lost")
     .option("--force", "also pods without a controller, which do not come back")
+    .option("--keep-volumes", "do not move local volumes; their pods wait until the node is back")
     .option("--disable-eviction", "delete the pods, regardless of budgets")
     .option("--pod-selector <selector>", "only pods that a label selector matches")
     .option("--grace-period <seconds>", "time for a graceful end (default: that of the pod)")

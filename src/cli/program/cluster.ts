@@ -8,6 +8,7 @@ export const clusterCommands = [
   defineMember,
   defineCerts,
   defineEncryption,
+  defineVolume,
   defineSnapshot,
   defineRecover,
   defineUpgrade,
@@ -147,6 +148,52 @@ function defineCerts(program: AgentCommand, io: Io): void {
       "agent certs rotate --finish --without m3",
     )
     .runs(async (_words, options) => (await load()).rotateCertificates(io, options));
+}
+
+function defineVolume(program: AgentCommand, io: Io): void {
+  const volume = program.define("volume", "show, move and restore local volumes").helpCommand(false);
+  const load = () => import("../commands/volume.ts");
+  volume
+    .define("list", "list local volumes, and folders that belong to none")
+    .outputs("table", "json", "yaml")
+    .connected()
+    .examples("agent volume list")
+    .runs(async (_words, options) => (await load()).listVolumes(io, options));
+  volume
+    .define(
+      "move <claim>",
+      "move a local volume to another node",
+      "Copy the volume while its pods run, evict them, copy the rest, and let them start on the new node. The old files " +
+        "are deleted after the copy is verified. The cluster does the work: Ctrl-C only ends the display.",
+    )
+    .option("--to <node>", "the new node (default: one where the pods fit)")
+    .option("--force", "also delete pods without a controller, which do not come back")
+    .outputs("table", "json", "yaml")
+    .connected()
+    .examples("agent volume move data-db-0", "agent volume move data-db-0 --to m2")
+    .runs(async ([claim = ""], options) => (await load()).moveVolume(io, claim, options));
+  volume
+    .define(
+      "restore <claim>",
+      "give a claim the files of a folder, or none",
+      "Give a claim other files, and restart its pods. Its present files are set aside, and never deleted.",
+    )
+    .option("--folder <node/folder>", "an unknown folder of agent volume list; a missing claim is created")
+    .option("--empty", "accept an empty volume")
+    .option("--node <node>", "the node of the empty volume (default: the present one)")
+    .option("--force", "also delete pods without a controller, which do not come back")
+    .option("-y, --yes", "do not ask")
+    .connected()
+    .examples("agent volume restore data-db-0 --folder m2/pvc-1f0c…", "agent volume restore cache --empty --node m3")
+    .runs(async ([claim = ""], options) =>
+      (await import("../commands/volume-restore.ts")).restoreVolume(io, claim, options),
+    );
+  volume
+    .define("delete <node/folder>", "delete a folder that belongs to no volume")
+    .option("-y, --yes", "do not ask")
+    .connected()
+    .examples("agent volume delete m2/pvc-1f0c…")
+    .runs(async ([place = ""], options) => (await load()).deleteFolder(io, place, options));
 }
 
 function defineSnapshot(program: AgentCommand, io: Io): void {

@@ -102,10 +102,11 @@ function defineUninstall(program: AgentCommand, io: Io): void {
     .define(
       "uninstall",
       "remove the service, the node and this program",
-      "Stop the service, end all containers, and remove the node with its data, the settings, the service and the " +
-        "program. On a terminal it asks first.",
+      "Stop the service, end all containers, and remove the node, the settings, the service and the program. " +
+        "Volumes and backups stay, and are named. It asks first.",
     )
-    .option("--keep-data", "keep the data directory and the settings")
+    .option("--keep-data", "keep the whole data directory and the settings")
+    .option("--delete-volumes", "also delete the volumes, their snapshots and the backups of this node")
     .option("--force", "also if the node has not left its cluster")
     .option("-y, --yes", "do not ask")
     .examples("sudo agent uninstall", "sudo agent leave --yes && sudo agent uninstall --yes")
@@ -117,11 +118,13 @@ function defineLeave(program: AgentCommand, io: Io): void {
     .define(
       "leave",
       "take this node out of its cluster",
-      "Take this node out of its cluster: its pods move to other nodes, as disruption budgets allow, another server gets " +
-        "its vote, and the agent stops. Its files stay on this machine until `agent reset`.",
+      "Take this node out of its cluster: its local volumes and its pods move to other nodes, as disruption " +
+        "budgets allow, another server gets its vote, and the agent stops. Its files stay until `agent reset`.",
     )
     .option("--data-dir <dir>", "data directory of the node")
-    .option("--timeout <time>", "time limit for moving the pods (default: 60s)")
+    .option("--timeout <time>", "time limit for moving the pods without local volumes (default: 60s)")
+    .option("--keep-volumes", "do not move the volumes; they stay on this machine")
+    .option("--delete-volumes", "do not move the volumes; reset the node, and delete them and its backups")
     .option("-y, --yes", "do not ask")
     .examples("sudo agent leave", "sudo agent leave --timeout 5m --yes")
     .runs(async (_words, options) => (await import("../commands/leave.ts")).leave(io, options));
@@ -252,10 +255,11 @@ function defineReset(program: AgentCommand, io: Io): void {
       "reset",
       "remove everything that a node has created here",
       "End all containers of a stopped node and remove everything that it has created on this machine, including its " +
-        "data. On a terminal it asks first.",
+        "images, keys and state. Volumes and backups stay, and are named. It asks first.",
     )
     .option("--data-dir <dir>", "data directory of the node")
-    .option("--keep-data", "keep the data directory")
+    .option("--keep-data", "keep the whole data directory")
+    .option("--delete-volumes", "also delete the volumes, their snapshots and the backups of this node")
     .option("-y, --yes", "do not ask")
     .examples("sudo agent reset --yes")
     .runs(async (_words, options) => (await import("../commands/reset.ts")).reset(io, options));

@@ -1,8 +1,16 @@
 /** The nodes of the cluster: who they are, what part they have in Raft, and how one leaves. */
 import { resourceReferences } from "#api/client/index.ts";
-import { badRequest, isReason } from "#api/index.ts";
+import { badRequest, isReason, type VolumeMove, volumeMoves } from "#api/index.ts";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
-import { deletePodsOf, drain, type LeaveAnswer, readMemberInfos } from "#cluster/membership/index.ts";
+import {
+  cordon,
+  deletePodsOf,
+  drain,
+  findMovableVolumes,
+  type LeaveAnswer,
+  readMemberInfos,
+  startMove,
+} from "#cluster/membership/index.ts";
 import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
 import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
@@ -44,7 +52,10 @@ export async function removeMember(call: ClusterCall, name: string): Promise<Res
   return Response.json(record);
 }
 
-/** A node calls this for itself, in two steps: `drain` evicts its pods, `forget` deletes its Node and its record. */
+/**
+ * A node calls this for itself, in steps: `startMoves` and `readMoves` take its volumes away, `drain` evicts its pods, and
+ * `forget` deletes its Node and its record.
+ */
 export async function leaveNode(call: ClusterCall): Promise<Response> {
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only nodes leave; to remove another one, use agent member remove");
@@ -52,6 +63,10 @@ export async function leaveNode(call: ClusterCall): Promise<Response> {
   if (record.role === "server") await refuseLastServer(call, name);
   const { step, timeoutMs } = await readJson(call);
   const client = call.client;
+  if (step === "startMoves") return Response.json(await startMoves(call, name));
+  if (step === "readMoves") {
+    return Response.json((await client.list(volumeMoves, {})).items.filter(({ spec }) => spec.from === name));
+  }
   if (step === "drain" && typeof timeoutMs === "number" && timeoutMs >= 0) {
     const left = await drain({ world: call.world, client, nodeName: name, timeoutMs });
     return Response.json({ left } satisfies LeaveAnswer);
@@ -64,6 +79,15 @@ export async function leaveNode(call: ClusterCall): Promise<Response> {
   await deletePodsOf(client, name);
   await deleteKey(call, nodeKey(name));
   return Response.json({ left: [] } satisfies LeaveAnswer);
+}
+
+/** The node is cordoned first, so that it gets no further volumes. Pods without a controller end with the node anyway. */
+async function startMoves({ client }: ClusterCall, from: string): Promise<readonly VolumeMove[]> {
+  await cordon(client, from);
+  const volumes = await findMovableVolumes(client, from);
+  return Promise.all(
+    volumes.map(({ metadata }) => startMove(client, { volumeName: metadata.name!, from, force: true })),
+  );
 }
 
 async function refuseLastServer({ storage }: ClusterCall, name: string): Promise<void> {

@@ -1,5 +1,5 @@
 /** Evicts the pods of a node that leaves, as disruption budgets allow. New pods are not scheduled on it. */
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
@@ -18,12 +18,7 @@ const retryMs = 500;
 export async function drain(options: DrainOptions): Promise<readonly string[]> {
   const { world, client, nodeName, timeoutMs } = options;
   const untilMs = world.clock.monotonicMs() + timeoutMs;
-  const spec = { unschedulable: true };
-  await client
-    .patch(resourceReferences.nodes, { name: nodeName }, { spec }, { type: "merge" })
-    .catch((error: unknown) => {
-      if (!isReason(error, "NotFound")) throw error;
-    });
+  await cordon(client, nodeName);
   for (;;) {
     const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
     const pods = items.filter(isEvictable);
@@ -31,6 +26,11 @@ export async function drain(options: DrainOptions): Promise<readonly string[]> {
     await Promise.all(pods.filter(({ metadata }) => !metadata.deletionTimestamp).map((pod) => evict(client, pod)));
     await sleep(world.clock, retryMs);
   }
+}
+
+/** Does nothing if there is no such Node. */
+export async function cordon(client: Client, name: string): Promise<void> {
+  await ifFound(client.patch(resourceReferences.nodes, { name }, { spec: { unschedulable: true } }, { type: "merge" }));
 }
 
 /** Deletes the pods of a node that is gone, without waiting for its kubelet. */

@@ -1,10 +1,11 @@
 export { removeWorkersOfDeletedNodes } from "./deleted-nodes.ts";
-export { deletePodsOf, drain } from "./drain.ts";
+export { cordon, deletePodsOf, drain } from "./drain.ts";
 export { joinAnswerFormat, promotionFormat } from "./formats.ts";
 export { joinCluster, UnansweredJoin } from "./join-client.ts";
-export { type LeaveAnswer, leaveCluster, type LeaveRequest } from "./leave.ts";
+export { type LeaveAnswer, leaveCluster, type LeaveRequest, type MoveStep, moveVolumesAway } from "./leave.ts";
 export { reportLostEntries } from "./lost-entries.ts";
 export { type MemberInfo, readMemberInfos } from "./member-info.ts";
 export { NodeRecordWatcher } from "./node-record-watcher.ts";
 export { requestPodCidr } from "./pod-cidr.ts";
 export { ServerListFollower } from "./server-list.ts";
+export { findMovableVolumes, startMove } from "./volume-moves.ts";

@@ -2,6 +2,7 @@
  * `agent leave`: moves the pods of this node to other nodes, then takes the node out of Raft and out of the cluster.
  */
 import type { Client } from "#api/client/index.ts";
+import type { VolumeMove } from "#api/index.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import { clusterPaths } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
@@ -13,6 +14,9 @@ export interface LeaveRequest {
 
 /** `LeaveStep` is what a leaving node asks of a server; see `leaveNode` in cluster/api. */
 export type LeaveStep = { readonly step: "drain"; readonly timeoutMs: number } | { readonly step: "forget" };
+
+/** Before it leaves, a node asks a server to move its volumes, and then how the moves go. */
+export type MoveStep = "startMoves" | "readMoves";
 
 export interface LeaveAnswer {
   /** `left` lists the pods that could not be evicted in time. */
@@ -33,6 +37,12 @@ export interface LeaveOptions {
 
 const pollMs = 50;
 const removalTimeoutMs = 15_000;
+
+/** Resolves with the moves that the step has started, or with all moves from this node. `client` acts as this node. */
+export async function moveVolumesAway(client: Client, step: MoveStep): Promise<readonly VolumeMove[]> {
+  const response = await client.raw(clusterPaths.leave, { method: "POST", body: JSON.stringify({ step }) });
+  return (await response.json()) as readonly VolumeMove[];
+}
 
 /** Afterwards the data directory is of no use, and the process may stop. */
 export async function leaveCluster(options: LeaveOptions, { drainTimeoutMs }: LeaveRequest): Promise<LeaveAnswer> {

@@ -1,5 +1,5 @@
 /** What forbids the deletion of a machine: data on it, an annotation, or too many nodes that are not ready. Pure. */
-import type { ClusterImage, NodePool } from "#api/index.ts";
+import { type ClusterImage, holdsImage, type NodePool } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { isInService, isReady, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 
@@ -96,18 +96,8 @@ function lastCopiesOf({ loadedImages, nodes, pools }: ScalingFacts): Map<string,
   return kept;
 }
 
-/**
- * Returns the node on which the image was loaded, and those whose status lists a copy. The status has no id of the image,
- * so its size tells an older version, and a digest tells an image of a registry.
- */
-function holdersOf({ spec }: ClusterImage, nodes: ScalingFacts["nodes"]): readonly string[] {
-  const entryOn = (node: Node | undefined) =>
-    node?.status?.images?.find(({ names }) => names?.includes(spec.reference));
-  const original = entryOn(nodes.get(spec.nodeName));
-  const copies = [...nodes].filter(([name, node]) => {
-    const entry = entryOn(node);
-    if (name === spec.nodeName || entry === undefined || entry.names!.some((each) => each.includes("@"))) return false;
-    return original === undefined || original.sizeBytes === entry.sizeBytes;
-  });
-  return [spec.nodeName, ...copies.map(([name]) => name)];
+/** The node on which the image was loaded counts also if its Node is deleted, because its machine may still exist. */
+function holdersOf(image: ClusterImage, nodes: ScalingFacts["nodes"]): readonly string[] {
+  const holders = [...nodes].filter(([, node]) => holdsImage(node, image)).map(([name]) => name);
+  return nodes.has(image.spec.nodeName) ? holders : [image.spec.nodeName, ...holders];
 }

@@ -3,6 +3,7 @@
  * makes the cluster match that object. The function does not learn which event woke it.
  */
 import { keyOf, type KubeObject } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import type {
   Client,
@@ -156,6 +157,8 @@ export interface ControllerOptions {
    * `leaseDurationSeconds`.
    */
   readonly nodeMonitorGraceMs?: number;
+  /** If `chooseNodeForVolumes` is absent, every VolumeMove fails. */
+  readonly chooseNodeForVolumes?: ChooseNodeForVolumes;
   /** If `probeNodes` is absent, the silence of a node alone decides whether its pods are evicted. */
   readonly probeNodes?: ProbeNodes;
   /** This many finished pods are kept before the oldest are deleted. Upstream's default is 12500, and 0 keeps all. */
@@ -163,6 +166,14 @@ export interface ControllerOptions {
   /** `orphanedPodQuarantineMs` says how long a pod may name a node that does not exist before the pod is deleted. */
   readonly orphanedPodQuarantineMs?: number;
 }
+
+/** Asks the scheduler's plugins where the pods would fit if their volumes were there. `to` allows only that node. */
+export type ChooseNodeForVolumes = (move: {
+  readonly volumeNames: readonly string[];
+  readonly pods: readonly Pod[];
+  readonly from: string;
+  readonly to: string | undefined;
+}) => Promise<{ readonly nodeName: string } | { readonly reason: string }>;
 
 export interface IngressOptions {
   /** Returns what the nodes use a port for. Gateways can share `HTTP` and `HTTPS`. */

@@ -26,6 +26,7 @@ export { ingressController } from "./ingress/controller.ts";
 export { jobController, jobOrphansController } from "./job/controller.ts";
 export { jobTtlController } from "./job/ttl-controller.ts";
 export { loadBalancerController } from "./load-balancer/controller.ts";
+export { localVolumeUseController } from "./local-volumes/first-use.ts";
 export { localVolumeController, localVolumeProvisioner } from "./local-volumes/provisioner.ts";
 export { localSnapshotter } from "./local-volumes/snapshotter.ts";
 export { namespaceController } from "./namespace/controller.ts";
@@ -58,6 +59,7 @@ export { statefulSetController } from "./statefulset/controller.ts";
 export { storageVersionMigrator } from "./storageversionmigration/controller.ts";
 export { unservedFeaturesController } from "./unserved-features/controller.ts";
 export { validatingAdmissionPolicyController } from "./validatingadmissionpolicy/controller.ts";
+export { volumeMoveController } from "./volume-move/controller.ts";
 export { attachDetachController, attachedVolumesController } from "./volumeattachment/controller.ts";
 export {
   snapshotContentController,

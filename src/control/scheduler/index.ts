@@ -14,5 +14,6 @@ export {
 } from "./explain/explain.ts";
 export type { Profile } from "./configuration/profile.ts";
 export { followSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
+export { planVolumeMove } from "./explain/volume-move.ts";
 export { WhatIf } from "./explain/what-if.ts";
 export { withStorage } from "./explain/planned-storage.ts";

@@ -106,6 +106,29 @@ const problemTexts: ProblemTexts = {
     what: "클레임의 {volume} 볼륨이 사라졌습니다.",
     remedy: "PersistentVolume을 복원하거나, 클레임을 교체하고 백업에서 데이터를 복원하세요.",
   },
+  VolumeMissing: {
+    what: "{usedSince}부터 {node} 노드에 있던 볼륨의 파일이 사라졌습니다. 이 클레임을 쓰는 파드는 시작되지 않습니다.",
+    remedy:
+      '파일을 복원하세요. 디스크를 다시 연결하거나, {node}의 데이터 디렉터리 아래 kubelet/volumes/{folder}에 사본을 넣으면 됩니다. 빈 볼륨으로 시작하려면 "agent volume restore {claim} --empty"를 실행하세요.',
+  },
+  VolumeNodeLost: {
+    what: "볼륨이 있는 {node} 노드가 준비되지 않았거나 삭제되었습니다. 클러스터에 다른 사본은 없습니다.",
+    remedy:
+      '노드를 되살리거나, 기존 데이터 디렉터리로 다시 합류시키세요. 디스크를 완전히 잃었다면 "agent volume restore {claim} --empty --node NODE"로 다른 노드에서 빈 볼륨으로 시작하세요.',
+  },
+  VolumeUnknown: {
+    what: "{folder} 폴더에 클러스터가 모르는 볼륨의 파일이 있습니다. 마지막 클레임은 {claim}입니다.",
+    remedy:
+      '"agent volume restore CLAIM --folder {folder}"로 클레임에 연결하거나, "agent volume delete {folder}"로 삭제하세요.',
+  },
+  SnapshotUnknown: {
+    what: "{folder} 폴더에 클러스터가 모르는 볼륨 스냅샷이 있습니다.",
+    remedy: '노드의 kubelet/snapshots에서 필요한 파일을 복사한 뒤 "agent volume delete {folder}"로 삭제하세요.',
+  },
+  VolumeMoveFailed: {
+    what: "{volume} 볼륨을 옮기지 못했습니다. 파일은 {node} 노드에 그대로 있습니다.",
+    remedy: '원인을 없애고 다시 옮기세요. "agent delete volumemove {name}"을 실행하면 이 문제가 사라집니다.',
+  },
   PodsNotCreated: {
     what: "API가 파드 생성을 거부합니다.",
     remedy: "파드 템플릿을 고치거나, 메시지에 나온 쿼터 또는 정책을 변경하세요.",
@@ -235,6 +258,7 @@ export const korean: Texts = {
   claims: "볼륨 클레임",
   nodes: "노드",
   members: "Raft 멤버",
+  localVolumes: "로컬 볼륨",
   allKinds: "모든 리소스",
   documentation: "문서",
   allNamespaces: "모든 네임스페이스",
@@ -504,6 +528,23 @@ export const korean: Texts = {
   zone: "영역",
   behind: "뒤처진 항목",
   lostWrites: "유실된 쓰기",
+  claim: "클레임",
+  capacity: "용량",
+  folder: "폴더",
+  volumeStates: {
+    Present: "정상",
+    New: "아직 사용 안 함",
+    Moving: "이동 중",
+    Missing: "파일 없음",
+    NodeLost: "노드 없음",
+    Unknown: "알 수 없는 파일",
+    UnknownSnapshot: "알 수 없는 스냅샷",
+  },
+  move: "이동",
+  moveQuestion: (claim: string) => `${claim} 볼륨을 다른 노드로 옮길까요?`,
+  moveText:
+    "파드가 실행되는 동안 파일을 복사합니다. 그런 다음 파드가 잠시 멈췄다가, 배치할 수 있는 노드에서 다시 시작됩니다.",
+  moveBegun: "이동을 시작했습니다. 실패하면 개요에 이유가 표시됩니다.",
   noVoters: "이 클러스터에는 자체 Raft 멤버가 없습니다.",
   noLeader: (needed, voters) =>
     `리더가 없습니다. 투표 멤버 ${voters}개 중 ${needed}개가 실행 중이고 서로 통신할 수 있어야 합니다.`,

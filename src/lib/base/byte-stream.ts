@@ -40,3 +40,21 @@ export function createByteReader(stream: ReadableStream<Uint8Array>): ByteReader
     },
   };
 }
+
+/** Returns a stream that takes a chunk from `chunks` only when its reader asks for one. */
+export function streamOf(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
+  const iterator = (async function* () {
+    yield* chunks;
+  })();
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        const { done, value } = await iterator.next();
+        if (done) controller.close();
+        else controller.enqueue(value);
+      },
+      cancel: async () => void (await iterator.return()),
+    },
+    { highWaterMark: 0 },
+  );
+}

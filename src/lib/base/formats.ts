@@ -23,6 +23,7 @@ export const formats = {
   clusterApi: only(1),
   joinAnswer: only(1),
   controlSocket: only(1),
+  volumeTransfer: only(1),
 } as const satisfies FormatTable;
 
 export interface FormatVersions {

@@ -1,6 +1,6 @@
 export { ApplyLoop } from "./apply-loop.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
-export { type ByteReader, type ByteStream, createByteReader } from "./byte-stream.ts";
+export { type ByteReader, type ByteStream, createByteReader, streamOf } from "./byte-stream.ts";
 export { concatBytes } from "./bytes.ts";
 export { Connections } from "./connections.ts";
 export { crc32 } from "./crc32.ts";

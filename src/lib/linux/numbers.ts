@@ -72,7 +72,7 @@ export const O = {
   PATH: 0o10000000,
 } as const;
 
-export const RESOLVE = { NO_MAGICLINKS: 2, NO_SYMLINKS: 4 } as const;
+export const RESOLVE = { NO_MAGICLINKS: 2, NO_SYMLINKS: 4, BENEATH: 8 } as const;
 
 export const S_IFMT = 0o170000;
 export const S_IFCHR = 0o020000;

@@ -5,3 +5,4 @@ export { createMemoryHost, type MemoryHost } from "./memory-host.ts";
 export type { KubeletApi } from "./server/routes.ts";
 export type { ShutdownPeriod } from "./shutdown/plan.ts";
 export { hostForSimulation } from "./simulation-host.ts";
+export { besideFolder, isFolderName, localDirectories, parseLabel } from "./storage/local-folders.ts";

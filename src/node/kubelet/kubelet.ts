@@ -54,7 +54,9 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   const parts = new DisposableStack();
   parts.defer(() => boundPods.stop());
   const node = parts.use(createNodePart(base, hostInfo, options));
-  const volumes = parts.use(createVolumesPart(base, { node, boundPods: () => boundPods.list(), callPlugin }));
+  const volumes = parts.use(
+    createVolumesPart(base, { node, boundPods: () => boundPods.list(), callPlugin, peerTls: options.peerTls }),
+  );
   const containers = parts.use(createContainersPart(base, { hostInfo, node, volumes, settings: options }));
   const pods = parts.use(createPodsPart(base, { hostInfo, node, volumes, containers, boundPods, settings: options }));
   const eviction = parts.use(createEvictionPart(base, { node, pods, volumes: volumes.volumes, settings: options }));

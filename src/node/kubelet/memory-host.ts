@@ -100,8 +100,9 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       growDisk: async () => undefined,
       checkServer: async () => undefined,
       remoteUsage: async () => testUsage.disk,
-      async prepareLocal(path) {
+      async prepareLocal(path, { mayCreate }) {
         const isNew = !directories.has(path);
+        if (isNew && !mayCreate) return undefined;
         directories.add(path);
         return { isNew };
       },
@@ -110,7 +111,14 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
         const found = [...files].filter(([path]) => isBelow(path, from));
         for (const [path, content] of found) files.set(to + path.slice(from.length), content);
       },
+      async receiveLocal({ to, isLast }) {
+        if (isLast) directories.add(to);
+      },
+      sendLocal: () => new Blob([]).stream(),
       removeLocal: (path) => host.removeTree(path),
+      async removeLeftovers(paths) {
+        for (const path of paths) await host.removeTree(path);
+      },
     },
     files,
     directories,

@@ -11,6 +11,7 @@ import type { NodeFacts } from "./node/node-status.ts";
 import type { PluginCall } from "./plugins/plugin-call.ts";
 import type { AdmitToNetwork } from "./pod/pod-worker.ts";
 import type { NodeShutdownOptions } from "./shutdown/node-shutdown.ts";
+import type { PeerTls } from "./storage/storage-host.ts";
 
 export interface KubeletOptions {
   readonly world: World;
@@ -54,6 +55,8 @@ export interface KubeletOptions {
   readonly check?: (query: URLSearchParams) => Promise<object>;
   /** `sharedImages` has the images that were loaded on nodes of the cluster. */
   readonly sharedImages?: SharedImages | undefined;
+  /** With these certificates, the node fetches volumes from other nodes. */
+  readonly peerTls?: () => PeerTls;
   /** Drivers of devices and volumes register and mount below `driverDirectory`. The default is `directory`. */
   readonly driverDirectory?: string;
   /** `callPlugin` calls drivers. The default is gRPC over their sockets. */

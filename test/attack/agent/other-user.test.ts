@@ -104,7 +104,7 @@ describe.skipIf(cannotRun(obstacle))("another user of the machine", () => {
       ["certs rotate", control],
       ["certs rotate --authority all", api],
       ["image list", control],
-      ["reset", control],
+      ["reset --yes", control],
       ["leave --yes", control],
       ["member list", api],
       ["token create", api],

@@ -48,6 +48,7 @@ describe.skipIf(cannotRun(obstacle, noTool("chromium")))("the dashboard", () => 
     "objects/nodes": "m1",
     "objects/services": "ClusterIP",
     network: "Choose a cell",
+    volumes: "Local volumes",
     members: "Leader",
     kinds: "APIService",
     deploy: "Host name",

@@ -2,22 +2,7 @@
 import { parseQuantity, quantityValue } from "../../meta/quantity.ts";
 import type { CSIPersistentVolumeSource, PersistentVolume, PersistentVolumeClaim } from "../../types/core.v1.ts";
 import type { CSIDriver } from "../../types/storage.v1.ts";
-
-/** `localVolumeDriver` is the name of the driver and provisioner for volumes on the disks of nodes. */
-export const localVolumeDriver = "local.kubun.dev";
-
-/**
- * A LocalCopy is what the provisioner of local volumes asks of a kubelet: a volume or snapshot that is the copy of
- * another one.
- */
-export interface LocalCopy {
-  readonly from: { readonly kind: LocalKind; readonly handle: string };
-  /** `sizeBytes` is 0 for a snapshot. */
-  readonly sizeBytes: number;
-}
-
-/** A LocalKind is the first segment of the kubelet's routes. */
-export type LocalKind = "localVolumes" | "localSnapshots";
+import { localVolumeDriver } from "./local-volumes.ts";
 
 /** Users write `spec.volumeName` of their claims, and can name any volume. Only `claimRef` proves the binding. */
 export function isBoundTo(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {

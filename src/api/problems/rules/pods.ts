@@ -1,9 +1,11 @@
 /** Problems of pods. Each pod has at most one cause, and the pods of a workload with the same cause are one problem. */
+import { usesVolume } from "../../kinds/storage/local-volumes.ts";
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
 import { controllerOf } from "../../meta/owners.ts";
 import type { ContainerStatus, Pod } from "../../types/core.v1.ts";
 import { commandFor, type Finding, lastSeen, objectOf, type ProblemObject, type RuleContext } from "../problem.ts";
 import type { ClusterState } from "../state.ts";
+import { unavailableVolumes } from "./local-volumes.ts";
 import { deletionMsMax } from "./storage.ts";
 
 /** `next` has the words of the command after `agent`. The default is `describe` of the pod. */
@@ -17,7 +19,9 @@ const backOffMsMax = 300_000;
 /** A ready container with fewer restarts has had an accident, and is not in a loop. */
 const loopRestarts = 3;
 
-export function* podProblems({ pods = [], nodes = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
+export function* podProblems(state: ClusterState, context: RuleContext): Iterable<Finding> {
+  const { pods = [], nodes = [] } = state;
+  const unavailable = unavailableVolumes(state, context);
   const downNodes = new Set(
     nodes.filter(({ status }) => !isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
   );
@@ -30,6 +34,9 @@ export function* podProblems({ pods = [], nodes = [] }: ClusterState, context: R
     if (isConditionTrue(pod.status?.conditions, "Ready")) ready.set(controllerOf(pod)?.uid ?? pod, pod);
     const cause = causeOf(pod, context);
     if (cause === undefined) continue;
+    // The problem of the volume explains a pod that waits for it.
+    const isWaiting = cause.code === "PodUnschedulable" || cause.code === "PodNotStarted";
+    if (isWaiting && unavailable.some((volume) => usesVolume(pod, volume))) continue;
     const object = workloadOf(pod);
     const key = `${keyOf(object)}/${cause.code}/${cause.part ?? ""}`;
     const group = groups.get(key) ?? { object, members: [] };

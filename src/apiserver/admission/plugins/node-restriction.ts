@@ -266,6 +266,7 @@ const checks: Readonly<Record<string, Check>> = {
   "clusterimages.kubun.dev": checkClusterImage,
   "csinodes.storage.k8s.io": ownNamed("CSINode"),
   "leases.coordination.k8s.io": ownNamed("node lease", (namespace) => namespace === "kube-node-lease"),
+  "localvolumeinventories.kubun.dev": ownNamed("LocalVolumeInventory"),
   nodes: checkNode,
   persistentvolumeclaims: checkClaim,
   "podcertificaterequests.certificates.k8s.io": checkPodCertificateRequest,

@@ -26,7 +26,7 @@ export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
       await runner.start(kubeletComponents);
     },
     useCertificates(tls) {
-      runner.get(kubelet).reload(tls);
+      runner.get(kubelet).useCertificates(tls);
       runner.get(sharedImages)?.useCertificates(tls);
     },
     async callImages(method, parameters) {

@@ -7,6 +7,7 @@ import { agentCommand } from "../../config/agent-command.ts";
 import { kubernetesVersion } from "../../config/version.ts";
 import { connectToApi } from "../api-access.ts";
 import { readIngressMetrics } from "../ingress-metrics.ts";
+import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
 import { allNodes, networkPolicies } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
@@ -23,7 +24,8 @@ export const kubelet = defineComponent({
     policies: whileRunning(networkPolicies),
   },
   async start({ world, config, paths, print, setup, runtime, nodes, images, policies }, { signal }) {
-    const { role, addresses, api, tls } = setup;
+    const { role, addresses, api } = setup;
+    let { tls } = setup;
     const periods = config.kubelet.shutdownPeriods;
     const admitToNetwork: KubeletOptions["admitToNetwork"] = async (pod, podAddresses) => {
       const current = policies.current();
@@ -56,6 +58,7 @@ export const kubelet = defineComponent({
       leaseDurationSeconds: config.nodeLeaseDurationSeconds,
       moreMetrics: () => readIngressMetrics(paths.ingressSocket),
       sharedImages: images?.shared,
+      peerTls: () => ({ ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
       check: async (query) =>
         (await import("../../checks/index.ts")).checkRunningNode(config, nodes?.list() ?? [], query),
       admitToNetwork: runtime.network && admitToNetwork,
@@ -73,6 +76,10 @@ export const kubelet = defineComponent({
     stack.defer(() => instance.stop());
     await untilAborted(instance.start(), signal);
     print("runtime", runtime.runtime.name);
-    return started(server, stack.move());
+    const useCertificates = (next: NodeTls): void => {
+      tls = next;
+      server.reload(next);
+    };
+    return started({ useCertificates }, stack.move());
   },
 });

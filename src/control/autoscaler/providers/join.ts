@@ -65,13 +65,13 @@ export function refuseVolumesScript({ folder }: BackgroundAgent): string {
     done`;
 }
 
-/** Returns shell commands. They end the agent and its containers, and remove its files. */
+/** Returns shell commands. They end the agent and its containers, and remove its files. Volumes and backups stay. */
 export function stopScript({ agent, folder }: BackgroundAgent): string {
   return `
     if cd ${quote([folder])} 2>/dev/null; then
       while ${isRunning}; do kill "$(cat pid)" || true; sleep 0.2; done
-      [ ! -e data/node.json ] || ${quote(agent)} reset --yes --data-dir "$PWD/data" </dev/null
-      cd / && rm -rf --one-file-system ${quote([folder])}
+      [ ! -e data ] || ${quote(agent)} reset --yes --data-dir "$PWD/data" </dev/null
+      [ -e data ] || { cd / && rm -rf --one-file-system ${quote([folder])}; }
     fi`;
 }
 

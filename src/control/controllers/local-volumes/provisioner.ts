@@ -3,7 +3,14 @@
  * of the first pod that uses the claim, and a copy beside its source. The PersistentVolume is created before anything is on
  * the disk, and deleted after it, so no directory is ever forgotten.
  */
-import { type LocalKind, localVolumeDriver, snapshotGroup, storageBytes } from "#api/index.ts";
+import {
+  isLocalVolume,
+  localNodeOf,
+  localVolumeDriver,
+  newLocalVolume,
+  snapshotGroup,
+  storageBytes,
+} from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -12,11 +19,10 @@ import {
   classNameOf,
   copyFromAnnotation,
   provisionerAnnotations,
-  referenceToClaim,
   selectedNodeAnnotation,
 } from "../persistentvolume/match.ts";
 import { addFinalizer, createIfAbsent, deleteObject, removeFinalizer } from "../shared/writes.ts";
-import { copyOnNode, diskPermissions, isLocal, type Location, locationOfVolume, removeFromNode } from "./node-disks.ts";
+import { copyOnNode, diskPermissions, locationOfSnapshot, locationOfVolume, removeFromNode } from "./node-disks.ts";
 import { findSource } from "./sources.ts";
 
 const {
@@ -25,7 +31,6 @@ const {
   storageClasses: classResource,
 } = resourceReferences;
 
-const hostnameLabel = "kubernetes.io/hostname";
 /** Keeps a volume that was deleted before its claim until its directory is gone (KEP-2644). */
 const reclaimFinalizer = "external-provisioner.volume.kubernetes.io/finalizer";
 const bySource = "source";
@@ -60,11 +65,10 @@ export const localVolumeProvisioner = defineController({
         const nodeName = source?.location.nodeName ?? claim.metadata.annotations?.[selectedNodeAnnotation];
         if (!nodeName)
           return refuse(claim, "volumes on nodes need a class with volumeBindingMode WaitForFirstConsumer");
-        const volume = newVolume(claim, {
-          nodeName,
-          reclaimPolicy: storageClass.reclaimPolicy ?? "Delete",
-          from: source?.location,
-        });
+        const { reclaimPolicy = "Delete" } = storageClass;
+        const annotations: Record<string, string> = source ? { [copyFromAnnotation]: source.name } : {};
+        const volume = newLocalVolume(claim, { name: volumeNameOf(claim), nodeName, reclaimPolicy, annotations });
+        volume.metadata.finalizers = reclaimPolicy === "Delete" ? [reclaimFinalizer] : [];
         if (!(await createIfAbsent(client, volumeResource, volume))) return undefined;
         const message = `Successfully provisioned volume ${volume.metadata.name}`;
         return void recorder.event(claim, { type: "Normal", reason: "ProvisioningSucceeded", message });
@@ -78,7 +82,7 @@ export const localVolumeController = defineController({
   name: "local-volume-controller",
   identity: localVolumeProvisioner.name,
   for: volumeResource,
-  filter: isLocal,
+  filter: isLocalVolume,
   concurrency: 4,
   permissions: localVolumeProvisioner.permissions,
   setUp({ client, recorder }, volumes) {
@@ -90,10 +94,14 @@ export const localVolumeController = defineController({
     const removed = new Set<string>();
 
     async function fill(volume: PersistentVolume, source: string): Promise<boolean> {
-      const [kind, handle] = source.split("/") as [LocalKind, string];
-      if (kind === "localVolumes" && (!volumes.get(handle) || removed.has(handle)))
-        throw new Error("the data source has been deleted");
-      const copy = { from: { kind, handle }, sizeBytes: storageBytes(volume.spec!.capacity) };
+      const [kind, name = ""] = source.split("/");
+      const original = removed.has(name) ? undefined : volumes.get(name);
+      const from =
+        kind === "localVolumes"
+          ? original && locationOfVolume(original)
+          : locationOfSnapshot(`${localNodeOf(volume)}/${name}`);
+      if (from === undefined) throw new Error("the data source has been deleted");
+      const copy = { from, sizeBytes: storageBytes(volume.spec!.capacity) };
       if (!(await copyOnNode(client, locationOfVolume(volume), copy))) return false;
       const patch = { metadata: { uid: volume.metadata.uid, annotations: { [copyFromAnnotation]: null } } };
       await client.patch(volumeResource, { name: volume.metadata.name! }, patch, { type: "merge" });
@@ -112,7 +120,7 @@ export const localVolumeController = defineController({
       watches: [watch(volumes, sourceVolumesOf)],
       memories: [{ forget: (name) => void removed.delete(name) }],
       async reconcile(volume, name) {
-        if (!isLocal(volume)) return undefined;
+        if (!isLocalVolume(volume)) return undefined;
         const { metadata, spec, status } = volume;
         const source = metadata.annotations?.[copyFromAnnotation];
         // An incomplete copy is of no use, whatever the policy says.
@@ -148,39 +156,4 @@ const volumeNameOf = ({ metadata }: PersistentVolumeClaim): string => `pvc-${met
 
 function needsVolume({ metadata, spec }: PersistentVolumeClaim): boolean {
   return !spec?.volumeName && metadata.annotations?.[provisionerAnnotations[0]] === localVolumeDriver;
-}
-
-interface Placement {
-  readonly nodeName: string;
-  readonly reclaimPolicy: NonNullable<PersistentVolume["spec"]>["persistentVolumeReclaimPolicy"];
-  readonly from: Location | undefined;
-}
-
-function newVolume(claim: PersistentVolumeClaim, { nodeName, reclaimPolicy, from }: Placement): PersistentVolume {
-  const name = volumeNameOf(claim);
-  const copy = from && { [copyFromAnnotation]: `${from.kind}/${from.handle}` };
-  const { accessModes, resources, volumeMode } = claim.spec!;
-  return {
-    apiVersion: "v1",
-    kind: "PersistentVolume",
-    metadata: {
-      name,
-      annotations: { "pv.kubernetes.io/provisioned-by": localVolumeDriver, ...copy },
-      finalizers: reclaimPolicy === "Delete" ? [reclaimFinalizer] : [],
-    },
-    spec: {
-      accessModes,
-      capacity: { storage: resources!.requests!["storage"]! },
-      claimRef: referenceToClaim(claim),
-      csi: { driver: localVolumeDriver, volumeHandle: name },
-      nodeAffinity: {
-        required: {
-          nodeSelectorTerms: [{ matchExpressions: [{ key: hostnameLabel, operator: "In", values: [nodeName] }] }],
-        },
-      },
-      persistentVolumeReclaimPolicy: reclaimPolicy,
-      storageClassName: classNameOf(claim),
-      volumeMode,
-    },
-  };
 }

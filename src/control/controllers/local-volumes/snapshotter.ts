@@ -1,6 +1,7 @@
 /** Takes and deletes the snapshots of local volumes. A snapshot lies on the node of its volume. */
 import {
   formatTime,
+  isLocalVolume,
   localVolumeDriver,
   snapshotGroup,
   snapshotResources,
@@ -13,14 +14,7 @@ import { defineController } from "../controller.ts";
 import { removeFinalizer, writeStatus } from "../shared/writes.ts";
 import { withSnapshots } from "../volumesnapshot/definitions.ts";
 import { beingDeletedAnnotation, finalizers } from "../volumesnapshot/plan.ts";
-import {
-  copyOnNode,
-  diskPermissions,
-  isLocal,
-  locationOfSnapshot,
-  locationOfVolume,
-  removeFromNode,
-} from "./node-disks.ts";
+import { copyOnNode, diskPermissions, locationOfSnapshot, locationOfVolume, removeFromNode } from "./node-disks.ts";
 
 const { contents: contentResource } = snapshotResources;
 
@@ -45,11 +39,11 @@ export const localSnapshotter = withSnapshots(
         const { volumeHandle, snapshotHandle: existing } = content.spec.source;
         if (existing) return (await write(content, { snapshotHandle: existing, readyToUse: true }), true);
         const volume = [...volumes.list()].find(
-          (each) => isLocal(each) && each.spec!.csi!.volumeHandle === volumeHandle,
+          (each) => isLocalVolume(each) && each.spec!.csi!.volumeHandle === volumeHandle,
         );
         if (!volume) throw new Error(`the local volume ${volumeHandle} does not exist`);
         const from = locationOfVolume(volume);
-        const snapshotHandle = `${from.nodeName}/snapshot-${content.metadata.uid}`;
+        const snapshotHandle = content.status?.snapshotHandle ?? `${from.nodeName}/snapshot-${content.metadata.uid}`;
         const status = { snapshotHandle, readyToUse: false, restoreSize: storageBytes(volume.spec!.capacity) };
         if (content.status?.snapshotHandle === undefined) return (await write(content, status), true);
         if (!(await copyOnNode(client, locationOfSnapshot(snapshotHandle), { from, sizeBytes: 0 }))) return false;

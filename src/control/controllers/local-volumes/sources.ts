@@ -1,12 +1,21 @@
 /** Where the data of a new local volume comes from: another claim, or a snapshot, in the namespace of its claim. */
-import { isBoundTo, localVolumeDriver, snapshotGroup, snapshotResources, storageBytes } from "#api/index.ts";
+import {
+  isBoundTo,
+  isLocalVolume,
+  localVolumeDriver,
+  snapshotGroup,
+  snapshotResources,
+  storageBytes,
+} from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { ifFound } from "../shared/writes.ts";
 import { contentNameOf } from "../volumesnapshot/plan.ts";
-import { isLocal, type Location, locationOfSnapshot, locationOfVolume } from "./node-disks.ts";
+import { type Location, locationOfSnapshot, locationOfVolume } from "./node-disks.ts";
 
 export interface Source {
+  /** The name is `localVolumes/<volume>` or `localSnapshots/<folder>`. */
+  readonly name: string;
   readonly location: Location;
   readonly sizeBytes: number;
 }
@@ -33,8 +42,12 @@ async function findVolume(client: Client, key: Key): Promise<Source | string> {
   const name = claim.status?.phase === "Bound" ? claim.spec?.volumeName : undefined;
   const volume = name && (await ifFound(client.get(resourceReferences.persistentVolumes, { name })));
   if (!volume || !isBoundTo(volume, claim)) return "is not bound yet";
-  if (!isLocal(volume)) return "is no local volume";
-  return { location: locationOfVolume(volume), sizeBytes: storageBytes(volume.spec!.capacity) };
+  if (!isLocalVolume(volume)) return "is no local volume";
+  return {
+    name: `localVolumes/${name}`,
+    location: locationOfVolume(volume),
+    sizeBytes: storageBytes(volume.spec!.capacity),
+  };
 }
 
 async function findSnapshot(client: Client, key: Key): Promise<Source | string> {
@@ -44,5 +57,6 @@ async function findSnapshot(client: Client, key: Key): Promise<Source | string> 
   const isOwn = content !== undefined && content.spec.volumeSnapshotRef.uid === snapshot.metadata.uid;
   if (!isOwn || !content.status?.readyToUse) return "is not ready yet";
   if (content.spec.driver !== localVolumeDriver) return "is no snapshot of a local volume";
-  return { location: locationOfSnapshot(content.status.snapshotHandle!), sizeBytes: content.status.restoreSize ?? 0 };
+  const location = locationOfSnapshot(content.status.snapshotHandle!);
+  return { name: `localSnapshots/${location.folder}`, location, sizeBytes: content.status.restoreSize ?? 0 };
 }

@@ -12,12 +12,14 @@ import { Events, Nodes, Pods } from "./lists.tsx";
 import { Members } from "./members.tsx";
 import { Network } from "./network.tsx";
 import { Overview } from "./overview.tsx";
+import { Volumes } from "./volumes.tsx";
 import { Workloads } from "./workloads.tsx";
 
 const pages: Readonly<Record<PageName, ComponentType>> = {
   overview: Overview,
   workloads: Workloads,
   network: Network,
+  volumes: Volumes,
   members: Members,
   kinds: Kinds,
   deploy: Deploy,

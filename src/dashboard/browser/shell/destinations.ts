@@ -27,6 +27,7 @@ export const menu = (): readonly (readonly Destination[])[] => [
     { title: t.configMaps, icon: "configMaps", place: listOf(known.configMaps) },
     { title: t.secrets, icon: "secrets", place: listOf(known.secrets) },
     { title: t.claims, icon: "storage", place: listOf(known.persistentVolumeClaims) },
+    { title: t.localVolumes, icon: "storage", place: { page: "volumes" } },
   ],
   [
     { title: t.nodes, icon: "nodes", place: listOf(known.nodes) },

@@ -62,6 +62,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     world,
     runtime,
     host,
+    wasFrozen: volumes.wasFrozen,
     onChange: (podUid) => workers.get(podUid)?.wake(),
     onRun: (run) => probeCounts.add(run),
     onProblem({ podUid, container, kind, ok, output }) {

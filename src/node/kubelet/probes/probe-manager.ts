@@ -29,6 +29,8 @@ export interface ProbeTarget {
 }
 
 export interface ProbeManagerOptions extends HandlerDependencies {
+  /** Says whether the pod was frozen at some moment since a time on the monotonic clock. */
+  readonly wasFrozen: (podUid: string, sinceMs: number) => boolean;
   /** The result for a container of this pod changed. */
   readonly onChange: (podUid: string) => void;
   /** A probe has run. */
@@ -107,6 +109,8 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     const beganMs = world.clock.monotonicMs();
     const { ok, output, isDoubtful } = await runHandler(options, probe, { ...target, timeoutMs: timeoutMsOf(probe) });
     if (prober.isStopped) return;
+    // The kubelet itself has kept the container from answering.
+    if (!ok && options.wasFrozen(podUid, beganMs)) return schedule(prober, kind, periodMsOf(probe));
 
     options.onRun({ podUid, container: container.name!, kind, ok });
     const before = prober.states.get(kind)!;

@@ -10,7 +10,7 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { openFilesMax } from "#lib/base/io.ts";
-import { Connections, tlsCiphers, type World } from "#lib/base/index.ts";
+import { Connections, streamOf, tlsCiphers, type World } from "#lib/base/index.ts";
 import { formatHead } from "#lib/http/http1/index.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
 import type { Peer } from "./access/gate.ts";
@@ -150,11 +150,10 @@ function requestOf(incoming: IncomingMessage, signal: AbortSignal): Request | un
   for (let index = 0; index < incoming.rawHeaders.length; index += 2) {
     headers.append(incoming.rawHeaders[index]!, incoming.rawHeaders[index + 1]!);
   }
-  return new Request(`https://kubelet${incoming.url}`, {
-    method: incoming.method ?? "GET",
-    headers,
-    signal,
-  });
+  const { method = "GET" } = incoming;
+  // The body is read only when a route asks for it, and so after the client is known.
+  const body = method === "POST" ? streamOf(incoming) : undefined;
+  return new Request(`https://kubelet${incoming.url}`, { method, headers, body, signal });
 }
 
 async function answer(client: KubeletClient, incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {

@@ -4,7 +4,6 @@
  */
 import { type Context, Hono, type MiddlewareHandler } from "hono";
 import type { Client } from "#api/client/index.ts";
-import type { LocalKind } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { prometheusType } from "#lib/metrics/index.ts";
@@ -17,6 +16,7 @@ import { createGate, type Peer, type Subresource } from "./access/gate.ts";
 import { Reviews } from "./access/reviews.ts";
 import { findLogged, findPod, findRunning } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";
+import { localVolumeRoutes, type PeerEnv } from "./local-volume-routes.ts";
 import { logQueryOf, logStream } from "./logs.ts";
 import { nodeLog, redirect } from "./node-logs.ts";
 import { portForwardSession } from "./port-forward.ts";
@@ -41,7 +41,7 @@ export interface KubeletApiOptions {
   readonly host: KubeletHost;
   readonly pods: () => Iterable<Pod>;
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
-  readonly localVolumes: Pick<LocalVolumes, "copy" | "remove">;
+  readonly localVolumes: LocalVolumes;
   /** Returns a file of an image that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
@@ -66,7 +66,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   const app = new Hono<Env>();
   /** One of the subresources is enough. */
   const needs =
-    (subresources: readonly Subresource[], verb?: string): MiddlewareHandler<Env> =>
+    (subresources: readonly Subresource[], verb?: string): MiddlewareHandler<PeerEnv> =>
     async (c, next) => {
       await gate.check(c.req.raw, c.env.peer, subresources, verb);
       await next();
@@ -120,19 +120,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     const blob = options.imageBlob(c.req.param("digest"));
     return blob ? new Response(blob.stream(), { headers: { "Content-Length": String(blob.size) } }) : notFound();
   });
-  for (const kind of ["localVolumes", "localSnapshots"] as const) {
-    // The query names the source. The status 202 means that the copy is under way, and the caller asks again.
-    app.put(`/${kind}/:handle`, needs(["proxy"]), async (c) => {
-      const { kind: sourceKind, handle = "", sizeBytes = "0" } = c.req.query();
-      const copy = { from: { kind: sourceKind as LocalKind, handle }, sizeBytes: Number(sizeBytes) };
-      const isComplete = await options.localVolumes.copy(kind, c.req.param("handle"), copy);
-      return new Response("ok", { status: isComplete ? 200 : 202 });
-    });
-    app.delete(`/${kind}/:handle`, needs(["proxy"]), async (c) => {
-      await options.localVolumes.remove(kind, c.req.param("handle"));
-      return new Response("ok");
-    });
-  }
+  app.route("/", localVolumeRoutes(options.localVolumes, needs));
 
   app.get("/containerLogs/:namespace/:pod/:container", needs(["proxy"]), async (c) => {
     const { container, ...of } = c.req.param();

@@ -1,7 +1,9 @@
 /** Joins the parts of this folder. A new type of volume is a `VolumePlugin`, and an entry in the list below. */
 import { CsiDrivers, type CsiDriversOptions } from "./csi/csi-drivers.ts";
 import { CsiVolumes, type CsiVolumesOptions } from "./csi/csi-volumes.ts";
+import { Freezes } from "./freezes.ts";
 import { createHostPaths } from "./host-paths.ts";
+import { Inventory, type InventoryOptions } from "./inventory.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
 import { createNfsVolumes } from "./nfs.ts";
 import type { PodMountsOptions } from "./pod-mounts.ts";
@@ -10,14 +12,23 @@ import { PodStorage, type PodStorageOptions } from "./pod-storage.ts";
 export type StorageOptions = Omit<PodStorageOptions, "plugins"> &
   Omit<CsiVolumesOptions, "drivers"> &
   CsiDriversOptions &
-  LocalVolumesOptions &
+  InventoryOptions &
+  Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf"> &
   PodMountsOptions;
 
 export function createStorage(options: StorageOptions) {
   const drivers = new CsiDrivers(options);
   const csi = new CsiVolumes({ ...options, drivers });
-  const local = new LocalVolumes(options);
+  const inventory = new Inventory(options);
+  const freezes = new Freezes(options.world.clock);
+  const local: LocalVolumes = new LocalVolumes({
+    ...options,
+    inventory,
+    freezes,
+    usersOf: (path) => pods.usersOf(path),
+  });
   // Local volumes have the form of CSI volumes, so they come first.
   const plugins = [local, csi, createNfsVolumes(options), createHostPaths(options)];
-  return { drivers, csi, local, pods: new PodStorage({ ...options, plugins }) };
+  const pods = new PodStorage({ ...options, plugins });
+  return { drivers, csi, local, inventory, freezes, pods };
 }

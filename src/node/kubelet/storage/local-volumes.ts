@@ -1,108 +1,222 @@
 /**
- * The volumes of the built-in class, and their snapshots: directories that are named by their handles. An empty volume is
- * created when its first pod starts. Controllers ask for copies and deletions through the kubelet's port.
+ * The volumes of the built-in class, and their snapshots. The folder of a new volume is created when its first pod
+ * starts, and never again. Controllers ask for copies, transfers and deletions through the kubelet's port.
  */
-import { type LocalCopy, type LocalKind, localVolumeDriver, storageBytes } from "#api/index.ts";
-import type { PersistentVolume } from "#api/types/core.v1.ts";
-import { Semaphore, within, type World } from "#lib/base/index.ts";
+import {
+  isLocalVolume,
+  isLocalVolumeUsed,
+  localAnnotations,
+  type LocalCopy,
+  localFolderOf,
+  type LocalKind,
+  localNodeOf,
+  type LocalTransfer,
+  storageBytes,
+} from "#api/index.ts";
+import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import { parseDuration, type World } from "#lib/base/index.ts";
+import { podsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
-import type { LocalCopyPaths } from "./storage-host.ts";
+import type { Freezes } from "./freezes.ts";
+import type { Inventory } from "./inventory.ts";
+import { LocalCopies } from "./local-copies.ts";
+import { besideFolder, isLeftover, localDirectories, localKinds, localPathOf } from "./local-folders.ts";
+import type { PathUser } from "./pod-storage.ts";
+import type { LocalCopyPaths, PeerTls } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 export interface LocalVolumesOptions {
   readonly world: World;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
+  readonly nodeName: string;
   /** `directory` is the kubelet's directory. */
   readonly directory: string;
+  readonly inventory: Pick<Inventory, "publish" | "refresh">;
+  readonly freezes: Freezes;
+  /** Returns the pods for which a folder is set up. */
+  readonly usersOf: (path: string) => readonly PathUser[];
+  /** With these certificates, the node fetches volumes from other nodes. */
+  readonly peerTls: (() => PeerTls) | undefined;
 }
 
-const folders: Readonly<Record<LocalKind, string>> = { localVolumes: "volumes", localSnapshots: "snapshots" };
-/** Most copies are complete within one request. */
-const copyWaitMs = 2_000;
-/** Each copy is a process. Further ones wait, however many snapshots a tenant asks for. */
-const copiesAtOnce = 2;
-
-interface Copy {
-  readonly done: Promise<void>;
-  readonly abort: AbortController;
-  /** Returns false while the copy waits for its turn. */
-  isRunning(): boolean;
-}
+const freezeMsDefault = 10_000;
+const freezeMsMax = 10 * 60_000;
+/** The controller of a move renews the permission of the other node every few seconds. */
+const readerMs = 60_000;
 
 export class LocalVolumes implements VolumePlugin {
   readonly #options: LocalVolumesOptions;
-  /** `#copies` holds, by path of the target, the copies that are under way, or whose outcome has not been fetched. */
-  readonly #copies = new Map<string, Copy>();
-  readonly #turns = new Semaphore(copiesAtOnce);
+  readonly #copies: LocalCopies;
+  /** `#readers` maps a folder to the one node that may fetch it. */
+  readonly #readers = new Map<string, { readonly nodeName: string; readonly untilMs: number }>();
+  #recovered: Promise<void> = Promise.resolve();
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
+    this.#copies = new LocalCopies(options.world);
+  }
+
+  /** Begins to thaw the pods and to remove the incomplete folders that an earlier kubelet has left. */
+  recover(): void {
+    this.#recovered = this.#recover().catch((error: unknown) => {
+      this.#options.world.log.warn("an incomplete copy of a volume was not removed", { error });
+    });
   }
 
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined {
-    return request.persistent?.spec?.csi?.driver === localVolumeDriver ? this.#setUp(request) : undefined;
+    return request.persistent && isLocalVolume(request.persistent) ? this.#setUp(request) : undefined;
   }
 
-  /**
-   * Starts the copy unless it exists or is under way. If the result is false, the caller asks again. Rejects once for
-   * each failure.
-   */
-  async copy(kind: LocalKind, handle: string, { from, sizeBytes }: LocalCopy): Promise<boolean> {
-    const { world } = this.#options;
-    const to = this.#pathOf(kind, handle);
-    const copy = this.#copies.get(to) ?? this.#begin({ from: this.#pathOf(from.kind, from.handle), to, sizeBytes });
-    const { done } = copy;
-    const hasEnded = await within(world.clock, copyWaitMs, { result: Promise.allSettled([done]), late: undefined });
-    if (!hasEnded) return false;
-    if (this.#copies.get(to) === copy) this.#copies.delete(to);
-    await done;
-    return true;
+  /** Copies a folder of this node as it is at one point in time. If the result is false, the caller asks again. */
+  async copy(kind: LocalKind, name: string, { from, sizeBytes, mayBeMissing }: LocalCopy): Promise<boolean> {
+    const to = this.#pathOf(kind, name);
+    const source = this.#pathOf(from.kind, from.handle);
+    const run = (signal: AbortSignal) => this.#copy({ from: source, to, sizeBytes, mayBeMissing }, signal);
+    return this.#published(await this.#copies.ask(to, { id: source, source, run }));
   }
 
-  /** Ends a copy that is under way. Does nothing if the directory is missing. */
-  async remove(kind: LocalKind, handle: string): Promise<void> {
-    const path = this.#pathOf(kind, handle);
-    const copy = this.#copies.get(path);
-    copy?.abort.abort();
-    if (copy?.isRunning()) await Promise.allSettled([copy.done]);
-    this.#copies.delete(path);
-    await this.#options.host.storage.removeLocal(path);
+  /** Makes one pass of a transfer from another node. If the result is false, the caller asks again. */
+  async receive(name: string, { from, sizeBytes, pass }: LocalTransfer): Promise<boolean> {
+    const { host, peerTls } = this.#options;
+    if (peerTls === undefined) throw new Error("this node cannot fetch volumes from other nodes");
+    const to = this.#pathOf("localVolumes", name);
+    const transfer = { from, to, sizeBytes, isLast: pass === "last" };
+    const run = async (signal: AbortSignal): Promise<void> => {
+      await this.#recovered;
+      await host.storage.receiveLocal({ ...transfer, tls: peerTls() }, signal);
+    };
+    return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, run }));
   }
 
-  #begin(paths: LocalCopyPaths): Copy {
-    const abort = new AbortController();
-    let isRunning = false;
-    const done = this.#turns.run(async () => {
-      abort.signal.throwIfAborted();
-      isRunning = true;
-      await this.#options.host.storage.copyLocal(paths, abort.signal);
-    });
-    const copy = { done, abort, isRunning: () => isRunning };
-    this.#copies.set(paths.to, copy);
-    return copy;
+  /** Lets another node fetch the folder for the next minute. The result says whether a pod of this node still has it. */
+  allowReader(name: string, nodeName: string): { readonly isInUse: boolean } {
+    const isInUse = this.#options.usersOf(this.#pathOf("localVolumes", name)).length > 0;
+    const nowMs = this.#options.world.clock.monotonicMs();
+    for (const [folder, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(folder);
+    this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
+    return { isInUse };
+  }
+
+  mayRead(name: string, nodeName: string): boolean {
+    const reader = this.#readers.get(name);
+    return reader?.nodeName === nodeName && this.#options.world.clock.monotonicMs() <= reader.untilMs;
+  }
+
+  /** Answers a request of the node that fetches the folder. */
+  send(name: string, request: Uint8Array, signal: AbortSignal): ReadableStream<Uint8Array> {
+    return this.#options.host.storage.sendLocal(this.#pathOf("localVolumes", name), request, signal);
+  }
+
+  /** Ends a copy into the folder. Does nothing if it is missing. Rejects while a pod has it, or a copy reads it. */
+  async remove(kind: LocalKind, name: string): Promise<void> {
+    const { host, usersOf, inventory } = this.#options;
+    const path = this.#pathOf(kind, name);
+    const [user] = usersOf(path);
+    if (user !== undefined)
+      throw new Error(`the pod ${user.pod.metadata.namespace}/${user.pod.metadata.name} still uses ${name}`);
+    if (this.#copies.isRead(path)) throw new Error(`a snapshot or clone of ${name} is still being made`);
+    await this.#copies.cancel(path);
+    await host.storage.removeLocal(path);
+    await inventory.publish();
+  }
+
+  /** A pod is frozen only while an incomplete copy exists. */
+  async #recover(): Promise<void> {
+    const { host, directory } = this.#options;
+    const leftovers: string[] = [];
+    for (const parent of localKinds.map((kind) => `${directory}/${localDirectories[kind]}`)) {
+      leftovers.push(...(await host.list(parent)).filter(isLeftover).map((name) => `${parent}/${name}`));
+    }
+    if (leftovers.length > 0)
+      await host.storage.removeLeftovers(leftovers, await host.list(podsDirectoryOf(directory)));
+  }
+
+  /** The controller acts on a complete folder at once, so the inventory must have it by then. */
+  async #published(isComplete: boolean): Promise<boolean> {
+    if (isComplete) await this.#options.inventory.publish();
+    return isComplete;
+  }
+
+  async #copy(paths: Omit<LocalCopyPaths, "writers">, signal: AbortSignal): Promise<void> {
+    const { host, events, freezes, usersOf } = this.#options;
+    await this.#recovered;
+    const users = usersOf(paths.from).filter(({ readOnly }) => !readOnly);
+    const podUids = users.map(({ pod }) => pod.metadata.uid!);
+    let endFreeze: (() => number) | undefined;
+    const onFreeze = (isFrozen: boolean): void => {
+      const frozenMs = endFreeze?.();
+      endFreeze = isFrozen ? freezes.begin(podUids) : undefined;
+      if (frozenMs === undefined) return;
+      for (const { pod, claim } of users) {
+        const message = `The pod was frozen for ${Math.round(frozenMs)} ms, for a copy of the claim ${claim?.metadata.name}`;
+        events.pod(pod, "Normal", "Frozen", message);
+      }
+    };
+    try {
+      await host.storage.copyLocal(
+        { ...paths, writers: { podUids, freezeMsMax: freezeLimitOf(users) } },
+        { signal, onFreeze },
+      );
+    } finally {
+      onFreeze(false);
+    }
   }
 
   async #setUp({ pod, persistent, readOnly }: VolumeRequest): Promise<ReadyVolume> {
-    const { host, events } = this.#options;
-    const { csi, volumeMode } = persistent!.spec!;
-    if (volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
-    const path = this.#pathOf("localVolumes", csi!.volumeHandle);
-    const prepare = ({ spec }: PersistentVolume) => host.storage.prepareLocal(path, storageBytes(spec!.capacity));
-    const { isNew, unlimited } = await prepare(persistent!);
+    const { host, events, nodeName, inventory } = this.#options;
+    const volume = persistent!;
+    const name = JSON.stringify(volume.metadata.name);
+    if (volume.spec!.volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
+    if (volume.metadata.annotations?.[localAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
+    const owner = localNodeOf(volume);
+    if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} lies on node ${owner}`);
+    const path = this.#pathOf("localVolumes", localFolderOf(volume));
+    const prepare = async (latest: PersistentVolume) => {
+      const sizeBytes = storageBytes(latest.spec!.capacity);
+      const state = await host.storage.prepareLocal(path, { sizeBytes, mayCreate: !isLocalVolumeUsed(latest) });
+      if (state === undefined) {
+        void inventory.refresh();
+        throw new Error(
+          `the files of volume ${name} are missing on this node (${path}); "agent status" tells how to go on`,
+        );
+      }
+      await this.#label(path, pod, latest);
+      void inventory.refresh();
+      return state;
+    };
+    const { isNew, unlimited } = await prepare(volume);
     if (isNew && unlimited !== undefined) {
-      const message = `The size of volume ${JSON.stringify(persistent!.metadata.name)} is not enforced: ${unlimited}`;
-      events.pod(pod, "Normal", "VolumeSizeNotEnforced", message);
+      events.pod(pod, "Normal", "VolumeSizeNotEnforced", `The size of volume ${name} is not enforced: ${unlimited}`);
     }
-    const expand = async (volume: PersistentVolume) => void (await prepare(volume));
+    const expand = async (latest: PersistentVolume) => void (await prepare(latest));
     return { path, readOnly, takesGroup: true, usage: () => host.fileSystem(path), expand };
   }
 
-  #pathOf(kind: LocalKind, handle: string): string {
-    if (!Object.hasOwn(folders, kind) || !/^[a-z0-9][a-z0-9.-]*$/.test(handle)) {
-      throw new Error(`${JSON.stringify(handle)} is no name of a local volume`);
-    }
-    return `${this.#options.directory}/${folders[kind]}/${handle}`;
+  /** The pod starts also without the label, for example on a full disk. */
+  async #label(path: string, { metadata }: Pod, { spec }: PersistentVolume): Promise<void> {
+    const { host, world } = this.#options;
+    const label = {
+      claim: `${metadata.namespace}/${spec!.claimRef!.name}`,
+      capacityBytes: storageBytes(spec!.capacity),
+    };
+    await host.writeFile(besideFolder(path, "label"), JSON.stringify(label), 0o600).catch((error: unknown) => {
+      world.log.debug("the label of a volume was not written", { path, error });
+    });
   }
+
+  #pathOf(kind: LocalKind, name: string): string {
+    return localPathOf(this.#options.directory, kind, name);
+  }
+}
+
+/** Throws if the annotation of the claim is no duration within the limits. */
+function freezeLimitOf(users: readonly PathUser[]): number {
+  const text = users[0]?.claim?.metadata.annotations?.[localAnnotations.freezeTimeout];
+  const limitMs = text === undefined ? freezeMsDefault : parseDuration(text);
+  if (limitMs !== undefined && limitMs > 0 && limitMs <= freezeMsMax) return limitMs;
+  throw new Error(
+    `the annotation ${localAnnotations.freezeTimeout} of the claim must be a time of at most 10m, such as 30s`,
+  );
 }

@@ -25,7 +25,16 @@ export interface PodStorageOptions {
 export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: Volume): boolean =>
   (persistentVolumeClaim ?? ephemeral ?? csi ?? nfs) !== undefined;
 
+/** A PathUser is a pod for which a volume is set up. */
+export interface PathUser {
+  readonly pod: Pod;
+  readonly claim: PersistentVolumeClaim | undefined;
+  readonly readOnly: boolean;
+}
+
 interface Entry {
+  readonly pod: Pod;
+  readonly volume: Volume;
   ready: ReadyVolume;
   readonly persistent: PersistentVolume | undefined;
   /** `sizeBytes` is the capacity of the volume as far as this node knows. */
@@ -64,7 +73,8 @@ export class PodStorage {
       if (fsGroup !== undefined && ready.takesGroup && !ready.readOnly) {
         await this.#options.host.setGroup(ready.path, fsGroup, fsGroupChangePolicy);
       }
-      entries.set(volume.name!, (entry = { ready, persistent, sizeBytes: storageBytes(persistent?.spec?.capacity) }));
+      entry = { pod, volume, ready, persistent, sizeBytes: storageBytes(persistent?.spec?.capacity) };
+      entries.set(volume.name!, entry);
     } else if ((entry.ready.refreshAtMs ?? Number.POSITIVE_INFINITY) <= this.#options.world.clock.now()) {
       entry.ready = await this.#callPlugin({ ...request, persistent: entry.persistent });
     }
@@ -74,6 +84,15 @@ export class PodStorage {
   /** Returns undefined before `setUp` has succeeded. */
   get(pod: Pod, volume: string): ReadyVolume | undefined {
     return this.#pods.get(pod.metadata.uid!)?.get(volume)?.ready;
+  }
+
+  /** Returns each pod that has the volume at `path`, until its `tearDown`. */
+  usersOf(path: string): readonly PathUser[] {
+    return [...this.#pods.values()].flatMap((entries) => {
+      const entry = entries.values().find(({ ready }) => ready.path === path);
+      if (entry === undefined) return [];
+      return [{ pod: entry.pod, claim: this.#claimOf(entry.pod, entry.volume), readOnly: entry.ready.readOnly }];
+    });
   }
 
   async tearDown(podUid: string): Promise<void> {

@@ -2,6 +2,7 @@
  * What volumes need of the machine. These calls can hang for as long as a server or disk does, so `linux/storage` makes
  * them in processes of their own.
  */
+import type { LocalTransfer } from "#api/index.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 
 export interface StorageHost {
@@ -26,15 +27,27 @@ export interface StorageHost {
   remoteUsage(path: string): Promise<FileSystemUsage>;
   /** Rejects if `path` lies on a file system with a server, and that does not answer in time. */
   checkServer(path: string): Promise<void>;
-  /** Creates the directory of a local volume if it is missing, and sets its limit. */
-  prepareLocal(path: string, sizeBytes: number): Promise<LocalState>;
+  /** Sets the limit of a local volume. A missing folder is created with `mayCreate`; otherwise the result is undefined. */
+  prepareLocal(
+    path: string,
+    of: { readonly sizeBytes: number; readonly mayCreate: boolean },
+  ): Promise<LocalState | undefined>;
   /**
-   * `to` appears when the copy is complete and on disk. A `sizeBytes` of 0 means no limit. Nothing else may write to
-   * `to`.
+   * `to` appears when the copy is complete and on disk, and has the source as it was at one point in time. Nothing else
+   * may write to `to`. `onFreeze` is told when the writers are frozen and thawed. Rejects with InconsistentCopyError.
    */
-  copyLocal(copy: LocalCopyPaths, signal: AbortSignal): Promise<void>;
+  copyLocal(
+    copy: LocalCopyPaths,
+    watch: { readonly signal: AbortSignal; readonly onFreeze: (isFrozen: boolean) => void },
+  ): Promise<void>;
+  /** Makes one pass over a volume of another node. `to` appears after the last pass, verified and on disk. */
+  receiveLocal(receipt: LocalReceipt, signal: AbortSignal): Promise<void>;
+  /** Returns the answer to a request of `receiveLocal` on another node. */
+  sendLocal(path: string, request: Uint8Array, signal: AbortSignal): ReadableStream<Uint8Array>;
   /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
+  /** Thaws the pods, and removes what interrupted copies and deletions have left. */
+  removeLeftovers(paths: readonly string[], podUids: readonly string[]): Promise<void>;
 }
 
 export interface NfsShare {
@@ -63,5 +76,33 @@ export interface LocalState {
 export interface LocalCopyPaths {
   readonly from: string;
   readonly to: string;
+  /** A size of 0 means no limit. */
   readonly sizeBytes: number;
+  /** With `mayBeMissing`, the copy of a missing folder is empty. */
+  readonly mayBeMissing: boolean;
+  readonly writers: Writers;
+}
+
+/** These pods may write to a volume while it is copied. */
+export interface Writers {
+  readonly podUids: readonly string[];
+  readonly freezeMsMax: number;
+}
+
+export interface LocalReceipt extends Pick<LocalTransfer, "from" | "sizeBytes"> {
+  readonly to: string;
+  readonly isLast: boolean;
+  readonly tls: PeerTls;
+}
+
+/** All fields are in PEM. Kubelets have certificates of `ca` for the name of their node. */
+export interface PeerTls {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** A copy of one point in time cannot be made. The message says why, and what to do. */
+export class InconsistentCopyError extends Error {
+  override readonly name = "InconsistentCopyError";
 }

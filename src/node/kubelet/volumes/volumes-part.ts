@@ -7,7 +7,8 @@ import type { NodePart } from "../node/node-part.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
 import { PluginRegistry } from "../plugins/plugin-registry.ts";
 import { createStorage } from "../storage/create-storage.ts";
-import type { LocalVolumes } from "../storage/local-volumes.ts";
+import type { Freezes } from "../storage/freezes.ts";
+import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
 import { CertificateSources } from "./certificate-sources.ts";
 import { createReferenceCache, type ReferenceCache } from "./configmaps-and-secrets.ts";
@@ -19,6 +20,7 @@ export interface VolumesPart extends Disposable {
   /** `references` has the ConfigMaps and Secrets that pods refer to. */
   readonly references: ReferenceCache;
   readonly localVolumes: LocalVolumes;
+  readonly wasFrozen: Freezes["wasFrozen"];
   readonly measureClaims: PodStorage["measure"];
   /** Returns the uids of the pods for which drivers have prepared or mounted something. */
   readonly podsOfDrivers: () => readonly string[];
@@ -26,7 +28,7 @@ export interface VolumesPart extends Disposable {
   onChange(listener: (podUid: string | undefined) => void): void;
   /** Reads what an earlier kubelet has recorded on the disk. */
   load(): Promise<void>;
-  /** The registration of a CSI driver changes the Node, so the Node must exist. */
+  /** The registration of a CSI driver changes the Node, and the Node owns the inventory, so it must exist. */
   startDrivers(): Promise<void>;
 }
 
@@ -35,11 +37,12 @@ export interface VolumesPartOptions {
   /** Returns the pods that the API has bound to this node. */
   readonly boundPods: () => Iterable<Pod>;
   readonly callPlugin: PluginCall;
+  readonly peerTls: LocalVolumesOptions["peerTls"];
 }
 
 export function createVolumesPart(
   base: KubeletBase,
-  { node, boundPods, callPlugin: call }: VolumesPartOptions,
+  { node, boundPods, callPlugin: call, peerTls }: VolumesPartOptions,
 ): VolumesPart {
   const { world, client, host, events, nodeName, directory, driverDirectory } = base;
   const podDirectory = podDirectoriesOf(directory);
@@ -69,6 +72,7 @@ export function createVolumesPart(
     root: driverDirectory,
     directory,
     podDirectory,
+    peerTls,
     node: () => node.object,
     pods: boundPods,
     onInUseChanged: node.refresh,
@@ -91,20 +95,24 @@ export function createVolumesPart(
     devices,
     references,
     localVolumes: storage.local,
+    wasFrozen: (podUid, sinceMs) => storage.freezes.wasFrozen(podUid, sinceMs),
     measureClaims: (pod) => storage.pods.measure(pod),
     podsOfDrivers: () => [...devices.podUids(), ...storage.csi.podUids()],
     onChange: (listener) => void listeners.push(listener),
     async load() {
+      storage.local.recover();
       await devices.load();
       await storage.csi.load();
     },
     async startDrivers() {
+      storage.inventory.start();
       await plugins.start();
       await drivers.start();
       await storage.drivers.start();
     },
     [Symbol.dispose]() {
-      for (const each of [certificates, plugins, storage.drivers, drivers, devices, references]) each.stop();
+      for (const each of [certificates, plugins, storage.drivers, storage.inventory, drivers, devices, references])
+        each.stop();
     },
   };
 }

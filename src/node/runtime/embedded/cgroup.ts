@@ -20,7 +20,7 @@ export interface CgroupLayout {
 }
 
 /** A container joins these v1 controllers. Those that are not mounted are left out. */
-const v1Controllers = ["cpu", "cpuacct", "memory", "pids", "devices"];
+const v1Controllers = ["cpu", "cpuacct", "memory", "pids", "devices", "freezer"];
 const v2Controllers = ["cpu", "memory", "pids", "io", "hugetlb"];
 
 export function detectCgroups(mountInfo = readFileSync("/proc/self/mountinfo", "utf8")): CgroupLayout | undefined {

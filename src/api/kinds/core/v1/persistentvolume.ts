@@ -29,6 +29,7 @@ import { validateNoBacksteps } from "./pod/paths.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 import { validateNodeSelector } from "./pod/validate-scheduling.ts";
 import { validateSourceOfType } from "./pod/validate-volumes.ts";
+import { isLocalVolume } from "../../storage/local-volumes.ts";
 
 export const persistentVolumes = defineResource<PersistentVolume>({
   group: "",
@@ -247,7 +248,8 @@ function validateUpdate(next: PersistentVolume, old: PersistentVolume): FieldErr
     errors.push(forbiddenField("spec.persistentvolumesource", detail));
   }
   errors.push(...validateImmutable(next.spec?.volumeMode, old.spec?.volumeMode, "volumeMode"));
-  if (old.spec?.nodeAffinity) {
+  // A local volume changes its node when it is moved or restored.
+  if (old.spec?.nodeAffinity && !isLocalVolume(old)) {
     errors.push(...validateImmutable(next.spec?.nodeAffinity, old.spec.nodeAffinity, "nodeAffinity"));
   }
   return errors;

@@ -1,64 +1,155 @@
 /**
- * Local volumes and snapshots on disk. Each is built under another name and then renamed, so a directory that exists is
- * complete. On btrfs it is a subvolume, elsewhere a directory with a project quota.
+ * Local volumes and snapshots on disk. Each is built under another name and then renamed, and renamed before it is
+ * deleted, so a folder that exists is complete. On btrfs it is a subvolume, elsewhere a directory with a project quota.
  */
-import { chmodSync, closeSync, existsSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync } from "node:fs";
-import { basename, dirname } from "node:path/posix";
-import { syncFileSystem } from "#lib/linux/io.ts";
-import type { LocalCopyPaths, LocalState } from "../../storage/storage-host.ts";
+import { chmodSync, existsSync, fsyncSync, mkdirSync, renameSync, rmSync, statfsSync } from "node:fs";
+import { dirname } from "node:path/posix";
+import { joinHostPort, streamOf } from "#lib/base/index.ts";
+import { besideFolder } from "../../storage/local-folders.ts";
+import type { LocalCopyPaths, LocalReceipt, LocalState } from "../../storage/storage-host.ts";
 import * as btrfs from "./btrfs.ts";
-import { copyTree } from "./copy-tree.ts";
+import { withDirectory } from "./directory-calls.ts";
+import { thawPods } from "./freezer.ts";
 import * as projects from "./project-quotas.ts";
 
-/** No handle begins with a dot. */
-const partialOf = (path: string) => `${dirname(path)}/.${basename(path)}.partial`;
-
-export function prepareLocal(path: string, sizeBytes: number): LocalState {
+export function prepareLocal(
+  path: string,
+  { sizeBytes, mayCreate }: { readonly sizeBytes: number; readonly mayCreate: boolean },
+): LocalState | undefined {
   const isNew = !existsSync(path);
+  if (isNew && !mayCreate) return undefined;
   if (isNew) {
-    build(path, (partial) => {
-      makeEmpty(partial, sizeBytes);
-      // Containers may run as any user. Other users of the machine cannot enter the parent directory.
-      chmodSync(partial, 0o777);
-    });
+    discardPartial(path);
+    makeEmpty(besideFolder(path, "partial"), sizeBytes);
+    // Containers may run as any user. Other users of the machine cannot enter the parent directory.
+    chmodSync(besideFolder(path, "partial"), 0o777);
+    publish(path);
   }
   const unlimited = limit(path, sizeBytes);
   return { isNew, ...(unlimited === undefined ? {} : { unlimited }) };
 }
 
-export function copyLocal({ from, to, sizeBytes }: LocalCopyPaths): void {
+export async function copyLocal(
+  { from, to, sizeBytes, mayBeMissing, writers }: LocalCopyPaths,
+  onFreeze: (isFrozen: boolean) => void,
+): Promise<void> {
   if (existsSync(to)) return;
-  // A volume that no pod has mounted yet is empty.
-  if (basename(dirname(from)) === "volumes" && !existsSync(from)) return void prepareLocal(to, sizeBytes);
-  build(to, (partial) => {
-    if (btrfs.isSubvolume(from)) return btrfs.snapshot(from, partial);
+  if (!existsSync(from)) {
+    if (!mayBeMissing) throw new Error(`the files to be copied are missing on this node (${from})`);
+    return void prepareLocal(to, { sizeBytes, mayCreate: true });
+  }
+  const partial = besideFolder(to, "partial");
+  discardPartial(to);
+  try {
+    if (btrfs.isSubvolume(from)) btrfs.snapshot(from, partial);
+    else {
+      const [{ copyTree }, { TargetTree }] = await Promise.all([
+        import("./tree/copy-tree.ts"),
+        import("./tree/target-tree.ts"),
+      ]);
+      makeEmpty(partial, sizeBytes);
+      using target = new TargetTree({ root: partial, records: besideFolder(to, "records") });
+      await copyTree(from, target, writers, onFreeze);
+    }
+    publish(to);
+  } finally {
+    discardPartial(to);
+  }
+  limit(to, sizeBytes);
+}
+
+/** The other node must send something within this time, or it counts as lost. */
+const answerMsMax = 120_000;
+/** A transfer leaves this share of the disk free. Below it, the kubelet would evict the pods of this node. */
+const freeShareMin = 0.1;
+
+export async function receiveLocal({ from, to, sizeBytes, isLast, tls }: LocalReceipt): Promise<void> {
+  if (existsSync(to)) return;
+  const [{ receiveTree }, { TargetTree }] = await Promise.all([
+    import("./tree/receive-tree.ts"),
+    import("./tree/target-tree.ts"),
+  ]);
+  const partial = besideFolder(to, "partial");
+  const records = besideFolder(to, "records");
+  // The records have another name during a pass, so a pass that has failed or was killed is not continued.
+  const openRecords = `${records}.open`;
+  if (existsSync(records)) renameSync(records, openRecords);
+  else {
+    discardPartial(to);
     makeEmpty(partial, sizeBytes);
-    copyTree(from, partial);
-    const directory = openSync(partial, "r");
-    syncFileSystem(directory);
-    closeSync(directory);
-  });
+  }
+
+  const silence = new AbortController();
+  const giveUp = () => silence.abort(new Error(`node ${from.nodeName} has sent nothing for ${answerMsMax / 1000} s`));
+  const timer = setTimeout(giveUp, answerMsMax);
+  const refreshing = async function* (chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      timer.refresh();
+      yield chunk;
+    }
+  };
+  const ask = async (body: Uint8Array<ArrayBuffer>): Promise<ReadableStream<Uint8Array>> => {
+    timer.refresh();
+    const url = `https://${joinHostPort(from.address, from.port)}/localVolumes/${from.folder}/content`;
+    // A redirect would let a stolen node send this node's certificate to another kubelet.
+    const options = { method: "POST", body, redirect: "manual", decompress: false, signal: silence.signal } as const;
+    const response = await fetch(url, {
+      ...options,
+      timeout: false,
+      tls: { ...tls, serverName: from.nodeName },
+    } as BunFetchRequestInit);
+    if (response.status === 200 && response.body) return streamOf(refreshing(response.body));
+    throw new Error(`node ${from.nodeName} answers with the status ${response.status}`);
+  };
+  const onData = (bytes: number): void => {
+    const { bavail, blocks, bsize } = statfsSync(partial);
+    if (bavail - bytes / bsize < blocks * freeShareMin) throw new Error("the disk of the new node has too little room");
+  };
+  try {
+    using target = new TargetTree({ root: partial, records: openRecords });
+    const { misses } = await receiveTree(target, { ask, onData, isLive: !isLast });
+    if (isLast && misses > 0) throw new Error("the copy differs from the volume, which a program still writes to");
+    if (isLast) target.finish();
+    else target.sync();
+  } catch (error) {
+    discardPartial(to);
+    throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+  if (!isLast) return renameSync(openRecords, records);
+  publish(to);
+  discardPartial(to);
   limit(to, sizeBytes);
 }
 
 export function removeLocal(path: string): void {
-  for (const each of [path, partialOf(path)]) remove(each);
+  const removed = besideFolder(path, "removed");
+  remove(removed);
+  if (existsSync(path)) renameSync(path, removed);
+  remove(removed);
+  discardPartial(path);
+  rmSync(besideFolder(path, "label"), { force: true });
 }
 
-function build(path: string, fill: (partial: string) => void): void {
-  const partial = partialOf(path);
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  remove(partial);
-  try {
-    fill(partial);
-  } catch (error) {
-    remove(partial);
-    throw error;
+export function removeLeftovers(paths: readonly string[], podUids: readonly string[]): void {
+  thawPods(podUids);
+  for (const path of paths) {
+    if (/\.(partial|removed)$/.test(path)) remove(path);
+    else rmSync(path, { force: true });
   }
-  renameSync(partial, path);
-  const parent = openSync(dirname(path), "r");
-  fsyncSync(parent);
-  closeSync(parent);
+}
+
+function publish(path: string): void {
+  renameSync(besideFolder(path, "partial"), path);
+  withDirectory(dirname(path), fsyncSync);
+}
+
+function discardPartial(path: string): void {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  const records = besideFolder(path, "records");
+  for (const file of [records, `${records}.open`]) rmSync(file, { force: true });
+  remove(besideFolder(path, "partial"));
 }
 
 function makeEmpty(path: string, sizeBytes: number): void {

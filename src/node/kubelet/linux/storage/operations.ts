@@ -1,11 +1,16 @@
-/** `agent volume <operation> <parameters as JSON>`: makes one call that may block, and prints the outcome as JSON. */
+/**
+ * `agent storage-operation NAME` makes one call that may block. It reads the parameters as JSON from its input, because
+ * other users can read arguments. It prints lines of JSON, and the last one is the outcome.
+ */
+import { writeSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { errorMessage } from "#lib/base/index.ts";
 import { processControl, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
+import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { readFileSystem } from "../machine-usage.ts";
 import { growDisk, mountDisk } from "./disks.ts";
-import { copyLocal, prepareLocal, removeLocal } from "./local-disk.ts";
+import { copyLocal, prepareLocal, receiveLocal, removeLeftovers, removeLocal } from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
 
 export const operations = {
@@ -22,22 +27,43 @@ export const operations = {
     ),
   prepareLocal,
   copyLocal,
+  receiveLocal,
   removeLocal,
+  removeLeftovers,
 };
 
 export type Operations = typeof operations;
 
-export type Outcome = { readonly result?: unknown } | { readonly error: string };
+export type Report =
+  | { readonly isFrozen: boolean }
+  | { readonly result?: unknown }
+  | { readonly error: string; readonly isInconsistent: boolean };
 
-export async function runOperation([name = "", parameters = "[]"]: readonly string[]): Promise<void> {
+/** Only a copy freezes pods, and so only it gets `onFreeze`. */
+export function callOperation(
+  name: keyof Operations,
+  parameters: readonly unknown[],
+  onFreeze: (isFrozen: boolean) => void,
+): unknown {
+  if (name === "copyLocal") return copyLocal(parameters[0] as Parameters<typeof copyLocal>[0], onFreeze);
+  return (operations[name] as (...of: readonly unknown[]) => unknown)(...parameters);
+}
+
+export async function runOperation([name = "", path = ""]: readonly string[]): Promise<void> {
   // The next kubelet begins the operation again, and must not meet this process.
   processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
-  const operation = operations[name as keyof Operations] as (...of: readonly unknown[]) => unknown;
-  let outcome: Outcome;
+  if (name === "sendLocal") return sendLocal(path);
+  const report = (line: Report): void => void writeSync(1, `${JSON.stringify(line)}\n`);
   try {
-    outcome = { result: await operation(...(JSON.parse(parameters) as unknown[])) };
+    const parameters = (await Bun.stdin.json()) as unknown[];
+    report({ result: await callOperation(name as keyof Operations, parameters, (isFrozen) => report({ isFrozen })) });
   } catch (error) {
-    outcome = { error: errorMessage(error) };
+    report({ error: errorMessage(error), isInconsistent: error instanceof InconsistentCopyError });
   }
-  await Bun.write(Bun.stdout, JSON.stringify(outcome));
+}
+
+/** The input is the request of another node, and the output is the answer. */
+async function sendLocal(path: string): Promise<void> {
+  const { sendTree } = await import("./tree/send-tree.ts");
+  for (const chunk of sendTree(path, await Bun.stdin.bytes())) await Bun.write(Bun.stdout, chunk);
 }

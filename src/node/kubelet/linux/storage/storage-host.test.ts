@@ -1,4 +1,4 @@
-/** Local volumes and mounts on real file systems, through `agent volume`. */
+/** Local volumes and mounts on real file systems, through `agent storage-operation`. */
 import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join, resolve } from "node:path";
@@ -21,6 +21,9 @@ const here = createStorageHost();
 const apart = createStorageHost([process.execPath, resolve(import.meta.dir, "../../../../../cmd/agent/main.ts")]);
 const { signal } = new AbortController();
 const mebibyte = 2 ** 20;
+const sized = (sizeBytes: number) => ({ sizeBytes, mayCreate: true });
+const idle = { mayBeMissing: false, writers: { podUids: [], freezeMsMax: 0 } };
+const watch = { signal, onFreeze() {} };
 
 const folders: string[] = [];
 const newFolder = () => (folders.push(testFolder()), folders.at(-1)!);
@@ -71,15 +74,16 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
         const other = join(root, "volumes/other");
         const snapshot = join(root, "snapshots/s");
         const restored = join(root, "volumes/restored");
-        for (const path of [one, other]) expect(await here.prepareLocal(path, 8 * mebibyte)).toEqual({ isNew: true });
+        for (const path of [one, other])
+          expect(await here.prepareLocal(path, sized(8 * mebibyte))).toEqual({ isNew: true });
         fs.writeFileSync(join(one, "text"), "before");
-        await here.copyLocal({ from: one, to: snapshot, sizeBytes: 0 }, signal);
+        await here.copyLocal({ from: one, to: snapshot, sizeBytes: 0, ...idle }, watch);
         fs.writeFileSync(join(one, "text"), "after");
         expect([await fits(one, 12), await fits(other, 4)]).toEqual([false, true]);
-        expect(await here.prepareLocal(one, 32 * mebibyte)).toEqual({ isNew: false });
+        expect(await here.prepareLocal(one, sized(32 * mebibyte))).toEqual({ isNew: false });
         expect(await fits(one, 12)).toBe(true);
 
-        await here.copyLocal({ from: snapshot, to: restored, sizeBytes: 8 * mebibyte }, signal);
+        await here.copyLocal({ from: snapshot, to: restored, sizeBytes: 8 * mebibyte, ...idle }, watch);
         expect([fs.readFileSync(join(restored, "text"), "utf8"), await fits(restored, 12)]).toEqual(["before", false]);
         for (const path of [one, other, snapshot, restored]) await here.removeLocal(path);
         expect([fs.readdirSync(join(root, "volumes")), fs.readdirSync(join(root, "snapshots"))]).toEqual([[], []]);
@@ -90,7 +94,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   test("say why they have no limit", async () => {
     const root = newFolder();
     mount({ source: "tmpfs", target: root, type: "tmpfs" });
-    expect(await apart.prepareLocal(join(root, "one"), mebibyte)).toEqual({
+    expect(await apart.prepareLocal(join(root, "one"), sized(mebibyte))).toEqual({
       isNew: true,
       unlimited: expect.stringContaining("prjquota"),
     });
@@ -114,7 +118,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     fs.writeSync(sparse, "end", 2 ** 33);
     fs.closeSync(sparse);
 
-    await apart.copyLocal({ from, to, sizeBytes: 0 }, signal);
+    await apart.copyLocal({ from, to, sizeBytes: 0, ...idle }, watch);
     const stat = (name: string) => fs.lstatSync(join(to, name));
     expect(stat("second")).toMatchObject({ uid: 7, gid: 8, mode: 0o104750, nlink: 2, size: 4 });
     expect(getExtendedAttribute(join(to, "second"), "trusted.note")).toEqual(Uint8Array.of(1, 2));
@@ -129,9 +133,9 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
 
   test("are not restored from a snapshot that is missing", async () => {
     const root = newFolder();
-    const copy = { from: join(root, "snapshots/lost"), to: join(root, "volumes/new"), sizeBytes: 0 };
-    await expect(apart.copyLocal(copy, signal)).rejects.toThrow("ENOENT");
-    expect(fs.readdirSync(join(root, "volumes"))).toEqual([]);
+    const copy = { from: join(root, "snapshots/lost"), to: join(root, "volumes/new"), sizeBytes: 0, ...idle };
+    await expect(apart.copyLocal(copy, watch)).rejects.toThrow("are missing");
+    expect(fs.readdirSync(root)).toEqual([]);
   });
 });
 

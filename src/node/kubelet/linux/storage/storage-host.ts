@@ -1,18 +1,20 @@
-/** StorageHost on Linux. Each call that a file system can hold up is made by `agent volume`, one process for each call. */
+/** StorageHost on Linux. Each call that a file system can hold up runs in a process of its own. */
 import { mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
+import { streamOf } from "#lib/base/index.ts";
 import { mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
-import type { StorageHost } from "../../storage/storage-host.ts";
-import type { Operations, Outcome } from "./operations.ts";
+import { InconsistentCopyError, type StorageHost } from "../../storage/storage-host.ts";
+import type { Operations, Report } from "./operations.ts";
 
 interface Limits {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+  readonly onFreeze?: (isFrozen: boolean) => void;
 }
 
 type Run = <Name extends keyof Operations>(
   name: Name,
-  parameters: Parameters<Operations[Name]>,
+  parameters: Name extends "copyLocal" ? [Parameters<Operations[Name]>[0]] : Parameters<Operations[Name]>,
   limits?: Limits,
 ) => Promise<Awaited<ReturnType<Operations[Name]>>>;
 
@@ -55,9 +57,16 @@ export function createStorageHost(agentCommand?: readonly string[]): StorageHost
       if ((await pathsOnRemoteFileSystems([path])).length > 0)
         await run("touch", [path], { timeoutMs: answerTimeoutMs });
     },
-    prepareLocal: (path, sizeBytes) => run("prepareLocal", [path, sizeBytes]),
-    copyLocal: (copy, signal) => run("copyLocal", [copy], { signal }),
+    prepareLocal: (path, options) => run("prepareLocal", [path, options]),
+    copyLocal: (copy, watch) => run("copyLocal", [copy], watch),
+    receiveLocal: (receipt, signal) => run("receiveLocal", [receipt], { signal }),
+    sendLocal(path, request, signal) {
+      if (agentCommand === undefined) return streamOf(sendHere(path, request));
+      const command = [...agentCommand, "storage-operation", "sendLocal", path];
+      return Bun.spawn(command, { stdin: request, stderr: "ignore", env: {}, signal, killSignal: "SIGKILL" }).stdout;
+    },
     removeLocal: (path) => run("removeLocal", [path]),
+    removeLeftovers: (paths, podUids) => run("removeLeftovers", [paths, podUids]),
   };
 }
 
@@ -81,9 +90,29 @@ const unless =
     if (!codes.includes(error.code ?? "")) throw error;
   };
 
-async function runHere(name: keyof Operations, parameters: readonly unknown[]): Promise<unknown> {
-  const { operations } = await import("./operations.ts");
-  return (operations[name] as (...of: readonly unknown[]) => unknown)(...parameters);
+async function runHere(name: keyof Operations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> {
+  const { callOperation } = await import("./operations.ts");
+  return callOperation(name, parameters, (isFrozen) => limits.onFreeze?.(isFrozen));
+}
+
+async function* sendHere(path: string, request: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield* (await import("./tree/send-tree.ts")).sendTree(path, request);
+}
+
+/** Passes the reports about a freeze on as they come. Resolves with the last report. */
+async function readReports(output: ReadableStream<Uint8Array>, { onFreeze }: Limits): Promise<Report | undefined> {
+  const decoder = new TextDecoder();
+  let last: Report | undefined;
+  let rest = "";
+  for await (const chunk of output) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
+    rest = lines.pop()!;
+    for (const line of lines) {
+      last = JSON.parse(line) as Report;
+      if ("isFrozen" in last) onFreeze?.(last.isFrozen);
+    }
+  }
+  return last;
 }
 
 function runner(agentCommand: readonly string[]) {
@@ -92,8 +121,8 @@ function runner(agentCommand: readonly string[]) {
     const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
     const signal = AbortSignal.any([limits.signal ?? [], timeout ?? []].flat());
     signal.throwIfAborted();
-    const child = Bun.spawn([...agentCommand, "volume", name, JSON.stringify(parameters)], {
-      stdin: "ignore",
+    const child = Bun.spawn([...agentCommand, "storage-operation", name], {
+      stdin: Buffer.from(JSON.stringify(parameters)),
       stdout: "pipe",
       stderr: "pipe",
       env: {},
@@ -103,14 +132,14 @@ function runner(agentCommand: readonly string[]) {
     const givenUp = new Promise<undefined>((resolve) => {
       signal.addEventListener("abort", () => setTimeout(resolve, killTimeoutMs).unref(), { once: true });
     });
-    const ended = await Promise.race([Promise.all([child.stdout.text(), child.stderr.text(), child.exited]), givenUp]);
-    if (ended?.[2] === 0) {
-      const outcome = JSON.parse(ended[0]) as Outcome;
-      if ("error" in outcome) throw new Error(outcome.error);
-      return outcome.result;
+    const outputs = Promise.all([readReports(child.stdout, limits), child.stderr.text(), child.exited]);
+    const [outcome, complaint, code] = (await Promise.race([outputs, givenUp])) ?? [];
+    if (code === 0 && outcome !== undefined && !("isFrozen" in outcome)) {
+      if (!("error" in outcome)) return outcome.result;
+      throw outcome.isInconsistent ? new InconsistentCopyError(outcome.error) : new Error(outcome.error);
     }
     if (timeout?.aborted) throw new Error(`the server of the volume has not answered within ${timeoutMs! / 1000} s`);
     signal.throwIfAborted();
-    throw new Error(`agent volume ${name} has ended with code ${ended?.[2]}: ${ended?.[1].trim()}`);
+    throw new Error(`the process of the operation ${name} has ended with code ${code}: ${complaint?.trim()}`);
   };
 }

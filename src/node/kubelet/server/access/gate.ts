@@ -19,7 +19,7 @@ export type Peer =
   | undefined;
 
 /** Rules of RBAC name these subresources of `nodes`. */
-export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats";
+export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats" | "volumes";
 
 const verbs: Readonly<Record<string, string>> = {
   DELETE: "delete",

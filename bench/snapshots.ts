@@ -1,0 +1,165 @@
+/**
+ * Takes snapshots of PostgreSQL under pgbench with a checkpoint each second, and of SQLite in WAL mode. Starts each
+ * database from each snapshot, and checks it. Fails if one is damaged.
+ *
+ *   bun bench/snapshots.ts [--rounds 100] [-o json]
+ *
+ * Needs root and Debian's package postgresql. The pods run the programs of this machine. The temporary folder decides the
+ * file system.
+ */
+import { Database } from "bun:sqlite";
+import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { errorMessage } from "#lib/base/index.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
+import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { numberFlag } from "./support/flags.ts";
+import { agentOf, frozenMsOf, statefulSetWith, takeSnapshot, volumePathOf } from "./support/volumes.ts";
+
+const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
+if (versions.length === 0) throw new Error("PostgreSQL is missing; run: apt-get install postgresql");
+await ensureTool("busybox");
+await enterOwnNetwork();
+
+const rounds = numberFlag("--rounds", 100);
+const programs = `/usr/lib/postgresql/${versions.toSorted().at(-1)}/bin`;
+const nobody = 65534;
+const scale = 3;
+
+const postgresScript = `set -e; export PATH=${programs}:$PATH PGHOST=/tmp PGDATABASE=postgres
+initdb -D /data/postgres --no-sync --data-checksums -U nobody >/dev/null
+pg_ctl -D /data/postgres -o "-k /tmp -c listen_addresses= -c shared_buffers=16MB -c max_wal_size=64MB -c log_checkpoints=off" start
+pgbench -i -q -s ${scale}
+psql -c "CREATE EXTENSION amcheck"
+pgbench -c 2 -R 300 -T 100000 &
+(while :; do echo "CHECKPOINT; SELECT pg_sleep(1);"; done | psql >/dev/null) &
+touch /data/ready; wait`;
+
+/** Each transaction moves an amount between two accounts, so their sum stays 0. SQLite maps its index of the WAL. */
+const sqliteScript = `
+const db = new (require("bun:sqlite").Database)("/data/bank.db");
+db.run("PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 100; PRAGMA mmap_size = 100000000");
+db.run("CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER, note BLOB); CREATE INDEX balances ON accounts (balance)");
+db.run("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) INSERT INTO accounts SELECT i, 0, randomblob(200) FROM n");
+const add = db.query("UPDATE accounts SET balance = balance + ?, note = randomblob(200) WHERE id = ?");
+const account = () => 1 + Math.floor(Math.random() * 50000);
+const transfer = db.transaction((amount) => { add.run(amount, account()); add.run(-amount, account()); });
+await Bun.write("/data/ready", "");
+for (;; await Bun.sleep(5)) transfer(account());`;
+
+const hostFolders = ["/usr", "/lib", "/lib64", dirname(process.execPath)].filter((path) => existsSync(path));
+const hostVolumes = hostFolders.map((path, index) => ({ name: `host-${index}`, hostPath: { path } }));
+const workloadOf = (name: string, command: string[]) => {
+  const volumeMounts = hostFolders.map((mountPath, index) => ({ name: `host-${index}`, mountPath, readOnly: true }));
+  return statefulSetWith(
+    name,
+    { image: busyboxImage, command, volumeMounts, securityContext: { runAsUser: nobody } },
+    hostVolumes,
+  );
+};
+
+await using cluster = new Cluster(["--node-name", "m1", "--log-level", "warn"]);
+const agent = agentOf(cluster);
+await cluster.start();
+await importBusybox(cluster);
+await agent(["apply", "-f", "-"], workloadOf("postgres", ["sh", "-c", postgresScript]));
+await agent(["apply", "-f", "-"], workloadOf("sqlite", [process.execPath, "-e", sqliteScript]));
+
+const checks = { postgres: checkPostgres, sqlite: checkSqlite };
+const figures = { rounds, damaged: 0, withoutNewWrites: 0 };
+for (const [name, check] of Object.entries(checks)) {
+  const claim = `data-${name}-0`;
+  const path = await volumePathOf([cluster], claim);
+  await eventually(`${name} has its data`, async () => existsSync(join(path, "ready")), 300_000, 200);
+  for (let round = 0, last = -1; round < rounds; round++) {
+    await takeSnapshot(cluster, claim, "checked");
+    using restored = takeAway();
+    await agent(["delete", "volumesnapshot", "checked"]);
+    try {
+      const progress = await check(restored.path);
+      if (progress === last) figures.withoutNewWrites += 1;
+      last = progress;
+    } catch (error) {
+      console.error(`Snapshot ${round} of ${name} is damaged: ${errorMessage(error)}`);
+      figures.damaged += 1;
+    }
+  }
+  await agent(["delete", "statefulset", name]);
+}
+printFigures({ ...figures, freezeMaxMs: Math.max(...(await frozenMsOf(cluster))) });
+// A run in which the databases did not write has shown nothing.
+if (figures.damaged > 0 || figures.withoutNewWrites > rounds / 10) process.exitCode = 1;
+
+/** Moves the only snapshot to a folder that the user of the databases can reach. */
+function takeAway() {
+  const snapshots = join(cluster.dataDirectory, "kubelet/snapshots");
+  const path = mkdtempSync(join(tmpdir(), "kubun-restored-"));
+  renameSync(
+    join(
+      snapshots,
+      readdirSync(snapshots).find((name) => !name.startsWith("."))!,
+    ),
+    path,
+  );
+  return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
+}
+
+/** Resolves with the number of transactions. Rejects if the database is damaged. */
+async function checkPostgres(folder: string): Promise<number> {
+  const asNobody = ["setpriv", `--reuid=${nobody}`, `--regid=${nobody}`, "--clear-groups"];
+  const env = { PGHOST: folder, PGDATABASE: "postgres", PGUSER: "nobody" };
+  const run = (program: string, ...words: string[]) =>
+    mustRun([...asNobody, join(programs, program), ...words], { cwd: folder, env });
+  const data = join(folder, "postgres");
+  rmSync(join(data, "postmaster.pid"));
+  await run(
+    "pg_ctl",
+    "-D",
+    data,
+    "-l",
+    join(folder, "log"),
+    "-o",
+    `-k ${folder} -c listen_addresses= -c fsync=off`,
+    "start",
+  );
+  try {
+    await run("pg_amcheck", "--heapallindexed", "--schema=public");
+    const sums = [
+      "abalance FROM pgbench_accounts",
+      "tbalance FROM pgbench_tellers",
+      "bbalance FROM pgbench_branches",
+      "delta FROM pgbench_history",
+    ];
+    const queries = [
+      ...sums.map((each) => `SELECT coalesce(sum(${each.replace(" FROM", "), 0) FROM")}`),
+      ...["accounts", "history"].map((table) => `SELECT count(*) FROM pgbench_${table}`),
+    ];
+    const values = (await run("psql", "-At", ...queries.flatMap((query) => ["-c", query])))
+      .trim()
+      .split("\n")
+      .map(Number);
+    const [accounts, transactions] = values.slice(sums.length);
+    if (new Set(values.slice(0, sums.length)).size !== 1 || accounts !== scale * 100_000)
+      throw new Error(`sums and counts: ${values.join()}`);
+    return transactions!;
+  } finally {
+    await run("pg_ctl", "-D", data, "-m", "immediate", "stop");
+  }
+}
+
+/** Resolves with a number that changes with each transaction. Rejects if the database is damaged. */
+async function checkSqlite(folder: string): Promise<number> {
+  using database = new Database(join(folder, "bank.db"));
+  const verdict = database.query("PRAGMA integrity_check").values().join();
+  const [sum, count, moved] = database
+    .query("SELECT sum(balance), count(*), sum(abs(balance)) FROM accounts")
+    .values()[0]!;
+  if (verdict !== "ok" || sum !== 0 || count !== 50_000)
+    throw new Error(`${verdict}; the sum is ${sum} of ${count} rows`);
+  return Number(moved);
+}

@@ -1,0 +1,68 @@
+/** A StatefulSet with a local volume, and its snapshots, on the compiled binary. */
+import { join } from "node:path";
+import type { Container, Event, Volume } from "#api/types/core.v1.ts";
+import type { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
+
+/** Returns a function that runs `agent` against the cluster, with an object as its input. It rejects after a failure. */
+export const agentOf =
+  (cluster: Cluster) =>
+  async (words: readonly string[], input?: object): Promise<string> => {
+    const { code, stdout, stderr } = await cluster.cli(words, input && { stdin: JSON.stringify(input) });
+    if (code !== 0) throw new Error(`agent ${words.join(" ")}: code ${code}\n${stdout}${stderr}`);
+    return stdout;
+  };
+
+/** The pod has the claim `data-NAME-0` at /data. */
+export function statefulSetWith(name: string, container: Partial<Container>, volumes: readonly Volume[] = []): object {
+  const volumeMounts = [{ name: "data", mountPath: "/data" }, ...(container.volumeMounts ?? [])];
+  const labels = { app: name };
+  const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "10Gi" } } };
+  return {
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata: { name },
+    spec: {
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { volumes, containers: [{ ...container, name, volumeMounts }] } },
+      volumeClaimTemplates: [{ metadata: { name: "data" }, spec: claim }],
+    },
+  };
+}
+
+/** Resolves with the folder of a claim when that exists. The node `mN` is `nodes[N - 1]`, and the first is a server. */
+export function volumePathOf(nodes: readonly Cluster[], claim: string): Promise<string> {
+  const find = async () => {
+    const listed: Record<string, string>[] = JSON.parse(await agentOf(nodes[0]!)(["volume", "list", "-o", "json"]));
+    const volume = listed.find((each) => each["claim"] === `default/${claim}` && each["state"] === "Present");
+    return (
+      volume && join(nodes[Number(volume["node"]!.slice(1)) - 1]!.dataDirectory, "kubelet/volumes", volume["folder"]!)
+    );
+  };
+  return eventually(`the volume of ${claim} exists`, find, 120_000, 200);
+}
+
+/** Resolves when the snapshot is ready to use. */
+export async function takeSnapshot(cluster: Cluster, claim: string, name: string): Promise<void> {
+  const agent = agentOf(cluster);
+  const spec = { source: { persistentVolumeClaimName: claim } };
+  await agent(["apply", "-f", "-"], {
+    apiVersion: "snapshot.storage.k8s.io/v1",
+    kind: "VolumeSnapshot",
+    metadata: { name },
+    spec,
+  });
+  await agent(["wait", "--for=jsonpath={.status.readyToUse}=true", "--timeout=5m", `volumesnapshot/${name}`]);
+}
+
+/** Resolves with the lengths of the freezes that Events report. Kubelets report only some of many. */
+export async function frozenMsOf(cluster: Cluster): Promise<readonly number[]> {
+  const read = async () => {
+    const { items } = JSON.parse(await agentOf(cluster)(["get", "events", "-o", "json"])) as { items: Event[] };
+    const lengths = items.flatMap(({ reason, message }) =>
+      reason === "Frozen" ? [Number(/(\d+) ms/.exec(message!)![1])] : [],
+    );
+    return lengths.length > 0 && lengths;
+  };
+  return eventually("a freeze is reported", read);
+}

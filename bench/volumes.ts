@@ -1,0 +1,120 @@
+/**
+ * How long a pod is interrupted by a snapshot and by a move of its local volume, which has many small files and one
+ * large one to which the pod keeps writing. Also shows the memory that the processes of both nodes need meanwhile.
+ *
+ *   bun bench/volumes.ts [--megabytes 2000] [--files 10000] [--rounds 3] [-o json]
+ *
+ * Needs root. The temporary folder decides the file system.
+ */
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync, writeSync } from "node:fs";
+import { randomFillSync } from "node:crypto";
+import { join } from "node:path";
+import { Segment } from "#lab/chaos/segment.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
+import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { numberFlag } from "./support/flags.ts";
+import { timeMs } from "./support/timing.ts";
+import { agentOf, frozenMsOf, statefulSetWith, takeSnapshot, volumePathOf } from "./support/volumes.ts";
+
+await ensureTool("busybox");
+await enterOwnNetwork();
+
+const megabytes = numberFlag("--megabytes", 2000);
+const files = numberFlag("--files", 10_000);
+const rounds = numberFlag("--rounds", 3);
+const smallBytes = 100_000;
+const tableBlocks = Math.floor((megabytes * 1e6 - files * smallBytes) / 8192);
+
+/** The pod changes a block of the table and a small file, and notes the time, about twenty times a second. */
+const writing = `trap "exit 0" TERM
+until [ -e /data/ready ]; do sleep 0.1; done
+while :; do
+  dd if=/dev/urandom of=/data/table bs=8k count=1 seek=$(((RANDOM * 32768 + RANDOM) % ${tableBlocks})) conv=notrunc 2>/dev/null
+  echo changed >> /data/small/$((RANDOM % 100))/$((RANDOM % ${Math.ceil(files / 100)}))
+  read -r seconds rest < /proc/uptime; echo $seconds >> /data/times
+  sleep 0.05
+done`;
+
+using segment = new Segment(2);
+await using stack = new AsyncDisposableStack();
+const nodes = segment.machines.map(({ name, inside }) =>
+  stack.use(new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside })),
+);
+const server = nodes[0]!;
+const agent = agentOf(server);
+await server.start();
+await nodes[1]!.join(segment.machines[0]!.address, (await agent(["token", "create", "--role", "worker"])).trim());
+await importBusybox(server);
+await agent(["apply", "-f", "-"], statefulSetWith("db", { image: busyboxImage, command: ["sh", "-c", writing] }));
+const currentPath = () => volumePathOf(nodes, "data-db-0");
+fill(await currentPath());
+
+const snapshotMs: number[] = [];
+for (let round = 0; round < rounds; round++) {
+  await writesGoOn();
+  snapshotMs.push(await timeMs(() => takeSnapshot(server, "data-db-0", `round-${round}`)));
+  await agent(["delete", "volumesnapshot", `round-${round}`]);
+}
+const freezeMs = await frozenMsOf(server);
+
+const restingMegabytes = anonymousMegabytes();
+const moveMs: number[] = [];
+const interruptionMs: number[] = [];
+let peakMegabytes = restingMegabytes;
+const sampling = setInterval(() => (peakMegabytes = Math.max(peakMegabytes, anonymousMegabytes())), 200);
+for (let round = 0; round < rounds; round++) {
+  const before = (await writesGoOn()).length;
+  moveMs.push(await timeMs(() => agent(["volume", "move", "data-db-0"])));
+  const times = (await writesGoOn()).slice(before - 1);
+  interruptionMs.push(1000 * Math.max(...times.slice(1).map((time, index) => time - times[index]!)));
+}
+clearInterval(sampling);
+
+printFigures({
+  snapshotMaxMs: Math.max(...snapshotMs),
+  freezeMaxMs: Math.max(...freezeMs),
+  moveMaxMs: Math.max(...moveMs),
+  moveInterruptionMaxMs: Math.max(...interruptionMs),
+  moveExtraMegabytesOfBothNodes: peakMegabytes - restingMegabytes,
+});
+
+function fill(path: string): void {
+  const bytes = randomFillSync(Buffer.alloc(8 * 1024 * 1024));
+  for (let index = 0; index < files; index++) {
+    const folder = join(path, "small", String(index % 100));
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, String(Math.floor(index / 100))), bytes.subarray(index, index + smallBytes));
+  }
+  const table = openSync(join(path, "table"), "w");
+  for (let left = tableBlocks * 8192; left > 0;) left -= writeSync(table, bytes, 0, Math.min(left, bytes.length));
+  closeSync(table);
+  for (const name of ["times", "ready"]) writeFileSync(join(path, name), "");
+}
+
+/** Resolves with the times that the pod has noted, in seconds, when it has noted another one. */
+async function writesGoOn(): Promise<readonly number[]> {
+  const path = join(await currentPath(), "times");
+  const read = () => readFileSync(path, "utf8").split("\n").filter(Boolean).map(Number);
+  const { length } = read();
+  await eventually("the pod writes", async () => read().length > length, 120_000);
+  return read();
+}
+
+/** Returns the anonymous memory of both agents, with their subprocesses and the processes that copy. */
+function anonymousMegabytes(): number {
+  const kilobytesOf = (pid: number | string): number => {
+    try {
+      const own = Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
+      const tasks = readdirSync(`/proc/${pid}/task`);
+      const children = tasks.flatMap((task) => readFileSync(`/proc/${pid}/task/${task}/children`, "utf8").split(" "));
+      return children.filter(Boolean).reduce((sum, child) => sum + kilobytesOf(child), own);
+    } catch {
+      // The process has ended meanwhile.
+      return 0;
+    }
+  };
+  return nodes.reduce((sum, node) => sum + kilobytesOf(node.agent!.pid), 0) / 1024;
+}

@@ -1,0 +1,120 @@
+/** Compares the local volumes that the store knows with the folders that the nodes have. */
+import type { LocalFolder } from "../bundled/index.ts";
+import { hasMoveEnded } from "../bundled/volume-move.ts";
+import {
+  isLocalVolume,
+  isLocalVolumeUsed,
+  localAnnotations,
+  localFolderOf,
+  localNodeOf,
+} from "../kinds/storage/local-volumes.ts";
+import { storageBytes } from "../kinds/storage/volumes.ts";
+import { findCondition } from "../meta/conditions.ts";
+import type { Node, PersistentVolume } from "../types/core.v1.ts";
+import type { ClusterState } from "./state.ts";
+
+export interface SurveyedVolume {
+  readonly volume: PersistentVolume;
+  readonly nodeName: string;
+  readonly folder: string;
+  /**
+   * - `New`: no pod has mounted the volume yet.
+   * - `Missing`: its node runs, and does not have the folder.
+   * - `NodeLost`: its node is deleted or not ready.
+   */
+  readonly state: "Present" | "New" | "Moving" | "Missing" | "NodeLost";
+  /** `nodeLostAt` is the time since which the node is not ready. It is undefined if the Node is deleted. */
+  readonly nodeLostAt?: string | undefined;
+}
+
+/** An UnknownFolder lies on a node, and belongs to no volume, snapshot or move. */
+export interface UnknownFolder extends LocalFolder {
+  readonly nodeName: string;
+}
+
+export interface VolumeSurvey {
+  readonly volumes: readonly SurveyedVolume[];
+  readonly unknown: readonly UnknownFolder[];
+}
+
+/** Finds nothing if a list that it needs is unknown. Snapshots are left out without the list of their contents. */
+export function surveyLocalVolumes(state: ClusterState): VolumeSurvey {
+  const { persistentVolumes, localVolumeInventories, volumeMoves, nodes, volumeSnapshotContents } = state;
+  if (!persistentVolumes || !localVolumeInventories || !volumeMoves || !nodes) return { volumes: [], unknown: [] };
+  const folders = localVolumeInventories.flatMap(({ metadata, spec }) =>
+    spec.folders.map((folder): UnknownFolder => ({ ...folder, nodeName: metadata.name! })),
+  );
+  const present = new Set(folders.filter(({ kind }) => kind === "localVolumes").map(placeOf));
+  const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
+  const volumes = persistentVolumes.filter(isLocalVolume).map((volume): SurveyedVolume => {
+    const nodeName = localNodeOf(volume);
+    const folder = localFolderOf(volume);
+    const isPresent = present.has(placeOf({ nodeName, name: folder }));
+    return { volume, nodeName, folder, ...stateOf(volume, nodesByName.get(nodeName), isPresent) };
+  });
+
+  const moving = volumeMoves
+    .filter((move) => !hasMoveEnded(move))
+    .flatMap(({ spec, status }) =>
+      (status?.volumes ?? []).flatMap((each) => [`${spec.from}/${each.fromFolder}`, `${status!.to}/${each.toFolder}`]),
+    );
+  const known = {
+    localVolumes: new Set([...volumes.map(({ nodeName, folder }) => placeOf({ nodeName, name: folder })), ...moving]),
+    localSnapshots:
+      volumeSnapshotContents &&
+      new Set(volumeSnapshotContents.map(({ spec, status }) => status?.snapshotHandle ?? spec.source.snapshotHandle)),
+  };
+  return { volumes, unknown: folders.filter((folder) => known[folder.kind]?.has(placeOf(folder)) === false) };
+}
+
+/** A ListedFolder is a row of `agent volume list` and of the dashboard. */
+export interface ListedFolder {
+  /** The form is `namespace/name`. */
+  readonly claim: string | undefined;
+  /** An unknown folder has no volume. */
+  readonly volume?: string | undefined;
+  readonly node: string;
+  readonly folder: string;
+  readonly capacityBytes: number | undefined;
+  readonly state: SurveyedVolume["state"] | "Unknown" | "UnknownSnapshot";
+}
+
+/** Returns the volumes and the unknown folders, in the order of their claims. */
+export function listLocalFolders(state: ClusterState): readonly ListedFolder[] {
+  const { volumes, unknown } = surveyLocalVolumes(state);
+  const rows = [
+    ...volumes.map(({ volume: { metadata, spec }, nodeName, folder, state }): ListedFolder => ({
+      claim: spec!.claimRef && `${spec!.claimRef.namespace}/${spec!.claimRef.name}`,
+      volume: metadata.name,
+      node: nodeName,
+      folder,
+      capacityBytes: storageBytes(spec!.capacity),
+      state,
+    })),
+    ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): ListedFolder => ({
+      claim,
+      node: nodeName,
+      folder: name,
+      capacityBytes,
+      state: kind === "localVolumes" ? "Unknown" : "UnknownSnapshot",
+    })),
+  ];
+  return rows.toSorted((a, b) => (a.claim ?? "").localeCompare(b.claim ?? ""));
+}
+
+/** Returns `NODE/FOLDER`, as commands take it. The handle of a local snapshot has the same form. */
+export const placeOf = ({ nodeName, name }: Pick<UnknownFolder, "nodeName" | "name">): string => `${nodeName}/${name}`;
+
+function stateOf(
+  volume: PersistentVolume,
+  node: Node | undefined,
+  isPresent: boolean,
+): Pick<SurveyedVolume, "state" | "nodeLostAt"> {
+  const ready = findCondition(node?.status?.conditions, "Ready");
+  if (ready?.status !== "True") {
+    return { state: "NodeLost", nodeLostAt: ready?.lastTransitionTime ?? node?.metadata.creationTimestamp };
+  }
+  if (volume.metadata.annotations?.[localAnnotations.moving] !== undefined) return { state: "Moving" };
+  if (isPresent) return { state: "Present" };
+  return { state: isLocalVolumeUsed(volume) ? "Missing" : "New" };
+}

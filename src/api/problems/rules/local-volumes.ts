@@ -1,0 +1,61 @@
+/** Problems of local volumes: files that are missing or out of reach, files without a volume, and failed moves. */
+import { localAnnotations } from "../../kinds/storage/local-volumes.ts";
+import { placeOf, type SurveyedVolume, surveyLocalVolumes } from "../local-volumes.ts";
+import { described, type Finding, type ProblemObject, type RuleContext } from "../problem.ts";
+import type { ClusterState } from "../state.ts";
+
+export function* localVolumeProblems(state: ClusterState, context: RuleContext): Iterable<Finding> {
+  const { volumes, unknown } = surveyLocalVolumes(state);
+  const command = "agent volume list";
+  for (const each of volumes.filter((volume) => isUnavailable(volume, context))) {
+    const { volume, nodeName: node, nodeLostAt: since } = each;
+    const object = claimOf(each);
+    const claim = object.namespace === "default" ? object.name : `${object.name} -n ${object.namespace}`;
+    const common = { severity: "critical", object, command } as const;
+    if (each.state === "NodeLost") {
+      yield { code: "VolumeNodeLost", ...common, since, parameters: { node, claim } };
+    } else {
+      const usedSince = volume.metadata.annotations![localAnnotations.used]!;
+      yield { code: "VolumeMissing", ...common, parameters: { node, claim, folder: each.folder, usedSince } };
+    }
+  }
+  for (const folder of unknown) {
+    const place = placeOf(folder);
+    const common = {
+      severity: "warning",
+      object: { kind: "Node", name: folder.nodeName },
+      part: place,
+      command,
+    } as const;
+    if (folder.kind === "localSnapshots") yield { code: "SnapshotUnknown", ...common, parameters: { folder: place } };
+    else yield { code: "VolumeUnknown", ...common, parameters: { folder: place, claim: folder.claim ?? "-" } };
+  }
+  for (const { metadata, spec, status } of state.volumeMoves ?? []) {
+    if (status?.phase !== "Failed" && status?.phase !== "RollingBack") continue;
+    yield {
+      code: "VolumeMoveFailed",
+      severity: "warning",
+      ...described("VolumeMove", metadata),
+      since: status.since,
+      parameters: { volume: spec.volumeName, node: spec.from },
+      detail: status.message,
+    };
+  }
+}
+
+/** Returns the bound volumes whose problem explains why their pods do not start. */
+export function unavailableVolumes(state: ClusterState, context: RuleContext) {
+  return surveyLocalVolumes(state)
+    .volumes.filter((each) => isUnavailable(each, context))
+    .map(({ volume }) => volume);
+}
+
+function isUnavailable({ volume, state, nodeLostAt }: SurveyedVolume, context: RuleContext): boolean {
+  if (volume.status?.phase !== "Bound") return false;
+  return state === "Missing" || (state === "NodeLost" && (nodeLostAt === undefined || context.isOverdue(nodeLostAt)));
+}
+
+function claimOf({ volume }: SurveyedVolume): ProblemObject {
+  const { namespace = "", name = "" } = volume.spec?.claimRef ?? {};
+  return { kind: "PersistentVolumeClaim", namespace, name };
+}

@@ -1,0 +1,60 @@
+import { expect, test } from "bun:test";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { testFolder } from "#test/support/test-folder.ts";
+import { resetNode } from "./reset.ts";
+import { findUserData } from "./user-data.ts";
+
+const userFiles = [
+  "backups/kubun-20261201T150000Z.db",
+  "kubelet/snapshots/snapshot-1/table",
+  "kubelet/volumes/.pvc-1.label",
+  "kubelet/volumes/pvc-1/table",
+  "providers/local/pool-1/data/kubelet/volumes/pvc-2/table",
+];
+const nodeFiles = [
+  "encryption.keys",
+  "kubelet/pods/uid/file",
+  "kubelet/volumes/.pvc-3.partial/table",
+  "pki/ca.key",
+  "providers/key",
+];
+
+function dataDirectoryWith(files: readonly string[]): string {
+  const root = join(testFolder(), "data");
+  for (const path of files.map((file) => join(root, file))) {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, JSON.stringify({ claim: "shop/db", capacityBytes: 1 }));
+  }
+  return root;
+}
+
+const filesIn = (root: string) =>
+  readdirSync(root, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name).slice(root.length + 1))
+    .toSorted();
+
+test("a reset keeps volumes, snapshots, backups and their keys, also when it is repeated", async () => {
+  const dataDirectory = dataDirectoryWith([...userFiles, ...nodeFiles]);
+  for (let round = 0; round < 2; round++) {
+    await resetNode({ dataDirectory, keepData: false });
+    const [backup, ...others] = userFiles;
+    expect(filesIn(dataDirectory)).toEqual([backup!, expect.stringMatching(/^encryption\.keys\.kept-/), ...others]);
+  }
+  expect(findUserData(dataDirectory).map(({ type, claim }) => [type, claim])).toEqual([
+    ["volume", "shop/db"],
+    ["snapshot", undefined],
+    ["backup", undefined],
+    ["keys", undefined],
+    ["volume", undefined],
+  ]);
+  await resetNode({ dataDirectory, keepData: false, deleteVolumes: true });
+  expect(existsSync(dataDirectory)).toBe(false);
+});
+
+test("a reset of a node without such data leaves nothing", async () => {
+  const dataDirectory = dataDirectoryWith(nodeFiles);
+  await resetNode({ dataDirectory, keepData: false });
+  expect(existsSync(dataDirectory)).toBe(false);
+});

@@ -1,0 +1,45 @@
+/** Shows the progress of VolumeMoves. The cluster does the work, so Ctrl-C only ends the display. */
+import { hasMoveEnded, type VolumeMove, type VolumeMoveStatus } from "#api/index.ts";
+import { oneLine } from "../output/text.ts";
+import type { Io } from "../terminal/io.ts";
+import { withProgress } from "../terminal/progress.ts";
+
+const pollMs = 200;
+
+const activities: Readonly<Partial<Record<VolumeMoveStatus["phase"], string>>> = {
+  Copying: "copying it while its pods run",
+  Switching: "copying the rest",
+  Finishing: "deleting the old files",
+  RollingBack: "undoing the move",
+};
+
+/** Resolves when the moves with these names have ended: with true if all have succeeded. It prints each outcome. */
+export function followMoves(
+  io: Io,
+  names: readonly string[],
+  read: () => Promise<readonly VolumeMove[]>,
+): Promise<boolean> {
+  const left = new Set(names);
+  let haveSucceeded = true;
+  return withProgress(io, "moving volumes", async ({ out, error, update }) => {
+    while (left.size > 0) {
+      const moves = new Map((await read()).map((move) => [move.metadata.name, move]));
+      for (const name of left) {
+        const move = moves.get(name);
+        if (move !== undefined && !hasMoveEnded(move)) continue;
+        left.delete(name);
+        if (move?.status?.phase === "Succeeded")
+          out(`persistentvolume/${move.spec.volumeName} moved to ${move.status.to}\n`);
+        else error(`The volume ${name} was not moved: ${oneLine(move?.status?.message ?? "the move was cancelled")}\n`);
+        haveSucceeded &&= move?.status?.phase === "Succeeded";
+      }
+      const waiting = Array.from(left, (name) => moves.get(name)!);
+      const active = waiting.find(({ status }) => activities[status?.phase ?? "Pending"]) ?? waiting[0];
+      if (active === undefined) break;
+      const { phase = "Pending", message } = active.status ?? {};
+      update(`moving ${active.spec.volumeName}: ${oneLine(message ?? activities[phase] ?? "choosing a node")}`);
+      await Bun.sleep(pollMs);
+    }
+    return haveSucceeded;
+  });
+}

@@ -1,0 +1,155 @@
+/** `agent volume restore`: gives a claim other files. Its present folder is never deleted, and then counts as unknown. */
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import {
+  claimPatchOf,
+  controllerOf,
+  formatTime,
+  isConditionTrue,
+  keyOf,
+  localAnnotations,
+  localNodeOf,
+  type LocalPlace,
+  newFolderOf,
+  newLocalVolume,
+  placePatchOf,
+  usesVolume,
+} from "#api/index.ts";
+import type { UnknownFolder } from "#api/problems/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import { type ConnectionOptions, openSession } from "../connection/session.ts";
+import { UsageError } from "../errors.ts";
+import { isConfirmed } from "../terminal/confirm.ts";
+import type { Io } from "../terminal/io.ts";
+import { findUnknown, localVolumeOf, survey } from "./volume.ts";
+
+export interface RestoreOptions extends ConnectionOptions {
+  readonly empty?: boolean;
+  readonly folder?: string;
+  readonly node?: string;
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
+const {
+  persistentVolumeClaims: claimResource,
+  persistentVolumes: volumeResource,
+  pods: podResource,
+} = resourceReferences;
+const merge = { type: "merge" } as const;
+/** A folder whose label is lost gets a claim of this size. */
+const capacityBytesDefault = 2 ** 30;
+
+/** Resolves with the exit code. */
+export async function restoreVolume(io: Io, claimName: string, options: RestoreOptions): Promise<number> {
+  if ((options.empty === true) === (options.folder !== undefined)) {
+    throw new UsageError("say where the files come from: either --folder NODE/FOLDER or --empty");
+  }
+  if (options.folder !== undefined && options.node !== undefined)
+    throw new UsageError("--folder names its node; leave out --node");
+  const { client, namespace } = await openSession(io, options);
+  const surveyed = await survey(client);
+  const folder = options.folder === undefined ? undefined : findUnknown(surveyed, options.folder);
+  if (folder?.kind === "localSnapshots") throw new UsageError(`${options.folder} holds a snapshot, and no volume`);
+  const claim = await ifFound(client.get(claimResource, { namespace, name: claimName }));
+  const volume = claim && (await localVolumeOf(client, claim));
+  if (volume === undefined) {
+    if (folder === undefined)
+      throw new UsageError(`there is no claim ${claimName} with a volume in the namespace ${namespace}`);
+    await createVolume(
+      client,
+      claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, folder))),
+      folder,
+    );
+    io.out(`persistentvolumeclaim/${claimName} has the files of ${options.folder}\n`);
+    return 0;
+  }
+
+  const {
+    state,
+    nodeName: oldNode,
+    folder: oldFolder,
+  } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
+  if (volume.metadata.annotations?.[localAnnotations.moving])
+    throw new UsageError("the volume is being moved; wait until that has ended");
+  const place = folder ? placeOfFolder(folder) : await emptyPlace(client, volume, options.node);
+  const podsToReplace = async () =>
+    (await client.list(podResource, { namespace })).items.filter(
+      (pod) => usesVolume(pod, volume) && mustRestart(pod, place),
+    );
+  const bare = (await podsToReplace()).find((pod) => controllerOf(pod) === undefined);
+  if (bare !== undefined && !options.force) {
+    throw new UsageError(
+      `no controller would create the pod ${keyOf(bare)} again; delete it first, or allow that with --force`,
+    );
+  }
+  const question = `The claim ${claimName} has files. Its pods are restarted with others, and the present ones are set aside. Continue?`;
+  if (state === "Present" && !options.yes && !(await isConfirmed(io, question))) return 1;
+
+  await client.patch(volumeResource, { name: volume.metadata.name! }, placePatchOf(volume, place), merge);
+  await client.patch(claimResource, { namespace, name: claimName }, claimPatchOf(place.nodeName, place.folder), merge);
+  const pods = await podsToReplace();
+  for (const { metadata } of pods) {
+    await ifFound(
+      client.delete(podResource, { namespace, name: metadata.name! }, { preconditions: { uid: metadata.uid } }),
+    );
+  }
+  io.out(
+    `persistentvolumeclaim/${claimName} ${folder ? `has the files of ${options.folder}` : `is empty, on ${place.nodeName}`}\n`,
+  );
+  if (state === "Present") io.out(`Its former files are kept in ${oldNode}/${oldFolder}.\n`);
+  if (state === "NodeLost") {
+    io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldFolder}, and are not mounted.\n`);
+    if (pods.some(({ spec }) => spec?.nodeName === oldNode)) {
+      io.out(`A pod may still run there. When you know that the machine is off: agent delete node ${oldNode}\n`);
+    }
+  }
+  return 0;
+}
+
+const placeOfFolder = ({ nodeName, name }: UnknownFolder): LocalPlace => ({
+  nodeName,
+  folder: name,
+  annotations: { [localAnnotations.used]: formatTime(Date.now()) },
+});
+
+/** The folder has a new name, so that files that turn up again are reported, and not taken for the new ones. */
+async function emptyPlace(client: Client, volume: PersistentVolume, chosen: string | undefined): Promise<LocalPlace> {
+  const nodeName = chosen ?? localNodeOf(volume);
+  const node = await ifFound(client.get(resourceReferences.nodes, { name: nodeName }));
+  if (!isConditionTrue(node?.status?.conditions, "Ready")) {
+    throw new UsageError(
+      `the node ${nodeName} is ${node ? "not ready" : "not in the cluster"}; name another one with --node`,
+    );
+  }
+  const folder = newFolderOf(volume, crypto.randomUUID().slice(0, 8));
+  return { nodeName, folder, annotations: { [localAnnotations.used]: null } };
+}
+
+/** A pod that only waits for the volume on the right node mounts the new folder by itself. */
+function mustRestart({ spec, status }: Pod, { nodeName }: LocalPlace): boolean {
+  if (!spec?.nodeName) return false;
+  const hasSandbox = isConditionTrue(status?.conditions, "PodReadyToStartContainers") || status?.phase === "Running";
+  return spec.nodeName !== nodeName || hasSandbox;
+}
+
+/** The claim names its volume, so that no pod makes the provisioner create an empty one first. */
+function newClaim(
+  metadata: { namespace: string; name: string },
+  { capacityBytes }: UnknownFolder,
+): PersistentVolumeClaim {
+  const resources = { requests: { storage: String(capacityBytes ?? capacityBytesDefault) } };
+  const volumeName = `pvc-${crypto.randomUUID()}`;
+  return { metadata, spec: { accessModes: ["ReadWriteOnce"], resources, storageClassName: "local", volumeName } };
+}
+
+/** The files were found and not made for this claim, so they stay when the claim is deleted. */
+async function createVolume(client: Client, claim: PersistentVolumeClaim, folder: UnknownFolder): Promise<void> {
+  const { nodeName, annotations } = placeOfFolder(folder);
+  const volume = newLocalVolume(claim, {
+    name: claim.spec?.volumeName || `pvc-${claim.metadata.uid}`,
+    nodeName,
+    reclaimPolicy: "Retain",
+    annotations: { ...(annotations as Record<string, string>), [localAnnotations.folder]: folder.name },
+  });
+  await client.create(volumeResource, volume);
+}

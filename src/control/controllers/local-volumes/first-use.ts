@@ -1,0 +1,49 @@
+/** Marks a local volume as used when its node has reported its folder. A kubelet never makes such a volume anew. */
+import {
+  formatTime,
+  isLocalVolume,
+  isLocalVolumeUsed,
+  localAnnotations,
+  localFolderOf,
+  localNodeOf,
+  localVolumeInventories,
+} from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
+import { defineController, watch } from "../controller.ts";
+import { unlessChanged } from "../shared/writes.ts";
+
+const { persistentVolumes: volumeResource } = resourceReferences;
+
+const unusedByNode = "unused on node";
+
+const isUnused = (volume: PersistentVolume): boolean => isLocalVolume(volume) && !isLocalVolumeUsed(volume);
+
+export const localVolumeUseController = defineController({
+  name: "local-volume-use-controller",
+  for: volumeResource,
+  filter: isUnused,
+  concurrency: 2,
+  permissions: [{ apiGroups: [""], resources: ["persistentvolumes"], verbs: ["patch"] }],
+  setUp({ client, informers, world }, volumes) {
+    const inventories = informers.informer(localVolumeInventories);
+    volumes.addIndex(unusedByNode, (volume) => (isUnused(volume) ? [localNodeOf(volume)] : []));
+    const unusedOn = (nodeName: string) =>
+      volumes.byIndex(unusedByNode, nodeName).map(({ metadata }) => metadata.name!);
+    return {
+      watches: [watch(inventories, ({ metadata }) => unusedOn(metadata.name!))],
+      async reconcile(volume, name) {
+        if (!isUnused(volume)) return undefined;
+        const folders = inventories.get(localNodeOf(volume))?.spec.folders ?? [];
+        if (!folders.some((each) => each.kind === "localVolumes" && each.name === localFolderOf(volume)))
+          return undefined;
+        const { resourceVersion } = volume.metadata;
+        const annotations = { [localAnnotations.used]: formatTime(world.clock.now()) };
+        await unlessChanged(
+          client.patch(volumeResource, { name }, { metadata: { resourceVersion, annotations } }, { type: "merge" }),
+        );
+        return undefined;
+      },
+    };
+  },
+});

@@ -1,0 +1,107 @@
+/** Carries out VolumeMoves. `mover.ts` has the phases, and this file says when a move gives up. */
+import {
+  formatTime,
+  hasMoveEnded,
+  parseTime,
+  type VolumeMove,
+  volumeMoves,
+  type VolumeMoveStatus,
+} from "#api/index.ts";
+import { errorMessage, unreachable } from "#lib/base/index.ts";
+import { defineController, eventPermission } from "../controller.ts";
+import { diskPermissions } from "../local-volumes/node-disks.ts";
+import { addFinalizer, deleteObject, removeFinalizer, writeStatus } from "../shared/writes.ts";
+import { Mover, MoveRefusal } from "./mover.ts";
+import { predecessorOf } from "./plan.ts";
+
+const finalizer = "kubun.dev/volume-move";
+/** A pass waits in the kubelet, so this pause only concerns pods that stop and disruption budgets. */
+const pollMs = { Switching: 50, other: 500 };
+/** A phase is tried again for this long after its first error. An agent that starts again needs far less. */
+const failingMsMax = 30_000;
+const retryMs = 1_000;
+/** A failed move stays until the user deletes it. */
+const succeededMs = 60 * 60_000;
+
+export const volumeMoveController = defineController({
+  name: "volume-move-controller",
+  for: volumeMoves,
+  concurrency: 8,
+  permissions: [
+    { apiGroups: ["kubun.dev"], resources: ["volumemoves"], verbs: ["delete", "get", "list", "patch"] },
+    { apiGroups: ["kubun.dev"], resources: ["volumemoves/status"], verbs: ["update"] },
+    { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["get", "list", "patch"] },
+    { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["patch"] },
+    { apiGroups: [""], resources: ["pods"], verbs: ["delete", "list"] },
+    { apiGroups: [""], resources: ["pods/eviction"], verbs: ["create"] },
+    ...diskPermissions,
+    eventPermission,
+  ],
+  setUp({ client, options, recorder, world }) {
+    /** The value is the time of the first error in a row, on the monotonic clock. */
+    const failingSince = new Map<string, number>();
+
+    async function advance(move: VolumeMove): Promise<VolumeMoveStatus> {
+      const mover = new Mover(client, move);
+      const { phase = "Pending" } = move.status ?? {};
+      if (phase === "Finishing") return mover.finish();
+      if (phase === "RollingBack") return mover.rollBack();
+      if (move.metadata.deletionTimestamp) throw new MoveRefusal("the move was cancelled");
+      switch (phase) {
+        case "Pending": {
+          const before = predecessorOf(move, (await client.list(volumeMoves, {})).items);
+          if (before !== undefined) return { phase, message: `it waits for the move ${before.metadata.name}` };
+          if (options.chooseNodeForVolumes === undefined) throw new MoveRefusal("this cluster cannot move volumes");
+          return mover.plan(options.chooseNodeForVolumes);
+        }
+        case "Copying":
+          return mover.copy();
+        case "Switching":
+          return mover.switchOver();
+        case "Succeeded":
+        case "Failed":
+          return move.status!;
+        default:
+          return unreachable(phase);
+      }
+    }
+
+    /** Finishing and RollingBack are never given up, because they leave the volumes usable and the disks tidy. */
+    function afterError(move: VolumeMove, name: string, error: unknown): VolumeMoveStatus {
+      const status: VolumeMoveStatus = { phase: "Pending", ...move.status };
+      if (status.phase === "RollingBack") return status;
+      const failingMs = world.clock.monotonicMs() - failingSince.getOrInsert(name, world.clock.monotonicMs());
+      const givesUp = status.phase !== "Finishing" && (error instanceof MoveRefusal || failingMs >= failingMsMax);
+      return { ...status, message: errorMessage(error), ...(givesUp && { phase: "RollingBack" }) };
+    }
+
+    async function clearAway(move: VolumeMove): Promise<{ readonly requeueAfterMs: number } | undefined> {
+      await removeFinalizer(client, volumeMoves, move, finalizer);
+      if (move.status!.phase === "Failed" || move.metadata.deletionTimestamp) return undefined;
+      const leftMs = (parseTime(move.status!.since) ?? 0) + succeededMs - world.clock.now();
+      return leftMs > 0 ? { requeueAfterMs: leftMs } : void (await deleteObject(client, volumeMoves, move));
+    }
+
+    return {
+      memories: [{ forget: (name) => void failingSince.delete(name) }],
+      async reconcile(_cached, name) {
+        // A phase that has ended must never run again, so the informer's copy is not good enough.
+        const move = await client.get(volumeMoves, { name });
+        if (hasMoveEnded(move)) return clearAway(move);
+        if (!move.metadata.deletionTimestamp && !move.metadata.finalizers?.includes(finalizer)) {
+          return void (await addFinalizer(client, volumeMoves, move, finalizer));
+        }
+        let hasFailed = false;
+        const next = await advance(move).catch((error: unknown) => ((hasFailed = true), afterError(move, name, error)));
+        if (!hasFailed) failingSince.delete(name);
+        const isNewPhase = next.phase !== move.status?.phase;
+        const status = isNewPhase ? { ...next, since: formatTime(world.clock.now()) } : { ...move.status, ...next };
+        await writeStatus(client, volumeMoves, move, status);
+        if (isNewPhase && next.phase === "RollingBack") {
+          recorder.event(move, { type: "Warning", reason: "MoveFailed", message: next.message ?? "" });
+        }
+        return { requeueAfterMs: hasFailed ? retryMs : next.phase === "Switching" ? pollMs.Switching : pollMs.other };
+      },
+    };
+  },
+});

@@ -1,0 +1,241 @@
+/**
+ * The phases of a move (decision 0098). Each method does what its phase still needs, and resolves with the next status.
+ * Each can be repeated, so a new leader goes on where the old one has stopped.
+ *
+ *   Pending       chooses the node
+ *   Copying       copies the volumes while their pods run
+ *   Switching     gives the volumes their new folders, which no pod may mount yet; evicts the pods; copies the rest
+ *   Finishing     lets pods mount the new folders, and deletes the old ones
+ *   RollingBack   gives the volumes their old folders again, and deletes the new ones
+ *
+ * No pod mounts a new folder before Finishing, and no old folder is deleted before it. So until then, a move can be undone.
+ */
+import {
+  claimPatchOf,
+  isLocalVolume,
+  isLocalVolumeUsed,
+  isReason,
+  keyOf,
+  localAnnotations,
+  localFolderOf,
+  localNodeOf,
+  type LocalPlace,
+  type LocalTransfer,
+  type MovingVolume,
+  newFolderOf,
+  placePatchOf,
+  storageBytes,
+  usesVolume,
+  type VolumeMove,
+  type VolumeMoveStatus,
+} from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import type { ChooseNodeForVolumes } from "../controller.ts";
+import { allowReader, removeFromNode, transferToNode } from "../local-volumes/node-disks.ts";
+import { deleteObject, ifFound } from "../shared/writes.ts";
+import { groupOf, isNodeReady, kubeletOf, refusalOf } from "./plan.ts";
+
+const {
+  nodes: nodeResource,
+  persistentVolumeClaims: claimResource,
+  persistentVolumes: volumeResource,
+  pods: podResource,
+} = resourceReferences;
+const merge = { type: "merge" } as const;
+
+/** The second pass copies what has changed during the first, so that little is left for the time without pods. */
+const livePasses = 2;
+
+/** The move cannot succeed, so it is undone at once. After other errors it is tried again for a while. */
+export class MoveRefusal extends Error {
+  override readonly name = "MoveRefusal";
+}
+
+/** It reads from the API and not from informers, because the order of its writes and reads keeps the data safe. */
+export class Mover {
+  readonly #client: Client;
+  readonly #move: VolumeMove;
+  readonly #status: VolumeMoveStatus;
+
+  constructor(client: Client, move: VolumeMove) {
+    this.#client = client;
+    this.#move = move;
+    this.#status = { phase: "Pending", ...move.status, message: undefined };
+  }
+
+  async plan(chooseNode: ChooseNodeForVolumes): Promise<VolumeMoveStatus> {
+    const { volumeName, from, to } = this.#move.spec;
+    const { items: allVolumes } = await this.#client.list(volumeResource, {});
+    const volume = allVolumes.find(({ metadata }) => metadata.name === volumeName);
+    if (volume === undefined || !isLocalVolume(volume)) throw new MoveRefusal(`${volumeName} is no local volume`);
+    if (localNodeOf(volume) !== from || to === from) return { phase: "Succeeded", to: localNodeOf(volume) };
+    if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: from })))) {
+      throw new MoveRefusal(`the node ${from} is not ready, so its files cannot be read`);
+    }
+    const group = groupOf(volume, allVolumes, await this.#podsBeside(volume));
+    const refusal = refusalOf(group, this.#move);
+    if (refusal !== undefined) throw new MoveRefusal(refusal);
+    const unused = group.volumes.find((each) => !isLocalVolumeUsed(each));
+    if (unused !== undefined) throw new MoveRefusal(`the node has not reported files of ${unused.metadata.name} yet`);
+    const volumeNames = group.volumes.map(({ metadata }) => metadata.name!);
+    const choice = await chooseNode({ volumeNames, pods: group.pods, from, to });
+    if ("reason" in choice) {
+      throw new MoveRefusal(
+        `${to === undefined ? "no other node can" : `the node ${to} cannot`} take it: ${choice.reason}`,
+      );
+    }
+    const unique = this.#move.metadata.uid!.slice(0, 8);
+    const volumes = group.volumes.map((each) => ({
+      name: each.metadata.name!,
+      fromFolder: localFolderOf(each),
+      toFolder: newFolderOf(each, unique),
+    }));
+    return { phase: "Copying", to: choice.nodeName, volumes, passes: 0 };
+  }
+
+  async copy(): Promise<VolumeMoveStatus> {
+    const { passes = 0 } = this.#status;
+    const volumes = await this.#volumes();
+    if (passes < livePasses) {
+      return (await this.#transfer(volumes, passes + 1)) ? { ...this.#status, passes: passes + 1 } : this.#status;
+    }
+    for (const pod of await this.#podsOnOldNode(volumes)) {
+      const obstacle = await this.#evict(pod, { isDry: true });
+      if (obstacle !== undefined) return { ...this.#status, message: obstacle };
+    }
+    return { ...this.#status, phase: "Switching" };
+  }
+
+  async switchOver(): Promise<VolumeMoveStatus> {
+    const { to, volumes: planned = [] } = this.#status;
+    const volumes = await this.#volumes();
+    const annotations = { [localAnnotations.moving]: this.#move.metadata.name! };
+    for (const [index, volume] of volumes.entries()) {
+      if (localFolderOf(volume) === planned[index]!.toFolder) continue;
+      await this.#place(volume, { nodeName: to!, folder: planned[index]!.toFolder, annotations });
+    }
+    // A pod that this list lacks finds the volumes as they are now, and does not mount them.
+    const pods = await this.#podsOnOldNode(volumes);
+    const refusal = refusalOf({ volumes, pods }, this.#move);
+    if (refusal !== undefined) throw new MoveRefusal(refusal);
+    const obstacles = await Promise.all(pods.map((pod) => this.#evict(pod, { isDry: false })));
+    if (pods.length > 0)
+      return { ...this.#status, message: obstacles.find(Boolean) ?? `the pod ${keyOf(pods[0]!)} stops` };
+    return (await this.#transfer(volumes, "last")) ? { ...this.#status, phase: "Finishing" } : this.#status;
+  }
+
+  async finish(): Promise<VolumeMoveStatus> {
+    const { to, volumes = [] } = this.#status;
+    const moved: PersistentVolume[] = [];
+    for (const { name, toFolder } of volumes) {
+      const volume = await this.#release(name, toFolder, { nodeName: to!, folder: toFolder });
+      if (volume !== undefined && localNodeOf(volume) === to) moved.push(volume);
+    }
+    // The scheduler may have bound a pod to the old node before it saw the change. Such a pod has never run.
+    for (const pod of await this.#podsOnOldNode(moved)) await deleteObject(this.#client, podResource, pod);
+    for (const { name, fromFolder } of volumes) await this.#removeFolder(name, this.#move.spec.from, fromFolder);
+    return { ...this.#status, phase: "Succeeded" };
+  }
+
+  /** The message stays, because it says why the move has failed. */
+  async rollBack(): Promise<VolumeMoveStatus> {
+    const { to, volumes = [] } = this.#status;
+    for (const { name, fromFolder, toFolder } of volumes) {
+      const volume = await this.#release(name, toFolder, { nodeName: this.#move.spec.from, folder: fromFolder });
+      if (volume === undefined || localNodeOf(volume) === to) continue;
+      // These pods have waited on the new node, and have never run. That node may be dead.
+      const waiting = (await this.#podsBeside(volume)).filter(
+        (pod) => pod.spec?.nodeName === to && usesVolume(pod, volume),
+      );
+      for (const pod of waiting) await deleteObject(this.#client, podResource, pod, { gracePeriodSeconds: 0 });
+    }
+    for (const { name, toFolder } of volumes) await this.#removeFolder(name, to!, toFolder);
+    return { ...this.#status, phase: "Failed", message: this.#move.status?.message };
+  }
+
+  /** Resolves with true when the pass is complete for all volumes. */
+  async #transfer(volumes: readonly PersistentVolume[], pass: LocalTransfer["pass"]): Promise<boolean> {
+    const { to, volumes: planned = [] } = this.#status;
+    const source = kubeletOf(await this.#client.get(nodeResource, { name: this.#move.spec.from }));
+    const transfer = async ({ fromFolder, toFolder }: MovingVolume, index: number): Promise<boolean> => {
+      const kind = "localVolumes";
+      const { isInUse } = await allowReader(this.#client, { nodeName: source.nodeName, kind, folder: fromFolder }, to!);
+      // A pod that was deleted by force may still run.
+      if (isInUse && pass === "last") return false;
+      const request = {
+        from: { ...source, folder: fromFolder },
+        sizeBytes: storageBytes(volumes[index]!.spec!.capacity),
+        pass,
+      };
+      return transferToNode(this.#client, { nodeName: to!, kind, folder: toFolder }, request);
+    };
+    return (await Promise.all(planned.map(transfer))).every(Boolean);
+  }
+
+  /** Rejects with a MoveRefusal if a volume is gone, or if somebody else has given it another folder. */
+  #volumes(): Promise<readonly PersistentVolume[]> {
+    const read = async ({ name, fromFolder, toFolder }: MovingVolume): Promise<PersistentVolume> => {
+      const volume = await ifFound(this.#client.get(volumeResource, { name }));
+      if (volume !== undefined && [fromFolder, toFolder].includes(localFolderOf(volume))) return volume;
+      throw new MoveRefusal(`the volume ${name} was deleted or restored meanwhile`);
+    };
+    return Promise.all(this.#status.volumes!.map(read));
+  }
+
+  async #podsOnOldNode(volumes: readonly PersistentVolume[]): Promise<readonly Pod[]> {
+    const { items } = await this.#client.list(podResource, { fieldSelector: `spec.nodeName=${this.#move.spec.from}` });
+    return items.filter((pod) => volumes.some((volume) => usesVolume(pod, volume)));
+  }
+
+  /** Resolves with the pods of the namespace of the volume's claim. */
+  async #podsBeside({ spec }: PersistentVolume): Promise<readonly Pod[]> {
+    const namespace = spec?.claimRef?.namespace;
+    return namespace === undefined ? [] : (await this.#client.list(podResource, { namespace })).items;
+  }
+
+  /** Resolves with the reason if a disruption budget does not allow the eviction now. */
+  async #evict(pod: Pod, { isDry }: { readonly isDry: boolean }): Promise<string | undefined> {
+    const { name = "", namespace, uid, deletionTimestamp } = pod.metadata;
+    if (deletionTimestamp) return undefined;
+    const deleteOptions = { preconditions: { uid }, ...(isDry && { dryRun: ["All"] }) };
+    const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace }, deleteOptions };
+    try {
+      await this.#client.createSubresource(podResource, { name, namespace }, "eviction", eviction);
+    } catch (error) {
+      if (isReason(error, "TooManyRequests")) return `a disruption budget does not allow the eviction of ${keyOf(pod)}`;
+      if (!isReason(error, "NotFound", "Conflict")) throw error;
+    }
+    return undefined;
+  }
+
+  #place(volume: PersistentVolume, place: LocalPlace): Promise<PersistentVolume> {
+    return this.#client.patch(volumeResource, { name: volume.metadata.name! }, placePatchOf(volume, place), merge);
+  }
+
+  /** Gives a volume that this move holds its final place, and wakes its pods. Resolves with the volume, if it exists. */
+  async #release(name: string, toFolder: string, place: LocalPlace): Promise<PersistentVolume | undefined> {
+    let volume = await ifFound(this.#client.get(volumeResource, { name }));
+    if (volume === undefined) return undefined;
+    if (localFolderOf(volume) === toFolder && volume.metadata.annotations?.[localAnnotations.moving]) {
+      volume = await this.#place(volume, { ...place, annotations: { [localAnnotations.moving]: null } });
+    }
+    const { namespace, name: claim } = volume.spec!.claimRef ?? {};
+    if (claim !== undefined && volume.status?.phase === "Bound" && localFolderOf(volume) === place.folder) {
+      const patch = claimPatchOf(place.nodeName, this.#move.metadata.uid!);
+      await ifFound(this.#client.patch(claimResource, { namespace, name: claim }, patch, merge));
+    }
+    return volume;
+  }
+
+  /**
+   * The folder stays if the volume has it, whatever the status of the move says. A node that is not ready keeps it too,
+   * and reports it as unknown when it returns.
+   */
+  async #removeFolder(volumeName: string, nodeName: string, folder: string): Promise<void> {
+    const volume = await ifFound(this.#client.get(volumeResource, { name: volumeName }));
+    if (volume !== undefined && localNodeOf(volume) === nodeName && localFolderOf(volume) === folder) return;
+    if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: nodeName })))) return;
+    await removeFromNode(this.#client, { nodeName, kind: "localVolumes", folder });
+  }
+}

@@ -1,0 +1,84 @@
+/** What a move of local volumes consists of, and what stands against it. Pure. */
+import {
+  controllerOf,
+  hasMoveEnded,
+  isConditionTrue,
+  isLocalVolume,
+  keyOf,
+  localNodeOf,
+  usesVolume,
+  type VolumeMove,
+} from "#api/index.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
+
+/** These volumes and pods can only move together. */
+export interface MoveGroup {
+  readonly volumes: readonly PersistentVolume[];
+  readonly pods: readonly Pod[];
+}
+
+/** Returns the volume, its pods, their other local volumes on the same node, the pods of those, and so on. */
+export function groupOf(
+  first: PersistentVolume,
+  allVolumes: readonly PersistentVolume[],
+  allPods: readonly Pod[],
+): MoveGroup {
+  const neighbours = allVolumes.filter(
+    (volume) => isLocalVolume(volume) && localNodeOf(volume) === localNodeOf(first) && volume.status?.phase === "Bound",
+  );
+  const volumes = new Map([[first.metadata.name, first]]);
+  const pods = new Set<Pod>();
+  // The iteration of a Map also visits what is added during it.
+  for (const volume of volumes.values()) {
+    for (const pod of allPods.filter((each) => !pods.has(each) && usesVolume(each, volume))) {
+      pods.add(pod);
+      for (const other of neighbours) {
+        if (!volumes.has(other.metadata.name) && usesVolume(pod, other)) volumes.set(other.metadata.name, other);
+      }
+    }
+  }
+  return { volumes: [...volumes.values()], pods: [...pods] };
+}
+
+/** Returns why the pods must not be deleted for the move, or undefined. */
+export function refusalOf({ pods }: MoveGroup, { spec }: VolumeMove): string | undefined {
+  for (const pod of pods) {
+    const owner = controllerOf(pod);
+    if (owner?.kind === "DaemonSet") return `the pod ${keyOf(pod)} of a DaemonSet uses it, and must stay on its node`;
+    if (pod.spec?.volumes?.some(({ ephemeral }) => ephemeral) && !spec.force) {
+      return `the pod ${keyOf(pod)} has an ephemeral volume, which would be deleted with it; allow that with --force`;
+    }
+    if (owner === undefined && !spec.force) {
+      return `no controller would create the pod ${keyOf(pod)} again; delete it first, or allow that with --force`;
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Returns the move that has its turn before this one. Moves from one node take turns, so that no volume is in two of
+ * them, and each finds the pods of the one before on their new node.
+ */
+export function predecessorOf(move: VolumeMove, all: readonly VolumeMove[]): VolumeMove | undefined {
+  const rank = ({ metadata, status }: VolumeMove) =>
+    `${(status?.phase ?? "Pending") === "Pending" ? 1 : 0} ${metadata.creationTimestamp} ${metadata.name}`;
+  const shareNode = ({ spec, status }: VolumeMove) => spec.from === move.spec.from || status?.to === move.spec.from;
+  return all.find(
+    (other) =>
+      other.metadata.name !== move.metadata.name &&
+      !hasMoveEnded(other) &&
+      shareNode(other) &&
+      rank(other) < rank(move),
+  );
+}
+
+export const isNodeReady = (node: Node | undefined): node is Node => isConditionTrue(node?.status?.conditions, "Ready");
+
+/** Returns the address at which other nodes reach the kubelet. */
+export function kubeletOf({ metadata, status }: Node): { nodeName: string; address: string; port: number } {
+  return {
+    nodeName: metadata.name!,
+    address: status?.addresses?.find(({ type }) => type === "InternalIP")?.address ?? "",
+    port: status?.daemonEndpoints?.kubeletEndpoint?.Port ?? 0,
+  };
+}

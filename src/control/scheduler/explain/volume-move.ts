@@ -1,0 +1,51 @@
+/** Finds the node to which volumes can move together with their pods. Pure. */
+import { affinityToNode } from "#api/index.ts";
+import type { NodeSelector, Pod } from "#api/types/core.v1.ts";
+import type { Snapshot } from "../plugins/plugin.ts";
+import { planPods } from "./explain.ts";
+
+export interface PlannedMove {
+  readonly volumeNames: readonly string[];
+  /** `pods` has all pods that use one of the volumes. It may be empty. */
+  readonly pods: readonly Pod[];
+  readonly from: string;
+  /** If `to` is given, no other node is considered. */
+  readonly to: string | undefined;
+}
+
+/** Changes the snapshot. The first pod chooses the node, and the others must fit there too. No pod is preempted. */
+export function planVolumeMove(
+  { volumeNames, pods, from, to }: PlannedMove,
+  snapshot: Snapshot,
+): { readonly nodeName: string } | { readonly reason: string } {
+  for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid!);
+  const elsewhere: NodeSelector = {
+    nodeSelectorTerms: [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "NotIn", values: [from] }] }],
+  };
+  let nodeName = to;
+  for (const pod of pods.length > 0 ? pods : [undefined]) {
+    const required = nodeName === undefined ? elsewhere : affinityToNode(nodeName).required!;
+    const volume: Snapshot["storage"]["volume"] = (name) => {
+      const found = snapshot.storage.volume(name);
+      return found && volumeNames.includes(name)
+        ? { ...found, spec: { ...found.spec, nodeAffinity: { required } } }
+        : found;
+    };
+    const successor = pod === undefined ? podThatNeeds(required) : successorOf(pod);
+    const [planned] = planPods({ pods: [successor] }, { ...snapshot, storage: { ...snapshot.storage, volume } });
+    if (planned?.node === undefined) return { reason: planned?.reason ?? planned?.message ?? "no node is ready" };
+    nodeName = planned.node;
+  }
+  return { nodeName: nodeName! };
+}
+
+function successorOf({ metadata, spec }: Pod): Pod {
+  const { nodeName: _, ...unbound } = spec!;
+  return { metadata: { ...metadata, uid: `successor of ${metadata.uid}` }, spec: unbound };
+}
+
+/** A volume that no pod uses goes to a node that would take a pod without requests and tolerations. */
+const podThatNeeds = (required: NodeSelector): Pod => ({
+  metadata: { name: "volume", namespace: "default", uid: "volume" },
+  spec: { containers: [], affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: required } } },
+});

@@ -1,0 +1,163 @@
+/**
+ * Freezes the control groups of pods, with either version of control groups and any runtime (cgroups(7)).
+ *
+ * No crash leaves a pod frozen. A guard thaws it when this process ends, and also when the time is over. The guard is a
+ * shell in a session of its own, so it survives a signal to all processes called `agent`. If it is killed too, the next
+ * kubelet thaws the pods.
+ */
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path/posix";
+import { trySystemCall } from "#lib/linux/io.ts";
+import { InconsistentCopyError } from "../../storage/storage-host.ts";
+
+export interface Freeze {
+  /** Throws InconsistentCopyError when the time of the freeze is over. */
+  readonly checkTime: () => void;
+  isFrozen(): boolean;
+  thaw(): Promise<void>;
+}
+
+interface Freezer {
+  readonly root: string;
+  readonly file: string;
+  readonly frozen: string;
+  readonly thawed: string;
+  /** Returns true when all processes of the group have stopped. */
+  isComplete(group: string): boolean;
+}
+
+const cgroupRoot = "/sys/fs/cgroup";
+/** The longest path is `PREFIX/kubepods/QOS/podUID`. */
+const depthMax = 5;
+const pollMs = 1;
+const LOCK_EX = 2;
+
+const version1: Freezer = {
+  root: `${cgroupRoot}/freezer`,
+  file: "freezer.state",
+  frozen: "FROZEN",
+  thawed: "THAWED",
+  isComplete: (group) => readIfPresent(join(group, "freezer.state")).startsWith("FROZEN"),
+};
+
+const version2: Freezer = {
+  root: cgroupRoot,
+  file: "cgroup.freeze",
+  frozen: "1",
+  thawed: "0",
+  isComplete: (group) => readIfPresent(join(group, "cgroup.events")).includes("frozen 1"),
+};
+
+const freezerOfMachine = (): Freezer => (existsSync(`${cgroupRoot}/cgroup.controllers`) ? version2 : version1);
+
+/** The arguments are the seconds, the word that thaws, and the files. The first line of output says that it is ready. */
+const guardScript = `
+trap '' HUP INT TERM
+seconds=$1 word=$2; shift 2
+thaw() { for file; do echo "$word" > "$file"; done; }
+(sleep "$seconds"; thaw "$@") &
+echo
+read -r line
+thaw "$@"
+kill -9 0`;
+
+/**
+ * Resolves with undefined if none of the pods has a process that can be frozen. `onFreeze` is told of the beginning and
+ * of the end. Rejects with InconsistentCopyError if the processes do not stop in time, and then they are thawed.
+ */
+export async function freezePods(
+  podUids: readonly string[],
+  freezeMsMax: number,
+  onFreeze: (isFrozen: boolean) => void,
+): Promise<Freeze | undefined> {
+  const freezer = freezerOfMachine();
+  const groups = groupsOfPods(freezer, podUids).filter(hasProcesses);
+  if (groups.length === 0) return undefined;
+  await using stack = new AsyncDisposableStack();
+  // Two copies of volumes of one pod take turns, or the first would thaw the pod under the second.
+  for (const group of groups) trySystemCall("flock", stack.adopt(openSync(group, "r"), closeSync), LOCK_EX);
+  const files = groups.map((group) => join(group, freezer.file));
+  stack.use(await startGuard(freezer, files, freezeMsMax));
+
+  onFreeze(true);
+  stack.defer(() => {
+    for (const file of files) writeIfPresent(file, freezer.thawed);
+    onFreeze(false);
+  });
+  const endMs = performance.now() + freezeMsMax;
+  const checkTime = (): void => {
+    if (performance.now() < endMs) return;
+    throw new InconsistentCopyError(
+      `the changes could not be copied within ${freezeMsMax / 1000} s, for which the pods may be frozen; allow more with ` +
+        "the annotation local.kubun.dev/freeze-timeout of the claim, or put the data directory on btrfs or xfs",
+    );
+  };
+  const isFrozen = () => groups.every((group) => !existsSync(group) || freezer.isComplete(group));
+  for (const file of files) writeIfPresent(file, freezer.frozen);
+  for (; !isFrozen(); await Bun.sleep(pollMs)) checkTime();
+  const running = stack.move();
+  return { checkTime, isFrozen, thaw: () => running.disposeAsync() };
+}
+
+/** Thaws what an earlier process has left frozen. */
+export function thawPods(podUids: readonly string[]): void {
+  const freezer = freezerOfMachine();
+  for (const group of groupsOfPods(freezer, podUids)) writeIfPresent(join(group, freezer.file), freezer.thawed);
+}
+
+async function startGuard(
+  { thawed }: Freezer,
+  files: readonly string[],
+  freezeMsMax: number,
+): Promise<AsyncDisposable> {
+  const seconds = String(Math.ceil(freezeMsMax / 1000) + 1);
+  const guard = Bun.spawn(["/bin/sh", "-c", guardScript, "thaw-pods", seconds, thawed, ...files], {
+    env: { PATH: "/usr/bin:/bin" },
+    stdio: ["pipe", "pipe", "ignore"],
+    detached: true,
+  });
+  if ((await guard.stdout.getReader().read()).done) throw new Error("the guard of the freeze did not start");
+  return {
+    async [Symbol.asyncDispose]() {
+      await guard.stdin.end();
+      await guard.exited;
+    },
+  };
+}
+
+/** With systemd as the driver, a group is called `kubepods-burstable-podUID.slice`, with underscores in the uid. */
+function groupsOfPods({ root }: Freezer, podUids: readonly string[]): readonly string[] {
+  const uids = new Set(podUids);
+  const search = (directory: string, depth: number): string[] =>
+    directoriesIn(directory).flatMap((name) => {
+      const uid = /(?:^|-)pod([\w-]{36})(?:\.slice)?$/.exec(name)?.[1]?.replaceAll("_", "-");
+      if (uid !== undefined) return uids.has(uid) ? [join(directory, name)] : [];
+      return depth < depthMax ? search(join(directory, name), depth + 1) : [];
+    });
+  return uids.size === 0 ? [] : search(root, 1).toSorted();
+}
+
+function hasProcesses(group: string): boolean {
+  const isOwn = readIfPresent(join(group, "cgroup.procs")) !== "";
+  return isOwn || directoriesIn(group).some((name) => hasProcesses(join(group, name)));
+}
+
+function directoriesIn(path: string): readonly string[] {
+  const entries = ifPresent(() => readdirSync(path, { withFileTypes: true })) ?? [];
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+}
+
+const readIfPresent = (path: string): string => ifPresent(() => readFileSync(path, "utf8")) ?? "";
+
+const writeIfPresent = (path: string, text: string): void => ifPresent(() => writeFileSync(path, text, { flag: "r+" }));
+
+/** A group vanishes with its pod. */
+function ifPresent<T>(use: () => T): T | undefined {
+  try {
+    return use();
+  } catch (error) {
+    if (["ENOENT", "ENODEV", "EOPNOTSUPP", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      return undefined;
+    throw error;
+  }
+}

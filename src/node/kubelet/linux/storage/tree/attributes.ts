@@ -1,0 +1,45 @@
+/** Extended attributes, which also hold access control lists and the capabilities of programs (xattr(7)). */
+import { Arena, systemCall, trySystemCall } from "#lib/linux/io.ts";
+import type { Attribute } from "./entry.ts";
+
+/** This is the kernel's limit for one value, and for the list of names. */
+const bytesMax = 65_536;
+const buffer = Buffer.alloc(bytesMax);
+
+const terminated = (bytes: Uint8Array): Buffer => Buffer.concat([bytes, Buffer.of(0)]);
+
+/** Follows a link at `path`. Returns none on a file system without attributes. */
+export function readAttributes(path: string): readonly Attribute[] {
+  const arena = new Arena();
+  const file = arena.string(path);
+  const attributes = listNames("listxattr", file, arena).flatMap((name): Attribute[] => {
+    const size = trySystemCall("getxattr", file, arena.bytes(terminated(name)), arena.bytes(buffer), bytesMax);
+    return size < 0 ? [] : [[name, Buffer.from(buffer.subarray(0, size))]];
+  });
+  arena.release();
+  return attributes;
+}
+
+/** Replaces all attributes of `path`, and follows no link. Throws if the file system does not take one. */
+export function writeAttributes(path: Buffer, attributes: readonly Attribute[]): void {
+  const arena = new Arena();
+  const file = arena.bytes(terminated(path));
+  // The label of a security module cannot be removed, and stays.
+  for (const name of listNames("llistxattr", file, arena)) {
+    trySystemCall("lremovexattr", file, arena.bytes(terminated(name)));
+  }
+  for (const [name, value] of attributes) {
+    const what = `set the extended attribute ${Buffer.from(name).toString()}`;
+    systemCall("lsetxattr", what, file, arena.bytes(terminated(name)), arena.bytes(value), value.length, 0);
+  }
+  arena.release();
+}
+
+function listNames(call: "listxattr" | "llistxattr", file: bigint, arena: Arena): readonly Buffer[] {
+  const length = trySystemCall(call, file, arena.bytes(buffer), bytesMax);
+  const names: Buffer[] = [];
+  for (let at = 0; at < length; at += names.at(-1)!.length + 1) {
+    names.push(Buffer.from(buffer.subarray(at, buffer.indexOf(0, at))));
+  }
+  return names;
+}

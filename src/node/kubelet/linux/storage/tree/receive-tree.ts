@@ -1,0 +1,142 @@
+/** The side of a transfer that gets the volume. One call makes one pass. */
+import { closeSync, ftruncateSync } from "node:fs";
+import { clear, type Range, writeAt } from "./content.ts";
+import { type Entry, typeOf } from "./entry.ts";
+import type { PassOutcome, TargetTree } from "./target-tree.ts";
+import {
+  BlockDigests,
+  decodeMessages,
+  partBytesMax,
+  requestFormat,
+  type TransferMessage,
+  type TransferRequest,
+} from "./transfer-format.ts";
+
+export interface ReceiveOptions {
+  /** Sends a request to the node that has the volume, and resolves with the body of its answer. */
+  readonly ask: (request: Uint8Array<ArrayBuffer>) => Promise<ReadableStream<Uint8Array>>;
+  /** `isLive` says whether pods may still write to the volume. */
+  readonly isLive: boolean;
+  /** `onData` is called before so many bytes are written. It may throw. */
+  readonly onData: (bytes: number) => void;
+}
+
+interface WantedPart {
+  readonly entry: Entry;
+  readonly range: Range;
+  readonly digests: BlockDigests;
+}
+
+/** A request has at most these many parts, and about these many bytes of paths and digests. */
+const partsPerRequest = 2_000;
+const requestBytesMax = 512 * 1024;
+
+/**
+ * Each part is verified: what was written is read again, and its digest must be that of the source. An entry whose part
+ * differs, because it changed while it was read, counts as a miss.
+ */
+export async function receiveTree(target: TargetTree, options: ReceiveOptions): Promise<PassOutcome> {
+  const receiver = new PartReceiver(target, options);
+  for await (const message of await answerTo({ type: "entries" }, options)) {
+    if (message.type !== "entries") throw unexpected(message);
+    for (const entry of message.entries) if (target.offer(entry)) await receiver.want(entry);
+  }
+  await receiver.flush();
+  return target.endPass();
+}
+
+const answerTo = async (request: TransferRequest, { ask }: ReceiveOptions) =>
+  decodeMessages(await ask(requestFormat.pack(request)));
+
+const unexpected = (message: TransferMessage | undefined) =>
+  new Error(`the other node sent ${message === undefined ? "too little" : `an unexpected message "${message.type}"`}`);
+
+class PartReceiver {
+  readonly #target: TargetTree;
+  readonly #options: ReceiveOptions;
+  readonly #seed = crypto.getRandomValues(new Uint32Array(1))[0]!;
+  #wanted: WantedPart[] = [];
+  #requestBytes = 0;
+  /** The parts of an entry follow each other, so only the last entry that has failed must be remembered. */
+  #failed: Entry | undefined;
+
+  constructor(target: TargetTree, options: ReceiveOptions) {
+    this.#target = target;
+    this.#options = options;
+  }
+
+  async want(entry: Entry): Promise<void> {
+    if (typeOf(entry) !== "file") return this.#add(entry, { start: 0, end: 0 }, undefined);
+    const fd = this.#target.openFile(entry);
+    try {
+      ftruncateSync(fd, entry.size);
+      for (let start = 0; start === 0 || start < entry.size; start += partBytesMax) {
+        await this.#add(entry, { start, end: Math.min(start + partBytesMax, entry.size) }, fd);
+      }
+    } finally {
+      closeSync(fd);
+    }
+  }
+
+  async flush(): Promise<void> {
+    const wanted = this.#wanted;
+    if (wanted.length === 0) return;
+    this.#wanted = [];
+    this.#requestBytes = 0;
+    const parts = wanted.map(({ entry: { path, mode }, range, digests }) => ({
+      path,
+      mode,
+      ...range,
+      digests: digests.bytes,
+    }));
+    const { isLive } = this.#options;
+    const answer = await answerTo({ type: "parts", parts, seed: this.#seed, isLive }, this.#options);
+    try {
+      for (const part of wanted) await this.#receive(part, answer);
+      const { value: surplus } = await answer.next();
+      if (surplus !== undefined) throw unexpected(surplus);
+    } finally {
+      await answer.return(undefined);
+    }
+  }
+
+  async #add(entry: Entry, range: Range, fd: number | undefined): Promise<void> {
+    const digests = new BlockDigests(range, this.#seed);
+    if (fd !== undefined) for (const index of digests.indexesWithData(fd)) digests.read(fd, index);
+    this.#wanted.push({ entry, range, digests });
+    this.#requestBytes += entry.path.length + digests.bytes.length;
+    if (this.#wanted.length >= partsPerRequest || this.#requestBytes >= requestBytesMax) await this.flush();
+  }
+
+  async #receive({ entry, range, digests }: WantedPart, answer: AsyncGenerator<TransferMessage>): Promise<void> {
+    const fd = typeOf(entry) === "file" ? this.#target.openFile(entry) : undefined;
+    let message: TransferMessage | undefined;
+    try {
+      for (message = (await answer.next()).value; message?.type === "block"; message = (await answer.next()).value) {
+        const index = digests.indexOf(message.start);
+        if (fd === undefined || digests.at(index) === undefined) throw unexpected(message);
+        this.#writeBlock(fd, digests.rangeOf(index), message);
+        digests.read(fd, index);
+      }
+    } finally {
+      if (fd !== undefined) closeSync(fd);
+    }
+    if (message?.type !== "partEnd" && message?.type !== "gone") throw unexpected(message);
+    if (message.type === "gone" || BigInt(message.digest) !== digests.total) this.#failed = entry;
+    if (fd !== undefined && range.end < entry.size) return;
+    if (message.type === "gone" || this.#failed === entry) this.#target.miss();
+    else this.#target.install(entry, message.details);
+  }
+
+  #writeBlock(fd: number, block: Range, message: TransferMessage & { readonly type: "block" }): void {
+    let at = block.start;
+    for (const [start, bytes] of message.pieces) {
+      if (start < at || start + bytes.length > block.end) throw unexpected(message);
+      this.#options.onData(bytes.length);
+      clear(fd, { start: at, end: start });
+      writeAt(fd, bytes, start);
+      at = start + bytes.length;
+    }
+    clear(fd, { start: at, end: block.end });
+  }
+}

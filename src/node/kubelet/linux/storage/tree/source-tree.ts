@@ -1,0 +1,157 @@
+/**
+ * Reads a volume whose containers keep running. They may replace any directory by a link to another tenant's files, so
+ * every path is opened below the descriptor of the root, and no link is followed.
+ */
+import {
+  type BigIntStats,
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+} from "node:fs";
+import { O, RESOLVE, S_IFMT } from "#lib/linux/index.ts";
+import { Arena, SystemCallError, systemCall, trySystemCall } from "#lib/linux/io.ts";
+import { readAttributes } from "./attributes.ts";
+import { bytesOf, type Details, type Entry, pathBelow, typeOf } from "./entry.ts";
+
+/** An OpenEntry is an entry of the source whose content can be read. */
+export interface OpenEntry extends Disposable {
+  readonly details: Details;
+  /** Only a regular file has a descriptor. */
+  readonly fd: number | undefined;
+}
+
+/**
+ * An entry is settled when its last change is this old. The times of files advance in steps, so a further change within
+ * the same step would go unnoticed. The longest step is the second of ext4 with small inodes. The margin also covers
+ * direct I/O, which sets the time when it begins.
+ */
+export const settleMs = 1_100;
+
+/** These are the flags WAIT_BEFORE, WRITE and WAIT_AFTER of sync_file_range(2). */
+const writeAndWait = 7;
+const SEEK_DATA = 3;
+
+export class SourceTree implements Disposable {
+  readonly #root: number;
+
+  /** Throws ENOENT if the directory is missing. */
+  constructor(path: string) {
+    this.#root = openSync(path, O.PATH | constants.O_DIRECTORY);
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.#root);
+  }
+
+  /** Yields each directory before what it holds. Entries that vanish meanwhile are left out. */
+  *entries(): Generator<Entry> {
+    yield entryOf("", fstatSync(this.#root, { bigint: true }));
+    const directories = [""];
+    for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
+      for (const entry of this.#list(directory)) {
+        yield entry;
+        if (typeOf(entry) === "directory") directories.push(entry.path);
+      }
+    }
+  }
+
+  /**
+   * Returns undefined if a container has removed the entry, or has replaced it by one of another type.
+   *
+   * With `isLive`, every write that the caller does not read will change the stamp of the file. That needs two steps.
+   * A write sets the time before it copies its bytes, and lseek(2) waits for such a write. A program that has mapped the
+   * file sets the time only when it touches a clean page, so all pages are written back.
+   */
+  open({ path, mode }: Pick<Entry, "path" | "mode">, { isLive }: { readonly isLive: boolean }): OpenEntry | undefined {
+    const reference = this.#openPath(path);
+    if (reference === undefined) return undefined;
+    try {
+      if ((fstatSync(reference).mode & S_IFMT) !== (mode & S_IFMT)) return undefined;
+      const type = typeOf({ mode });
+      if (type === "symlink") return this.#openSymlink(path);
+      const self = `/proc/self/fd/${reference}`;
+      const details = { attributes: readAttributes(self) };
+      if (type !== "file") return { details, fd: undefined, [Symbol.dispose]() {} };
+      const fd = openSync(self, "r");
+      if (isLive) {
+        trySystemCall("lseek", fd, 0, SEEK_DATA);
+        systemCall("sync_file_range", `write back ${path}`, fd, 0, 0, writeAndWait);
+      }
+      return { details, fd, [Symbol.dispose]: () => closeSync(fd) };
+    } finally {
+      closeSync(reference);
+    }
+  }
+
+  #openSymlink(path: string): OpenEntry | undefined {
+    const nameAt = path.lastIndexOf("/") + 1;
+    const parent = this.#openPath(path.slice(0, nameAt));
+    if (parent === undefined) return undefined;
+    try {
+      const link = bytesOf(`/proc/self/fd/${parent}/${path.slice(nameAt)}`);
+      const symlinkTarget = unlessGone(() => readlinkSync(link, { encoding: "buffer" }));
+      return symlinkTarget && { details: { attributes: [], symlinkTarget }, fd: undefined, [Symbol.dispose]() {} };
+    } finally {
+      closeSync(parent);
+    }
+  }
+
+  *#list(directory: string): Generator<Entry> {
+    const fd = this.#openPath(directory);
+    if (fd === undefined) return;
+    try {
+      const self = `/proc/self/fd/${fd}`;
+      if (!fstatSync(fd).isDirectory()) return;
+      for (const bytes of unlessGone(() => readdirSync(self, { encoding: "buffer" })) ?? []) {
+        const name = Buffer.from(bytes).toString("latin1");
+        const info = lstatSync(bytesOf(`${self}/${name}`), { bigint: true, throwIfNoEntry: false });
+        if (info !== undefined) yield entryOf(pathBelow(directory, name), info);
+      }
+    } finally {
+      closeSync(fd);
+    }
+  }
+
+  /** Opens a reference (O_PATH) to the entry itself, also if it is a link. Returns undefined if it is gone. */
+  #openPath(path: string): number | undefined {
+    const arena = new Arena();
+    const flags = O.PATH | O.CLOEXEC | constants.O_NOFOLLOW;
+    const how = arena.words([BigInt(flags), 0n, BigInt(RESOLVE.BENEATH | RESOLVE.NO_SYMLINKS)]);
+    const fd = trySystemCall("openat2", this.#root, arena.bytes(bytesOf(`./${path}\0`)), how, 24);
+    arena.release();
+    if (fd >= 0) return fd;
+    const error = new SystemCallError(`open ${path.slice(0, 200)}`, -fd);
+    if (["ENOENT", "ENOTDIR", "ELOOP"].includes(error.code)) return undefined;
+    throw error;
+  }
+}
+
+function entryOf(path: string, info: BigIntStats): Entry {
+  const inode = `${info.dev}:${info.ino}`;
+  return {
+    path,
+    mode: Number(info.mode),
+    uid: Number(info.uid),
+    gid: Number(info.gid),
+    size: Number(info.size),
+    device: Number(info.rdev),
+    atimeNs: info.atimeNs,
+    mtimeNs: info.mtimeNs,
+    sharedInode: info.nlink > 1n && !info.isDirectory() ? inode : undefined,
+    stamp: `${inode}:${info.ctimeNs}:${info.size}`,
+    isSettled: Math.abs(Date.now() - Number(info.ctimeMs)) > settleMs,
+  };
+}
+
+function unlessGone<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (["ENOENT", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * A copy of a volume that is made in passes. Each pass offers all entries of the source, and only those that have changed
+ * are read again. A SQLite file beside the copy records what it holds, so the memory does not grow with the volume.
+ *
+ * The entries may come from a hostile node. Nothing is written through a link, because the parent of each entry must be
+ * a directory of the same pass, and no path is taken twice in one pass.
+ */
+import { Database } from "bun:sqlite";
+import { chmodSync, constants, lchownSync, linkSync, mkdirSync, openSync, rmSync, symlinkSync } from "node:fs";
+import { AT_FDCWD } from "#lib/linux/index.ts";
+import { Arena, syncFileSystem, systemCall } from "#lib/linux/io.ts";
+import { PackedFormat } from "#lib/pack/index.ts";
+import { withDirectory } from "../directory-calls.ts";
+import { writeAttributes } from "./attributes.ts";
+import { bytesOf, type Details, type Entry, type EntryType, isPlainPath, parentOf, typeOf } from "./entry.ts";
+
+interface Row {
+  readonly type: EntryType | "hardLink";
+  /** The stamp is null until the entry is installed. */
+  readonly stamp: string | null;
+  readonly isSettled: 0 | 1;
+  readonly pass: number;
+}
+
+export interface PassOutcome {
+  /** `changes` counts the entries that were new, changed, removed or not settled. */
+  readonly changes: number;
+  /** `misses` counts the entries that changed so that they could not be read. */
+  readonly misses: number;
+}
+
+const schema = `
+  PRAGMA journal_mode = OFF;
+  PRAGMA synchronous = OFF;
+  PRAGMA temp_store = MEMORY;
+  CREATE TABLE IF NOT EXISTS entries (
+    path TEXT PRIMARY KEY, type TEXT, stamp TEXT, isSettled INTEGER, pass INTEGER, sharedInode TEXT, metadata BLOB
+  ) WITHOUT ROWID;
+  CREATE INDEX IF NOT EXISTS byInode ON entries (sharedInode) WHERE sharedInode IS NOT NULL AND type != 'hardLink';`;
+
+const metadataFormat = new PackedFormat<readonly [Entry, Details]>("metadata of a directory", 1);
+const AT_SYMLINK_NOFOLLOW = 0x100;
+const nsPerSecond = 1_000_000_000n;
+
+export class TargetTree implements Disposable {
+  readonly #root: string;
+  readonly #records: Database;
+  #pass: number;
+  #changes = 0;
+  #misses = 0;
+  /** Entries come directory by directory, so most have the parent of the entry before them. */
+  #checkedParent: string | undefined;
+
+  /** `root` is a directory that no other process can enter. It is empty, or holds what `records` says. */
+  constructor({ root, records }: { readonly root: string; readonly records: string }) {
+    this.#root = Buffer.from(root).toString("latin1");
+    this.#records = new Database(records);
+    this.#records.run(schema);
+    this.#records.run("BEGIN");
+    this.#pass =
+      (this.#records.query<{ last: number | null }, []>("SELECT max(pass) AS last FROM entries").get()!.last ?? 0) + 1;
+  }
+
+  /** A later process can go on with the records. */
+  [Symbol.dispose](): void {
+    try {
+      this.#records.run("COMMIT");
+    } finally {
+      this.#records.close();
+    }
+  }
+
+  /** Returns true if the caller must `install` or `miss` the entry before the pass ends. */
+  offer(entry: Entry): boolean {
+    const { path, stamp, isSettled } = entry;
+    if (!isPlainPath(path) || (path === "" && typeOf(entry) !== "directory")) {
+      throw new Error(`${JSON.stringify(path)} is no path in a volume`);
+    }
+    const row = this.#rowOf(path);
+    // A directory that changes while it is read can show a name twice.
+    if (row?.pass === this.#pass || !this.#hasParent(path)) return (this.miss(), false);
+    const sharedInode = typeOf(entry) === "directory" ? undefined : entry.sharedInode;
+    const type = sharedInode !== undefined && this.#firstNameOf(sharedInode) !== undefined ? "hardLink" : typeOf(entry);
+    if (row?.type === type && row.stamp === stamp && row.isSettled) {
+      this.#records.query("UPDATE entries SET pass = ? WHERE path = ?").run(this.#pass, path);
+      return false;
+    }
+    this.#changes += 1;
+    const isKept = row?.type === type && (type === "directory" || type === "file");
+    if (row !== null && !isKept) this.#remove(path);
+    if (type === "directory" && path !== "") mkdirSync(this.#pathOf(path), { recursive: true, mode: 0o700 });
+    this.#records
+      .query("REPLACE INTO entries (path, type, stamp, isSettled, pass, sharedInode) VALUES (?, ?, ?, ?, ?, ?)")
+      .run(path, type, type === "hardLink" ? stamp : null, Number(isSettled), this.#pass, sharedInode ?? null);
+    return type !== "hardLink";
+  }
+
+  /** Opens a regular file that `offer` has asked for. It has what an earlier pass wrote. The caller closes it. */
+  openFile({ path }: Entry): number {
+    return openSync(this.#pathOf(path), constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
+  }
+
+  /** Records that the entry is up to date. The content of a regular file must be complete. */
+  install(entry: Entry, details: Details): void {
+    const path = this.#pathOf(entry.path);
+    const type = typeOf(entry);
+    if (type === "symlink") symlinkSync(Buffer.from(details.symlinkTarget!), path);
+    if (type === "special") makeSpecialFile(path, entry);
+    // Each change below a directory would change its time, and its default ACL would pass to new files.
+    if (type !== "directory") writeMetadata(path, entry, details);
+    const metadata = type === "directory" ? metadataFormat.pack([entry, details]) : null;
+    this.#records
+      .query("UPDATE entries SET stamp = ?, metadata = ? WHERE path = ?")
+      .run(entry.stamp, metadata, entry.path);
+  }
+
+  miss(): void {
+    this.#changes += 1;
+    this.#misses += 1;
+  }
+
+  /** Removes what the pass has not offered, and begins the next pass. */
+  endPass(): PassOutcome {
+    const nextGone = this.#records.query<{ path: string }, [string, number]>(
+      "SELECT path FROM entries WHERE path > ? AND pass < ? ORDER BY path LIMIT 1",
+    );
+    for (let gone = nextGone.get("", this.#pass); gone !== null; gone = nextGone.get(gone.path, this.#pass)) {
+      this.#remove(gone.path);
+      this.#changes += 1;
+    }
+    const outcome = { changes: this.#changes, misses: this.#misses };
+    this.#pass += 1;
+    this.#changes = 0;
+    this.#misses = 0;
+    this.#checkedParent = undefined;
+    return outcome;
+  }
+
+  /** Returns true if these are exactly the entries of the last pass, with the same stamps. */
+  matches(entries: Iterable<Entry>): boolean {
+    let count = 0;
+    for (const { path, stamp } of entries) {
+      if (this.#rowOf(path)?.stamp !== stamp) return false;
+      count += 1;
+    }
+    return count === this.#records.query<{ count: number }, []>("SELECT count(*) AS count FROM entries").get()!.count;
+  }
+
+  /** Makes each regular file count as changed in the next pass. */
+  distrustFiles(): void {
+    this.#records.run("UPDATE entries SET isSettled = 0 WHERE type = 'file'");
+  }
+
+  /** Writes the copy to the disk, so that a later pass finds few dirty pages. */
+  sync(): void {
+    withDirectory(bytesOf(this.#root).toString(), syncFileSystem);
+  }
+
+  /** Makes the hard links, and gives the directories their metadata. The last pass must have had no misses. */
+  finish(): void {
+    const links = this.#records.query<{ path: string; first: string }, []>(
+      `SELECT link.path, first.path AS first FROM entries AS link JOIN entries AS first USING (sharedInode)
+       WHERE link.type = 'hardLink' AND first.sharedInode IS NOT NULL AND first.type != 'hardLink'`,
+    );
+    for (const { path, first } of links.iterate()) linkSync(this.#pathOf(first), this.#pathOf(path));
+    const directories = this.#records.query<{ path: string; metadata: Uint8Array }, []>(
+      "SELECT path, metadata FROM entries WHERE type = 'directory' ORDER BY path DESC",
+    );
+    for (const { path, metadata } of directories.iterate()) {
+      writeMetadata(this.#pathOf(path), ...metadataFormat.unpack(metadata));
+    }
+    this.sync();
+  }
+
+  #rowOf(path: string): Row | null {
+    return this.#records
+      .query<Row, [string]>("SELECT type, stamp, isSettled, pass FROM entries WHERE path = ?")
+      .get(path);
+  }
+
+  #hasParent(path: string): boolean {
+    const parent = parentOf(path);
+    if (path === "" || parent === this.#checkedParent) return true;
+    const row = this.#rowOf(parent);
+    if (row?.type !== "directory" || row.pass !== this.#pass) return false;
+    this.#checkedParent = parent;
+    return true;
+  }
+
+  #firstNameOf(sharedInode: string): string | undefined {
+    return this.#records
+      .query<{ path: string }, [string, number]>(
+        "SELECT path FROM entries WHERE sharedInode = ? AND type != 'hardLink' AND pass = ?",
+      )
+      .get(sharedInode, this.#pass)?.path;
+  }
+
+  #remove(path: string): void {
+    rmSync(this.#pathOf(path), { recursive: true, force: true });
+    // The character "0" follows "/", so the range has all paths below the directory.
+    this.#records.query("DELETE FROM entries WHERE path = ?1 OR (path > ?1 || '/' AND path < ?1 || '0')").run(path);
+  }
+
+  #pathOf(path: string): Buffer {
+    return bytesOf(`${this.#root}/${path}`);
+  }
+}
+
+const terminated = (path: Buffer): Buffer => Buffer.concat([path, Buffer.of(0)]);
+
+function makeSpecialFile(path: Buffer, { mode, device }: Entry): void {
+  const arena = new Arena();
+  systemCall("mknodat", `mknod ${path.toString()}`, AT_FDCWD, arena.bytes(terminated(path)), mode, device);
+  arena.release();
+}
+
+/** The owner comes first, because to change it clears set-user-id bits and capabilities. */
+function writeMetadata(path: Buffer, entry: Entry, { attributes }: Details): void {
+  lchownSync(path, entry.uid, entry.gid);
+  if (typeOf(entry) !== "symlink") {
+    writeAttributes(path, attributes);
+    chmodSync(path, entry.mode & 0o7777);
+  }
+  const arena = new Arena();
+  const times = arena.words([entry.atimeNs, entry.mtimeNs].flatMap(timespecOf));
+  const what = `set the times of ${path.toString()}`;
+  systemCall("utimensat", what, AT_FDCWD, arena.bytes(terminated(path)), times, AT_SYMLINK_NOFOLLOW);
+  arena.release();
+}
+
+/** The nanoseconds are positive also for a time before 1970. */
+function timespecOf(timeNs: bigint): readonly bigint[] {
+  const ns = ((BigInt(timeNs) % nsPerSecond) + nsPerSecond) % nsPerSecond;
+  return [(BigInt(timeNs) - ns) / nsPerSecond, ns];
+}

@@ -1,0 +1,124 @@
+/**
+ * What two nodes exchange while a volume moves. The receiver asks for the entries of the volume, and then for the parts
+ * of those that have changed. With each part it names the digests of the blocks that it has, and gets only the others.
+ * An answer is a sequence of messages, each behind its length. The last one is `end` or `error`.
+ */
+import { createByteReader, formats } from "#lib/base/index.ts";
+import { PackedFormat } from "#lib/pack/index.ts";
+import { dataRanges, type Range, readAt } from "./content.ts";
+import type { Details, Entry } from "./entry.ts";
+
+export const blockBytes = 64 * 1024;
+/** A larger file has several parts. */
+export const partBytesMax = 256 * 1024 * 1024;
+
+export type TransferRequest =
+  | { readonly type: "entries" }
+  | { readonly type: "parts"; readonly parts: readonly Part[]; readonly seed: number; readonly isLive: boolean };
+
+/** An entry that is no regular file has one empty part. */
+export interface Part extends Range, Pick<Entry, "path" | "mode"> {
+  /** `digests` has eight bytes for each block of the range. */
+  readonly digests: Uint8Array;
+}
+
+export type TransferMessage =
+  | { readonly type: "entries"; readonly entries: readonly Entry[] }
+  /** The block at `start` consists of `pieces`, with holes between them. */
+  | { readonly type: "block"; readonly start: number; readonly pieces: readonly (readonly [number, Uint8Array])[] }
+  /** `digest` covers all blocks of the part, as the sender has read them. */
+  | { readonly type: "partEnd"; readonly details: Details; readonly digest: bigint }
+  | { readonly type: "gone" }
+  | { readonly type: "error"; readonly message: string }
+  | { readonly type: "end" };
+
+export const requestFormat = new PackedFormat<TransferRequest>("request for a volume", formats.volumeTransfer.writes);
+const messageFormat = new PackedFormat<TransferMessage>("part of a volume", formats.volumeTransfer.writes);
+
+const lengthBytes = 4;
+const messageBytesMax = 16 * 1024 * 1024;
+
+export function encodeMessage(message: TransferMessage): Uint8Array {
+  const packed = messageFormat.pack(message);
+  const framed = Buffer.allocUnsafe(lengthBytes + packed.length);
+  framed.writeUInt32LE(packed.length);
+  framed.set(packed, lengthBytes);
+  return framed;
+}
+
+/** Yields the messages before `end`. Throws the sender's error, and if the answer is cut off. */
+export async function* decodeMessages(answer: ReadableStream<Uint8Array>): AsyncGenerator<TransferMessage> {
+  const reader = createByteReader(answer);
+  try {
+    for (;;) {
+      const head = await reader.read(lengthBytes);
+      const length = head && Buffer.from(head).readUInt32LE();
+      if (length !== undefined && length > messageBytesMax)
+        throw new Error(`the other node sent a message of ${length} bytes`);
+      const packed = length === undefined ? undefined : await reader.read(length);
+      if (packed === undefined) throw new Error("the connection to the other node was closed");
+      const message = messageFormat.unpack(packed);
+      if (message.type === "end") return;
+      if (message.type === "error") throw new Error(`the other node cannot read the volume: ${message.message}`);
+      yield message;
+    }
+  } finally {
+    await reader.cancel();
+  }
+}
+
+/** The digests of the blocks of one part. A random seed keeps a tenant from preparing blocks with equal digests. */
+export class BlockDigests {
+  readonly #range: Range;
+  readonly #seed: bigint;
+  readonly #digests: BigUint64Array;
+  static readonly #block = Buffer.alloc(blockBytes);
+
+  /** All blocks begin as holes. */
+  constructor(range: Range, seed: number) {
+    this.#range = range;
+    this.#seed = BigInt(seed);
+    this.#digests = new BigUint64Array(Math.ceil((range.end - range.start) / blockBytes));
+  }
+
+  get bytes(): Uint8Array {
+    return new Uint8Array(this.#digests.buffer);
+  }
+
+  get total(): bigint {
+    return Bun.hash.xxHash3(this.bytes, this.#seed);
+  }
+
+  rangeOf(index: number): Range {
+    const start = this.#range.start + index * blockBytes;
+    return { start, end: Math.min(start + blockBytes, this.#range.end) };
+  }
+
+  indexOf(position: number): number {
+    return Math.floor((position - this.#range.start) / blockBytes);
+  }
+
+  at(index: number): bigint | undefined {
+    return this.#digests[index];
+  }
+
+  /** Yields the indexes of the blocks that are not entirely holes. */
+  *indexesWithData(fd: number): Generator<number> {
+    let next = 0;
+    for (const { start, end } of dataRanges(fd, this.#range)) {
+      for (next = Math.max(next, this.indexOf(start)); next <= this.indexOf(end - 1); next++) yield next;
+    }
+  }
+
+  /** Reads a block and notes its digest. The result is valid until the next call. */
+  read(fd: number, index: number): Uint8Array {
+    const { start, end } = this.rangeOf(index);
+    const block = BlockDigests.#block.subarray(0, end - start);
+    readAt(fd, block, start);
+    this.#digests[index] = block.equals(zeros.subarray(0, block.length)) ? 0n : Bun.hash.xxHash3(block, this.#seed);
+    return block;
+  }
+}
+
+/** A block of zeros has the digest 0, like a hole. */
+const zeros = Buffer.alloc(blockBytes);

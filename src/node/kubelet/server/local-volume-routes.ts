@@ -1,0 +1,62 @@
+/**
+ * The paths with which controllers copy, move and delete local volumes. The status 202 means that the work is under way,
+ * and the caller asks again.
+ */
+import { Hono, type MiddlewareHandler } from "hono";
+import type { LocalKind } from "#api/index.ts";
+import { localKinds } from "../storage/local-folders.ts";
+import type { LocalVolumes } from "../storage/local-volumes.ts";
+import type { Peer, Subresource } from "./access/gate.ts";
+import { RequestError } from "./request-error.ts";
+
+/** A request for parts of files stays well below this size. */
+const requestBytesMax = 2 * 1024 * 1024;
+
+/** The server gives each route the owner of the connection. */
+export interface PeerEnv {
+  readonly Bindings: { readonly peer: Peer };
+}
+
+export function localVolumeRoutes(
+  volumes: LocalVolumes,
+  needs: (subresources: readonly Subresource[]) => MiddlewareHandler<PeerEnv>,
+): Hono<PeerEnv> {
+  const routes = new Hono<PeerEnv>();
+  const progress = (isComplete: boolean) => new Response("ok", { status: isComplete ? 200 : 202 });
+  for (const kind of localKinds) {
+    routes.put(`/${kind}/:folder`, needs(["proxy"]), async (c) => {
+      const { kind: sourceKind, handle = "", sizeBytes = "0", used } = c.req.query();
+      const from = { kind: sourceKind as LocalKind, handle };
+      const mayBeMissing = sourceKind === "localVolumes" && used !== "true";
+      return progress(
+        await volumes.copy(kind, c.req.param("folder"), { from, sizeBytes: Number(sizeBytes), mayBeMissing }),
+      );
+    });
+    routes.delete(`/${kind}/:folder`, needs(["proxy"]), async (c) => {
+      await volumes.remove(kind, c.req.param("folder"));
+      return new Response("ok");
+    });
+  }
+  routes.put("/localVolumes/:folder/transfer", needs(["proxy"]), async (c) => {
+    const { node: nodeName = "", address = "", port, folder = "", sizeBytes = "0", pass } = c.req.query();
+    const from = { nodeName, address, port: Number(port), folder };
+    const transfer = { from, sizeBytes: Number(sizeBytes), pass: pass === "last" ? pass : Number(pass) } as const;
+    return progress(await volumes.receive(c.req.param("folder"), transfer));
+  });
+  routes.put("/localVolumes/:folder/reader", needs(["proxy"]), (c) =>
+    Response.json(volumes.allowReader(c.req.param("folder"), c.req.query("node") ?? "")),
+  );
+  // Every node may ask, but only the one to which the volume moves gets an answer. Servers may read everything anyway.
+  routes.post("/localVolumes/:folder/content", needs(["volumes"]), async (c) => {
+    const { peer } = c.env;
+    const folder = c.req.param("folder");
+    const nodeName = peer?.type === "user" ? /^system:node:(.+)$/.exec(peer.username)?.[1] : undefined;
+    if (peer?.type !== "apiServer" && (nodeName === undefined || !volumes.mayRead(folder, nodeName))) {
+      throw new RequestError(403, "Forbidden: the volume is not being moved to this client");
+    }
+    if (!(Number(c.req.header("Content-Length")) <= requestBytesMax))
+      throw new RequestError(400, "the request is too long");
+    return new Response(volumes.send(folder, await c.req.raw.bytes(), c.req.raw.signal));
+  });
+  return routes;
+}
