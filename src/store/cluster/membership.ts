@@ -144,7 +144,9 @@ export class MembershipReconciler {
     // A single server has no followers to observe. The watch reports a server that joins.
     const isAlone = servers.length <= 1 && (this.#options.member?.status().followers.length ?? 0) === 0;
     this.#cancelTimer?.();
-    if (!isAlone || this.#change !== undefined) this.#cancelTimer = clock.after(reconcileMs, () => this.#reconcile());
+    // No watch reports that a worker which can become a server is ready.
+    const isBusy = this.#change !== undefined || this.#promotion !== undefined;
+    if (!isAlone || isBusy) this.#cancelTimer = clock.after(reconcileMs, () => this.#reconcile());
   }
 
   #observe(): readonly ServerState[] {
