@@ -1,6 +1,7 @@
 export type { GroupVersionResource, KubeList, KubeObject, WatchEventType } from "./meta/object.ts";
 export { kubernetesRelease, kubernetesTag } from "./release.ts";
 export { groupVersion } from "./meta/object.ts";
+export * from "./meta/awaited-nodes.ts";
 export { certificateKeyExtra } from "./meta/certificate-key.ts";
 export * from "./meta/conditions.ts";
 export { semanticallyEqual } from "./meta/equality.ts";

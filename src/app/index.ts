@@ -6,9 +6,9 @@ import type { Finding } from "./checks/finding.ts";
 import type { Environment } from "./components/component.ts";
 import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 import type { RunningNode } from "./node.ts";
-import type { RecoveryReport } from "./offline/recover.ts";
+import type { RecoveryOptions, RecoveryReport } from "./offline/recover.ts";
 import type { ResetOptions, ResetOutcome } from "./offline/reset.ts";
-import type { RestoreOutcome } from "./offline/restore.ts";
+import type { RestoreOptions, RestoreOutcome } from "./offline/restore.ts";
 
 export type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 export type { EncryptionStatus } from "#apiserver/encryption/index.ts";
@@ -20,6 +20,7 @@ export { clockDifferenceMsMax } from "./checks/limits.ts";
 export { dataPaths, defaultDataDirectory } from "./config/paths.ts";
 export { architecture, gitCommit, kubernetesVersion, kubunVersion, userAgent } from "./config/version.ts";
 export type { UserData } from "./offline/user-data.ts";
+export type { NodeChoice, OtherNode, OtherNodes } from "./offline/new-cluster.ts";
 export type { EndReason } from "./common/node.ts";
 
 export async function resolveConfig(settings: NodeSettings, peer?: string): Promise<NodeConfig> {
@@ -46,6 +47,10 @@ export async function startNode(config: NodeConfig, print: Environment["print"])
   return (await import("./node.ts")).startNode(config, print);
 }
 
+export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) => void): Promise<void> {
+  return (await import("./rejoin.ts")).rejoinIfNeeded(config, print);
+}
+
 export { isOnTrial, provenExitCode } from "./trial/trial-protocol.ts";
 
 export const loadInstall = () => import("./install/install.ts");
@@ -56,17 +61,15 @@ export const loadTrial = () => import("./trial/trial.ts");
 export { countFailure, restartDelayMs } from "./components/restart-delay.ts";
 export { s3FromEnvironment } from "./config/s3-settings.ts";
 
-export async function restoreNode(
-  backup: Backup,
-  options: { readonly dataDirectory: string; readonly nodeName?: string },
-): Promise<RestoreOutcome> {
+export async function planRestore(backup: Backup, options: RestoreOptions) {
+  return (await import("./offline/restore.ts")).planRestore(backup, options);
+}
+
+export async function restoreNode(backup: Backup, options: RestoreOptions): Promise<RestoreOutcome> {
   return (await import("./offline/restore.ts")).restoreNode(backup, options);
 }
 
-export async function recoverNode(options: {
-  readonly dataDirectory: string;
-  readonly isDry: boolean;
-}): Promise<RecoveryReport> {
+export async function recoverNode(options: RecoveryOptions): Promise<RecoveryReport> {
   return (await import("./offline/recover.ts")).recoverNode(options);
 }
 

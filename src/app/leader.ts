@@ -7,7 +7,7 @@ import { ownRunner } from "./components/runner.ts";
 import { apiServiceAvailability } from "./leader/api-services.ts";
 import { controllers } from "./leader/controllers.ts";
 import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
-import { deletedWorkers, raftMembership } from "./leader/membership.ts";
+import { deletedWorkers, raftMembership, restoredNodes } from "./leader/membership.ts";
 import { nodeAutoscaler } from "./leader/node-autoscaler.ts";
 import { scheduledBackups, snapshotWarnings } from "./leader/scheduled-backups.ts";
 import { scheduler } from "./leader/scheduler.ts";
@@ -17,6 +17,7 @@ import { isFirstNode } from "./server/pod-network.ts";
 import { store } from "./server/store.ts";
 
 export const leaderComponents: ComponentList = [
+  restoredNodes,
   raftMembership,
   encryptionKeys,
   deletedWorkers,

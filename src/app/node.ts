@@ -2,27 +2,21 @@
  * Starts a node. Whether it is a server or a worker is decided when it makes or joins a cluster, and is stored in
  * `node.json`. Later starts use that file.
  */
-import { join } from "node:path";
-import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
-import { joinCluster, UnansweredJoin } from "#cluster/membership/index.ts";
-import { formats, type IpFamily, joinHostPort, type World } from "#lib/base/index.ts";
-import { createSystemWorld, systemRandom, writePrivate } from "#lib/base/io.ts";
+import { removeWorkerKeys } from "#cluster/certificates/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { setOutOfMemoryScore } from "#lib/linux/io.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
-import type { JoinAnswer, JoinRequest } from "#store/cluster/index.ts";
-import { randomIdentity } from "#store/member/index.ts";
 import { endNode, type EndReason, nodeIdentity } from "./common/node.ts";
 import type { Environment } from "./components/component.ts";
 import { handleUncaughtErrors } from "./components/escaped-errors.ts";
 import { ComponentRunner } from "./components/runner.ts";
-import { localServer, nodeAddress } from "./config/addresses.ts";
-import { ConfigError } from "./config/config-error.ts";
-import type { JoinConfig, NodeConfig } from "./config/node-config.ts";
-import { type NodeFile, type NodeFileCluster, readMachineId, readNodeFile, writeNodeFile } from "./config/node-file.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+import { type NodeFile, readNodeFile, writeNodeFile } from "./config/node-file.ts";
 import { NodeIdentity } from "./config/node-identity.ts";
 import { dataPaths, type DataPaths } from "./config/paths.ts";
-import { kubernetesVersion } from "./config/version.ts";
-import { preflight, type PreflightResult, usesDataplane } from "./preflight/preflight.ts";
+import { fileOf, foundCluster, joinAsNewNode } from "./new-node.ts";
+import { preflight, type PreflightResult } from "./preflight/preflight.ts";
 import { releaseMemoryWhenIdle } from "./subprocesses/release-memory.ts";
 
 export interface RunningNode {
@@ -81,90 +75,13 @@ export async function startNode(given: NodeConfig, print: Environment["print"]):
 
 /** Founds a cluster, or joins the one that `config` names. */
 async function newNode(world: World, config: NodeConfig, paths: DataPaths): Promise<NodeFile> {
-  const machineId = readMachineId();
-  const machine = machineId === undefined ? {} : { machineId };
-  if (config.join === undefined) {
-    const { clusterId, memberId } = randomIdentity(systemRandom);
-    const { podCidr, serviceCidr, dnsAddress, clusterDomain, nodePorts } = config;
-    const settings = { podCidr, serviceCidr, dnsAddress, clusterDomain, nodePorts };
-    const id = config.datastore === undefined ? memberId : 0;
-    return fileOf(config, {
-      clusterId,
-      role: "server",
-      memberId: id,
-      isFounder: true,
-      settings,
-      servers: [],
-      ...machine,
-    });
-  }
-  const answer = await askToJoin(world, config, config.join);
-  const { role, clusterId, memberId, settings, servers, files } = answer;
-  if (role === "server") checkStore(config, memberId);
-  for (const [path, text] of Object.entries(files)) writePrivate(join(paths.root, path), text);
-  const cluster: NodeFileCluster = { clusterId, role, memberId, isFounder: false, settings, servers, ...machine };
-  return fileOf({ ...config, ...settings }, cluster);
-}
-
-async function askToJoin(world: World, config: NodeConfig, { peer, token }: JoinConfig): Promise<JoinAnswer> {
-  const folder = openPkiFolder(dataPaths(config.dataDirectory).pki);
-  const keys = joiningKeys(folder);
-  const describeNode = (families: readonly IpFamily[]): JoinRequest["node"] => {
-    const address = nodeAddress(config, families);
-    return {
-      name: config.nodeName,
-      wants: config.role,
-      address,
-      apiPort: config.apiPort,
-      zone: config.labels["topology.kubernetes.io/zone"] ?? "",
-      peerAddress: joinHostPort(address, config.peerPort),
-    };
-  };
-  try {
-    return await joinCluster({ world, peer, token, keys, version: kubernetesVersion, describeNode });
-  } catch (error) {
-    if (keys.areNew && !(error instanceof UnansweredJoin)) removeWorkerKeys(folder);
-    throw error;
-  }
-}
-
-/** All servers of a cluster must use the same kind of store. */
-function checkStore(config: NodeConfig, memberId: number): void {
-  if (memberId === 0 && config.datastore === undefined) {
-    throw new ConfigError("this cluster keeps its store in an external etcd; name it with --datastore-endpoint");
-  }
-  if (memberId !== 0 && config.datastore !== undefined) {
-    throw new ConfigError("the servers of this cluster keep its store themselves; leave out --datastore-endpoint");
-  }
-}
-
-function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
-  const { nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, podLogs, driverDir } = config;
-  const dataplane = usesDataplane(config);
-  const server = localServer(config);
-  const datastore = config.datastore && { datastore: config.datastore.endpoints };
-  return {
-    format: formats.dataDirectory.writes,
-    nodeName,
-    podCidr,
-    serviceCidr,
-    runtime,
-    dnsAddress,
-    apiPort,
-    httpsPort: config.httpsPort === 443 ? undefined : config.httpsPort,
-    dataplane,
-    server,
-    podLogs,
-    driverDir,
-    cluster,
-    ...datastore,
-  };
+  return config.join === undefined ? foundCluster(config) : (await joinAsNewNode({ world, config, paths })).file;
 }
 
 /** Logs a failure here only, because the error of the start is more important. */
-async function undo(config: NodeConfig, { made }: PreflightResult, world: World): Promise<void> {
+async function undo(config: NodeConfig, checked: PreflightResult, world: World): Promise<void> {
   const { undoFirstStart } = await import("./offline/reset.ts");
-  await undoFirstStart(config.dataDirectory, made).catch((error: unknown) => {
+  await undoFirstStart(config.dataDirectory, checked).catch((error: unknown) => {
     world.log.warn(`not everything could be removed; run "agent reset --data-dir ${config.dataDirectory}"`, { error });
   });
 }

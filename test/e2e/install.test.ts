@@ -131,6 +131,13 @@ describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
       await machine.must("systemctl", "restart", "kubun");
       expect(await agent("member", "list")).toMatch(/n1 .*\nn2 /);
       expect((await machine.run("agent", "uninstall")).stderr).toContain('run "agent leave" first');
+
+      // The same command changes nothing on a member, and brings back a node that has left.
+      expect((await install(...flags, "--node-name", "n2")).stdout).toContain("installed already");
+      await agent("leave", "--yes");
+      writeFileSync(file, (await founder.cli(["token", "create"])).stdout.trim());
+      expect(await install(...flags, "--node-name", "n2")).toMatchObject({ code: 0, stderr: "" });
+      expect(await agent("member", "list")).toMatch(/n1 .*\nn2 /);
     },
     timeoutMs,
   );

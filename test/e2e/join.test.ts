@@ -229,11 +229,6 @@ describe.skipIf(cannotRun(obstacle))("a cluster that has lost its quorum for goo
       const stale = await first.kubectl(["get", "--raw", `/api/v1/configmaps?watch=1&resourceVersion=${version}`]);
       expect(stale.stdout + stale.stderr).toContain("Expired");
       expect(await roles(first)).toEqual({ n1: "leader" });
-      // A node with the old log belongs to another cluster and changes nothing.
-      await run([agentPath, "reset", "--yes", "--data-dir", second.dataDirectory]);
-      await eventually("the node is NotReady", async () =>
-        (await first.must(["get", "node", "n2"])).includes("NotReady"),
-      );
       await second.join("127.0.0.1", await token(first));
       await eventually("the node is a learner", async () => (await roles(first))["n2"] === "learner");
     } finally {

@@ -26,3 +26,6 @@ export function nodeTestFromPod({ spec }: Pod): NodeTest | undefined {
   const isWanted = required && nodeTestFromSelector(required);
   return (node) => selectorMatches(selector, node.metadata.labels) && (!isWanted || isWanted(node));
 }
+
+/** The Nodes of servers have this label. */
+export const serverLabel = "node-role.kubernetes.io/control-plane";

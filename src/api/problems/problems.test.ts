@@ -117,6 +117,8 @@ const volumeMove = (phase: string) => ({
 
 const find = (state: object): readonly Problem[] => findProblems(state as ClusterState, { nowMs });
 
+const awaited = (as: string) => ({ nodes: [{ metadata: { name: "n1", annotations: { "kubun.dev/awaited": as } } }] });
+
 const examples: Record<keyof typeof problemTexts, object> = {
   StoreWithoutLeader: { members: [voter("a"), voter("b"), voter("c")] },
   MemberDown: { members: [leader, voter("b"), voter("c", { isActive: false })] },
@@ -130,6 +132,9 @@ const examples: Record<keyof typeof problemTexts, object> = {
   OldSnapshotsNotDeleted: snapshots("OldSnapshotsNotDeleted"),
   ImageNotCopied: imageOn([holding, {}]),
   ImageUnavailable: imageOn([{}]),
+  NodeNotReturned: awaited("worker"),
+  NodeMustJoin: awaited("server"),
+  NodeInOldCluster: awaited("taken"),
   NodeSilent: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
   NodeNotReady: { nodes: [node(condition("Ready", "False"))] },
   NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },

@@ -28,6 +28,21 @@ export const problemTexts = {
     what: "The node {name} has stopped reporting. Pods on it: {pods}.",
     remedy: 'Check that the machine is on and reaches the servers. Run "agent status" and "agent check" there.',
   },
+  NodeNotReturned: {
+    what: "The worker {name} has not returned since the cluster was restored. Pods on it: {pods}.",
+    remedy:
+      'Start its machine. If it runs, stop its agent and run "agent join SERVER --token TOKEN" there, which keeps its volumes. If it is lost, "agent delete node {name}" lets other nodes run its pods.',
+  },
+  NodeMustJoin: {
+    what: "The node {name} cannot return to the restored cluster by itself. Pods on it: {pods}.",
+    remedy:
+      'Stop its agent and run "agent join SERVER --token TOKEN" there, which keeps its volumes. If it is lost, "agent delete node {name}" lets other nodes run its pods.',
+  },
+  NodeInOldCluster: {
+    what: "The worker {name} stays with the cluster of the backup, which still works. Pods on it: {pods}.",
+    remedy:
+      'To go on without it, run "agent delete node {name}". To move it here, stop the old servers and its agent, and run "agent join SERVER" there.',
+  },
   NodeNotReady: {
     what: "The node {name} reports that it cannot run pods. Pods on it: {pods}.",
     remedy: 'Run "agent check" on the node, and read the log of its agent.',

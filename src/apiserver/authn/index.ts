@@ -61,7 +61,12 @@ const bearerToken = (headers: Headers): string | undefined =>
   /^Bearer +(\S+)\s*$/i.exec(headers.get("authorization") ?? "")?.[1];
 
 /** Joining nodes and workers that renew their certificates have no user yet. Their handlers check other proofs. */
-const alwaysAnonymous: ReadonlySet<string> = new Set(["/kubun/v1/ca", "/kubun/v1/join", "/kubun/v1/certificates"]);
+const alwaysAnonymous: ReadonlySet<string> = new Set([
+  "/kubun/v1/ca",
+  "/kubun/v1/join",
+  "/kubun/v1/membership",
+  "/kubun/v1/certificates",
+]);
 
 function mayBeAnonymous({ enabled, conditions = [] }: AnonymousAccess, { pathname }: URL): boolean {
   if (alwaysAnonymous.has(pathname)) return true;

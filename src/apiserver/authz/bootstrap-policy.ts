@@ -163,7 +163,10 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   "kubun:batch": [rule("create", "kubun.dev", "batch")],
   // A node that joins has no user yet, and the certificate of a worker may have ended. The handlers check a token or a
   // signature.
-  "kubun:join": [paths("get", "/kubun/v1/ca"), paths("post", "/kubun/v1/join /kubun/v1/certificates")],
+  "kubun:join": [
+    paths("get", "/kubun/v1/ca"),
+    paths("post", "/kubun/v1/join /kubun/v1/membership /kubun/v1/certificates"),
+  ],
   "kubun:network-policies": [
     rule("list watch", core, "namespaces pods"),
     rule("list watch", "networking.k8s.io", "networkpolicies"),

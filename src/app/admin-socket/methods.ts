@@ -16,6 +16,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { BackupInfo, BackupLocation, ScheduleStatus } from "#store/backup/index.ts";
+import type { ServerAddress, ServerOfferAnswer } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
@@ -34,8 +35,9 @@ export interface AdministeredNode {
   readonly moveVolumes?: (step: MoveStep) => Promise<readonly VolumeMove[]>;
   /** Renews all certificates of this node. */
   readonly rotateCertificates?: () => Promise<void>;
-  /** Only workers have this field. */
+  /** Only workers have this field and the next. */
   readonly checkConnection?: () => Promise<WorkerConnection>;
+  readonly offerServers?: (servers: readonly ServerAddress[]) => Promise<ServerOfferAnswer>;
   /** Only servers have this and the following fields. */
   readonly saveBackup?: (path: string | undefined, options: { readonly mayReplace: boolean }) => Promise<MadeBackup>;
   readonly backupSchedule?: { readonly status: () => Promise<ScheduleStatus>; readonly target: BackupLocation };
@@ -104,6 +106,15 @@ export const adminMethods = {
     return moveVolumes(step);
   },
 
+  /** The kubelet passes on what the leader of a restored cluster has sent to it. */
+  async offerServers({ offerServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {
+    if (offerServers === undefined) throw new Error("only a worker follows a list of servers");
+    if (!Array.isArray(servers) || servers.length > serversMax || !servers.every(isServerAddress)) {
+      throw new Error("each server of the list must have a name, an address and a port");
+    }
+    return offerServers(servers);
+  },
+
   async rotateCertificates({ rotateCertificates }: AdministeredNode) {
     if (rotateCertificates === undefined) throw new Error("the agent has not started yet; try again");
     await rotateCertificates();
@@ -134,6 +145,11 @@ export const adminMethods = {
 };
 
 export type AdminMethods = typeof adminMethods;
+
+const serversMax = 100;
+
+const isServerAddress = (value: Partial<ServerAddress> | null): value is ServerAddress =>
+  typeof value?.name === "string" && typeof value.address === "string" && Number.isInteger(value.port);
 
 function encryptionOf({ encryption }: AdministeredNode): Encryption {
   if (encryption) return encryption;

@@ -51,7 +51,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
     ...values,
     ...(values.isApiOnly ? apiOnly(values) : {}),
     ...(datastore ? { datastore } : {}),
-    ...(peer === undefined || token === undefined ? {} : { join: { peer: peerAddress(peer, "the peer"), token } }),
+    ...(peer === undefined ? {} : { join: { peer: peerAddress(peer, "the peer"), token } }),
     ...(schedulerConfigFile ? { scheduler: readSchedulerConfig(schedulerConfigFile) } : {}),
     kubelet: kubeletPolicies(values),
     containerLogs: containerLogLimits(values),

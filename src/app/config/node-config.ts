@@ -30,7 +30,8 @@ export interface DatastoreConfig {
 export interface JoinConfig {
   /** `peer` is a node of the cluster to join. */
   readonly peer: { readonly address: string; readonly port: number };
-  readonly token: string;
+  /** A node that is a member needs no token. */
+  readonly token?: string | undefined;
 }
 
 /**

@@ -99,7 +99,8 @@ function parse(path: string, text: string): NodeFile {
 export function checkNodeFile(path: string, file: NodeFile, config: NodeConfig): void {
   const fixed = [
     ["--node-name", file.nodeName, config.nodeName],
-    ...(file.cluster.isFounder
+    // A restored node has its ranges from the backup, and may be started by `agent join`, which has no such flags.
+    ...(file.cluster.isFounder && !file.cluster.isRestored
       ? ([
           ["--pod-cidr", file.podCidr, config.podCidr],
           ["--service-cidr", file.serviceCidr, config.serviceCidr],
@@ -111,7 +112,7 @@ export function checkNodeFile(path: string, file: NodeFile, config: NodeConfig):
     const how = file.datastore === undefined ? "leave out --datastore-endpoint" : "name it with --datastore-endpoint";
     throw new ConfigError(`the data in ${dirname(path)} was made with ${was}; ${how}, or choose another --data-dir`);
   }
-  checkCluster(path, file);
+  checkCluster(path, file, config);
   for (const [flag, before, now] of fixed) {
     if (before === now) continue;
     throw new ConfigError(
@@ -120,10 +121,12 @@ export function checkNodeFile(path: string, file: NodeFile, config: NodeConfig):
   }
 }
 
-function checkCluster(path: string, { cluster }: NodeFile): void {
+function checkCluster(path: string, { cluster }: NodeFile, { join }: NodeConfig): void {
   const root = dirname(path);
-  if (cluster.hasLeft) {
-    throw new ConfigError(`this node has left its cluster; run "agent reset --data-dir ${root}", then join anew`);
+  if (cluster.hasLeft && join?.token === undefined) {
+    throw new ConfigError(
+      `this node has left its cluster; to join one with its volumes, run "agent join SERVER --token TOKEN --data-dir ${root}"`,
+    );
   }
   const here = readMachineId();
   if (cluster.machineId !== undefined && here !== undefined && cluster.machineId !== here) {

@@ -3,7 +3,7 @@ import { equalJson } from "#lib/base/index.ts";
 import { type NodeFile, type NodeFileCluster, writeNodeFile } from "./node-file.ts";
 
 export class NodeIdentity {
-  /** The data directory was empty. */
+  /** The data directory held no node. */
   readonly isFirstStart: boolean;
   readonly #path: string;
   #file: NodeFile;
@@ -32,7 +32,9 @@ export class NodeIdentity {
     this.#change({ ...this.#file, nodePodCidr });
   }
 
-  changeCluster(change: Partial<Pick<NodeFileCluster, "servers" | "hasLeft" | "role" | "memberId">>): void {
+  changeCluster(
+    change: Partial<Pick<NodeFileCluster, "servers" | "clusterId" | "hasLeft" | "role" | "memberId">>,
+  ): void {
     this.#change({ ...this.#file, cluster: { ...this.cluster, ...change } });
   }
 

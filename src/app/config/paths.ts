@@ -33,6 +33,8 @@ export interface DataPaths {
   readonly upgrade: string;
   /** `previousProgram` is the program that this node ran before its last upgrade. */
   readonly previousProgram: string;
+  /** `rejoin` holds the new keys and files of a node while it joins again. */
+  readonly rejoin: string;
   /** node-file.ts describes this file. */
   readonly node: string;
 }
@@ -62,6 +64,7 @@ export function dataPaths(root: string): DataPaths {
     ingressSocket: join(root, "http.sock"),
     upgrade: join(root, "upgrade"),
     previousProgram: join(root, "agent.previous"),
+    rejoin: join(root, "rejoin"),
     node: join(root, "node.json"),
   };
 }

@@ -3,17 +3,21 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs"
 import { dirname, join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
 import { copyProgram, sha256OfFile } from "#cluster/upgrade/io.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { writePrivate } from "#lib/base/io.ts";
 import { askAgent } from "../admin-socket/client.ts";
+import { askAsNode } from "../common/membership.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { readConfigFile } from "../config/config-file.ts";
 import { resolveConfig } from "../config/config.ts";
 import { nodeFlags, settingKey } from "../config/flags.ts";
 import type { NodeConfig, NodeSettings } from "../config/node-config.ts";
-import { checkNodeFile, readNodeFile } from "../config/node-file.ts";
+import { checkNodeFile, type NodeFile, readNodeFile } from "../config/node-file.ts";
 import type { NodeFlag } from "../config/node-flag.ts";
 import { dataPaths } from "../config/paths.ts";
+import { peerAddress } from "../config/read-flag.ts";
+import { ownClusterError, planRejoin } from "../offline/rejoin-plan.ts";
 import { hasSystemd, isServiceActive, readJournal, systemctl } from "./systemd.ts";
 import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit, unitName } from "./unit.ts";
 
@@ -23,6 +27,8 @@ export interface InstallRequest {
   /** `peer` is a node of the cluster to join. */
   readonly peer?: string | undefined;
   readonly token?: string | undefined;
+  /** `warn` is told why the peer was of no use to a node that exists. */
+  readonly warn: (text: string) => void;
   /** The default is the folder where the program is installed, or else /usr/local/bin. */
   readonly binDirectory?: string | undefined;
 }
@@ -30,8 +36,8 @@ export interface InstallRequest {
 export interface Installation {
   readonly config: NodeConfig;
   readonly program: string;
-  /** `joining` is absent unless the node has yet to join. */
-  readonly joining: { readonly peer: string; readonly token: string } | undefined;
+  /** `joining` is absent unless the node has yet to join. A worker that only follows other servers needs no token. */
+  readonly joining: { readonly peer: string; readonly token: string | undefined } | undefined;
   readonly isNewNode: boolean;
   /** `files` has the text of each file, by its path. */
   readonly files: ReadonlyMap<string, string>;
@@ -50,16 +56,12 @@ export async function planInstallation(request: InstallRequest): Promise<Install
   const config = resolveConfig(settings);
   const paths = dataPaths(config.dataDirectory);
   const node = readNodeFile(paths.node);
-  if (node) checkNodeFile(paths.node, node, config);
-  if (node?.cluster.isFounder && request.peer !== undefined) {
-    throw new ConfigError('this machine has a cluster of its own; to join another one, run "agent uninstall" first');
-  }
+  const joining = node === undefined ? joiningOf(request) : await rejoiningOf(request, node, config);
   if (!(await isServiceActive()) && (await isAnswering(config))) {
     throw new ConfigError(
       `an agent runs on ${paths.root} outside of the service; stop it first: its pods keep running`,
     );
   }
-  const joining = node === undefined ? joiningOf(request) : undefined;
   const installed = existsSync(installedFiles.unit) && programOfUnit(readFileSync(installedFiles.unit, "utf8"));
   const program = request.binDirectory ? join(resolve(request.binDirectory), "agent") : installed || usualProgram;
   const command = joining || node?.cluster.isFounder === false ? "join" : "up";
@@ -81,6 +83,26 @@ function joiningOf({ peer, token }: InstallRequest): Installation["joining"] {
       ? "a token needs --join with the address of a node of the cluster"
       : '--join needs --token-file or $KUBUN_TOKEN; print a token with "agent token create" on a node of the cluster',
   );
+}
+
+/** A node that exists needs the peer only if it is no member there, or does not know these servers yet. */
+async function rejoiningOf(
+  { peer, token, warn }: InstallRequest,
+  node: NodeFile,
+  config: NodeConfig,
+): Promise<Installation["joining"]> {
+  const paths = dataPaths(config.dataDirectory);
+  if (peer === undefined) return void checkNodeFile(paths.node, node, config);
+  const join = { peer: peerAddress(peer, "--join"), token };
+  checkNodeFile(paths.node, node, { ...config, ...node.cluster.settings, join });
+  const plan = await planRejoin(node.cluster, join, (question) => askAsNode(node, paths, question));
+  if (plan.type === "restart" && plan.why !== undefined) {
+    if (node.cluster.isFounder && node.cluster.servers.length === 0) throw ownClusterError();
+    warn(`This node stays as it is, without the peer ${peer}: ${plan.why}.\n`);
+  }
+  const isCurrent =
+    plan.type === "restart" || (plan.type === "follow" && equalJson(plan.servers, node.cluster.servers));
+  return isCurrent ? undefined : { peer, token };
 }
 
 /** The service does not start in this folder, so paths become absolute. No token is saved. */
@@ -116,7 +138,7 @@ export async function install(installation: Installation, onStep: (what: string)
     (path === installedFiles.unit ? writePublic : writePrivate)(path, text);
     isChanged = true;
   }
-  if (!isChanged && (await isServiceActive())) return false;
+  if (!isChanged && !installation.joining && (await isServiceActive())) return false;
   onStep(`starting ${unitName}`);
   const startedMs = Date.now();
   try {
@@ -135,7 +157,7 @@ const startMsMax = 120_000;
 async function start({ config, program, joining }: Installation): Promise<void> {
   try {
     if (joining) {
-      writePrivate(joinFiles.token, joining.token);
+      writePrivate(joinFiles.token, joining.token ?? "");
       writePublic(joinFiles.override, formatJoinOverride(program, joining.peer));
     }
     await systemctl("daemon-reload");

@@ -1,11 +1,25 @@
 /** The leader decides which servers vote, and which nodes belong to the cluster. */
-import { removeWorkersOfDeletedNodes } from "#cluster/membership/index.ts";
+import { removeWorkersOfDeletedNodes, RestoredNodes } from "#cluster/membership/index.ts";
 import { MembershipReconciler } from "#store/cluster/index.ts";
-import { defineComponent, stoppedBy } from "../components/component.ts";
+import { defineComponent, started, stoppedBy } from "../components/component.ts";
 import { apiServer } from "../server/api-server.ts";
-import { controllerManager, localClient, nodeState } from "../server/identities.ts";
+import { administrator, controllerManager, localClient, nodeState } from "../server/identities.ts";
 import { store } from "../server/store.ts";
 import { leaderKey } from "./term.ts";
+
+export const restoredNodes = defineComponent({
+  name: "nodes of the backup",
+  runsIn: "leader",
+  needs: { store, apiServer, leaderKey },
+  onError: "restart",
+  async start({ world, config, store, apiServer, leaderKey }) {
+    const client = localClient(apiServer, { user: administrator, userAgent: "agent", leaderKey });
+    const nodes = new RestoredNodes({ world, storage: store.storage, leaderKey, client, nodeName: config.nodeName });
+    await nodes.start();
+    return started(nodes, () => nodes.stop());
+  },
+  health: ({ problem }) => problem,
+});
 
 export const raftMembership = defineComponent({
   name: "membership of Raft",

@@ -1,19 +1,27 @@
 /**
- * `agent recover`: makes a new cluster with one node from the replica of this server, when the old cluster has lost its
+ * `agent recover`: makes a new cluster with one server from the replica of this server, when the old cluster has lost its
  * quorum for good. The old log is kept under another name.
  */
-import { existsSync, renameSync } from "node:fs";
+import { renameSync } from "node:fs";
 import { resolve } from "node:path";
-import { contentsForNewCluster } from "#store/backup/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createFileDisk, readMember, restoreMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { readNodeFile, writeNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";
 import { refuseSecondAgent } from "../preflight/preflight.ts";
+import { newClusterContents, type NodeChoice, otherNodes, type OtherNodes } from "./new-cluster.ts";
 import { restoredNodeFile } from "./restore.ts";
+import { freeName } from "./set-aside.ts";
 
-export interface RecoveryReport {
+/** Without a choice, the new cluster waits for all nodes. */
+export interface RecoveryOptions extends NodeChoice {
+  readonly dataDirectory: string;
+  /** With `isDry`, the recovery changes nothing. */
+  readonly isDry: boolean;
+}
+
+export interface RecoveryReport extends OtherNodes {
   readonly dataDirectory: string;
   readonly nodeName: string;
   readonly clusterId: string;
@@ -28,11 +36,7 @@ export interface RecoveryReport {
   readonly kept: string;
 }
 
-/** With `isDry`, the recovery changes nothing. */
-export async function recoverNode(options: {
-  readonly dataDirectory: string;
-  readonly isDry: boolean;
-}): Promise<RecoveryReport> {
+export async function recoverNode(options: RecoveryOptions): Promise<RecoveryReport> {
   const paths = dataPaths(resolve(options.dataDirectory));
   const node = readNodeFile(paths.node);
   if (node === undefined) throw new ConfigError(`${paths.root} holds no node`);
@@ -47,7 +51,8 @@ export async function recoverNode(options: {
   const { revision } = store;
   const { kvs } = store.range({ key: "\0", rangeEnd: "\0" });
   const leases = [...store.leases()].map(({ id, ttlSeconds }) => ({ id, ttlSeconds }));
-  const contents = contentsForNewCluster({ kvs, leases, info: { revision } });
+  const others = otherNodes(kvs, node.nodeName, options);
+  const contents = newClusterContents({ kvs, leases, info: { revision } }, node.nodeName, others.nodes);
   const kept = freeName(`${paths.member}.lost`);
   const report: RecoveryReport = {
     dataDirectory: paths.root,
@@ -58,6 +63,7 @@ export async function recoverNode(options: {
     uncertainEntries: Math.max(0, lastIndex - committedIndex),
     members: members.length,
     kept,
+    ...others,
   };
   if (options.isDry) return report;
   const fresh = freeName(`${paths.member}.new`);
@@ -66,8 +72,4 @@ export async function recoverNode(options: {
   renameSync(fresh, paths.member);
   writeNodeFile(paths.node, restoredNodeFile(node, identity, node.nodeName));
   return { ...report, clusterId: identity.clusterId };
-}
-
-function freeName(path: string): string {
-  for (let n = 1; ; n++) if (!existsSync(`${path}-${n}`)) return `${path}-${n}`;
 }

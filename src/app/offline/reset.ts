@@ -14,11 +14,12 @@ import { clusterFamilies, firstNodeCidr } from "../config/addresses.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { resolveConfig } from "../config/config.ts";
+import { removeNewEntries } from "../config/kept-data.ts";
 import type { RuntimeName } from "../config/node-config.ts";
 import { type NodeFile, readNodeFile } from "../config/node-file.ts";
 import { dataPaths, type DataPaths } from "../config/paths.ts";
 import { claimDataplane } from "../preflight/dataplane-claim.ts";
-import { refuseSecondAgent } from "../preflight/preflight.ts";
+import { type PreflightResult, refuseSecondAgent } from "../preflight/preflight.ts";
 import { createNetwork } from "../subprocesses/kubelet/runtime.ts";
 import { findUserData, keptKeysPrefix, pathsOf } from "./user-data.ts";
 
@@ -101,23 +102,31 @@ function refuseForeignFolder(paths: DataPaths): void {
  * Removes everything that a failed first start made, and the data directory if it did not exist before. Keys with which
  * the node has joined stay: they let it join again with the same token.
  */
-export async function undoFirstStart(dataDirectory: string, made: string | undefined): Promise<void> {
+export async function undoFirstStart(
+  dataDirectory: string,
+  before: Pick<PreflightResult, "found" | "made">,
+): Promise<void> {
   const paths = dataPaths(dataDirectory);
   const node = readNodeFile(paths.node);
-  if (node) await removeTraces(paths, node, () => undefined);
+  if (node) await removePodsAndNetwork(paths, node, () => undefined);
   const keys = existsSync(join(paths.pki, "kubelet.key")) ? readdirSync(paths.pki).filter(isWorkerKey) : [];
-  const remove = (folder: string, keep: readonly string[]): void => {
-    const names = readdirSync(folder).filter((name) => !keep.includes(name));
-    for (const name of names) rmSync(join(folder, name), { recursive: true, force: true });
-  };
-  remove(paths.root, keys.length > 0 ? [basename(paths.pki)] : []);
-  if (keys.length > 0) return remove(paths.pki, keys);
-  if (made !== undefined) rmSync(made, { recursive: true, force: true });
+  if (keys.length === 0) return removeNewEntries(paths.root, before);
+  removeNewEntries(paths.root, { found: [...before.found, basename(paths.pki)], made: undefined });
+  for (const name of readdirSync(paths.pki).filter((each) => !keys.includes(each))) rmSync(join(paths.pki, name));
 }
 
 async function removeTraces(paths: DataPaths, node: NodeFile, onStep: (what: string) => void): Promise<void> {
   onStep("containers");
   await removeLocalMachines({ folder: paths.providers, agentCommand: agentCommand() });
+  await removePodsAndNetwork(paths, node, onStep);
+}
+
+/** Volumes and images stay. */
+export async function removePodsAndNetwork(
+  paths: DataPaths,
+  node: NodeFile,
+  onStep: (what: string) => void,
+): Promise<void> {
   await destroyContainers(node.runtime as RuntimeName, paths);
   if (node.podLogs) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogs });
   const { log } = createSystemWorld({ level: "warn" });

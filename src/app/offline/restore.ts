@@ -1,13 +1,21 @@
-/** `agent snapshot restore`: makes the data directory of a new cluster with one node from a backup. */
-import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+/** `agent snapshot restore`: makes the data directory of a new cluster with one server from a backup. */
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { type Backup, contentsForNewCluster } from "#store/backup/index.ts";
+import type { Backup } from "#store/backup/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createFileDisk, type Identity, restoreMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { entriesOf, isKeptData, removeNewEntries } from "../config/kept-data.ts";
 import { type NodeFile, parseNodeFile, readMachineId, writeNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";
+import { newClusterContents, type NodeChoice, type OtherNode, otherNodes, type OtherNodes } from "./new-cluster.ts";
+
+export interface RestoreOptions extends NodeChoice {
+  readonly dataDirectory: string;
+  /** The default is the host name. */
+  readonly nodeName?: string | undefined;
+}
 
 export interface RestoreOutcome {
   readonly dataDirectory: string;
@@ -15,36 +23,51 @@ export interface RestoreOutcome {
   readonly clusterId: string;
   readonly revision: number;
   readonly keys: number;
+  readonly nodes: readonly OtherNode[];
 }
 
-/** Removes what it made when it fails. */
-export async function restoreNode(
-  backup: Backup,
-  options: { readonly dataDirectory: string; readonly nodeName?: string },
-): Promise<RestoreOutcome> {
+/** Changes nothing. Throws ConfigError if the backup cannot be restored with these options, whatever is decided. */
+export function planRestore(backup: Backup, options: RestoreOptions): OtherNodes & { readonly nodeName: string } {
   const root = resolve(options.dataDirectory);
-  if (existsSync(root) && readdirSync(root).length > 0) {
-    throw new ConfigError(`${root} is not empty; choose another --data-dir, or remove the node with "agent reset"`);
+  const obstacles = entriesOf(root).filter((entry) => !isKeptData(entry));
+  if (obstacles.length > 0) {
+    throw new ConfigError(
+      `${root} is not empty (it holds ${obstacles.slice(0, 3).join(", ")}); choose another --data-dir, or remove the ` +
+        'node with "agent reset", which keeps its volumes and backups',
+    );
+  }
+  const nodeName = options.nodeName ?? hostname().toLowerCase();
+  return { nodeName, ...otherNodes(backup.kvs, nodeName, options) };
+}
+
+/** Removes what it made when it fails, and nothing else. */
+export async function restoreNode(backup: Backup, options: RestoreOptions): Promise<RestoreOutcome> {
+  const { nodeName, nodes, isDecided } = planRestore(backup, options);
+  if (!isDecided) {
+    throw new ConfigError(
+      `the backup also has the nodes ${nodes.map(({ name }) => name).join(", ")}; pass --missing-nodes keep to wait for ` +
+        "them, --missing-nodes remove to go on without them, or --exclude NODE for each one that will not return",
+    );
   }
   const settings = backup.files.get("node.json");
   if (settings === undefined) throw new ConfigError("the backup holds no settings of a node");
+  const root = resolve(options.dataDirectory);
+  const found = entriesOf(root);
   const made = mkdirSync(root, { recursive: true, mode: 0o700 });
   chmodSync(root, 0o700);
   try {
     const paths = dataPaths(root);
     for (const [path, bytes] of backup.files) if (path.startsWith("pki/")) writePrivate(join(root, path), bytes);
-    const contents = contentsForNewCluster(backup);
+    const contents = newClusterContents(backup, nodeName, nodes);
     const world = createSystemWorld({ level: "warn" });
     const identity = await restoreMember({ world, disk: createFileDisk(), directory: paths.member, ...contents });
-    const nodeName = options.nodeName ?? hostname().toLowerCase();
     // Written last: without node.json, an incomplete directory is not taken for a node.
     const node = parseNodeFile(paths.node, new TextDecoder().decode(settings));
     writeNodeFile(paths.node, restoredNodeFile(node, identity, nodeName));
     const { revision, kvs } = contents;
-    return { dataDirectory: root, nodeName, clusterId: identity.clusterId, revision, keys: kvs.length };
+    return { dataDirectory: root, nodeName, clusterId: identity.clusterId, revision, keys: kvs.length, nodes };
   } catch (error) {
-    for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true, force: true });
-    if (made !== undefined) rmSync(made, { recursive: true, force: true });
+    removeNewEntries(root, { found, made });
     throw error;
   }
 }

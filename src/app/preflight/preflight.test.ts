@@ -73,6 +73,7 @@ describe("a start that can succeed", () => {
     const cleared = await check(directory);
     expect({ ...cleared, release: undefined }).toEqual({
       isFirstStart: true,
+      found: [],
       made: join(directory, ".."),
       release: undefined,
     });

@@ -19,6 +19,7 @@ import { createFileDisk, DiskError } from "#store/member/index.ts";
 import { bindAddress } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { entriesOf, isKeptData } from "../config/kept-data.ts";
 import { checkNodeFile, readNodeFile } from "../config/node-file.ts";
 import { type DataPaths, dataPaths } from "../config/paths.ts";
 import { type Claim, claimDataplane } from "./dataplane-claim.ts";
@@ -29,8 +30,10 @@ export class PreflightError extends Error {
 }
 
 export interface PreflightResult {
-  /** The data directory was empty or absent. */
+  /** The data directory was absent, or held only data that outlives a node. */
   readonly isFirstStart: boolean;
+  /** `found` has the entries that the data directory held before. */
+  readonly found: readonly string[];
   /** `made` is the topmost folder that was made for the data directory, if any. */
   readonly made: string | undefined;
   /** Allows another agent to use the devices and rules of this network namespace. */
@@ -39,7 +42,7 @@ export interface PreflightResult {
 
 export async function preflight(config: NodeConfig): Promise<PreflightResult> {
   const paths = dataPaths(config.dataDirectory);
-  const isFirstStart = isEmpty(paths.root);
+  const found = readableEntries(paths.root);
   const made = prepareDirectory(paths.root, existsSync(paths.node));
   let claim: Claim | undefined;
   try {
@@ -49,7 +52,7 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
     for (const port of portsOf(config)) checkPort(port);
     const isRoot = process.getuid?.() === 0;
     if (usesDataplane(config) && isRoot) claim = (await claimDataplane()) ?? refuseSecondDataplane(paths);
-    return { isFirstStart, made, release: () => claim?.release() };
+    return { isFirstStart: found.every(isKeptData), found, made, release: () => claim?.release() };
   } catch (error) {
     claim?.release();
     if (made) rmSync(made, { recursive: true, force: true });
@@ -57,11 +60,11 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
   }
 }
 
-function isEmpty(path: string): boolean {
+function readableEntries(path: string): readonly string[] {
   try {
-    return !existsSync(path) || readdirSync(path).length === 0;
-  } catch {
-    return false; // prepareDirectory reports the problem
+    return entriesOf(path);
+  } catch (error) {
+    throw new PreflightError(`the data directory ${path} ${whyNot(error)}`, { cause: error });
   }
 }
 

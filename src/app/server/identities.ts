@@ -1,6 +1,7 @@
 /** The users as which the components of a server call its API server. ARCHITECTURE.md lists all identities. */
 import type { Client } from "#api/client/index.ts";
 import { createLocalClient } from "#api/client/io.ts";
+import { awaitedAs } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { ApiServer, UserInfo } from "#apiserver/index.ts";
 import { informerIdentity } from "#control/controllers/index.ts";
@@ -42,12 +43,16 @@ export function localClient(
   });
 }
 
-/** Judges a Node by its status. A Node that cannot be read counts as one that is not ready. */
+/**
+ * Judges a Node by its status. A Node that cannot be read counts as one that is not ready, and so does one whose status is
+ * still that of a backup.
+ */
 export async function nodeState(apiServer: Pick<ApiServer, "handle">, name: string): Promise<NodeState> {
   const request = new Request(`https://kubernetes.default.svc/api/v1/nodes/${encodeURIComponent(name)}`);
   const response = await apiServer.handle(request, administrator);
   if (response.status === 404) return "absent";
-  const { status } = (await response.json()) as Node;
-  const isReady = response.ok && status?.conditions?.some((each) => each.type === "Ready" && each.status === "True");
+  const node = (await response.json()) as Node;
+  if (!response.ok || awaitedAs(node) !== undefined) return "not ready";
+  const isReady = node.status?.conditions?.some((each) => each.type === "Ready" && each.status === "True");
   return isReady ? "ready" : "not ready";
 }

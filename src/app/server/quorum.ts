@@ -1,5 +1,6 @@
 /** Waits until this replica has everything that the cluster had committed when the server started. */
 import { catchUpWithAuthorities } from "#cluster/certificates/index.ts";
+import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { cidrsOf, type Logger, sleep } from "#lib/base/index.ts";
 import { type Storage, StorageError } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../common/node.ts";
@@ -21,6 +22,11 @@ export const quorum = defineComponent({
     for (let waitedMs = 0; !(await isReadable(storage)); waitedMs += pollMs) {
       if (waitedMs === 0) print("waiting", "for the other servers");
       if (waitedMs === suspicionMs) await releaseClusterPorts(config, world.log);
+      if (waitedMs === suspicionMs) {
+        world.log.warn(
+          `this server reaches no quorum. If it was removed, or the cluster was restored, it is no member; ${rejoinAdvice}`,
+        );
+      }
       if (waitedMs % suspicionMs === 0 && waitedMs > 0) {
         await catchUpWithAuthorities(renewingServer(storage, certificates, { world, config, identity, addresses }));
       }

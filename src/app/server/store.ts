@@ -2,6 +2,7 @@
  * The store of a server: its own Raft member, or an external etcd cluster. Both have a way to elect the server that
  * runs the components of the leader.
  */
+import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
 import { type Election, type LeaderCallbacks, LeaseElection, TermElection } from "#store/cluster/index.ts";
@@ -87,7 +88,7 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
     onLeadership: (term) => election.setTerm(term),
     onRemoved: () => {
       if (removal !== "unexpected") return void (removal = "done");
-      world.log.error('this server was removed from the cluster; run "agent reset", then let it join anew');
+      world.log.error(`this server was removed from the cluster; ${rejoinAdvice}`);
       process.exit(exitCodes.removed);
     },
     onFatal: (error) => {
@@ -100,7 +101,8 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
   if (found.clusterId !== clusterId || found.memberId !== memberId) {
     await member.close();
     throw new ConfigError(
-      `${paths.root} holds the log of another node than ${paths.node} says; restore one of them, or run "agent reset"`,
+      `${paths.root} holds the log of another node than ${paths.node} says; if "agent recover" was interrupted, repeat it. ` +
+        'Else run "agent member remove NODE" on another server, then "agent join SERVER --token TOKEN" here',
     );
   }
   return {

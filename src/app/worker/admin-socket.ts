@@ -9,6 +9,7 @@ import { defineComponent, stoppedBy, whileRunning } from "../components/componen
 import { ownRunner } from "../components/runner.ts";
 import { certificates } from "./certificates.ts";
 import { checkConnection } from "./connection.ts";
+import { serverList } from "./server-list.ts";
 
 export const adminSocket = defineComponent({
   name: "admin socket",
@@ -20,9 +21,10 @@ export const adminSocket = defineComponent({
     identity: nodeIdentity,
     client: nodeClient,
     certificates,
+    serverList: whileRunning(serverList),
     endNode,
   },
-  start({ world, config, paths, runner, subprocesses, kubelet, identity, client, certificates, endNode }) {
+  start({ world, config, paths, runner, subprocesses, kubelet, identity, client, certificates, serverList, endNode }) {
     const socket = serveAdminSocket(paths.root, {
       ...commonAdministration({ config, runner, subprocesses, kubelet }),
       checkConnection: () => checkConnection(world, client, config.nodeName),
@@ -32,6 +34,11 @@ export const adminSocket = defineComponent({
         endNode("renewed");
       },
       moveVolumes: (step) => moveVolumesAway(client, step),
+      async offerServers(servers) {
+        const list = serverList.current();
+        if (list === undefined) throw new Error("the agent has not started yet; try again");
+        return list.offer(servers);
+      },
       async leave(request) {
         const answer = await leaveCluster({ world, client, stopKubelet: kubelet.stop }, request);
         identity.changeCluster({ hasLeft: true });

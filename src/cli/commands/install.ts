@@ -27,7 +27,13 @@ export type InstallOptions = NodeSettings & {
 export async function install(io: Io, { join: peer, binDir, check, ...settings }: InstallOptions): Promise<number> {
   const token = readToken(await resolveConfig(settings));
   const installer = await loadInstall();
-  const installation = await installer.planInstallation({ settings, peer, token, binDirectory: binDir });
+  const installation = await installer.planInstallation({
+    settings,
+    peer,
+    token,
+    binDirectory: binDir,
+    warn: io.error,
+  });
   const { config, program, joining } = installation;
   if (check && !(await isMachineFit(io, config, joining?.peer))) {
     io.error("Nothing was installed. Correct what has failed, or pass --no-check.\n");

@@ -1,7 +1,15 @@
 /** `agent snapshot …`: backups of the store, in files or in a bucket of an S3 store. */
 import { existsSync, rmSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { askAgent, dataPaths, defaultDataDirectory, restoreNode, s3FromEnvironment } from "#app/index.ts";
+import {
+  askAgent,
+  dataPaths,
+  defaultDataDirectory,
+  type NodeChoice,
+  planRestore,
+  restoreNode,
+  s3FromEnvironment,
+} from "#app/index.ts";
 import {
   type Backup,
   BackupError,
@@ -24,6 +32,7 @@ import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
+import { askAboutNodes, describeNodes, formatNodes } from "./other-nodes.ts";
 
 export interface SnapshotOptions {
   readonly dataDir?: string;
@@ -117,21 +126,31 @@ export async function verifySnapshot(io: Io, target: string, options: SnapshotOp
   );
 }
 
-export async function restoreSnapshot(io: Io, target: string, options: SnapshotOptions): Promise<void> {
+/** Resolves with the exit code. */
+export async function restoreSnapshot(io: Io, target: string, options: SnapshotOptions & NodeChoice): Promise<number> {
   const backup = await readTarget(io, target, options);
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
+  const { nodeName, missingNodes, exclude } = options;
+  const given = { dataDirectory, nodeName, missingNodes, exclude };
+  const { nodes, isDecided } = await planRestore(backup, given);
+  // `restoreNode` then refuses, and names the flags.
+  if (!isDecided && !io.canAsk) io.error(formatNodes(nodes));
+  const choice = !isDecided && io.canAsk ? await askAboutNodes(io, nodes) : {};
+  if (choice === undefined) return 1;
   const outcome = await withProgress(io, `restoring into ${dataDirectory}`, () =>
-    restoreNode(backup, { dataDirectory, ...(options.nodeName ? { nodeName: options.nodeName } : {}) }),
+    restoreNode(backup, { ...given, ...choice }),
   );
   if (isDataFormat(options.output)) {
     io.out(formatData(outcome, options.output));
-    return;
+    return 0;
   }
   io.out(
-    `restored ${outcome.keys} keys, as of ${backup.info.time}, into ${dataDirectory}: a new cluster with one node.\n` +
-      `Later writes are lost. Next:\n\n  agent up --data-dir ${dataDirectory}\n` +
-      `  agent encryption import FILE --data-dir ${dataDirectory}   # for its Secrets: encryption.keys of an old server\n`,
+    `restored ${outcome.keys} keys, as of ${backup.info.time}, into ${dataDirectory}: a new cluster with one server.\n` +
+      `Later writes are lost. Next:\n\n  agent up --data-dir ${dataDirectory}${nodeName ? ` --node-name ${nodeName}` : ""}\n` +
+      `  agent encryption import FILE --data-dir ${dataDirectory}   # for its Secrets: encryption.keys of an old server\n` +
+      describeNodes(outcome.nodes),
   );
+  return 0;
 }
 
 async function readTarget(io: Io, target: string, options: SnapshotOptions): Promise<Backup> {

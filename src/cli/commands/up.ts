@@ -1,5 +1,5 @@
 /** `agent up` and `agent join`: run a node in the foreground until SIGTERM or SIGINT. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import {
   countFailure,
   dataPaths,
@@ -12,6 +12,7 @@ import {
   type NodeSettings,
   provenExitCode,
   readNodeFile,
+  rejoinIfNeeded,
   resolveConfig,
   restartDelayMs,
   startNode,
@@ -28,6 +29,9 @@ export async function up(io: Io, settings: NodeSettings, peer?: string): Promise
   // Without the process that watches it, a program on trial would hold the ports of the next start.
   if (isOnTrial) processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
   const config = await resolveConfig(settings, peer);
+  // This happens once for each command: a node that is removed while it runs must not come back by its old token.
+  const mayRejoin = peer !== undefined || existsSync(dataPaths(config.dataDirectory).rejoin);
+  if (mayRejoin && !isOnTrial) await rejoinIfNeeded(config, io.error);
   const stopped = signalled();
   io.detach();
   for (let failures = 0; ;) {
@@ -95,11 +99,16 @@ function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiO
   return `${kubectl}\nTo run an image of your own, in another terminal:\n\n  ${asTyped("docker save IMAGE | agent image load -")}\n`;
 }
 
-/** A restart of `agent join` needs neither peer nor token. A first start needs both. */
+/** A first start needs peer and token. A restart needs neither, and uses them only if the node is no member any more. */
 export async function join(io: Io, peer: string | undefined, settings: NodeSettings): Promise<number> {
   const config = await resolveConfig(settings);
-  if (readNodeFile(dataPaths(config.dataDirectory).node) !== undefined) return up(io, settings);
-  const token = readToken(config);
+  const hasNode = readNodeFile(dataPaths(config.dataDirectory).node) !== undefined;
+  // The file of the token is often deleted after the first start.
+  const isTokenGone =
+    hasNode && config.token === undefined && config.tokenFile !== undefined && !existsSync(config.tokenFile);
+  if (hasNode && peer === undefined) return up(io, settings);
+  const token = isTokenGone ? undefined : readToken(config);
+  if (hasNode) return up(io, token ? { ...settings, token } : settings, peer);
   if (peer === undefined) throw new UsageError("name any node of the cluster: agent join 10.0.0.5 --token …");
   if (token === undefined) {
     throw new UsageError('a new node needs a token: print one with "agent token create" on a node of the cluster');

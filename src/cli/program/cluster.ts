@@ -196,6 +196,16 @@ function defineVolume(program: AgentCommand, io: Io): void {
     .runs(async ([place = ""], options) => (await load()).deleteFolder(io, place, options));
 }
 
+const missingNodes = [
+  "--missing-nodes <what>",
+  "keep: wait for the other nodes; remove: lock out all of them and replace their pods",
+  ["keep", "remove"],
+] as const;
+const exclude = [
+  "--exclude <node>",
+  "lock out this node and replace its pods, and wait for the others; repeatable",
+] as const;
+
 function defineSnapshot(program: AgentCommand, io: Io): void {
   const snapshot = program.define("snapshot", "back up the store, and restore it").helpCommand(false);
   const load = () => import("../commands/snapshot.ts");
@@ -226,11 +236,17 @@ function defineSnapshot(program: AgentCommand, io: Io): void {
   define(
     "restore <snapshot>",
     "create a new cluster from a snapshot",
-    "Create the data directory of a new cluster from a snapshot. The directory must be empty. Other nodes join again.",
+    "Create the data directory of a new cluster from a snapshot. The directory may hold volumes and backups, but no " +
+      "node. Workers return by themselves. If the snapshot has other nodes, the command asks which will not return.",
   )
     .option(...dataDir)
     .option("--node-name <name>", "name of this node (default: the host name)")
-    .examples("agent snapshot restore kubun-20261201T150000Z.db --data-dir /srv/kubun")
+    .choice(...missingNodes)
+    .repeatable(...exclude)
+    .examples(
+      "agent snapshot restore kubun-20261201T150000Z.db --data-dir /srv/kubun",
+      "agent snapshot restore cluster.db --exclude m2",
+    )
     .runs(async ([target = ""], options) => (await load()).restoreSnapshot(io, target, options));
 }
 
@@ -240,12 +256,14 @@ function defineRecover(program: AgentCommand, io: Io): void {
       "recover",
       "restart from one server when most voters are lost",
       "Create a new cluster from one stopped server whose cluster has lost most of its voters for good. First shows what the " +
-        "server has and what may be lost. The old log is kept.",
+        "server has and what may be lost. The old log is kept. Workers return by themselves.",
     )
     .option("--data-dir <dir>", "data directory of the server")
+    .choice(...missingNodes)
+    .repeatable(...exclude)
     .option("-y, --yes", "do not ask")
     .outputs("table", "json", "yaml")
-    .examples("sudo agent recover", "sudo agent recover --yes --data-dir /srv/kubun")
+    .examples("sudo agent recover", "sudo agent recover --yes --exclude m2 --exclude m3")
     .runs(async (_words, options) => (await import("../commands/recover.ts")).recover(io, options));
 }
 

@@ -71,7 +71,8 @@ function defineJoin(program: AgentCommand, io: Io): void {
     "join [peer[:port]]",
     "start a node that joins an existing cluster",
     "Start a node that joins a cluster through any of its nodes. The cluster decides whether it becomes a server or a " +
-      "worker, unless --role is given. A restart needs neither peer nor token.",
+      "worker, unless --role is given. A restart needs neither peer nor token. With both, a node that is no member " +
+      "any more joins again, and keeps its volumes, images and backups.",
   );
   withNodeFlags(command, ["joining", "node", "addresses", "resources", "pods", "store", "access", "audit"])
     .examples(

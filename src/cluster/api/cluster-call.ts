@@ -20,6 +20,7 @@ export interface ClusterContext {
   readonly world: World;
   readonly storage: Storage;
   readonly member: Member | undefined;
+  readonly clusterId: string;
   readonly join: JoinService;
   readonly families: readonly IpFamily[];
   /** The fields of `pki` change when certificates are renewed. */
@@ -59,10 +60,9 @@ export async function findNodeRecord({ storage }: ClusterCall, name: string): Pr
   return record;
 }
 
-/** Resolves with whether there was such a key. Others are deleted together with it. */
-export async function deleteKey({ storage }: ClusterCall, key: string, ...others: readonly string[]): Promise<boolean> {
-  const success = [key, ...others].map((each) => ({ type: "delete", key: each }) as const);
-  const { responses } = await storage.txn({ compare: [], success, failure: [] });
+/** Resolves with whether there was such a key. */
+export async function deleteKey({ storage }: ClusterCall, key: string): Promise<boolean> {
+  const { responses } = await storage.txn({ compare: [], success: [{ type: "delete", key }], failure: [] });
   return responses[0]?.type === "delete" && responses[0].deleted > 0;
 }
 

@@ -1,8 +1,9 @@
 /** Joining: the certificate of the CA, the join request, and the files of a worker that becomes a server. */
-import { type ApiError, badRequest, tooManyRequests, unauthorized } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { type ApiError, badRequest, serverLabel, tooManyRequests, unauthorized } from "#api/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
 import { isNameOfApi } from "#cluster/certificates/index.ts";
-import { joinAnswerFormat, promotionFormat } from "#cluster/membership/index.ts";
+import { findNode, joinAnswerFormat, promotionFormat, rejoinAdvice } from "#cluster/membership/index.ts";
 import { type Authority, authorityFiles, fingerprintOf, isPublicKey, keyProof, seal } from "#lib/pki/index.ts";
 import {
   JoinRefusal,
@@ -38,7 +39,23 @@ export async function joinNode(call: ClusterCall): Promise<Response> {
   const answer = await call.join.join(request).catch((error: unknown) => {
     throw error instanceof JoinRefusal ? errorOf(error) : error;
   });
-  return new Response(joinAnswerFormat.pack(answer), { status: 201 });
+  const { name } = request.node;
+  const node = await findNode(call.client, name);
+  // Workloads rely on this label, so a former server must not keep it as a worker.
+  if (answer.role === "worker" && node?.metadata.labels?.[serverLabel] !== undefined) {
+    const patch = { metadata: { labels: { [serverLabel]: null } } };
+    await call.client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" });
+  }
+  const nodePodCidr = node?.spec?.podCIDRs?.join();
+  return new Response(joinAnswerFormat.pack({ ...answer, ...(nodePodCidr && { nodePodCidr }) }), { status: 201 });
+}
+
+export async function sendMembership(call: ClusterCall): Promise<Response> {
+  const { name, role, memberId, proofs } = await readJson(call);
+  if (!isText(name) || (role !== "server" && role !== "worker") || typeof memberId !== "number" || !areProofs(proofs)) {
+    throw badRequest("the body must have the name, the role, the member id and the proofs of a node");
+  }
+  return Response.json(await call.join.membership({ name, role, memberId, proofs }));
 }
 
 /** A worker gets new certificates for the keys with which it has joined. A server that was off gets all authorities. */
@@ -54,7 +71,7 @@ export async function renewCertificates(call: ClusterCall): Promise<Response> {
     return Response.json({ files: {}, sealed } satisfies Renewal);
   }
   if (role !== "worker" || keys === undefined || !isProof(keys.kubelet)) {
-    throw unauthorized(`no node called ${name} has joined with this key; if it was removed, reset it and join again`);
+    throw unauthorized(`no node called ${name} has joined with this key; ${rejoinAdvice}`);
   }
   return Response.json({ files: await call.workerFiles({ ...record!, keys }) } satisfies Renewal);
 }
@@ -67,15 +84,21 @@ export async function sendServerFiles(call: ClusterCall): Promise<Response> {
   const { name, role, memberId, isEligible } = await findNodeRecord(call, callingNode(call) ?? "");
   if (!call.request.user.groups.includes(workerGroup(name))) throw conflict(`this is not the worker ${name}`);
   if (role !== "server" || !isEligible) throw conflict(`${name} is a worker, and shall be one`);
-  return new Response(promotionFormat.pack({ memberId, files: call.serverFiles() }));
+  return new Response(promotionFormat.pack({ memberId, clusterId: call.clusterId, files: call.serverFiles() }));
 }
+
+const isText = (value: unknown, max = 300): value is string => typeof value === "string" && value.length <= max;
+
+/** Each proof costs a verification, and a node has at most two keys that identify it. */
+const areProofs = (value: unknown): value is readonly string[] =>
+  Array.isArray(value) && value.length <= 2 && value.every((each) => isText(each));
 
 /** The sender is not authenticated yet, so every field is checked. */
 function checkJoinRequest(body: Record<string, unknown>): JoinRequest {
-  const isText = (value: unknown, max = 300): value is string => typeof value === "string" && value.length <= max;
-  const { token, version, nowMs, node, keys, proof } = body as Partial<JoinRequest>;
+  const { token, version, nowMs, node, keys, proof, formerProofs = [] } = body as Partial<JoinRequest>;
   const isValid =
     isText(proof) &&
+    areProofs(formerProofs) &&
     isText(token?.id) &&
     isText(token.secret) &&
     isText(version) &&

@@ -1,18 +1,28 @@
 /** The nodes of the cluster: who they are, what part they have in Raft, and how one leaves. */
-import { resourceReferences } from "#api/client/index.ts";
-import { badRequest, isReason, type VolumeMove, volumeMoves } from "#api/index.ts";
+import { badRequest, type VolumeMove, volumeMoves } from "#api/index.ts";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
 import {
   cordon,
-  deletePodsOf,
+  deleteNodeAndPods,
   drain,
   findMovableVolumes,
+  findNode,
   type LeaveAnswer,
   readMemberInfos,
   startMove,
 } from "#cluster/membership/index.ts";
 import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
-import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "#store/cluster/index.ts";
+import {
+  encodeRecord,
+  type FormerMember,
+  formerMemberKey,
+  identifyingKeys,
+  nodeKey,
+  putNode,
+  readNodes,
+  serverAddresses,
+  type ServerList,
+} from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
 
 /** Workers call this handler to keep their list of servers current. */
@@ -22,6 +32,7 @@ export async function listServers(call: ClusterCall): Promise<Response> {
   return Response.json({
     servers: serverAddresses(records, caller),
     role: caller?.role ?? "worker",
+    clusterId: call.clusterId,
     isUpgrading: isUnderWay((await readUpgrade(call.storage, true)).upgrade),
   } satisfies ServerList);
 }
@@ -48,7 +59,15 @@ export async function changeMember(call: ClusterCall, name: string): Promise<Res
 export async function removeMember(call: ClusterCall, name: string): Promise<Response> {
   const record = await findNodeRecord(call, name);
   if (record.role === "server") await refuseLastServer(call, name);
-  await deleteKey(call, nodeKey(name), kubeletKeysClaim(name));
+  const former: FormerMember = { keys: identifyingKeys(record) };
+  // The keys of a former member are deleted together with its Node.
+  const hasNode = (await findNode(call.client, name)) !== undefined;
+  const success = [
+    { type: "delete", key: nodeKey(name) } as const,
+    { type: "delete", key: kubeletKeysClaim(name) } as const,
+    ...(hasNode ? [{ type: "put", key: formerMemberKey(name), value: encodeRecord(former) } as const] : []),
+  ];
+  await call.storage.txn({ compare: [], success, failure: [] });
   return Response.json(record);
 }
 
@@ -72,11 +91,8 @@ export async function leaveNode(call: ClusterCall): Promise<Response> {
     return Response.json({ left } satisfies LeaveAnswer);
   }
   if (step !== "forget") throw badRequest('step must be "drain", with timeoutMs, or "forget"');
-  await client.delete(resourceReferences.nodes, { name }).catch((error: unknown) => {
-    if (!isReason(error, "NotFound")) throw error;
-  });
   // A pod may have been bound to the node after the last eviction.
-  await deletePodsOf(client, name);
+  await deleteNodeAndPods(client, name);
   await deleteKey(call, nodeKey(name));
   return Response.json({ left: [] } satisfies LeaveAnswer);
 }

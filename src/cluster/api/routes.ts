@@ -9,7 +9,7 @@ import { servingNames } from "#cluster/certificates/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import type { Member } from "#store/member/index.ts";
 import { cidrsOf, type World } from "#lib/base/index.ts";
-import { type ClusterPki, sha256Hex } from "#lib/pki/index.ts";
+import { type ClusterPki, keyProof, sha256Hex } from "#lib/pki/index.ts";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import { clusterPaths, type ClusterSettings, JoinService, type NodeState, readNodes } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
@@ -17,7 +17,7 @@ import { hurryRotations, rotateAuthorities } from "./authority-handlers.ts";
 import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
 import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
 import { serverFiles, workerFiles } from "./join-files.ts";
-import { joinNode, renewCertificates, sendAuthority, sendServerFiles } from "./join-handlers.ts";
+import { joinNode, renewCertificates, sendAuthority, sendMembership, sendServerFiles } from "./join-handlers.ts";
 import { changeMember, leaveNode, listMembers, listServers, removeMember } from "./member-handlers.ts";
 import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
 import {
@@ -32,6 +32,7 @@ import {
 const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`GET ${clusterPaths.ca}`]: sendAuthority,
   [`POST ${clusterPaths.join}`]: joinNode,
+  [`POST ${clusterPaths.membership}`]: sendMembership,
   [`POST ${clusterPaths.certificates}`]: renewCertificates,
   [`GET ${clusterPaths.nodeCertificates}`]: listCertificates,
   [`POST ${clusterPaths.nodeCertificates}`]: reportCertificates,
@@ -99,6 +100,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
     pki,
     binaries,
     readSnapshotSchedule: options.readSnapshotSchedule,
+    clusterId: options.clusterId,
     families: cidrsOf(settings.podCidr).map(({ family }) => family),
     serverFiles: filesOfServer,
     workerFiles: filesOfWorker,
@@ -111,6 +113,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
       hasMembers: member !== undefined,
       votersMax: options.votersMax,
       sha256Hex,
+      isSignature: keyProof.isValid,
       nodeState: options.nodeState,
       files: async (record) => (record.role === "server" ? filesOfServer() : filesOfWorker(record)),
     }),

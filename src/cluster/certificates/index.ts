@@ -20,6 +20,7 @@ export {
   joiningKeys,
   type JoiningKeys,
   keepWorkerCertificates,
+  proveIdentity,
   readWorkerPair,
   removeWorkerKeys,
   renewWorkerCertificates,

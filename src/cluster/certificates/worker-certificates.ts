@@ -140,3 +140,9 @@ function usesAuthorities(read: (file: string) => string, { authorities }: Public
     return idsOf(own) === idsOf(trusted) && describeCertificate(certificate, own).issuer === signing;
   });
 }
+
+/** Signs a text with each key by which a cluster may know the node: that of a worker's kubelet, and that of a server. */
+export const proveIdentity = (folder: PkiFolder, text: string): readonly string[] =>
+  ["kubelet.key", "node.key"]
+    .filter((file) => folder.has(file))
+    .map((file) => keyProof.create(folder.read(file), text));

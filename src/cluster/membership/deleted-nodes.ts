@@ -1,7 +1,7 @@
 /** `kubectl delete node` removes a worker from the cluster. A leader task. */
 import { type Client, createInformerSet, resourceReferences } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
-import { encodeRecord, nodeKey, readNode } from "#store/cluster/index.ts";
+import { encodeRecord, formerMemberKey, nodeKey, readNode } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
 export interface DeletedNodesOptions {
@@ -18,6 +18,10 @@ export interface DeletedNodesOptions {
 export function removeWorkersOfDeletedNodes({ world, storage, leaderKey, client }: DeletedNodesOptions): () => void {
   const removeWorker = async (name: string): Promise<void> => {
     const record = await readNode(storage, name);
+    if (record === undefined) {
+      const success = [{ type: "delete", key: formerMemberKey(name) }] as const;
+      await txnAsLeader(storage, { compare: [], success, failure: [] }, leaderKey);
+    }
     if (record?.role !== "worker") return;
     const key = nodeKey(name);
     // A node that has joined again in the meantime has another record.

@@ -33,8 +33,9 @@ export async function cordon(client: Client, name: string): Promise<void> {
   await ifFound(client.patch(resourceReferences.nodes, { name }, { spec: { unschedulable: true } }, { type: "merge" }));
 }
 
-/** Deletes the pods of a node that is gone, without waiting for its kubelet. */
-export async function deletePodsOf(client: Client, nodeName: string): Promise<void> {
+/** Deletes the Node of a node that is gone, and its pods without waiting for its kubelet. */
+export async function deleteNodeAndPods(client: Client, nodeName: string): Promise<void> {
+  await ifFound(client.delete(resourceReferences.nodes, { name: nodeName }));
   const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
   const remove = async ({ metadata: { name, namespace, uid } }: Pod) => {
     const options = { gracePeriodSeconds: 0, preconditions: { uid } };

@@ -1,11 +1,13 @@
 export { removeWorkersOfDeletedNodes } from "./deleted-nodes.ts";
-export { cordon, deletePodsOf, drain } from "./drain.ts";
+export { cordon, deleteNodeAndPods, drain } from "./drain.ts";
 export { joinAnswerFormat, promotionFormat } from "./formats.ts";
-export { joinCluster, UnansweredJoin } from "./join-client.ts";
+export { askMembership, joinCluster, rejoinAdvice, UnansweredJoin } from "./join-client.ts";
 export { type LeaveAnswer, leaveCluster, type LeaveRequest, type MoveStep, moveVolumesAway } from "./leave.ts";
 export { reportLostEntries } from "./lost-entries.ts";
 export { type MemberInfo, readMemberInfos } from "./member-info.ts";
 export { NodeRecordWatcher } from "./node-record-watcher.ts";
-export { requestPodCidr } from "./pod-cidr.ts";
+export { findNode, requestPodCidr } from "./pod-cidr.ts";
+export { RestoredNodes } from "./restored-nodes.ts";
+export { answerServerOffer } from "./server-offer.ts";
 export { ServerListFollower } from "./server-list.ts";
 export { findMovableVolumes, startMove } from "./volume-moves.ts";

@@ -7,14 +7,21 @@ import {
   type JoinAnswer,
   type JoinRequest,
   joinText,
+  type Membership,
+  type MembershipRequest,
   parseToken,
   type PublicAuthorities,
+  rejoinText,
 } from "#store/cluster/index.ts";
 import { joinAnswerFormat } from "./formats.ts";
 
 const answerWithinMs = 30_000;
 const triesMax = 4;
 const retryMs = 250;
+
+/** A node that is no member any more gets this advice. */
+export const rejoinAdvice =
+  'to join again with its volumes, stop its agent and run "agent join SERVER --token TOKEN" there, or for a service "agent install --join SERVER --token TOKEN"';
 
 export interface JoinOptions {
   readonly world: Pick<World, "clock">;
@@ -25,6 +32,8 @@ export interface JoinOptions {
   /** This node's version of Kubernetes must be compatible with the cluster's. */
   readonly version: string;
   readonly keys: JoiningKeys;
+  /** Signs a text with each key that the node had before, if it joins with an old data directory. */
+  readonly proveFormerKeys?: ((text: string) => readonly string[]) | undefined;
   /** Describes this node. Its address depends on the IP families of the cluster, the primary one first. */
   readonly describeNode: (families: readonly IpFamily[]) => JoinRequest["node"];
 }
@@ -59,12 +68,50 @@ export async function joinCluster(options: JoinOptions): Promise<JoinAnswer> {
     node: options.describeNode(known.ipFamilies ?? ["IPv4"]),
     keys,
   };
+  const formerProofs = options.proveFormerKeys?.(rejoinText(request)) ?? [];
   return ask(clock, url, {
     method: "POST",
-    body: JSON.stringify({ ...request, proof: prove(joinText(request)) } satisfies JoinRequest),
+    body: JSON.stringify({ ...request, proof: prove(joinText(request)), formerProofs } satisfies JoinRequest),
     headers: { "content-type": "application/json" },
     tls: { ca, serverName: "kubernetes" },
   });
+}
+
+/** A start waits for these questions, and a server without a quorum does not answer them. */
+const questionMsMax = 5_000;
+
+export interface MembershipQuestion {
+  readonly peer: JoinOptions["peer"];
+  /** `trusted` has the authorities that the node knows, in PEM. */
+  readonly trusted: string;
+  /** The authority that the token names is trusted, too. */
+  readonly token: string | undefined;
+  readonly request: MembershipRequest;
+}
+
+/**
+ * Rejects unless a trusted server with a quorum answers. `isRelated` says whether the authority of that server is one that
+ * the node knows, or a successor of one.
+ */
+export async function askMembership(
+  question: MembershipQuestion,
+): Promise<Membership & { readonly isRelated: boolean }> {
+  const { peer, trusted, token, request } = question;
+  const url = `https://${joinHostPort(peer.address, peer.port)}`;
+  const signal = AbortSignal.timeout(questionMsMax);
+  const json = async <T>(path: string, init: Init): Promise<T> => {
+    const response = await fetch(url + path, { ...init, signal, keepalive: false } as BunFetchRequestInit);
+    if (!response.ok) throw new JoinError(`${url} answered ${response.status}`);
+    return (await response.json()) as T;
+  };
+  const known = await json<PublicAuthorities>(`${clusterPaths.ca}?format=json`, { tls: { rejectUnauthorized: false } });
+  const own = followRotations(trusted, known.successions);
+  const ownIds = splitPem(own).map(fingerprintOf);
+  const isRelated = splitPem(known.authorities.ca!.trusted).some((pem) => ownIds.includes(fingerprintOf(pem)));
+  const ca = isRelated ? own : trustedBy(parseToken(token ?? "")?.caHash ?? "", known);
+  if (ca === "") throw new JoinError(`${url} has an authority that neither this node nor a token names`);
+  const init = { method: "POST", body: JSON.stringify(request), tls: { ca, serverName: "kubernetes" } };
+  return { ...(await json<Membership>(clusterPaths.membership, init)), isRelated };
 }
 
 /** TLS cannot be verified yet. The caller compares the certificates with the hash in the token. */

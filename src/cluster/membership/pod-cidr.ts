@@ -31,14 +31,19 @@ export async function requestPodCidr(
 async function findOrCreateNode(client: Client, fresh: Node): Promise<Node> {
   const name = fresh.metadata.name!;
   try {
-    return await client.get(resourceReferences.nodes, { name });
-  } catch (error) {
-    if (!isReason(error, "NotFound")) throw error;
-  }
-  try {
-    return await client.create(resourceReferences.nodes, fresh);
+    return (await findNode(client, name)) ?? (await client.create(resourceReferences.nodes, fresh));
   } catch (error) {
     if (!isReason(error, "AlreadyExists")) throw error;
     return client.get(resourceReferences.nodes, { name });
+  }
+}
+
+/** Resolves with undefined if there is no such Node. */
+export async function findNode(client: Client, name: string): Promise<Node | undefined> {
+  try {
+    return await client.get(resourceReferences.nodes, { name });
+  } catch (error) {
+    if (isReason(error, "NotFound")) return undefined;
+    throw error;
   }
 }

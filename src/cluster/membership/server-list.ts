@@ -4,6 +4,7 @@ import { isReason } from "#api/index.ts";
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import { clusterPaths, type Promotion, type ServerAddress, type ServerList } from "#store/cluster/index.ts";
 import { promotionFormat } from "./formats.ts";
+import { rejoinAdvice } from "./join-client.ts";
 
 export interface ServerListOptions {
   readonly world: Pick<World, "clock" | "log">;
@@ -11,14 +12,14 @@ export interface ServerListOptions {
   /** The client acts as this node. */
   readonly client: Client;
   /** Receives the servers after each answer, also when they are unchanged. */
-  readonly onServers: (servers: readonly ServerAddress[]) => void;
+  readonly onServers: (servers: readonly ServerAddress[], clusterId: string | undefined) => void;
   readonly onUpgrade: () => void;
   /** `onPromoted` is called once, when the leader has made this node a server. The follower stops afterwards. */
   readonly onPromoted: (promotion: Promotion) => void;
 }
 
 const periodMs = 10_000;
-const removal = 'this node was removed from the cluster; run "agent reset", then let it join again';
+const removal = `the cluster does not know this node any more; ${rejoinAdvice}`;
 
 export class ServerListFollower {
   readonly #options: ServerListOptions;
@@ -44,11 +45,14 @@ export class ServerListFollower {
     const { client, nodeName, onServers, onUpgrade } = this.#options;
     try {
       const response = await client.raw(clusterPaths.servers);
-      const { servers, role, isUpgrading } = (await response.json()) as ServerList;
+      const { servers, role, isUpgrading, clusterId } = (await response.json()) as ServerList;
       if (this.#state === "stopped") return;
       this.#state = "member";
       // Without this filter, a worker that was made a server would forward connections to itself.
-      onServers(servers.filter(({ name }) => name !== nodeName));
+      onServers(
+        servers.filter(({ name }) => name !== nodeName),
+        clusterId,
+      );
       if (isUpgrading) onUpgrade();
       if (role === "server") await this.#becomeServer();
     } catch (error) {

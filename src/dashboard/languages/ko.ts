@@ -30,6 +30,21 @@ const problemTexts: ProblemTexts = {
     what: "{name} 노드가 상태를 보고하지 않습니다. 이 노드의 파드: {pods}개.",
     remedy: '머신이 켜져 있고 서버에 연결되는지 확인하세요. 해당 머신에서 "agent status"와 "agent check"를 실행하세요.',
   },
+  NodeNotReturned: {
+    what: "클러스터를 복원한 뒤 {name} 워커가 돌아오지 않았습니다. 이 노드의 파드: {pods}개.",
+    remedy:
+      '머신을 켜세요. 이미 실행 중이면 그 머신에서 에이전트를 멈추고 "agent join SERVER --token TOKEN"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
+  },
+  NodeMustJoin: {
+    what: "{name} 노드는 복원된 클러스터에 스스로 돌아올 수 없습니다. 이 노드의 파드: {pods}개.",
+    remedy:
+      '그 머신에서 에이전트를 멈추고 "agent join SERVER --token TOKEN"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
+  },
+  NodeInOldCluster: {
+    what: "{name} 워커는 아직 동작 중인 백업의 원래 클러스터에 남아 있습니다. 이 노드의 파드: {pods}개.",
+    remedy:
+      '이 노드 없이 계속하려면 "agent delete node {name}" 명령을 실행하세요. 이 클러스터로 옮기려면 이전 서버와 이 노드의 에이전트를 멈추고 그 머신에서 "agent join SERVER"를 실행하세요.',
+  },
   NodeNotReady: {
     what: "{name} 노드가 파드를 실행할 수 없다고 보고합니다. 이 노드의 파드: {pods}개.",
     remedy: '노드에서 "agent check"를 실행하고 에이전트 로그를 확인하세요.',

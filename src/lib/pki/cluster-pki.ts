@@ -230,7 +230,7 @@ class PkiFiles {
     if (missing.length === 0) return;
     throw new Error(
       `${this.#folder.path} lacks ${missing.join(", ")}; copy them from another server or a backup, ` +
-        'or remove this node from the cluster ("agent member remove", "agent reset") and let it join again',
+        'or run "agent member remove NODE" on another server, then "agent join SERVER --token TOKEN" here',
     );
   }
 

@@ -122,6 +122,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,
       check: options.check,
+      offerServers: options.offerServers,
       configuration: () => configurationOf({ ...options, podPidsLimit: hostInfo.podPidsLimit }),
     }),
     podsApi: pods.podsApi.methods,

@@ -53,6 +53,8 @@ export interface KubeletOptions {
   readonly moreMetrics?: () => Promise<string>;
   /** Answers `/check`, for `agent check`. Without it, the path does not exist. */
   readonly check?: (query: URLSearchParams) => Promise<object>;
+  /** Takes the servers that a restored cluster offers at `/servers`, and resolves with the answer. Only workers have it. */
+  readonly offerServers?: ((servers: unknown) => Promise<string>) | undefined;
   /** `sharedImages` has the images that were loaded on nodes of the cluster. */
   readonly sharedImages?: SharedImages | undefined;
   /** With these certificates, the node fetches volumes from other nodes. */

@@ -118,7 +118,7 @@ test("a new cluster starts at a much later revision, without the keys of the old
   const store = storage();
   const { id: lease } = await store.leaseGrant({ id: 2 ** 50, ttlSeconds: 60 });
   await put(store, "/kubun/leader", bytes("old"));
-  await put(store, "/kubun/nodes/x", bytes("old"));
+  await put(store, "/kubun/encryption/servers/x", bytes("old"));
   await put(store, "/registry/events/e", bytes("e"), lease);
   const contents = contentsForNewCluster(await readBackup(access(await saved(store))));
   expect(contents.revision).toBe(1_000_000_004);

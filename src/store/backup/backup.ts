@@ -97,10 +97,12 @@ export function backupNames(names: readonly string[]): string[] {
   return names.filter((name) => /^kubun-\d{8}T\d{6}Z\.db$/.test(name)).sort();
 }
 
-/** Keys with these prefixes are not restored: they describe the servers of the old cluster. */
+/**
+ * Keys with these prefixes are not restored: they describe the servers of the old cluster. The records of nodes are
+ * left to `planRestoredNodes` in store/cluster.
+ */
 const serverPrefixes = [
   "/kubun/leader",
-  "/kubun/nodes/",
   "/kubun/upgrade/",
   "/kubun/encryption/servers/",
   "/kubun/encryption/handover/",

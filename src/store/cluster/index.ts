@@ -26,21 +26,26 @@ export { MembershipReconciler } from "./membership.ts";
 export { LeaderTaskRunner } from "./leader-task-runner.ts";
 export { NodeProber, ProbeResponder } from "./node-probes.ts";
 export type { ProbeAnswer, ProbeTarget } from "./node-probes.ts";
-export { clusterPaths, joinText, renewalText } from "./protocol.ts";
+export { clusterPaths, joinText, membershipText, rejoinText, renewalText } from "./protocol.ts";
 export type {
   ClusterSettings,
   JoinAnswer,
   JoinRequest,
+  Membership,
+  MembershipRequest,
   Promotion,
   PublicAuthorities,
   Renewal,
   RenewalRequest,
   ServerAddress,
   ServerList,
+  ServerOfferAnswer,
 } from "./protocol.ts";
 export {
   decodeRecord,
   encodeRecord,
+  formerMemberKey,
+  identifyingKeys,
   nodeKey,
   nodePrefix,
   nodePrefixEnd,
@@ -49,7 +54,15 @@ export {
   readNodes,
   workerCertificates,
 } from "./records.ts";
-export type { NodeRecord, WorkerKeys } from "./records.ts";
+export type { FormerMember, NodeRecord, WorkerKeys } from "./records.ts";
+export {
+  oldNodesIn,
+  planRestoredNodes,
+  restoredNodeKey,
+  restoredNodePrefix,
+  restoredNodePrefixEnd,
+} from "./restored-nodes.ts";
+export type { OldNode, RestoredNode } from "./restored-nodes.ts";
 export { formatToken, newToken, parseToken, tokenKey, tokenPrefix } from "./token.ts";
 export type { TokenRecord, TokenRole } from "./token.ts";
 export { leaderKeyName } from "./election.ts";

@@ -2,11 +2,12 @@ import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { JoinRefusal, JoinService, type JoinOptions } from "./join.ts";
-import type { JoinRequest } from "./protocol.ts";
-import { encodeRecord, readNodes } from "./records.ts";
+import { type JoinRequest, type MembershipRequest, membershipText, rejoinText } from "./protocol.ts";
+import { encodeRecord, formerMemberKey, readNodes } from "./records.ts";
 import { formatToken, newToken, parseToken, tokenKey, tokenRefusal, type TokenRecord, withUse } from "./token.ts";
 
 const sha256Hex = (text: string) => `hash of ${text}`;
+const sign = (key: string, text: string) => `${text}, signed by ${key}`;
 const settings = {
   podCidr: "10.42.0.0/16",
   serviceCidr: "10.43.0.0/16",
@@ -71,6 +72,7 @@ async function setUp(more: Partial<JoinOptions> = {}) {
     hasMembers: true,
     votersMax: 3,
     sha256Hex,
+    isSignature: (key, text, signature) => signature === sign(key, text),
     nodeState: () => Promise.resolve("absent"),
     files: ({ role }) => Promise.resolve({ role }),
     ...more,
@@ -136,6 +138,50 @@ describe("joining", () => {
     expect((await service.join(request("worker", { address: "10.0.0.66" }, "worker", "its key"))).role).toBe("worker");
     expect(await readNodes(storage)).toEqual(before);
     expect(await refusal(service.join(request("worker", {}, "server", "a new key")))).toBe("joined");
+  });
+
+  const again = (request: JoinRequest, formerKey: string): JoinRequest => ({
+    ...request,
+    formerProofs: [sign(formerKey, rejoinText(request))],
+  });
+
+  test("a node takes its own name with a worker's token and its former key, and no other name", async () => {
+    let state: "absent" | "ready" = "absent";
+    const { service, storage, request } = await setUp({ nodeState: () => Promise.resolve(state) });
+    for (const name of ["a", "b"]) await service.join(request(name, {}, "worker", `key of ${name}`));
+    const former = { type: "put", key: formerMemberKey("c"), value: encodeRecord({ keys: ["key of c"] }) } as const;
+    await storage.txn({ compare: [], success: [former], failure: [] });
+    state = "ready";
+    for (const name of ["b", "c"]) {
+      const own = again(request(name, {}, "worker", "new key"), `key of ${name}`);
+      expect(await refusal(service.join(again(own, "key of a")))).toStartWith("Conflict");
+      // A proof that was overheard does not fit the keys of another machine.
+      expect(await refusal(service.join({ ...own, keys: { ...own.keys, kubelet: "thief" } }))).toStartWith("Conflict");
+      expect(await refusal(service.join(own))).toBe("joined");
+      expect(await refusal(service.join(own))).toBe("joined");
+      const later = again(request(name, {}, "worker", "third key"), `key of ${name}`);
+      expect(await refusal(service.join(later))).toStartWith("Conflict");
+    }
+  });
+
+  test("a node is a member if the record has its key, and for a server its member id", async () => {
+    const { service, request } = await setUp();
+    const { memberId } = await service.join(request("a", {}, "server", "key"));
+    const typeOf = async (key: string, more: Partial<MembershipRequest> = {}) =>
+      (
+        await service.membership({
+          name: "a",
+          role: "server",
+          memberId,
+          proofs: [sign(key, membershipText("a"))],
+          ...more,
+        })
+      ).type;
+    expect(await typeOf("key")).toBe("member");
+    expect(await typeOf("key", { role: "worker", memberId: 0 })).toBe("member");
+    expect(await typeOf("key", { memberId: memberId + 1 })).toBe("former");
+    expect(await typeOf("another key")).toBe("stranger");
+    expect(await typeOf("key", { name: "b" })).toBe("stranger");
   });
 
   test("of ten machines with one token for one machine, one joins; only that one can ask again", async () => {

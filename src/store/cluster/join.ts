@@ -5,11 +5,23 @@
  */
 import { isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import type { ClusterSettings, JoinAnswer, JoinRequest, ServerAddress } from "./protocol.ts";
+import {
+  type ClusterSettings,
+  type JoinAnswer,
+  type JoinRequest,
+  type Membership,
+  type MembershipRequest,
+  membershipText,
+  rejoinText,
+  type ServerAddress,
+} from "./protocol.ts";
 import { serversWanted } from "./promotion-plan.ts";
 import {
   decodeRecord,
   encodeRecord,
+  type FormerMember,
+  formerMemberKey,
+  identifyingKeys,
   nodeKey,
   nodePrefix,
   nodePrefixEnd,
@@ -32,6 +44,7 @@ export interface JoinOptions {
   readonly hasMembers: boolean;
   readonly votersMax: number;
   readonly sha256Hex: (text: string) => string;
+  readonly isSignature: (publicKey: string, text: string, signature: string) => boolean;
   readonly nodeState: (name: string) => Promise<NodeState>;
   /** Resolves with the files for a node that joins with this record. */
   readonly files: (record: JoinRecord) => Promise<JoinAnswer["files"]>;
@@ -78,12 +91,37 @@ export class JoinService {
   /** The caller has verified `request.proof`. */
   async join(request: JoinRequest): Promise<JoinAnswer> {
     await this.#checkToken(request);
-    await this.#checkRequest(request);
+    this.#checkRequest(request);
     const record = await this.#admit(request);
     const { clusterId, settings } = this.#options;
     const servers = serverAddresses(await this.#records(), record);
     const files = await this.#options.files(record);
     return { role: record.role, clusterId, memberId: record.memberId, settings, servers, files };
+  }
+
+  /** Tells a node whether it can start with the data directory that it has. */
+  async membership({ name, role, memberId, proofs }: MembershipRequest): Promise<Membership> {
+    const records = await this.#records();
+    const record = records.find((each) => each.name === name);
+    if (!(await this.#isOwnerOf(name, record, { text: membershipText(name), proofs }))) return { type: "stranger" };
+    // A worker may not have heard yet that it is to become a server.
+    const isSame =
+      role === "worker" ? record?.keys !== undefined : record?.role === role && record.memberId === memberId;
+    if (!isSame) return { type: "former" };
+    return { type: "member", clusterId: this.#options.clusterId, servers: serverAddresses(records, record) };
+  }
+
+  /** Resolves with whether a proof is by a key of the node that has this name, or had it last. */
+  async #isOwnerOf(
+    name: string,
+    record: NodeRecord | undefined,
+    { text, proofs }: { readonly text: string; readonly proofs: readonly string[] },
+  ): Promise<boolean> {
+    const { storage, isSignature } = this.#options;
+    if (proofs.length === 0) return false;
+    const [former] = record === undefined ? (await storage.range({ key: formerMemberKey(name) })).kvs : [];
+    const keys = record === undefined ? former && decodeRecord<FormerMember>(former).keys : identifyingKeys(record);
+    return keys?.some((key) => proofs.some((proof) => isSignature(key, text, proof))) ?? false;
   }
 
   /** Resolves with the record of a valid token, and its revision. */
@@ -105,7 +143,7 @@ export class JoinService {
     throw new JoinRefusal("Unauthorized", refusal);
   }
 
-  async #checkRequest({ version, nowMs, node }: JoinRequest): Promise<void> {
+  #checkRequest({ version, nowMs }: JoinRequest): void {
     const { world } = this.#options;
     if (minorOf(version) !== minorOf(this.#options.version)) {
       const advice = "use the same version";
@@ -119,44 +157,29 @@ export class JoinService {
         `the clocks differ by ${seconds} s; set this machine's clock, then try again`,
       );
     }
-    if ((await this.#options.nodeState(node.name)) === "ready") {
-      throw new JoinRefusal(
-        "Conflict",
-        `a node called ${node.name} is in the cluster and well; choose another name with --node-name ` +
-          "(if this is that node, emptied a moment ago: try again in ten seconds)",
-      );
-    }
   }
 
   /**
-   * A node that joins again under its name, without its old data, is a new member. The new record replaces the old one.
-   * That takes a token for servers: the owner of a token for workers must not replace other nodes. With such a token, a
-   * worker only gets its answer again.
+   * A node that joins again under its name is a new member, and the new record replaces the old one. That takes a token
+   * for servers, or a proof by a former key of the node: the owner of a token for workers must not replace other nodes.
+   * Without either, a worker only gets its answer again.
    */
   async #admit(request: JoinRequest): Promise<JoinRecord> {
     const { storage, world } = this.#options;
-    const { node, keys } = request;
+    const { node, keys, formerProofs: proofs = [] } = request;
     for (let tries = 1; ; tries++) {
       const { user, modRevision, ...token } = await this.#checkToken(request);
       const { kvs, revision } = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd });
       const records = kvs.map((kv) => decodeRecord<NodeRecord>(kv));
       const previous = records.find((each) => each.name === node.name);
-      if (previous !== undefined && token.role !== "server") {
-        const { role, keys: known } = previous;
-        if (role === "worker" && known?.kubelet === keys.kubelet) return { ...previous, keys: known };
-        throw new JoinRefusal(
-          "Conflict",
-          `a node called ${node.name} has joined before, with other keys; choose another name with --node-name, or ` +
-            `first run "agent member remove ${node.name}" on a server`,
-        );
-      }
-      // A kubelet that asked for its certificate has no record, nor has a node that was removed but not deleted.
-      if (token.role !== "server" && (await this.#options.nodeState(node.name)) !== "absent") {
-        throw new JoinRefusal(
-          "Conflict",
-          `there is a Node called ${node.name}; choose another name with --node-name, or first run ` +
-            `"kubectl delete node ${node.name}"`,
-        );
+      const isRepeated = previous?.keys?.kubelet === keys.kubelet;
+      if (isRepeated && token.role !== "server" && previous.role === "worker")
+        return { ...previous, keys: previous.keys! };
+      if (!(await this.#isOwnerOf(node.name, previous, { text: rejoinText(request), proofs }))) {
+        const state = await this.#options.nodeState(node.name);
+        // The Node of a node that joined again a moment ago can still have the status of its former life.
+        if (state === "ready" && !(isRepeated && proofs.length > 0)) throw nameInUse(node.name);
+        if (token.role !== "server") refuseTakeover(node.name, previous, state);
       }
       const others = records.filter((each) => each !== previous);
       const record = this.#newRecord(request, token.role, others);
@@ -169,6 +192,7 @@ export class JoinService {
         ],
         success: [
           { type: "put", key: nodeKey(node.name), value: encodeRecord(record) },
+          { type: "delete", key: formerMemberKey(node.name) },
           { type: "put", key: tokenKey(token.id), value: encodeRecord(withUse(token, user, world.clock.now())) },
         ],
         failure: [],
@@ -199,6 +223,32 @@ export class JoinService {
     const { kvs } = await this.#options.storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd });
     return kvs.map((kv) => decodeRecord<NodeRecord>(kv));
   }
+}
+
+function nameInUse(name: string): JoinRefusal {
+  return new JoinRefusal(
+    "Conflict",
+    `a node called ${name} is in the cluster and well; choose another name with --node-name ` +
+      "(if this is that node, stopped a moment ago: try again in ten seconds)",
+  );
+}
+
+/** A kubelet that asked for its certificate has no record, nor has a node that was removed but not deleted. */
+function refuseTakeover(name: string, previous: NodeRecord | undefined, state: NodeState): void {
+  const steps = [
+    ...(previous === undefined ? [] : [`"agent member remove ${name}"`]),
+    ...(state === "absent" ? [] : [`"kubectl delete node ${name}"`]),
+  ];
+  if (steps.length === 0) return;
+  const obstacle =
+    previous === undefined
+      ? `there is a Node called ${name}`
+      : `a node called ${name} has joined before, with other keys`;
+  throw new JoinRefusal(
+    "Conflict",
+    `${obstacle}; choose another name with --node-name, or, if this is that node, first run ${steps.join(" and ")} ` +
+      "on a server, which deletes no volume",
+  );
 }
 
 export function serverAddresses(

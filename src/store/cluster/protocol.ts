@@ -11,6 +11,8 @@ export const clusterPaths = {
   ca: "/kubun/v1/ca",
   /** POST takes a JoinRequest with a join token, and returns a JoinAnswer. */
   join: "/kubun/v1/join",
+  /** A node POSTs a MembershipRequest without credentials, and gets a Membership. */
+  membership: "/kubun/v1/membership",
   /** A node POSTs a RenewalRequest without credentials, and gets a Renewal. */
   certificates: "/kubun/v1/certificates",
   /** Nodes POST their own NodeCertificates. Administrators GET a CertificateList. */
@@ -59,10 +61,32 @@ export interface JoinRequest {
   readonly keys: WorkerKeys;
   /** `proof` is the signature of `joinText` by the key of the kubelet, base64. Public keys alone prove nothing. */
   readonly proof: string;
+  /** A node that joins with an old data directory signs `rejoinText` with each of its former keys, base64. */
+  readonly formerProofs?: readonly string[];
 }
 
 export const joinText = ({ token, node, nowMs }: Omit<JoinRequest, "proof">): string =>
   `join as ${node.name} with ${token.id} at ${nowMs}`;
+
+/** The text names the new key, so a proof is of no use in the request of another machine. */
+export const rejoinText = (request: Omit<JoinRequest, "proof">): string =>
+  `${joinText(request)} again, with the key ${request.keys.kubelet}`;
+
+/** A node asks whether the cluster knows it as it knows itself. Its certificates may have ended, so it signs. */
+export interface MembershipRequest {
+  readonly name: string;
+  readonly role: TokenRole;
+  readonly memberId: number;
+  /** `proofs` has a signature of `membershipText(name)` by each key of the node, base64. */
+  readonly proofs: readonly string[];
+}
+
+export const membershipText = (name: string): string => `membership of ${name}`;
+
+/** A `former` member has proved who it is, but must join again. A `stranger` has proved nothing. */
+export type Membership =
+  | { readonly type: "member"; readonly clusterId: string; readonly servers: readonly ServerAddress[] }
+  | { readonly type: "former" | "stranger" };
 
 /** `PublicAuthorities` holds what workers have to know about authorities. All of it is public. */
 export interface PublicAuthorities {
@@ -111,10 +135,15 @@ export interface JoinAnswer {
   readonly servers: readonly ServerAddress[];
   /** `files` holds certificates, and for a server the CA keys, by path below the data directory. */
   readonly files: Readonly<Record<string, string>>;
+  /** If the cluster has a Node of this name already, these are its ranges of pod addresses, joined by a comma. */
+  readonly nodePodCidr?: string;
 }
 
-/** A Promotion holds what a worker needs to start as a server. */
-export type Promotion = Pick<JoinAnswer, "memberId" | "files">;
+/**
+ * A Promotion holds what a worker needs to start as a server. After a restore, `clusterId` differs from the one with
+ * which the worker has joined. Servers of earlier versions do not send it.
+ */
+export type Promotion = Pick<JoinAnswer, "memberId" | "files"> & Partial<Pick<JoinAnswer, "clusterId">>;
 
 export interface ServerAddress {
   readonly name: string;
@@ -128,4 +157,12 @@ export interface ServerList {
   readonly role: TokenRole;
   /** An upgrade is under way, and the node shall ask for its order. */
   readonly isUpgrading?: boolean;
+  /** Servers of earlier versions do not send it. */
+  readonly clusterId?: string;
 }
+
+/**
+ * After a restore, the leader PUTs the new servers to `/servers?list=` of each worker's kubelet. This is the answer. A worker
+ * whose present servers work is `taken`, and stays with them.
+ */
+export type ServerOfferAnswer = "accepted" | "taken";

@@ -87,3 +87,18 @@ export async function putNode(storage: Storage, record: NodeRecord): Promise<voi
   const value = encodeRecord(record);
   await storage.txn({ compare: [], success: [{ type: "put", key: nodeKey(record.name), value }], failure: [] });
 }
+
+/**
+ * A FormerMember has no record any more, but still has its Node: it was removed, or was a server before a restore. Its
+ * keys give no access. They only prove to which machine the Node belongs, when that machine joins again with a token.
+ */
+export interface FormerMember {
+  /** The keys are public, SPKI PEM. */
+  readonly keys: readonly string[];
+}
+
+export const formerMemberKey = (name: string): string => `/kubun/former-members/${name}`;
+
+/** Returns the public keys with which a node proves who it is. */
+export const identifyingKeys = ({ keys, nodeKey }: NodeRecord): readonly string[] =>
+  [keys?.kubelet, nodeKey].filter((key) => key !== undefined);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { joinAnswerFormat } from "#cluster/membership/index.ts";
 import { keyProof, publicKeyOf, signCertificate } from "#lib/pki/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
-import { clusterPaths, renewalText } from "#store/cluster/index.ts";
+import { clusterPaths, membershipText, rejoinText, renewalText } from "#store/cluster/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
@@ -131,6 +131,21 @@ describe.skipIf(cannotRun(obstacle))("the holder of a worker's token", () => {
       JSON.parse(before).map(({ role }: { role: string }) => role),
     );
     await second.join();
+  });
+
+  test("does not take another node's place, or learn of the servers, with the key of a node of its own", async () => {
+    const { body } = joinRequest(token, { node: { name: "n2" } });
+    const formerProofs = [keyProof.create(stranger.key, rejoinText(body))];
+    await cluster.refuses(409, () => sendJoin(cluster, { ...body, formerProofs }));
+    await cluster.refuses(400, () => sendJoin(cluster, { ...body, formerProofs: Array(100).fill(formerProofs[0]) }));
+    const question = {
+      name: "n2",
+      role: "worker",
+      memberId: 0,
+      proofs: [keyProof.create(stranger.key, membershipText("n2"))],
+    };
+    const answer = await cluster.fetch(clusterPaths.membership, { method: "POST", body: JSON.stringify(question) });
+    expect(await answer.json()).toEqual({ type: "stranger" });
   });
 
   test("gets no keys of authorities, also when a server of the same name joins later", async () => {

@@ -1,4 +1,5 @@
 /** Problems of the store, the nodes, their pools and certificates, scheduled snapshots, and extension servers. */
+import { awaitedAs } from "../../meta/awaited-nodes.ts";
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
 import type { ClusterState, LocalState } from "../state.ts";
@@ -53,9 +54,17 @@ const pressures = [
 export function* nodeProblems({ nodes = [], pods = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
   const podCounts = new Map<string | undefined, number>();
   for (const { spec } of pods) podCounts.set(spec?.nodeName, (podCounts.get(spec?.nodeName) ?? 0) + 1);
-  for (const { metadata, status } of nodes) {
+  for (const each of nodes) {
+    const { metadata, status } = each;
     const node = described("Node", metadata);
     const ready = findCondition(status?.conditions, "Ready");
+    const awaited = awaitedAs(each);
+    if (awaited !== undefined) {
+      const code = awaited === "worker" ? "NodeNotReturned" : awaited === "taken" ? "NodeInOldCluster" : "NodeMustJoin";
+      yield { code, severity: "critical", ...node, parameters: { pods: podCounts.get(metadata.name) ?? 0 } };
+      // The conditions are those of the backup.
+      continue;
+    }
     if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
       const isReporting = ready?.status === "False";
       yield {

@@ -10,6 +10,7 @@ import {
   mirrorAnnotation,
   readRequestedCertificate,
   semanticallyEqual,
+  serverLabel,
   workerImagePrefix,
 } from "#api/index.ts";
 import type { CertificateSigningRequest, PodCertificateRequest } from "#api/types/certificates.v1.ts";
@@ -169,7 +170,6 @@ const ownLabels: ReadonlySet<string> = new Set([
   "topology.kubernetes.io/zone",
 ]);
 
-const serverLabel = "node-role.kubernetes.io/control-plane";
 /**
  * `serversGroup` is the group of kubelets that run in the same process as an API server. No certificate can carry it.
  */

@@ -1,4 +1,5 @@
 /** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
+import { serverLabel } from "#api/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
 import { createLinuxHost, createLogind, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
@@ -49,7 +50,7 @@ export const kubelet = defineComponent({
       seccompDefault: config.seccompDefault,
       ...config.kubelet,
       shutdown: periods.length > 0 ? { periods, source: createLogind(world.log) } : undefined,
-      labels: { ...(role === "server" ? { "node-role.kubernetes.io/control-plane": "" } : {}), ...config.labels },
+      labels: { ...(role === "server" ? { [serverLabel]: "" } : {}), ...config.labels },
       taints: config.taints,
       clusterDns: config.disabled.has("dns") ? [] : [config.dnsAddress],
       clusterDomain: config.clusterDomain,
@@ -61,6 +62,11 @@ export const kubelet = defineComponent({
       peerTls: () => ({ ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
       check: async (query) =>
         (await import("../../checks/index.ts")).checkRunningNode(config, nodes?.list() ?? [], query),
+      offerServers:
+        role === "worker"
+          ? async (servers) =>
+              (await import("../../admin-socket/client.ts")).askAgent(config, "offerServers", { servers })
+          : undefined,
       admitToNetwork: runtime.network && admitToNetwork,
     });
     await using stack = new AsyncDisposableStack();

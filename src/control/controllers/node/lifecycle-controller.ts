@@ -12,7 +12,7 @@ import { ClusterDisruption } from "./cluster-disruption.ts";
 import { isNodeReady, planHealth } from "./health.ts";
 import { Heartbeats, nodeLeaseNamespace } from "./heartbeats.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
-import { arePodsUnknown, isGivenUp } from "./node-loss.ts";
+import { arePodsUnknown, isExpectedBack, isGivenUp } from "./node-loss.ts";
 import { followClaimAffinities } from "./pinned-pods.ts";
 import { SilentNodePods } from "./silent-node-pods.ts";
 import { plannedTaints } from "./taints.ts";
@@ -81,7 +81,7 @@ export const nodeLifecycleController = defineController({
 
         const nowMs = clock.now();
         const isUnknown = findCondition(current.status?.conditions, "Ready")?.status === "Unknown";
-        const isDisrupted = !isNodeReady(current) && disruption.isPresent();
+        const isDisrupted = !isNodeReady(current) && (isExpectedBack(current, silence) || disruption.isPresent());
         const givenUp = isGivenUp({ node: current, silent, isDisrupted, nowMs });
         const taints = plannedTaints(current, { isGivenUp: givenUp, nowMs });
         const isSame = semanticallyEqual(taints, current.spec?.taints, "taints");

@@ -4,7 +4,7 @@ import type { Node, Taint } from "#api/types/core.v1.ts";
 import type { ProbeAnswer } from "../controller.ts";
 import { startMs } from "../shared/test-objects.ts";
 import { isDisrupted } from "./cluster-disruption.ts";
-import { isGivenUp } from "./node-loss.ts";
+import { isExpectedBack, isGivenUp } from "./node-loss.ts";
 import { plannedTaints } from "./taints.ts";
 
 type Status = "True" | "False" | "Unknown";
@@ -42,6 +42,19 @@ function changesIn({ silent: [from, to], answerAt, isDisrupted: isHeld = false }
   }
   return changes;
 }
+
+test("a restored cluster waits for a worker as long as for a paused node, and not for a former server", () => {
+  const isExpected = (as: string, silentForMs: number) =>
+    isExpectedBack(
+      { metadata: { annotations: { "kubun.dev/awaited": as } } },
+      { silentForMs, graceMs, hasHeartbeat: false },
+    );
+  expect([isExpected("worker", 339_000), isExpected("worker", 340_000), isExpected("server", 0)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
 
 describe("a silent node", () => {
   const forever = 1_000;

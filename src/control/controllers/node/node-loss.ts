@@ -9,7 +9,7 @@
  *   accepted   the agent is paused, overloaded, or cut off from    given up after five minutes
  *              the leader only
  */
-import { findCondition, parseTime } from "#api/index.ts";
+import { awaitedAs, findCondition, parseTime } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { ProbeAnswer } from "../controller.ts";
 import type { Silence } from "./heartbeats.ts";
@@ -74,6 +74,14 @@ export function isGivenUp({ node, silent, isDisrupted, nowMs }: NodeLossFacts): 
   const isKnown = silentForMs < graceMs ? hasHeartbeat : probe === undefined || probe.answer !== undefined;
   // A new leader knows nothing about the node yet, and keeps what the former leader has decided.
   return isKnown ? isLost(silent) : taintedForMs(node, "NoExecute", nowMs) !== undefined;
+}
+
+/**
+ * Returns whether a restored cluster still waits for this worker. Its machine may be starting after the same power cut
+ * that has destroyed the server, so it gets as much time as a node whose kernel answers.
+ */
+export function isExpectedBack(node: Node, { silentForMs }: Silence): boolean {
+  return awaitedAs(node) === "worker" && silentForMs < silenceMsMax.accepted;
 }
 
 /** Returns whether the node was given up so long ago that it has lost its pods. It stays given up until it is ready. */

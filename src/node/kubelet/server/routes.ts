@@ -46,6 +46,7 @@ export interface KubeletApiOptions {
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
   readonly check: ((query: URLSearchParams) => Promise<object>) | undefined;
+  readonly offerServers: ((servers: unknown) => Promise<string>) | undefined;
   /** Returns the object that `/configz` serves. */
   readonly configuration: () => object;
 }
@@ -85,6 +86,12 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   app.get("/configz", needs(["configz", "proxy"]), () => Response.json({ kubeletconfig: options.configuration() }));
   app.get("/check", needs(["proxy"]), async (c) =>
     options.check ? Response.json(await options.check(new URL(c.req.url).searchParams)) : notFound(),
+  );
+  // This server reads no bodies, so the query has the list, as JSON.
+  app.put("/servers", needs(["proxy"]), async (c) =>
+    options.offerServers
+      ? Response.json(await options.offerServers(JSON.parse(c.req.query("list") ?? "null")))
+      : notFound(),
   );
   const { metrics, summary, history } = options.reports;
   for (const [path, report] of [

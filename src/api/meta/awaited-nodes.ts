@@ -1,0 +1,13 @@
+/** After a restore, the Nodes that have not come back yet have this annotation. */
+import type { Node } from "../types/core.v1.ts";
+
+export const awaitedAnnotation = "kubun.dev/awaited";
+
+/**
+ * A `worker` returns by itself. A former `server` must join again, and so must most `other` nodes. A worker is `taken` if
+ * the cluster of the backup still works and has it.
+ */
+export type AwaitedAs = "worker" | "server" | "other" | "taken";
+
+export const awaitedAs = ({ metadata }: Node): AwaitedAs | undefined =>
+  metadata.annotations?.[awaitedAnnotation] as AwaitedAs | undefined;

@@ -1,0 +1,119 @@
+/** Makes the `node.json` of a node that founds or joins a cluster. */
+import { existsSync, readFileSync, renameSync } from "node:fs";
+import { basename, join } from "node:path";
+import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
+import { joinCluster, UnansweredJoin } from "#cluster/membership/index.ts";
+import { formats, type IpFamily, joinHostPort, type World } from "#lib/base/index.ts";
+import { systemRandom, writePrivate } from "#lib/base/io.ts";
+import { openPkiFolder } from "#lib/pki/index.ts";
+import type { JoinAnswer, JoinRequest } from "#store/cluster/index.ts";
+import { randomIdentity } from "#store/member/index.ts";
+import { localServer, nodeAddress } from "./config/addresses.ts";
+import { ConfigError } from "./config/config-error.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+import { type NodeFile, type NodeFileCluster, readMachineId } from "./config/node-file.ts";
+import type { DataPaths } from "./config/paths.ts";
+import { kubernetesVersion } from "./config/version.ts";
+import { freeName } from "./offline/set-aside.ts";
+import { usesDataplane } from "./preflight/preflight.ts";
+
+export function foundCluster(config: NodeConfig): NodeFile {
+  const { clusterId, memberId } = randomIdentity(systemRandom);
+  const { podCidr, serviceCidr, dnsAddress, clusterDomain, nodePorts } = config;
+  return fileOf(config, {
+    clusterId,
+    role: "server",
+    memberId: config.datastore === undefined ? memberId : 0,
+    isFounder: true,
+    settings: { podCidr, serviceCidr, dnsAddress, clusterDomain, nodePorts },
+    servers: [],
+    ...thisMachine(),
+  });
+}
+
+export interface Joining {
+  readonly world: World;
+  /** The node joins the cluster that `config.join` names. */
+  readonly config: NodeConfig;
+  /** The keys and certificates are written here. */
+  readonly paths: DataPaths;
+  readonly proveFormerKeys?: (text: string) => readonly string[];
+}
+
+export async function joinAsNewNode(
+  joining: Joining,
+): Promise<{ readonly file: NodeFile; readonly answer: JoinAnswer }> {
+  const { config, paths } = joining;
+  const answer = await askToJoin(joining);
+  const { role, clusterId, memberId, settings, servers, files } = answer;
+  if (role === "server") checkStore(config, memberId);
+  // Keys that were there before may be the only ones for the Secrets of a backup.
+  const { encryptionKeys } = paths;
+  if (existsSync(encryptionKeys) && readFileSync(encryptionKeys, "utf8") !== files[basename(encryptionKeys)]) {
+    renameSync(encryptionKeys, freeName(`${encryptionKeys}.kept`));
+  }
+  for (const [path, text] of Object.entries(files)) writePrivate(join(paths.root, path), text);
+  const cluster: NodeFileCluster = { clusterId, role, memberId, isFounder: false, settings, servers, ...thisMachine() };
+  return { file: fileOf({ ...config, ...settings }, cluster), answer };
+}
+
+function thisMachine(): Pick<NodeFileCluster, "machineId"> {
+  const machineId = readMachineId();
+  return machineId === undefined ? {} : { machineId };
+}
+
+async function askToJoin({ world, config, paths, proveFormerKeys }: Joining): Promise<JoinAnswer> {
+  const { peer, token = "" } = config.join!;
+  const folder = openPkiFolder(paths.pki);
+  const keys = joiningKeys(folder);
+  const describeNode = (families: readonly IpFamily[]): JoinRequest["node"] => {
+    const address = nodeAddress(config, families);
+    return {
+      name: config.nodeName,
+      wants: config.role,
+      address,
+      apiPort: config.apiPort,
+      zone: config.labels["topology.kubernetes.io/zone"] ?? "",
+      peerAddress: joinHostPort(address, config.peerPort),
+    };
+  };
+  try {
+    return await joinCluster({ world, peer, token, keys, proveFormerKeys, version: kubernetesVersion, describeNode });
+  } catch (error) {
+    if (keys.areNew && !(error instanceof UnansweredJoin)) removeWorkerKeys(folder);
+    throw error;
+  }
+}
+
+/** All servers of a cluster must use the same kind of store. */
+function checkStore(config: NodeConfig, memberId: number): void {
+  if (memberId === 0 && config.datastore === undefined) {
+    throw new ConfigError("this cluster keeps its store in an external etcd; name it with --datastore-endpoint");
+  }
+  if (memberId !== 0 && config.datastore !== undefined) {
+    throw new ConfigError("the servers of this cluster keep its store themselves; leave out --datastore-endpoint");
+  }
+}
+
+export function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
+  const { nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, podLogs, driverDir } = config;
+  const dataplane = usesDataplane(config);
+  const server = localServer(config);
+  const datastore = config.datastore && { datastore: config.datastore.endpoints };
+  return {
+    format: formats.dataDirectory.writes,
+    nodeName,
+    podCidr,
+    serviceCidr,
+    runtime,
+    dnsAddress,
+    apiPort,
+    httpsPort: config.httpsPort === 443 ? undefined : config.httpsPort,
+    dataplane,
+    server,
+    podLogs,
+    driverDir,
+    cluster,
+    ...datastore,
+  };
+}

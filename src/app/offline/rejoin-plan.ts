@@ -1,0 +1,52 @@
+/** Decides what `agent join PEER` means on a data directory that holds a node already. */
+import type { askMembership } from "#cluster/membership/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
+import { ConfigError } from "../config/config-error.ts";
+import type { JoinConfig } from "../config/node-config.ts";
+import type { NodeFileCluster } from "../config/node-file.ts";
+
+export type RejoinPlan =
+  /** The node starts as it is. `why` says why the peer was of no use. */
+  | { readonly type: "restart"; readonly why?: string }
+  /** The node is a worker that keeps its keys, and uses these servers from now on. */
+  | { readonly type: "follow"; readonly clusterId: string; readonly servers: readonly ServerAddress[] }
+  | { readonly type: "join" };
+
+/**
+ * Peer and token often stay in the command line of a member. So a node gives up its membership only if the peer says that
+ * it has none, and none of its own servers says otherwise.
+ */
+export async function planRejoin(
+  cluster: NodeFileCluster,
+  { peer, token }: JoinConfig,
+  ask: (question: JoinConfig) => ReturnType<typeof askMembership>,
+): Promise<RejoinPlan> {
+  if (cluster.hasLeft) return { type: "join" };
+  const answer = await ask({ peer, token }).catch((error: unknown) => errorMessage(error));
+  if (typeof answer === "string") return { type: "restart", why: `it gives no answer (${answer})` };
+  if (answer.type === "member" && cluster.role === "server") return { type: "restart" };
+  if (answer.type !== "member" || answer.clusterId !== cluster.clusterId) {
+    const others = await Promise.all(cluster.servers.map((server) => ask({ peer: server }).catch(() => undefined)));
+    if (others.some((other) => other?.type === "member" && other.clusterId === cluster.clusterId)) {
+      return {
+        type: "restart",
+        why: `this node is a member of another cluster, which works; to move it, run "agent leave" first`,
+      };
+    }
+  }
+  if (answer.type === "member") return { type: "follow", clusterId: answer.clusterId, servers: answer.servers };
+  if (answer.type === "stranger" && !answer.isRelated && cluster.role === "server" && cluster.servers.length === 0) {
+    throw ownClusterError();
+  }
+  if (token !== undefined) return { type: "join" };
+  throw new ConfigError(
+    `the cluster of ${peer.address} does not have this node as a member; to join it and keep the volumes, add --token ` +
+      'with a token of "agent token create". To start as before, name no peer',
+  );
+}
+
+export const ownClusterError = (): ConfigError =>
+  new ConfigError(
+    'this machine has a cluster of its own; to give that up and join another one, run "agent uninstall" first, or choose another --data-dir',
+  );

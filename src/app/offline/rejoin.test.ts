@@ -1,0 +1,108 @@
+import { describe, expect, test } from "bun:test";
+import { existsSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { writePrivate } from "#lib/base/io.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import type { NodeFile, NodeFileCluster } from "../config/node-file.ts";
+import { dataPaths } from "../config/paths.ts";
+import { planRejoin } from "./rejoin-plan.ts";
+import { checkRoomToSetAside, commitRejoin, finishRejoin } from "./set-aside.ts";
+
+describe("agent join on a directory with a node", () => {
+  const servers = [{ name: "own", address: "own", port: 1 }];
+  const answers = {
+    member: { type: "member", clusterId: "old", servers, isRelated: true },
+    restored: { type: "member", clusterId: "new", servers, isRelated: true },
+    former: { type: "former", isRelated: true },
+    foreign: { type: "stranger", isRelated: false },
+    silent: undefined,
+  } as const;
+  type Answer = keyof typeof answers;
+  const server = { role: "server" } as const;
+
+  test.each<[string, Partial<NodeFileCluster>, Answer, Answer, string]>([
+    ["a member restarts", server, "member", "silent", "restart"],
+    ["a node restarts when no server answers", {}, "silent", "silent", "restart"],
+    ["a worker follows a restored cluster", {}, "restored", "silent", "follow"],
+    ["a worker follows a cluster that was restored in place", {}, "restored", "restored", "follow"],
+    ["a worker stays in a cluster that works", {}, "restored", "member", "restart"],
+    ["a server stays in a cluster that works", server, "former", "member", "restart"],
+    ["a server of a lost cluster joins", server, "former", "silent", "join"],
+    ["a removed node joins", {}, "former", "former", "join"],
+    ["a worker with later authorities joins", {}, "foreign", "silent", "join"],
+    ["a node that has left joins", { hasLeft: true }, "silent", "silent", "join"],
+    ["the only server of another cluster is refused", { ...server, servers: [] }, "foreign", "silent", "of its own"],
+  ])("%s", async (_, fields, ofPeer, ofOwn, expected) => {
+    const cluster = { clusterId: "old", role: "worker", servers, ...fields } as NodeFileCluster;
+    const outcome = await planRejoin(cluster, { peer: { address: "peer", port: 1 }, token: "t" }, async ({ peer }) => {
+      return answers[peer.address === "peer" ? ofPeer : ofOwn] ?? Promise.reject(new Error("no answer"));
+    }).then(
+      ({ type }) => type,
+      (error: Error) => error.message,
+    );
+    expect(outcome).toContain(expected);
+  });
+});
+
+describe("the files of a former membership", () => {
+  const write = (root: string, files: Record<string, string>): void => {
+    for (const [path, text] of Object.entries(files)) writePrivate(join(root, path), text);
+  };
+  const read = (root: string) =>
+    Object.fromEntries(
+      [...new Bun.Glob("**").scanSync(root)].map((path) => [path, readFileSync(join(root, path), "utf8")]),
+    );
+  const diskThatCrashesAt = (step: number) => {
+    const pass = (): void => {
+      if (step-- === 0) throw new Error("crash");
+    };
+    return {
+      rename: async (from: string, to: string) => (pass(), renameSync(from, to)),
+      syncDirectory: async () => pass(),
+    };
+  };
+
+  test("are set aside and not deleted, wherever a crash interrupts that", async () => {
+    const untouched = { "kubelet/volumes/v/data": "rows", "runtime/images/i": "image", "backups/b.db": "backup" };
+    let step = 0;
+    for (let hasCrashed = true; hasCrashed; step++) {
+      const paths = dataPaths(testFolder());
+      write(paths.root, {
+        ...untouched,
+        "node.json": "old",
+        "pki/ca.key": "old",
+        "member/1.log": "old",
+        "encryption.keys": "old",
+      });
+      write(paths.rejoin, { "pki/ca.key": "new", "encryption.keys": "new" });
+      await commitRejoin(paths, {} as NodeFile, diskThatCrashesAt(-1));
+      hasCrashed = await finishRejoin(paths, diskThatCrashesAt(step)).then(
+        () => false,
+        () => true,
+      );
+      // Without this file, `agent up` would found a cluster.
+      expect(existsSync(paths.node)).toBe(true);
+      await finishRejoin(paths, diskThatCrashesAt(-1));
+      expect(read(paths.root)).toEqual({
+        ...untouched,
+        "node.json": "{}\n",
+        "pki/ca.key": "new",
+        "encryption.keys": "new",
+        "encryption.keys.kept-1": "old",
+        "former-1/node.json": "old",
+        "former-1/pki/ca.key": "old",
+        "former-1/member/1.log": "old",
+      });
+    }
+    expect(step).toBeGreaterThan(20);
+  });
+
+  test("are kept ten times, and then the user must delete some", () => {
+    const paths = dataPaths(testFolder());
+    for (let n = 1; n <= 10; n++) {
+      checkRoomToSetAside(paths);
+      write(paths.root, { [`former-${n}/node.json`]: "" });
+    }
+    expect(() => checkRoomToSetAside(paths)).toThrow("delete those of its folders former-N");
+  });
+});

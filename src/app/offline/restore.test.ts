@@ -1,0 +1,90 @@
+import { describe, expect, test } from "bun:test";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { writePrivate } from "#lib/base/io.ts";
+import type { Backup } from "#store/backup/index.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { entriesOf } from "../config/kept-data.ts";
+import type { NodeChoice } from "./new-cluster.ts";
+import { undoFirstStart } from "./reset.ts";
+import { planRestore, restoreNode } from "./restore.ts";
+
+const bytes = (text: string) => new TextEncoder().encode(text);
+
+function backupOf(nodes: readonly string[], nodeFile = '{ "cluster": {} }'): Backup {
+  const versions = { createRevision: 1, modRevision: 1, version: 1, lease: 0 };
+  return {
+    info: { revision: 1 } as Backup["info"],
+    kvs: nodes.map((name) => ({ key: `/registry/nodes/${name}`, value: bytes("{}"), ...versions })),
+    leases: [],
+    files: new Map([
+      ["pki/ca.key", bytes("key")],
+      ["node.json", bytes(nodeFile)],
+    ]),
+  };
+}
+
+const listing = (root: string) => readdirSync(root, { recursive: true, encoding: "utf8" }).sort();
+
+function folderWithKeptData(): string {
+  const root = testFolder();
+  const kept = ["kubelet/volumes/v/data", "kubelet/snapshots/s/data", "backups/b.db", "encryption.keys.kept-1"];
+  for (const path of kept) writePrivate(join(root, path), "data");
+  return root;
+}
+
+describe("data that has outlived a node", () => {
+  test("is no obstacle to a restore, but other files are", async () => {
+    const dataDirectory = folderWithKeptData();
+    const before = listing(dataDirectory);
+    await restoreNode(backupOf(["a"]), { dataDirectory });
+    expect(listing(dataDirectory)).toEqual(expect.arrayContaining([...before, "node.json"]));
+    const other = folderWithKeptData();
+    writePrivate(join(other, "kubelet/pods/p"), "");
+    await expect(restoreNode(backupOf(["a"]), { dataDirectory: other })).rejects.toThrow("it holds kubelet/pods");
+  });
+
+  test("survives a restore that fails", async () => {
+    const dataDirectory = folderWithKeptData();
+    const before = listing(dataDirectory);
+    await expect(restoreNode(backupOf(["a"], "rubbish"), { dataDirectory })).rejects.toThrow("is damaged");
+    expect(listing(dataDirectory)).toEqual(before);
+  });
+
+  test("survives a first start that fails, and so do the keys with which the node has joined", async () => {
+    const root = folderWithKeptData();
+    const before = listing(root);
+    const found = entriesOf(root);
+    for (const path of ["kubelet/pods/p/file", "member/1.log", "pki/ca.key", "pki/kubelet.key"])
+      writePrivate(join(root, path), "");
+    await undoFirstStart(root, { found, made: undefined });
+    expect(listing(root)).toEqual([...before, "pki", "pki/kubelet.key"]);
+  });
+});
+
+describe("the other nodes of a backup", () => {
+  const dataDirectory = join(testFolder(), "new");
+
+  test.each<[readonly string[], NodeChoice, readonly string[]]>([
+    [["a"], {}, []],
+    [["old"], {}, ["old"]],
+    [["old"], { missingNodes: "keep" }, []],
+    [["a", "b", "c"], { missingNodes: "keep" }, []],
+    [["a", "b", "c"], { missingNodes: "remove" }, ["b", "c"]],
+    [["a", "b", "c"], { exclude: ["c"] }, ["c"]],
+  ])("of %p, the choice %j excludes %p", (names, choice, excluded) => {
+    const { nodes, isDecided } = planRestore(backupOf(names), { dataDirectory, nodeName: "a", ...choice });
+    expect([isDecided, nodes.filter(({ isExcluded }) => isExcluded).map(({ name }) => name)]).toEqual([
+      true,
+      [...excluded],
+    ]);
+  });
+
+  test("need a choice, which names only nodes that exist", async () => {
+    const restore = (choice: NodeChoice) =>
+      restoreNode(backupOf(["a", "b"]), { dataDirectory, nodeName: "a", ...choice });
+    await expect(restore({})).rejects.toThrow("also has the nodes b; pass --missing-nodes");
+    await expect(restore({ exclude: ["x"] })).rejects.toThrow("x cannot be excluded");
+    expect(existsSync(dataDirectory)).toBe(false);
+  });
+});

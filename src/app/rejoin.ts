@@ -1,0 +1,74 @@
+/** `agent join PEER` on a data directory that holds a node already. Its volumes, images and backups stay. */
+import { rmSync } from "node:fs";
+import { proveIdentity } from "#cluster/certificates/index.ts";
+import { equalJson, type World } from "#lib/base/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { openPkiFolder } from "#lib/pki/index.ts";
+import { createFileDisk } from "#store/member/index.ts";
+import { askAsNode } from "./common/membership.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+import { type NodeFile, readNodeFile, writeNodeFile } from "./config/node-file.ts";
+import { type DataPaths, dataPaths } from "./config/paths.ts";
+import { joinAsNewNode } from "./new-node.ts";
+import { planRejoin } from "./offline/rejoin-plan.ts";
+import { checkRoomToSetAside, commitRejoin, finishRejoin } from "./offline/set-aside.ts";
+import { preflight } from "./preflight/preflight.ts";
+
+/**
+ * Prepares the data directory for `startNode`. It changes nothing if the node is a member, or no server answers. It also
+ * completes an earlier call that a crash has interrupted. `print` receives what the user should know.
+ */
+export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) => void): Promise<void> {
+  const paths = dataPaths(config.dataDirectory);
+  await finish(paths, print);
+  const old = readNodeFile(paths.node);
+  if (old === undefined || config.join === undefined) return;
+  // `agent join` has no flags for the settings of a cluster that this node has founded.
+  (await preflight({ ...config, ...old.cluster.settings })).release();
+  const world = createSystemWorld({ level: config.logLevel });
+  const plan = await planRejoin(old.cluster, config.join, (question) => askAsNode(old, paths, question));
+  if (plan.type === "join") {
+    await joinAgain({ world, config, paths }, old);
+    await finish(paths, print);
+  } else if (plan.type === "follow") {
+    const servers = plan.servers.filter(({ name }) => name !== old.nodeName);
+    writeNodeFile(paths.node, { ...old, cluster: { ...old.cluster, clusterId: plan.clusterId, servers } });
+  } else if (plan.why !== undefined) {
+    print(`This node starts as it was, without the peer ${config.join.peer.address}: ${plan.why}.\n`);
+  }
+}
+
+async function joinAgain(
+  { world, config, paths }: { readonly world: World; readonly config: NodeConfig; readonly paths: DataPaths },
+  old: NodeFile,
+): Promise<void> {
+  checkRoomToSetAside(paths);
+  const proveFormerKeys = (text: string) => proveIdentity(openPkiFolder(paths.pki), text);
+  const staged = dataPaths(paths.rejoin);
+  const { file, answer } = await joinAsNewNode({ world, config, paths: staged, proveFormerKeys }).catch(
+    (error: unknown) => {
+      // The key stays only if the cluster may have admitted it.
+      if (!openPkiFolder(staged.pki).has("kubelet.key")) rmSync(staged.root, { recursive: true, force: true });
+      throw error;
+    },
+  );
+  const { nodePodCidr } = old;
+  const keepsAddresses = nodePodCidr === answer.nodePodCidr && equalJson(old.cluster.settings, answer.settings);
+  if (!keepsAddresses) {
+    // Another node may have the former addresses of the pods by now.
+    const { removePodsAndNetwork } = await import("./offline/reset.ts");
+    await removePodsAndNetwork(paths, old, () => undefined);
+  }
+  await commitRejoin(paths, keepsAddresses && nodePodCidr ? { ...file, nodePodCidr } : file, createFileDisk());
+}
+
+async function finish(paths: DataPaths, print: (text: string) => void): Promise<void> {
+  const setAside = await finishRejoin(paths, createFileDisk());
+  if (setAside === undefined) return;
+  print(
+    `This node has joined again, with its volumes, images and backups. Its former keys, settings and log are in ${setAside.folder}; ` +
+      "delete that folder when you need them no more.\n",
+  );
+  if (setAside.encryptionKeys === undefined) return;
+  print(`If Secrets cannot be read, pass ${setAside.encryptionKeys} to "agent encryption import" on a server.\n`);
+}

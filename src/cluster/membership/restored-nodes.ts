@@ -1,0 +1,182 @@
+/**
+ * Carries out what a restore has decided about the nodes of the old cluster. A leader task. It deletes the Nodes of
+ * excluded nodes, marks the others until they are back, and tells workers where the servers are now.
+ */
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import { awaitedAnnotation, type AwaitedAs, isReason } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { type Cancel, errorMessage, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import {
+  decodeRecord,
+  encodeRecord,
+  readNode,
+  readNodes,
+  type RestoredNode,
+  restoredNodeKey,
+  restoredNodePrefix,
+  restoredNodePrefixEnd,
+  serverAddresses,
+  type ServerOfferAnswer,
+} from "#store/cluster/index.ts";
+import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
+import { deleteNodeAndPods } from "./drain.ts";
+import { findNode } from "./pod-cidr.ts";
+
+export interface RestoredNodesOptions {
+  readonly world: Pick<World, "clock" | "log">;
+  readonly storage: Storage;
+  readonly leaderKey: LeaderKey;
+  /** The client acts as an administrator. */
+  readonly client: Client;
+  /** `nodeName` names this server. */
+  readonly nodeName: string;
+}
+
+const periodMs = 1_000;
+/** The pause between two offers to a worker doubles up to this time. */
+const offerPauseMsMax = 15_000;
+const offerMsMax = 15_000;
+const offersAtOnce = 32;
+
+const { nodes, leases, persistentVolumes, persistentVolumeClaims } = resourceReferences;
+
+export class RestoredNodes {
+  readonly #options: RestoredNodesOptions;
+  /** `#offers` says, by name, when a worker gets the next offer. `dueMs` is infinite while one is under way. */
+  readonly #offers = new Map<string, { dueMs: number; pauseMs: number }>();
+  readonly #turns = new Semaphore(offersAtOnce);
+  readonly #stopped = new AbortController();
+  #cancel: Cancel | undefined;
+  /** `problem` says why the last round was incomplete. */
+  problem: string | undefined;
+
+  constructor(options: RestoredNodesOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves after the first round, so that the controllers find the Nodes marked or deleted. */
+  async start(): Promise<void> {
+    if (await this.#round()) return;
+    this.#cancel = repeat(this.#options.world.clock, periodMs, async () => {
+      if (await this.#round()) this.stop();
+    });
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#stopped.abort();
+  }
+
+  /** Resolves with whether nothing is left to do. Only a restore writes new records. */
+  async #round(): Promise<boolean> {
+    const problems: string[] = [];
+    const range = { key: restoredNodePrefix, rangeEnd: restoredNodePrefixEnd, serializable: true };
+    const found = await this.#options.storage
+      .range(range)
+      .catch((error: unknown) => void problems.push(errorMessage(error)));
+    for (const restored of found?.kvs.map((kv) => decodeRecord<RestoredNode>(kv)) ?? []) {
+      await this.#reconcile(restored).catch((error: unknown) => {
+        problems.push(`the Node ${restored.name} cannot be changed after the restore: ${errorMessage(error)}`);
+      });
+    }
+    this.problem = problems[0];
+    return found?.kvs.length === 0;
+  }
+
+  async #reconcile(restored: RestoredNode): Promise<void> {
+    const { world, storage, client, nodeName } = this.#options;
+    const { name, role, state } = restored;
+    const node = await findNode(client, name);
+    // An excluded node has a record only if it has joined again since.
+    if (state === "excluded" && (await readNode(storage, name)) === undefined) {
+      await keepVolumesOf(client, node);
+      await deleteNodeAndPods(client, name);
+      world.log.info("a node that the restore has excluded was deleted with its pods", { node: name });
+    } else if (node !== undefined) {
+      const isBack = name === nodeName || (await this.#hasHeartbeat(restored));
+      await mark(client, node, isBack ? undefined : state === "taken" ? state : role);
+      if (!isBack) return state === "awaited" && role === "worker" ? this.#offerWhenDue(restored) : undefined;
+    }
+    this.#offers.delete(name);
+    await this.#write({ type: "delete", key: restoredNodeKey(name) });
+  }
+
+  async #hasHeartbeat({ name, revision }: RestoredNode): Promise<boolean> {
+    try {
+      const { metadata } = await this.#options.client.get(leases, { name, namespace: "kube-node-lease" });
+      return Number(metadata.resourceVersion) > revision;
+    } catch (error) {
+      if (isReason(error, "NotFound")) return false;
+      throw error;
+    }
+  }
+
+  /** A dead machine answers nothing, so the round does not wait for the offer. */
+  #offerWhenDue(restored: RestoredNode): void {
+    const { clock, log } = this.#options.world;
+    const next = this.#offers.get(restored.name) ?? { dueMs: 0, pauseMs: periodMs };
+    if (next.dueMs > clock.monotonicMs()) return;
+    this.#offers.set(restored.name, next);
+    next.dueMs = Number.POSITIVE_INFINITY;
+    void this.#turns
+      .run(() => this.#offer(restored))
+      .catch((error: unknown) => log.debug("a worker was not told of the new servers", { node: restored.name, error }))
+      .finally(() => {
+        next.dueMs = clock.monotonicMs() + next.pauseMs;
+        next.pauseMs = Math.min(2 * next.pauseMs, offerPauseMsMax);
+      });
+  }
+
+  async #offer(restored: RestoredNode): Promise<void> {
+    const { world, storage, client } = this.#options;
+    const { name } = restored;
+    const records = await readNodes(storage, true);
+    const worker = records.find((each) => each.name === name);
+    if (worker === undefined) return;
+    const late = new AbortController();
+    const cancel = world.clock.after(offerMsMax, () => late.abort());
+    try {
+      const list = encodeURIComponent(JSON.stringify(serverAddresses(records, worker)));
+      const response = await client.raw(`/api/v1/nodes/${name}/proxy/servers?list=${list}`, {
+        method: "PUT",
+        signal: AbortSignal.any([late.signal, this.#stopped.signal]),
+      });
+      if (((await response.json()) as ServerOfferAnswer) !== "taken") return;
+    } finally {
+      cancel();
+    }
+    // Further offers would take the worker from its cluster as soon as the servers there restart.
+    world.log.warn("a worker stays with the cluster of the backup, which still works", { node: name });
+    const taken: RestoredNode = { ...restored, state: "taken" };
+    await this.#write({ type: "put", key: restoredNodeKey(name), value: encodeRecord(taken) });
+  }
+
+  async #write(operation: Parameters<Storage["txn"]>[0]["success"][number]): Promise<void> {
+    const { storage, leaderKey } = this.#options;
+    await txnAsLeader(storage, { compare: [], success: [operation], failure: [] }, leaderKey);
+  }
+}
+
+async function mark(client: Client, { metadata }: Node, as: AwaitedAs | undefined): Promise<void> {
+  if (metadata.annotations?.[awaitedAnnotation] === as) return;
+  const patch = { metadata: { annotations: { [awaitedAnnotation]: as ?? null } } };
+  await client.patch(nodes, { name: metadata.name! }, patch, { type: "merge" });
+}
+
+/** Some provisioners make the Node the owner of its volumes. The garbage collector would delete these with the Node. */
+async function keepVolumesOf(client: Client, node: Node | undefined): Promise<void> {
+  if (node === undefined) return;
+  for (const resource of [persistentVolumes, persistentVolumeClaims] as (typeof persistentVolumes)[]) {
+    for (const { metadata } of (await client.list(resource)).items) {
+      const { name = "", namespace, resourceVersion, ownerReferences: owners = [] } = metadata;
+      const ownerReferences = owners.filter(({ uid }) => uid !== node.metadata.uid);
+      if (ownerReferences.length === owners.length) continue;
+      await client.patch(
+        resource,
+        { name, namespace },
+        { metadata: { resourceVersion, ownerReferences } },
+        { type: "merge" },
+      );
+    }
+  }
+}

@@ -1,0 +1,55 @@
+import { expect, test } from "bun:test";
+import type { KeyValue } from "#store/mvcc/index.ts";
+import { decodeRecord, encodeRecord, nodeKey } from "./records.ts";
+import { oldNodesIn, planRestoredNodes } from "./restored-nodes.ts";
+
+const kv = (key: string, value: unknown = {}): KeyValue => ({
+  key,
+  value: encodeRecord(value),
+  createRevision: 1,
+  modRevision: 1,
+  version: 1,
+  lease: 0,
+});
+const keys = { kubelet: "key" };
+const record = (name: string, fields: object) => kv(nodeKey(name), { name, ...fields });
+const kvs = [
+  record("self", { role: "server", nodeKey: "own" }),
+  record("server", { role: "server", nodeKey: "node key" }),
+  record("worker", { role: "worker", memberId: 0, keys }),
+  record("excluded", { role: "worker", keys }),
+  record("chosen", { role: "server", memberId: 7, keys }),
+  record("deleted", { role: "worker", keys }),
+  kv("/kubun/restored-nodes/of-an-earlier-restore"),
+  ...["self", "server", "worker", "excluded", "chosen", "removed"].map((name) => kv(`/registry/nodes/${name}`)),
+];
+
+test("only a worker with a record and a Node returns by itself", () => {
+  expect(Object.fromEntries(oldNodesIn(kvs).map(({ name, role }) => [name, role]))).toEqual({
+    chosen: "worker",
+    deleted: "other",
+    excluded: "worker",
+    removed: "other",
+    self: "server",
+    server: "server",
+    worker: "worker",
+  });
+});
+
+test("the new store has the records of awaited workers, and the keys of former servers", () => {
+  const planned = planRestoredNodes({ kvs, revision: 9, nodeName: "self", excluded: ["excluded"] });
+  const below = (prefix: string) =>
+    Object.fromEntries(
+      planned
+        .filter(({ key }) => key.startsWith(prefix))
+        .map((each) => [each.key.slice(prefix.length), decodeRecord(each)]),
+    );
+  expect(below("/kubun/nodes/")).toEqual({
+    chosen: { name: "chosen", role: "worker", memberId: 0, keys },
+    worker: { name: "worker", role: "worker", memberId: 0, keys },
+  });
+  expect(below("/kubun/former-members/")).toEqual({ server: { keys: ["node key"] } });
+  const restored = below("/kubun/restored-nodes/");
+  expect(Object.keys(restored)).toEqual(oldNodesIn(kvs).map(({ name }) => name));
+  expect(restored).toMatchObject({ excluded: { state: "excluded" }, worker: { state: "awaited", revision: 9 } });
+});
