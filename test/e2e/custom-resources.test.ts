@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(obstacle))("custom resources", () => {
       "authority.pki.example.com/root\ncertificate.pki.example.com/web\n",
     );
     expect((await cluster.cli(["get", "cert"])).stdout).toMatch(
-      /^NAME +READY +SECRET +EXPIRES +AGE\nweb +web-tls +\d+s\n$/,
+      /^NAME +READY +SECRET +EXPIRES +AGE\nweb +web-tls +[\dms]+\n$/,
     );
   });
 });

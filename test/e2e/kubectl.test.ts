@@ -32,10 +32,10 @@ describe.skipIf(cannotRun(obstacle))("kubectl", () => {
     expect(table.split("\n")[0]).toMatch(
       /^NAME\s+READY\s+STATUS\s+RESTARTS\s+AGE\s+IP\s+NODE\s+NOMINATED NODE\s+READINESS GATES$/,
     );
-    expect(table).toMatch(/web-\S+\s+1\/1\s+Running\s+0\s+\d+s\s+10\.42\.0\.\d+/);
+    expect(table).toMatch(/web-\S+\s+1\/1\s+Running\s+0\s+[\dms]+\s+10\.42\.0\.\d+/);
     expect(await cluster.must(["get", "all"])).toContain("deployment.apps/web");
     expect(await cluster.must(["get", "deploy", "web", "-o", "yaml"])).toContain("kind: Deployment");
-    expect(await cluster.must(["get", "nodes"])).toMatch(/Ready\s+control-plane\s+\d+s\s+v1\.\d+/);
+    expect(await cluster.must(["get", "nodes"])).toMatch(/Ready\s+control-plane\s+[\dms]+\s+v1\.\d+/);
     expect(await cluster.must(["get", "ns", "-o", "name"])).toContain("namespace/kube-system");
   });
 

@@ -193,7 +193,6 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
 
     test("can be deleted alone and as a collection, and watchers see it", async () => {
       const { resourceVersion } = (await server.api.call("GET", server.path)).body.metadata;
-      // The server writes APIServices of its own after its start.
       const watch = await server.api.watch(
         `${server.path}?resourceVersion=${resourceVersion}&fieldSelector=metadata.name=${server.first.metadata.name}`,
       );
@@ -248,7 +247,8 @@ class SampleServer {
   }
 
   async start(): Promise<void> {
-    this.#api = await startServer();
+    // A server that is not the leader runs no controller, which would change the status of an APIService at any time.
+    this.#api = await startServer({ isOneOfSeveral: true });
     // Pods need a service account.
     const account = { kind: "ServiceAccount", apiVersion: "v1", metadata: { name: "default" } };
     accepted(await this.#api.call("POST", "/api/v1/namespaces/default/serviceaccounts", account), 201);

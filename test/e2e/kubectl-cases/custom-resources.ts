@@ -40,7 +40,7 @@ export const customResourceCases: readonly KubectlCase[] = [
       const stdin = database(own, "orders", { backup: { bucket: "safe" } });
       expect(await k.must("apply -f -", { stdin })).toBe(`database.data.${own}.example.com/orders created\n`);
       expect(await k.must("apply -f -", { stdin })).toBe(`database.data.${own}.example.com/orders unchanged\n`);
-      expect(await k.must(`get db${own}`)).toMatch(/^NAME .* AGE\norders +postgres +16\.2 +3 +\d+s\n$/);
+      expect(await k.must(`get db${own}`)).toMatch(/^NAME .* AGE\norders +postgres +16\.2 +3 +[\dms]+\n$/);
       const fields = await k.must(`explain db${own}.spec --recursive`);
       for (const line of [
         /replicas\s+<integer>/,
@@ -62,7 +62,7 @@ export const customResourceCases: readonly KubectlCase[] = [
       }
       const [head, row] = (await k.must(`get db${own} -o wide`)).split("\n");
       expect(head).toMatch(/^NAME +ENGINE +VERSION +REPLICAS +READY +STORAGE +AGE$/);
-      expect(row).toMatch(/^orders +postgres +16\.2 +3 +10Gi +\d+s$/);
+      expect(row).toMatch(/^orders +postgres +16\.2 +3 +10Gi +[\dms]+$/);
       expect(await k.value(`db${own} orders`, "{.spec.backup.enabled} {.spec.backup.schedule}")).toBe("true 0 3 * * *");
       expect(await k.must(`explain db${own}.spec.engine.version`)).toContain("Its version, two numbers.");
       expect(await k.must(`api-resources --api-group=data.${own}.example.com --no-headers`)).toMatch(

@@ -75,8 +75,8 @@ export const readingCases: readonly KubectlCase[] = [
       await k.must("create configmap form --from-literal=b=2 --from-literal=a=1");
       await k.must("label cm form shape=round");
       const get = (flags: string) => k.must(`get cm form ${flags}`);
-      expect(await get("")).toMatch(/^NAME +DATA +AGE\nform +2 +\d+s\n$/);
-      expect(await get("--no-headers")).toMatch(/^form +2 +\d+s\n$/);
+      expect(await get("")).toMatch(/^NAME +DATA +AGE\nform +2 +[\dms]+\n$/);
+      expect(await get("--no-headers")).toMatch(/^form +2 +[\dms]+\n$/);
       expect(await get("-o wide --show-labels")).toMatch(/LABELS\nform .*shape=round/);
       expect(await get("-L shape")).toMatch(/SHAPE\nform .* round/);
       expect(JSON.parse(await get("-o json"))).toMatchObject({ kind: "ConfigMap", data: { a: "1", b: "2" } });
@@ -136,7 +136,7 @@ export const readingCases: readonly KubectlCase[] = [
       await using names = k.start("get cm -w -l watched -o name");
       await k.must("create configmap watched");
       await k.must("label cm watched watched=yes");
-      await watch.prints(/ADDED +watched +0 +\d+s/);
+      await watch.prints(/ADDED +watched +0 +[\dms]+/);
       await names.prints(/^configmap\/watched$/m);
       await k.must("annotate cm watched a=b");
       await watch.prints(/MODIFIED +watched/);

@@ -198,7 +198,7 @@ describe("forms", () => {
     const { body } = await api.call("GET", `${configMaps}?limit=500`, undefined, { headers: { accept: tableAccept } });
     expect([body.kind, body.apiVersion]).toEqual(["Table", "meta.k8s.io/v1"]);
     expect(body.columnDefinitions.map((column: { name: string }) => column.name)).toEqual(["Name", "Data", "Age"]);
-    expect(body.rows[0].cells).toEqual(["a", 1, expect.stringMatching(/^\d+s$/)]);
+    expect(body.rows[0].cells).toEqual(["a", 1, expect.stringMatching(/^[\dms]+$/)]);
     expect([body.rows[0].object.kind, body.rows[0].object.data]).toEqual(["PartialObjectMetadata", undefined]);
   });
 
