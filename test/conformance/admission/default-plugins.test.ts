@@ -26,7 +26,10 @@ const additional: Readonly<Record<string, string>> = {
   RBACEscalation: "upstream checks it in the storage of roles and bindings",
 };
 
-const context = { derived: (_resource: unknown, derive: (objects: []) => unknown) => () => derive([]) };
+const context = {
+  derived: (_resource: unknown, derive: (objects: []) => unknown) => () => derive([]),
+  defaultTolerationSeconds: {},
+};
 const own = enabledPlugins(allPlugins(context as unknown as PluginContext), { enable: [], disable: [] }).map(
   ({ name }) => name,
 );
