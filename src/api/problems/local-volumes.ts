@@ -8,7 +8,6 @@ import {
   localFolderOf,
   localNodeOf,
 } from "../kinds/storage/local-volumes.ts";
-import { storageBytes } from "../kinds/storage/volumes.ts";
 import { findCondition } from "../meta/conditions.ts";
 import type { Node, PersistentVolume } from "../types/core.v1.ts";
 import type { ClusterState } from "./state.ts";
@@ -75,7 +74,8 @@ export interface ListedFolder {
   readonly volume?: string | undefined;
   readonly node: string;
   readonly folder: string;
-  readonly capacityBytes: number | undefined;
+  /** `capacity` is a quantity, such as `10Gi`. */
+  readonly capacity: string | undefined;
   readonly state: SurveyedVolume["state"] | "Unknown" | "UnknownSnapshot";
 }
 
@@ -88,14 +88,14 @@ export function listLocalFolders(state: ClusterState): readonly ListedFolder[] {
       volume: metadata.name,
       node: nodeName,
       folder,
-      capacityBytes: storageBytes(spec!.capacity),
+      capacity: spec!.capacity?.["storage"],
       state,
     })),
     ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): ListedFolder => ({
       claim,
       node: nodeName,
       folder: name,
-      capacityBytes,
+      capacity: capacityBytes?.toString(),
       state: kind === "localVolumes" ? "Unknown" : "UnknownSnapshot",
     })),
   ];

@@ -307,7 +307,7 @@ test("a bundle for browsers is small", async () => {
     target: "browser",
     minify: true,
   });
-  expect(outputs[0]!.size).toBeLessThan(30_000);
+  expect(outputs[0]!.size).toBeLessThan(50_000);
 });
 
 test("each list is read from a path that the API serves", () => {

@@ -6,6 +6,7 @@ import {
   localNodeOf,
   localVolumeInventories,
   snapshotResources,
+  storageBytes,
   volumeMoves,
 } from "#api/index.ts";
 import {
@@ -40,10 +41,10 @@ export async function listVolumes(io: Io, options: OutputOptions): Promise<void>
   );
   if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
   if (listed.length === 0) return io.error("There are no local volumes. A claim without a storage class gets one.\n");
-  const rows = listed.map(({ claim = "-", state, capacityBytes, node, folder }) => [
+  const rows = listed.map(({ claim = "-", state, capacity, node, folder }) => [
     claim,
     state,
-    capacityBytes === undefined ? "-" : formatBytes(capacityBytes),
+    capacity === undefined ? "-" : formatBytes(storageBytes({ storage: capacity })),
     `${node}/${folder}`,
   ]);
   io.out(formatTable(["CLAIM", "STATE", "CAPACITY", "FOLDER"], rows));

@@ -1,7 +1,7 @@
 /** The local volumes and the folders that belong to none, as `agent volume list` shows them. */
 import { useMemo } from "preact/hooks";
 import { type ClusterState, type ListedFolder, listLocalFolders, problemSources } from "#api/problems/index.ts";
-import { formatBytes } from "../../model/format.ts";
+import { amountOf, formatBytes } from "../../model/format.ts";
 import type { Tone } from "../../model/summaries.ts";
 import { Button, ObjectLink, Page, Status } from "../components/basics.tsx";
 import { ask } from "../components/dialogs.tsx";
@@ -57,8 +57,8 @@ export function Volumes() {
       {
         title: t.capacity,
         width: 110,
-        value: ({ capacityBytes }) => capacityBytes,
-        cell: ({ capacityBytes }) => capacityBytes !== undefined && formatBytes(capacityBytes),
+        value: ({ capacity }) => amountOf(capacity),
+        cell: ({ capacity }) => capacity !== undefined && formatBytes(amountOf(capacity)),
       },
       { title: t.folder, width: 3, value: ({ folder }) => folder },
     ],

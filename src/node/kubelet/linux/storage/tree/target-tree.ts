@@ -8,6 +8,7 @@
 import { Database } from "bun:sqlite";
 import { chmodSync, constants, lchownSync, linkSync, mkdirSync, openSync, rmSync, symlinkSync } from "node:fs";
 import { AT_FDCWD } from "#lib/linux/index.ts";
+import { formats } from "#lib/base/index.ts";
 import { Arena, syncFileSystem, systemCall } from "#lib/linux/io.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
 import { withDirectory } from "../directory-calls.ts";
@@ -38,7 +39,10 @@ const schema = `
   ) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS byInode ON entries (sharedInode) WHERE sharedInode IS NOT NULL AND type != 'hardLink';`;
 
-const metadataFormat = new PackedFormat<readonly [Entry, Details]>("metadata of a directory", 1);
+const metadataFormat = new PackedFormat<readonly [Entry, Details]>(
+  "metadata of a directory",
+  formats.volumeTransfer.writes,
+);
 const AT_SYMLINK_NOFOLLOW = 0x100;
 const nsPerSecond = 1_000_000_000n;
 
