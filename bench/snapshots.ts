@@ -1,10 +1,10 @@
 /**
- * Takes snapshots of PostgreSQL under pgbench with a checkpoint each second, and of SQLite in WAL mode. Starts each
- * database from each snapshot, and checks it. Fails if one is damaged.
+ * Takes snapshots and backups, in turns, of PostgreSQL under pgbench with a checkpoint each second, and of SQLite in WAL mode. Starts each
+ * database from each of them, and checks it. Fails if one is damaged.
  *
  *   bun bench/snapshots.ts [--rounds 100] [-o json]
  *
- * Needs root and Debian's package postgresql. The pods run the programs of this machine. The temporary folder decides the
+ * Needs root and Debian's packages postgresql and restic. The pods run the programs of this machine. The temporary folder decides the
  * file system.
  */
 import { Database } from "bun:sqlite";
@@ -12,6 +12,7 @@ import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:f
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
@@ -63,49 +64,68 @@ const workloadOf = (name: string, command: string[]) => {
   );
 };
 
+using backups = temporaryDirectory("kubun-backups-");
 await using cluster = new Cluster(["--node-name", "m1", "--log-level", "warn"]);
 const agent = agentOf(cluster);
 await cluster.start();
 await importBusybox(cluster);
-await agent(["apply", "-f", "-"], workloadOf("postgres", ["sh", "-c", postgresScript]));
-await agent(["apply", "-f", "-"], workloadOf("sqlite", [process.execPath, "-e", sqliteScript]));
 
+const commands: Record<string, string[]> = {
+  postgres: ["sh", "-c", postgresScript],
+  sqlite: [process.execPath, "-e", sqliteScript],
+};
 const checks = { postgres: checkPostgres, sqlite: checkSqlite };
 const figures = { rounds, damaged: 0, withoutNewWrites: 0 };
 for (const [name, check] of Object.entries(checks)) {
   const claim = `data-${name}-0`;
+  await agent(["apply", "-f", "-"], workloadOf(name, commands[name]!));
   const path = await volumePathOf([cluster], claim);
   await eventually(`${name} has its data`, async () => existsSync(join(path, "ready")), 300_000, 200);
   for (let round = 0, last = -1; round < rounds; round++) {
-    await takeSnapshot(cluster, claim, "checked");
-    using restored = takeAway();
-    await agent(["delete", "volumesnapshot", "checked"]);
+    using restored = await (round % 2 === 0 ? fromSnapshot(claim) : fromBackup(claim));
     try {
       const progress = await check(restored.path);
       if (progress === last) figures.withoutNewWrites += 1;
       last = progress;
     } catch (error) {
-      console.error(`Snapshot ${round} of ${name} is damaged: ${errorMessage(error)}`);
+      console.error(`Copy ${round} of ${name} is damaged: ${errorMessage(error)}`);
       figures.damaged += 1;
     }
   }
   await agent(["delete", "statefulset", name]);
+  await agent(["delete", "pvc", claim]);
 }
 printFigures({ ...figures, freezeMaxMs: Math.max(...(await frozenMsOf(cluster))) });
 // A run in which the databases did not write has shown nothing.
 if (figures.damaged > 0 || figures.withoutNewWrites > rounds / 10) process.exitCode = 1;
 
-/** Moves the only snapshot to a folder that the user of the databases can reach. */
-function takeAway() {
+async function fromSnapshot(claim: string) {
+  await takeSnapshot(cluster, claim, "checked");
   const snapshots = join(cluster.dataDirectory, "kubelet/snapshots");
-  const path = mkdtempSync(join(tmpdir(), "kubun-restored-"));
-  renameSync(
+  const restored = takeAway(
     join(
       snapshots,
       readdirSync(snapshots).find((name) => !name.startsWith("."))!,
     ),
-    path,
   );
+  await agent(["delete", "volumesnapshot", "checked"]);
+  return restored;
+}
+
+async function fromBackup(claim: string) {
+  await agent(["backup", "create", "--to", backups.path]);
+  await agent(["backup", "restore", "--claim", claim, "--as", "checked"]);
+  const restored = takeAway(await volumePathOf([cluster], "checked"));
+  const volumeName = JSON.parse(await agent(["get", "pvc", "checked", "-o", "json"])).spec.volumeName;
+  await agent(["delete", "pvc", "checked"]);
+  await agent(["wait", "--for=delete", `pv/${volumeName}`]);
+  return restored;
+}
+
+/** Moves a folder to a place that the user of the databases can reach. */
+function takeAway(folder: string) {
+  const path = mkdtempSync(join(tmpdir(), "kubun-restored-"));
+  renameSync(folder, path);
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 

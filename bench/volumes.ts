@@ -6,18 +6,25 @@
  *
  * Needs root. The temporary folder decides the file system.
  */
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync, writeSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { randomFillSync } from "node:crypto";
 import { join } from "node:path";
 import { Segment } from "#lab/chaos/segment.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
-import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { enterOwnNetwork, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeMs } from "./support/timing.ts";
-import { agentOf, frozenMsOf, statefulSetWith, takeSnapshot, volumePathOf } from "./support/volumes.ts";
+import {
+  agentOf,
+  extraMegabytesDuring,
+  frozenMsOf,
+  startNodes,
+  statefulSetWith,
+  takeSnapshot,
+  volumePathOf,
+} from "./support/volumes.ts";
 
 await ensureTool("busybox");
 await enterOwnNetwork();
@@ -40,13 +47,9 @@ done`;
 
 using segment = new Segment(2);
 await using stack = new AsyncDisposableStack();
-const nodes = segment.machines.map(({ name, inside }) =>
-  stack.use(new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside })),
-);
+const nodes = await startNodes(segment, stack);
 const server = nodes[0]!;
 const agent = agentOf(server);
-await server.start();
-await nodes[1]!.join(segment.machines[0]!.address, (await agent(["token", "create", "--role", "worker"])).trim());
 await importBusybox(server);
 await agent(["apply", "-f", "-"], statefulSetWith("db", { image: busyboxImage, command: ["sh", "-c", writing] }));
 const currentPath = () => volumePathOf(nodes, "data-db-0");
@@ -60,25 +63,23 @@ for (let round = 0; round < rounds; round++) {
 }
 const freezeMs = await frozenMsOf(server);
 
-const restingMegabytes = anonymousMegabytes();
 const moveMs: number[] = [];
 const interruptionMs: number[] = [];
-let peakMegabytes = restingMegabytes;
-const sampling = setInterval(() => (peakMegabytes = Math.max(peakMegabytes, anonymousMegabytes())), 200);
-for (let round = 0; round < rounds; round++) {
-  const before = (await writesGoOn()).length;
-  moveMs.push(await timeMs(() => agent(["volume", "move", "data-db-0"])));
-  const times = (await writesGoOn()).slice(before - 1);
-  interruptionMs.push(1000 * Math.max(...times.slice(1).map((time, index) => time - times[index]!)));
-}
-clearInterval(sampling);
+const moveExtraMegabytesOfBothNodes = await extraMegabytesDuring(nodes, async () => {
+  for (let round = 0; round < rounds; round++) {
+    const before = (await writesGoOn()).length;
+    moveMs.push(await timeMs(() => agent(["volume", "move", "data-db-0"])));
+    const times = (await writesGoOn()).slice(before - 1);
+    interruptionMs.push(1000 * Math.max(...times.slice(1).map((time, index) => time - times[index]!)));
+  }
+});
 
 printFigures({
   snapshotMaxMs: Math.max(...snapshotMs),
   freezeMaxMs: Math.max(...freezeMs),
   moveMaxMs: Math.max(...moveMs),
   moveInterruptionMaxMs: Math.max(...interruptionMs),
-  moveExtraMegabytesOfBothNodes: peakMegabytes - restingMegabytes,
+  moveExtraMegabytesOfBothNodes,
 });
 
 function fill(path: string): void {
@@ -101,20 +102,4 @@ async function writesGoOn(): Promise<readonly number[]> {
   const { length } = read();
   await eventually("the pod writes", async () => read().length > length, 120_000);
   return read();
-}
-
-/** Returns the anonymous memory of both agents, with their subprocesses and the processes that copy. */
-function anonymousMegabytes(): number {
-  const kilobytesOf = (pid: number | string): number => {
-    try {
-      const own = Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
-      const tasks = readdirSync(`/proc/${pid}/task`);
-      const children = tasks.flatMap((task) => readFileSync(`/proc/${pid}/task/${task}/children`, "utf8").split(" "));
-      return children.filter(Boolean).reduce((sum, child) => sum + kilobytesOf(child), own);
-    } catch {
-      // The process has ended meanwhile.
-      return 0;
-    }
-  };
-  return nodes.reduce((sum, node) => sum + kilobytesOf(node.agent!.pid), 0) / 1024;
 }

@@ -26,6 +26,7 @@ const layers: Record<string, readonly string[]> = {
   "lib/linux": ["lib/base"],
   "lib/netlink": ["lib/linux", "lib/base"],
   "lib/pki": ["lib/base"],
+  "lib/restic": ["lib/linux", "lib/base"],
 
   "store/raft": ["lib/base"],
   "store/mvcc": ["lib/base"],
@@ -35,7 +36,7 @@ const layers: Record<string, readonly string[]> = {
   "store/backup": ["store/etcd", "store/mvcc", "lib/pack", "lib/base"],
   "store/cluster": ["store/mvcc", "lib/base"],
 
-  api: ["lib/protobuf", "lib/cache", "lib/base"],
+  api: ["lib/protobuf", "lib/restic", "lib/cache", "lib/base"],
   "api/cel": ["api", "lib/cache", "lib/base"],
   "api/crd": ["api/cel", "api", "lib/base"],
   "api/policies": ["api/cel", "api", "lib/base"],
@@ -70,6 +71,7 @@ const layers: Record<string, readonly string[]> = {
     "api/routing",
     "api",
     "lib/acme",
+    "lib/restic",
     "lib/cache",
     "lib/base",
   ],
@@ -92,6 +94,7 @@ const layers: Record<string, readonly string[]> = {
   "node/kubelet": [
     "lib/spdy",
     "lib/pack",
+    "lib/restic",
     "node/runtime",
     "node/network",
     "api/client",
@@ -183,6 +186,8 @@ const layers: Record<string, readonly string[]> = {
     "api/client",
     "api",
     "store/backup",
+    "node/images",
+    "lib/restic",
     "lib/linux",
     "lib/spdy",
     "lib/tar",
@@ -241,6 +246,7 @@ const filesWithIo: readonly string[] = [
   "lib/log-file/**",
   "lib/netlink/**",
   "lib/pki/**",
+  "lib/restic/{entry,program,rest-server,stall}.ts",
   "lib/rpc/io.ts",
   "lib/sites/io.ts",
   "lib/socket/socket-writer.ts",
@@ -292,7 +298,8 @@ const ambient: readonly { readonly pattern: RegExp; readonly instead: string }[]
   { pattern: /\bMath\.random\(|\brandomUUID\(|\bgetRandomValues\(/, instead: "world.random" },
   { pattern: /\bambient\$set\w+/, instead: "world.clock.after" },
   { pattern: /\bambient\$(Bun|Worker|process|self)\b|\bglobalThis\b/, instead: "a file with I/O" },
-  { pattern: /from "(bun(:\w+)?|node:(?!path)[\w/]+)"/, instead: "a file with I/O" },
+  // The transpiler adds `bun:wrap` for `using`.
+  { pattern: /from "(bun(:(?!wrap)\w+)?|node:(?!path)[\w/]+)"/, instead: "a file with I/O" },
   { pattern: /from "[^"]*\/io\.ts"/, instead: "a file with I/O" },
   { pattern: /\bambient\$fetch\b/, instead: "an injected Transport" },
 ];

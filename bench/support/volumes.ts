@@ -1,7 +1,9 @@
 /** A StatefulSet with a local volume, and its snapshots, on the compiled binary. */
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Container, Event, Volume } from "#api/types/core.v1.ts";
-import type { Cluster } from "#test/support/cluster.ts";
+import type { Segment } from "#lab/chaos/segment.ts";
+import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 
 /** Returns a function that runs `agent` against the cluster, with an object as its input. It rejects after a failure. */
@@ -65,4 +67,39 @@ export async function frozenMsOf(cluster: Cluster): Promise<readonly number[]> {
     return lengths.length > 0 && lengths;
   };
   return eventually("a freeze is reported", read);
+}
+
+/** Starts a server on the first machine, and workers on the others. They end with `stack`. */
+export async function startNodes({ machines }: Segment, stack: AsyncDisposableStack): Promise<readonly Cluster[]> {
+  const nodes = machines.map(({ name, inside }) =>
+    stack.use(new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside })),
+  );
+  await nodes[0]!.start();
+  const token = (await agentOf(nodes[0]!)(["token", "create", "--role", "worker"])).trim();
+  for (const node of nodes.slice(1)) await node.join(machines[0]!.address, token);
+  return nodes;
+}
+
+/** Resolves with how far the anonymous memory of the agents has risen, with all their processes except restic. */
+export async function extraMegabytesDuring(nodes: readonly Cluster[], work: () => Promise<void>): Promise<number> {
+  const measure = () => nodes.reduce((sum, node) => sum + kilobytesOf(node.agent!.pid), 0) / 1024;
+  const resting = measure();
+  let peak = resting;
+  const sampling = setInterval(() => (peak = Math.max(peak, measure())), 200);
+  await work().finally(() => clearInterval(sampling));
+  return peak - resting;
+}
+
+function kilobytesOf(pid: number | string): number {
+  try {
+    const status = readFileSync(`/proc/${pid}/status`, "utf8");
+    if (/^Name:\s+restic$/m.test(status)) return 0;
+    const tasks = readdirSync(`/proc/${pid}/task`);
+    const children = tasks.flatMap((task) => readFileSync(`/proc/${pid}/task/${task}/children`, "utf8").split(" "));
+    const own = Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0);
+    return children.filter(Boolean).reduce((sum, child) => sum + kilobytesOf(child), own);
+  } catch {
+    // The process has ended meanwhile.
+    return 0;
+  }
 }

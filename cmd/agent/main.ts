@@ -18,6 +18,8 @@ function start(): Promise<unknown> {
       return import("#node/runtime/entry.ts").then((module) => module.runInit(rest));
     case "storage-operation":
       return import("#node/kubelet/entry.ts").then((module) => module.runOperation(rest));
+    case "exec-child":
+      return import("#lib/restic/entry.ts").then((module) => module.execChild(rest));
     case "part":
       return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(rest));
     default:

@@ -80,6 +80,16 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "backup",
+    title: "Backups beside restic alone",
+    about:
+      "The volume has 10,000 files of random bytes, 2 GB in all. The memory is that of both agents, without restic.",
+    goals: [
+      { title: "first backup, as a multiple of restic alone", figure: ["firstRatio"], atMost: 1.2 },
+      { title: "further memory, MB", figure: ["extraMegabytesOfBothNodes"], atMost: 50 },
+    ],
+  },
+  {
     name: "snapshots",
     title: "Snapshots of running databases",
     about: "PostgreSQL and SQLite are started from each snapshot, and checked. The benchmark fails if one is damaged.",

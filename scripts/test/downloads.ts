@@ -34,6 +34,7 @@ export const downloads = {
   containerd: fromDebian("containerd"),
   chromium: fromDebian("chromium"),
   curl: installed("curl", "curl"),
+  restic: installed("restic", "restic"),
   docker: installed("dockerd", "docker.io"),
   deno: { obstacle: () => undefined, ensure: () => ensureRuntime("deno") },
   node: { obstacle: () => undefined, ensure: () => ensureRuntime("node") },

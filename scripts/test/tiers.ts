@@ -27,7 +27,8 @@ type Row = readonly [glob: string, tier: Tier, environment: Environment, ...down
 export const table: readonly Row[] = [
   // End-to-end tests.
   ["test/e2e/{slow-nodes,chaos}", "full", "alone"],
-  ["test/e2e/docs", "full", "binary", "etcdctl", "docker"],
+  ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
+  ["test/e2e/backup/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
   ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],
   ["test/e2e/join", "full", "binary", "etcdctl"],
@@ -61,6 +62,7 @@ export const table: readonly Row[] = [
 
   // Comparisons with programs of other projects.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
+  ["src/lib/restic/restic", "full", "shared", "restic"],
   ["test/{docs,support}/browser", "full", "shared", "chromium"],
   ["test/portable/*", "full", "shared", "deno", "node"],
   ["test/integration/apiserver/sample-apiserver", "full", "shared", "kubectl", "etcd"],

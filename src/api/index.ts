@@ -58,6 +58,7 @@ export {
 export { isSidecar } from "./kinds/core/v1/pod/sidecar.ts";
 export { defineResource, listKindOf, separateStatus, statusSubresource } from "./kinds/resource-definition.ts";
 export * from "./quota/index.ts";
+export * from "./kinds/storage/backups.ts";
 export * from "./kinds/storage/local-volumes.ts";
 export * from "./kinds/storage/volumes.ts";
 export { formatIndexes, readIndexes } from "./kinds/batch/v1/indexes.ts";

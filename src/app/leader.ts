@@ -9,6 +9,7 @@ import { controllers } from "./leader/controllers.ts";
 import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
 import { deletedWorkers, raftMembership, restoredNodes } from "./leader/membership.ts";
 import { nodeAutoscaler } from "./leader/node-autoscaler.ts";
+import { restoredBackup } from "./leader/restored-backup.ts";
 import { scheduledBackups, snapshotWarnings } from "./leader/scheduled-backups.ts";
 import { scheduler } from "./leader/scheduler.ts";
 import { leaderKey, onSettled } from "./leader/term.ts";
@@ -18,6 +19,7 @@ import { store } from "./server/store.ts";
 
 export const leaderComponents: ComponentList = [
   restoredNodes,
+  restoredBackup,
   raftMembership,
   encryptionKeys,
   deletedWorkers,

@@ -56,7 +56,9 @@ function isAsShown(shown: string, { code, output }: Outcome): boolean {
 }
 
 const startsNode = (command: string): boolean =>
-  invocationsOf(command).some(([program, verb]) => program === "agent" && verb === "up");
+  invocationsOf(command).some(
+    ([program, ...words]) => program === "agent" && /^(up|backup restore --from)\b/.test(words.join(" ")),
+  );
 
 const lookingWords = /^(get|describe|logs|top|events|status|plan|history|list|show|explain|check|can-i)$/;
 

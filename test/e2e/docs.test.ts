@@ -15,7 +15,7 @@ import { busyboxTar } from "./images.ts";
 const etcdctl = cachedTool("etcdctl");
 /** Programs that pages use and that a machine may lack. */
 const present: Readonly<Record<string, boolean>> = {
-  ...Object.fromEntries(["curl", "jq", "openssl"].map((name) => [name, Bun.which(name) !== null])),
+  ...Object.fromEntries(["curl", "jq", "openssl", "restic"].map((name) => [name, Bun.which(name) !== null])),
   docker: Bun.which("docker") !== null && Bun.which("dockerd") !== null,
   etcdctl: etcdctl !== undefined,
 };
@@ -108,6 +108,8 @@ describe.skipIf(cannotRun(obstacle))("the documentation", () => {
 function missingProgram({ blocks }: TestedPage): string | undefined {
   const commands = blocks.filter(isRun).flatMap(stepsOf);
   return commands
-    .flatMap(({ command }) => invocationsOf(command).map(([name]) => name!))
+    .flatMap(({ command }) =>
+      invocationsOf(command).map(([name, verb]) => (name === "agent" && verb === "backup" ? "restic" : name!)),
+    )
     .find((name) => present[name] === false);
 }

@@ -47,6 +47,11 @@ export class Cluster {
     return this.#run(["join", ...(peer ? [peer] : []), ...(token ? ["--token", token] : [])]);
   }
 
+  /** Like `start`, for a node that `agent backup restore` makes with these flags. */
+  restore(flags: readonly string[]): Promise<number> {
+    return this.#run(["backup", "restore", ...flags]);
+  }
+
   async #run(command: readonly string[]): Promise<number> {
     const started = performance.now();
     const flags = ["--data-dir", this.dataDirectory, "--bind", this.bind, ...this.flags];

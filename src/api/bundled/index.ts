@@ -1,8 +1,10 @@
 import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
 import { addressPoolDefinition } from "./address-pool.ts";
+import { backupDefinition, backupScheduleDefinition } from "./backup.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
 import { localVolumeInventoryDefinition } from "./local-volume-inventory.ts";
 import { nodePoolDefinition } from "./node-pool.ts";
+import { restoreDefinition } from "./restore.ts";
 import { serviceTrafficDefinition } from "./service-traffic.ts";
 import { volumeMoveDefinition } from "./volume-move.ts";
 
@@ -10,6 +12,8 @@ export * from "./gateway-api.ts";
 export * from "./image-report.ts";
 export * from "./volume-snapshots.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
+export { backups, backupSchedules } from "./backup.ts";
+export type * from "./backup.ts";
 export { type ClusterImage, clusterImages, workerImagePrefix } from "./cluster-image.ts";
 export {
   inventoryFoldersMax,
@@ -18,14 +22,18 @@ export {
   type LocalVolumeInventory,
 } from "./local-volume-inventory.ts";
 export { type Machine, type NodePool, nodePools, type NodePoolSpec, type NodePoolStatus } from "./node-pool.ts";
+export { type Restore, restores, type RestoreStatus } from "./restore.ts";
 export * from "./service-traffic.ts";
 export { hasMoveEnded, type MovingVolume, type VolumeMove, volumeMoves, type VolumeMoveStatus } from "./volume-move.ts";
 
 export const bundledDefinitions: readonly CustomResourceDefinition[] = [
   addressPoolDefinition,
+  backupDefinition,
+  backupScheduleDefinition,
   clusterImageDefinition,
   localVolumeInventoryDefinition,
   nodePoolDefinition,
+  restoreDefinition,
   serviceTrafficDefinition,
   volumeMoveDefinition,
 ];

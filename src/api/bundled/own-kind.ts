@@ -58,6 +58,15 @@ export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): Ow
 
 export const text: JSONSchemaProps = { type: "string" };
 
+export const described = (description: string): JSONSchemaProps => ({ ...text, description });
+
+export const listOf = (items: JSONSchemaProps): JSONSchemaProps => ({ type: "array", items });
+
+/** `what` is the object with its article, such as `a move`. */
+export const immutable = (what: string): JSONSchemaProps => ({
+  "x-kubernetes-validations": [{ rule: "self == oldSelf", message: `the spec of ${what} cannot change` }],
+});
+
 export const object = (properties: Record<string, JSONSchemaProps>, required?: string[]): JSONSchemaProps => ({
   type: "object",
   ...(required && { required }),

@@ -1,6 +1,6 @@
 /** VolumeMove: asks for a local volume to be taken to another node, together with its pods. */
 import type { KubeObject } from "../meta/object.ts";
-import { defineOwnKind, object, text } from "./own-kind.ts";
+import { defineOwnKind, described, immutable, listOf, object, text } from "./own-kind.ts";
 
 export interface VolumeMove extends KubeObject {
   readonly spec: {
@@ -51,8 +51,6 @@ export interface MovingVolume {
 export const hasMoveEnded = ({ status }: VolumeMove): boolean =>
   status?.phase === "Succeeded" || status?.phase === "Failed";
 
-const described = (description: string) => ({ ...text, description });
-
 export const { reference: volumeMoves, definition: volumeMoveDefinition } = defineOwnKind<VolumeMove>({
   kind: "VolumeMove",
   plural: "volumemoves",
@@ -76,14 +74,14 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
       },
       ["volumeName", "from"],
     ),
-    "x-kubernetes-validations": [{ rule: "self == oldSelf", message: "the spec of a move cannot change" }],
+    ...immutable("a move"),
   },
   status: object({
     phase: { type: "string", enum: [...volumeMovePhases] },
     message: text,
     since: text,
     to: text,
-    volumes: { type: "array", items: object({ name: text, fromFolder: text, toFolder: text }) },
+    volumes: listOf(object({ name: text, fromFolder: text, toFolder: text })),
     passes: { type: "integer" },
   }),
 });

@@ -1,6 +1,7 @@
 /** Derives the problems of a cluster from its objects. The time is linear in the number of objects. */
 import { parseTime } from "../meta/time.ts";
 import { type Finding, identityOf, lastSeen, type Problem, type Rule, type RuleContext, subjectOf } from "./problem.ts";
+import { backupProblems, failoverProblems } from "./rules/backups.ts";
 import {
   certificateProblems,
   componentProblems,
@@ -26,9 +27,11 @@ const rules: readonly Rule[] = [
   nodePoolProblems,
   certificateProblems,
   snapshotProblems,
+  backupProblems,
   imageProblems,
   extensionProblems,
   localVolumeProblems,
+  failoverProblems,
   claimProblems,
   creationProblems,
   podProblems,
@@ -78,5 +81,11 @@ function contextOf({ events = [] }: ClusterState, { nowMs, graceMs = 30_000 }: O
   // Of two Events in the same second, the later one in the list counts as newer.
   for (const each of warnings.values()) each.sort((a, b) => ageMs(lastSeen(b)) - ageMs(lastSeen(a))).reverse();
   const warningsOf: RuleContext["warningsOf"] = (metadata) => warnings.get(identityOf(metadata)) ?? [];
-  return { ageMs, isOverdue: (time) => ageMs(time) >= graceMs, warningsOf, warningOf: (of) => warningsOf(of)[0] };
+  return {
+    nowMs,
+    ageMs,
+    isOverdue: (time) => ageMs(time) >= graceMs,
+    warningsOf,
+    warningOf: (of) => warningsOf(of)[0],
+  };
 }

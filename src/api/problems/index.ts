@@ -1,4 +1,5 @@
 /** Runs in browsers, too: import this file, not `api/index.ts`, which holds the definitions of all kinds. */
+export { surveyBackups } from "./backups.ts";
 export { findProblems, type Observation } from "./find.ts";
 export {
   type ListedFolder,

@@ -1,6 +1,7 @@
 /** Compares the local volumes that the store knows with the folders that the nodes have. */
 import type { LocalFolder } from "../bundled/index.ts";
 import { hasMoveEnded } from "../bundled/volume-move.ts";
+import { hasRestoreEnded, newestCopies, timeOfBackup } from "../kinds/storage/backups.ts";
 import {
   isLocalVolume,
   isLocalVolumeUsed,
@@ -18,15 +19,18 @@ export interface SurveyedVolume {
   readonly folder: string;
   /**
    * - `New`: no pod has mounted the volume yet.
+   * - `Restoring`: its files are missing or out of reach, and a Restore brings them.
    * - `Missing`: its node runs, and does not have the folder.
    * - `NodeLost`: its node is deleted or not ready.
    */
-  readonly state: "Present" | "New" | "Moving" | "Missing" | "NodeLost";
+  readonly state: "Present" | "New" | "Moving" | "Restoring" | "Missing" | "NodeLost";
   /** `nodeLostAt` is the time since which the node is not ready. It is undefined if the Node is deleted. */
   readonly nodeLostAt?: string | undefined;
+  /** `backupTime` is the time of its newest backup, if it has one. */
+  readonly backupTime: string | undefined;
 }
 
-/** An UnknownFolder lies on a node, and belongs to no volume, snapshot or move. */
+/** An UnknownFolder lies on a node, and belongs to no volume, snapshot, move or restore. */
 export interface UnknownFolder extends LocalFolder {
   readonly nodeName: string;
 }
@@ -45,11 +49,28 @@ export function surveyLocalVolumes(state: ClusterState): VolumeSurvey {
   );
   const present = new Set(folders.filter(({ kind }) => kind === "localVolumes").map(placeOf));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
+  const copies = newestCopies(state.backups ?? []);
+  const restores = (state.restores ?? []).filter((each) => !hasRestoreEnded(each));
+  const restoring = new Set(
+    restores
+      .filter(({ status }) => status?.phase === "Restoring")
+      .flatMap(({ spec }) => (spec.volumes ?? []).map(({ volumeName }) => volumeName)),
+  );
   const volumes = persistentVolumes.filter(isLocalVolume).map((volume): SurveyedVolume => {
     const nodeName = localNodeOf(volume);
     const folder = localFolderOf(volume);
     const isPresent = present.has(placeOf({ nodeName, name: folder }));
-    return { volume, nodeName, folder, ...stateOf(volume, nodesByName.get(nodeName), isPresent) };
+    const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
+    const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name!);
+    const copy = copies.get(volume.metadata.name!);
+    return {
+      volume,
+      nodeName,
+      folder,
+      ...found,
+      ...(isRestoring && { state: "Restoring" }),
+      backupTime: copy && timeOfBackup(copy.backup),
+    };
   });
 
   const moving = volumeMoves
@@ -57,8 +78,13 @@ export function surveyLocalVolumes(state: ClusterState): VolumeSurvey {
     .flatMap(({ spec, status }) =>
       (status?.volumes ?? []).flatMap((each) => [`${spec.from}/${each.fromFolder}`, `${status!.to}/${each.toFolder}`]),
     );
+  const restored = restores.flatMap(({ status }) => (status?.folders ?? []).map((name) => `${status!.node}/${name}`));
   const known = {
-    localVolumes: new Set([...volumes.map(({ nodeName, folder }) => placeOf({ nodeName, name: folder })), ...moving]),
+    localVolumes: new Set([
+      ...volumes.map(({ nodeName, folder }) => placeOf({ nodeName, name: folder })),
+      ...moving,
+      ...restored,
+    ]),
     localSnapshots:
       volumeSnapshotContents &&
       new Set(volumeSnapshotContents.map(({ spec, status }) => status?.snapshotHandle ?? spec.source.snapshotHandle)),
@@ -76,6 +102,7 @@ export interface ListedFolder {
   readonly folder: string;
   /** `capacity` is a quantity, such as `10Gi`. */
   readonly capacity: string | undefined;
+  readonly backupTime?: string | undefined;
   readonly state: SurveyedVolume["state"] | "Unknown" | "UnknownSnapshot";
 }
 
@@ -83,12 +110,13 @@ export interface ListedFolder {
 export function listLocalFolders(state: ClusterState): readonly ListedFolder[] {
   const { volumes, unknown } = surveyLocalVolumes(state);
   const rows = [
-    ...volumes.map(({ volume: { metadata, spec }, nodeName, folder, state }): ListedFolder => ({
+    ...volumes.map(({ volume: { metadata, spec }, nodeName, folder, state, backupTime }): ListedFolder => ({
       claim: spec!.claimRef && `${spec!.claimRef.namespace}/${spec!.claimRef.name}`,
       volume: metadata.name,
       node: nodeName,
       folder,
       capacity: spec!.capacity?.["storage"],
+      backupTime,
       state,
     })),
     ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): ListedFolder => ({

@@ -41,6 +41,7 @@ export interface Finding extends Omit<Problem, "id" | "parameters"> {
 export type Rule = (state: ClusterState & LocalState, context: RuleContext) => Iterable<Finding>;
 
 export interface RuleContext {
+  readonly nowMs: number;
   /** Returns the time since a timestamp of an object, or 0 if that is absent. */
   ageMs(time: string | undefined): number;
   /** Returns true if a state that began at `time` has lasted too long to be an ordinary delay. */

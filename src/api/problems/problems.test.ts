@@ -115,6 +115,23 @@ const volumeMove = (phase: string) => ({
   status: { phase, to: "n2", volumes: [{ name: "pvc-1", fromFolder: "pvc-1", toFolder: "pvc-1.2" }] },
 });
 
+const target = { location: "nodes" };
+const backup = (status: object, spec: object = {}, secondsAgo = 600) => ({
+  metadata: { name: `b-${secondsAgo}` },
+  spec: { target, ...spec },
+  status: { phase: "Completed", startTime: ago(secondsAgo), volumes: [{ name: "pvc-1" }], ...status },
+});
+const verified = { verification: { time: ago(60) } };
+const backupsOf = (...backups: object[]) => ({ backups, backupSchedules: [] });
+const schedule = (status: object, spec: object = {}, annotations: object = {}) => ({
+  backups: [],
+  backupSchedules: [{ metadata: { name: "default", annotations }, spec: { target, ...spec }, status }],
+});
+const restore = (status: object) => ({
+  ...backupsOf(),
+  restores: [{ metadata: { name: "r" }, spec: { backupName: "b", volumes: [{ volumeName: "pvc-1" }] }, status }],
+});
+
 const find = (state: object): readonly Problem[] => findProblems(state as ClusterState, { nowMs });
 
 const awaited = (as: string) => ({ nodes: [{ metadata: { name: "n1", annotations: { "kubun.dev/awaited": as } } }] });
@@ -152,6 +169,32 @@ const examples: Record<keyof typeof problemTexts, object> = {
     events: [event("data", "ProvisioningFailed")],
   },
   ClaimLost: { persistentVolumeClaims: [claim("Lost", { volumeName: "v" })] },
+  BackupFailed: backupsOf(backup({ phase: "Failed", errors: ["full"] }), backup(verified, {}, 900)),
+  BackupIncomplete: backupsOf(backup({ phase: "PartiallyFailed", errors: ["a node is down"], ...verified })),
+  BackupLate: schedule({ lateTime: ago(1) }),
+  BackupNotVerified: backupsOf(backup({})),
+  BackupVerificationFailed: backupsOf(
+    backup({ verification: { time: ago(1), error: "damaged" } }),
+    backup(verified, {}, 900),
+  ),
+  BackupNotDeleted: backupsOf(backup({ discardError: "locked" }, { discard: true })),
+  BackupScheduleInvalid: schedule({ message: "it is never due" }),
+  BackupScheduleSuspended: schedule({}, { suspend: true }, { "kubun.dev/suspended-by-restore": "b" }),
+  RestoreFailing: restore({ phase: "Pending", error: "no node" }),
+  RestoreFailed: restore({ phase: "Failed", error: "no node" }),
+  VolumeRestoring: disks([], { persistentVolumes: [localVolume], ...restore({ phase: "Restoring" }) }),
+  VolumeMissingWithBackup: disks([], { persistentVolumes: [localVolume], ...backupsOf(backup(verified)) }),
+  VolumeNodeLostWithBackup: disks([], { persistentVolumes: [localVolume], nodes: [], ...backupsOf(backup(verified)) }),
+  FailoverNotPossible: {
+    ...backupsOf(),
+    persistentVolumes: [localVolume],
+    persistentVolumeClaims: [
+      {
+        ...claim("Bound", { volumeName: "pvc-1" }),
+        ...meta("data", { annotations: { "local.kubun.dev/failover-after": "5m" } }),
+      },
+    ],
+  },
   VolumeMissing: disks([], { persistentVolumes: [localVolume] }),
   VolumeNodeLost: disks([], { persistentVolumes: [localVolume], nodes: [] }),
   VolumeUnknown: disks([{ kind: "localVolumes", name: "pvc-0", claim: "shop/data" }]),

@@ -1,8 +1,11 @@
 /** The objects from which problems are derived, and the paths from which clients read them. */
 import type {
+  Backup,
+  BackupSchedule,
   ClusterImage,
   LocalVolumeInventory,
   NodePool,
+  Restore,
   VolumeMove,
   VolumeSnapshotContent,
 } from "../bundled/index.ts";
@@ -37,6 +40,9 @@ export interface ClusterState {
   readonly localVolumeInventories?: readonly LocalVolumeInventory[];
   readonly volumeMoves?: readonly VolumeMove[];
   readonly volumeSnapshotContents?: readonly VolumeSnapshotContent[];
+  readonly backups?: readonly Backup[];
+  readonly backupSchedules?: readonly BackupSchedule[];
+  readonly restores?: readonly Restore[];
   readonly namespaces?: readonly Namespace[];
   readonly apiServices?: readonly APIService[];
   readonly clusterImages?: readonly ClusterImage[];
@@ -108,6 +114,9 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
   localVolumeInventories: list("/apis/kubun.dev/v1alpha1/localvolumeinventories"),
   volumeMoves: list("/apis/kubun.dev/v1alpha1/volumemoves"),
   volumeSnapshotContents: list("/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents"),
+  backups: list("/apis/kubun.dev/v1alpha1/backups"),
+  backupSchedules: list("/apis/kubun.dev/v1alpha1/backupschedules"),
+  restores: list("/apis/kubun.dev/v1alpha1/restores"),
   namespaces: list("/api/v1/namespaces"),
   apiServices: list("/apis/apiregistration.k8s.io/v1/apiservices"),
   clusterImages: list("/apis/kubun.dev/v1alpha1/clusterimages"),

@@ -120,6 +120,66 @@ export const problemTexts = {
     what: "The volume {volume} of the claim is gone.",
     remedy: "Restore the PersistentVolume, or replace the claim and restore its data from a backup.",
   },
+  BackupFailed: {
+    what: "The last backup to {location} has failed.",
+    remedy: 'Remove the cause, and run "agent backup create". A schedule tries again by itself within 15 minutes.',
+  },
+  BackupIncomplete: {
+    what: "The last backup to {location} lacks some of its parts.",
+    remedy: 'Remove the cause, and run "agent backup create". A schedule tries again by itself within an hour.',
+  },
+  BackupLate: {
+    what: "The schedule {name} has not made a complete backup to {location} in time.",
+    remedy: '"agent backup list" shows whether one fails or still runs. "agent backup delete" ends one that hangs.',
+  },
+  BackupNotVerified: {
+    what: "No backup in {location} has ever been verified.",
+    remedy: "Verify one: the cluster then reads and checks all of its data. A schedule does that each week.",
+  },
+  BackupVerificationFailed: {
+    what: "The backup {name} in {location} is damaged, or cannot be read.",
+    remedy:
+      'Remove the cause, and run "agent backup verify". If data is damaged, make a backup to another place at once.',
+  },
+  BackupNotDeleted: {
+    what: "The data of the old backup {name} cannot be deleted.",
+    remedy:
+      'Remove the cause, and the cluster tries again within a minute. "agent delete backup {name}" leaves the data where it is.',
+  },
+  BackupScheduleInvalid: {
+    what: "The schedule {name} makes no backups, because its times cannot be read.",
+    remedy: 'Give it others: agent backup schedule "0 3 * * *" --name {name}',
+  },
+  BackupScheduleSuspended: {
+    what: "The schedule {name} makes no backups, because the cluster was restored.",
+    remedy: 'If this is no practice, and the old cluster is gone, run "agent backup schedule --name {name}".',
+  },
+  RestoreFailing: {
+    what: "A restore from the backup {backup} does not get on.",
+    remedy: 'Remove the cause, and it goes on by itself. "agent delete restore {name}" gives it up.',
+  },
+  RestoreFailed: {
+    what: "A restore from the backup {backup} has failed. No files were replaced.",
+    remedy: 'Remove the cause and restore again. "agent delete restore {name}" ends this problem.',
+  },
+  VolumeRestoring: {
+    what: "The files of the volume are being restored from a backup.",
+    remedy: "Wait. Its pods start when all files are there.",
+  },
+  VolumeMissingWithBackup: {
+    what: "The files of the volume are gone from the node {node}. Pods with this claim do not start. The newest backup is {age} old.",
+    remedy:
+      'Bring back the disk, or restore the backup: "agent volume restore {claim}". With --empty, that accepts an empty volume.',
+  },
+  VolumeNodeLostWithBackup: {
+    what: "The volume lies on the node {node}, which is not ready or deleted. The newest backup is {age} old.",
+    remedy:
+      'Bring the node back. Or start the pods elsewhere from the backup, without what they wrote since: "agent volume restore {claim}".',
+  },
+  FailoverNotPossible: {
+    what: "The claim asks for a failover, and would not get one if its node were lost.",
+    remedy: "Change what the message names.",
+  },
   VolumeMissing: {
     what: "The files of the volume are gone from the node {node}, which has had them since {usedSince}. Pods with this claim do not start.",
     remedy:

@@ -5,6 +5,8 @@ import { networkInterfaces, release, totalmem } from "node:os";
 import { join } from "node:path";
 import { cidrHas, cidrsOf, errorMessage, formatCidr } from "#lib/base/index.ts";
 import { isClockSynchronized } from "#lib/linux/io.ts";
+import { installAdvice } from "#lib/restic/index.ts";
+import { findRestic } from "#lib/restic/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
 import { detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
 import { bindAddress, clusterFamilies } from "../config/addresses.ts";
@@ -31,6 +33,7 @@ export const machineChecks: Readonly<Record<string, Check<Machine>>> = {
   ports: checkPorts,
   addresses: checkAddresses,
   dns: checkNames,
+  restic: checkRestic,
 };
 
 function checkRuntime({ config }: Machine): Verdict | Verdict[] {
@@ -159,4 +162,12 @@ async function checkNames({ config }: Machine): Promise<Verdict | Verdict[]> {
     `the name servers do not find ${registry} (${answer})`,
     'Check /etc/resolv.conf. Without the internet, use a mirror or "agent image load".',
   );
+}
+
+function checkRestic({ config }: Machine): Verdict | Verdict[] {
+  if (config.runtime === "simulated") return [];
+  const program = findRestic();
+  return program
+    ? ok(`${program} can make backups`)
+    : warning('it is not installed, and "agent backup" needs it', `${installAdvice}.`);
 }

@@ -2,7 +2,6 @@
 import type { AdministeredNode } from "../admin-socket/methods.ts";
 import type { Live } from "../components/component.ts";
 import type { ComponentRunner } from "../components/runner.ts";
-import { hasKubelet } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { remoteImageCommands } from "./kubelet.ts";
 import type { Subprocesses } from "./subprocesses.ts";
@@ -15,8 +14,7 @@ export function commonAdministration(of: {
 }): AdministeredNode {
   const { config, runner, subprocesses, kubelet } = of;
   return {
-    images:
-      hasKubelet(config) && config.runtime === "embedded" ? remoteImageCommands(kubelet, subprocesses) : undefined,
+    images: remoteImageCommands(config, kubelet, subprocesses),
     subprocesses: () => subprocesses.list(),
     components: async () => (await Promise.all([runner.status(), subprocesses.components()])).flat(),
     injectError: (name) => runner.injectError(name),

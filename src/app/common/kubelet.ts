@@ -3,6 +3,7 @@ import { equalJson, errorMessage, followClockSteps } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { defineComponent, type Live, started, stoppedBy } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { nodeAccess, nodeIdentity, podNetwork } from "./node.ts";
 import { startSubprocess, subprocesses, type Subprocesses, subprocessHealth } from "./subprocesses.ts";
 
@@ -60,8 +61,13 @@ export const kubeletClock = defineComponent({
   },
 });
 
-/** Returns commands that run in the subprocess of the kubelet. They wait while it starts again. */
-export function remoteImageCommands(kubelet: Live<unknown>, subprocesses: Subprocesses): ImageCommands {
+/** Returns commands that run in the subprocess of the kubelet. They wait while it starts again. Only the embedded runtime has them. */
+export function remoteImageCommands(
+  config: NodeConfig,
+  kubelet: Live<unknown>,
+  subprocesses: Subprocesses,
+): ImageCommands | undefined {
+  if (!hasKubelet(config) || config.runtime !== "embedded") return undefined;
   const remote =
     (method: keyof ImageCommands) =>
     async (...parameters: readonly unknown[]): Promise<never> => {

@@ -20,6 +20,12 @@ export interface DataPaths {
   readonly network: string;
   readonly dns: string;
   readonly backups: string;
+  /** `keptBackups` has the repositories of restic that this node keeps for the others. */
+  readonly keptBackups: string;
+  /** `backupWork` has restic's caches and temporary files. */
+  readonly backupWork: string;
+  /** `pendingRestore` says what the first leader of a restored cluster has still to do. */
+  readonly pendingRestore: string;
   readonly history: string;
   /** This folder holds programs and keys for the providers of NodePools, and the data of local machines. */
   readonly providers: string;
@@ -57,6 +63,9 @@ export function dataPaths(root: string): DataPaths {
     network: join(root, "network"),
     dns: join(root, "dns"),
     backups: join(root, "backups"),
+    keptBackups: join(root, "backups", "nodes"),
+    backupWork: join(root, "backup-work"),
+    pendingRestore: join(root, "restore.json"),
     history: join(root, "history"),
     providers: join(root, "providers"),
     auditLog: join(root, "audit", "audit.log"),

@@ -11,24 +11,54 @@ import { type Cidr, cidrsOf, followClockSteps, type World } from "#lib/base/inde
 import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
 import { NodeProber } from "#store/cluster/index.ts";
 import { tryConnect } from "../checks/try-connect.ts";
-import { defineComponent, stoppedBy } from "../components/component.ts";
+import { kubeletProcess, remoteImageCommands } from "../common/kubelet.ts";
+import { nodeIdentity } from "../common/node.ts";
+import { subprocesses } from "../common/subprocesses.ts";
+import { defineComponent, stoppedBy, whileRunning } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { localAddress } from "../config/addresses.ts";
 import { clusterPorts, portUser } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { apiServer } from "../server/api-server.ts";
 import { certificates } from "../server/certificates.ts";
-import { controllerUser, localClient, systemUser } from "../server/identities.ts";
+import { administrator, controllerUser, localClient, systemUser } from "../server/identities.ts";
 import { store } from "../server/store.ts";
+import { createBackupEngine } from "./backup-engine.ts";
 import { hostCertificateIssuer } from "./host-certificates.ts";
 import { leaderKey, onSettled } from "./term.ts";
 
 export const controllers = defineComponent({
   name: "controllers",
   runsIn: "leader",
-  needs: { runner: ownRunner, store, certificates, apiServer, leaderKey, onSettled },
+  needs: {
+    runner: ownRunner,
+    identity: nodeIdentity,
+    subprocesses,
+    kubelet: whileRunning(kubeletProcess),
+    store,
+    certificates,
+    apiServer,
+    leaderKey,
+    onSettled,
+  },
   onError: "restart",
-  start({ world, config, runner, store, certificates, apiServer, leaderKey, onSettled }, { restart }) {
+  start(
+    {
+      world,
+      config,
+      paths,
+      runner,
+      identity,
+      subprocesses,
+      kubelet,
+      store,
+      certificates,
+      apiServer,
+      leaderKey,
+      onSettled,
+    },
+    { restart },
+  ) {
     const { pki } = certificates;
     const prober = new NodeProber({
       world,
@@ -63,6 +93,16 @@ export const controllers = defineComponent({
           });
           return planVolumeMove(move, await takeSnapshot({ client, world }));
         },
+        backups: createBackupEngine({
+          world,
+          config,
+          paths,
+          store,
+          clusterId: identity.cluster.clusterId,
+          administrator: localClient(apiServer, { user: administrator, userAgent: "agent", leaderKey }),
+          nodeAuthorities: () => pki.kubeletCa.trusted,
+          images: remoteImageCommands(config, kubelet, subprocesses),
+        }),
         probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),
       },
     });

@@ -15,6 +15,7 @@ import { kubernetesVersion, versionInfo } from "../config/version.ts";
 import { accessSettings, followAccess } from "./access.ts";
 import { admissionSettings } from "./admission.ts";
 import { auditLog } from "./audit.ts";
+import { backupMetrics } from "./backup-metrics.ts";
 import { certificates, firstAddresses } from "./certificates.ts";
 import { componentStatuses } from "./component-statuses.ts";
 import { encryption } from "./encryption.ts";
@@ -115,10 +116,12 @@ export const apiServer = defineComponent({
       workerThread: createWorkerThread({ fieldTracking: "all" }),
       checks: encryption.checks,
       components: componentStatuses(config, storage),
-      async moreMetrics() {
+      async moreMetrics(): Promise<string> {
         const { nodes } = await readCertificateList(storage, { nowMs: world.clock.now(), serializable: true });
         const own = await nodeMetrics(member, loopLag.histogram(), runner.restarts, nodes);
-        return own + encryption.metrics() + scheduleMetrics(await readScheduleStatus(world, storage));
+        const schedule = scheduleMetrics(await readScheduleStatus(world, storage));
+        const client = localClient(server, { user: administrator, userAgent: "agent" });
+        return own + encryption.metrics() + schedule + (await backupMetrics(world, client));
       },
     });
     await using stack = new AsyncDisposableStack();

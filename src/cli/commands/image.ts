@@ -1,10 +1,10 @@
 /** `agent image …`: images of this node, through the admin socket of its agent. */
-import { once } from "node:events";
-import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
-import { createServer, type Socket } from "node:net";
+import { createWriteStream, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { askAgent } from "#app/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
+import { receiveFromSocket } from "#node/images/io.ts";
 import { applyChanges, fullName } from "#node/runtime/images/index.ts";
 import type { ImageStatus } from "#node/runtime/index.ts";
 import { writeFileDurably } from "#store/backup/index.ts";
@@ -72,9 +72,11 @@ export async function saveImages(io: Io, images: readonly string[], options: Sav
     throw new UsageError("the archive is not written to a terminal; pass -o FILE, or redirect the output");
   }
   await withProgress(io, `saving ${images.join(", ")}`, async ({ update }) => {
+    const send = (socket: string) =>
+      askAgent({ ...agentOf(options), signal: io.signal }, "saveImages", { images, socket });
     let sizeBytes = 0;
     async function* counted(): AsyncIterable<Uint8Array> {
-      for await (const chunk of archiveOf(images, options, io.signal)) {
+      for await (const chunk of receiveFromSocket(send, io.signal)) {
         update(`saving ${images.join(", ")}: ${formatBytes((sizeBytes += chunk.length))}`);
         yield chunk;
       }
@@ -83,25 +85,6 @@ export async function saveImages(io: Io, images: readonly string[], options: Sav
     for await (const chunk of counted()) await io.write(chunk);
   });
   if (output !== "-") io.out(`saved ${images.join(", ")} to ${output}\n`);
-}
-
-/** The process of the kubelet sends the archive through a socket, and the answer of the agent says if it is complete. */
-async function* archiveOf(images: readonly string[], options: SaveOptions, signal: AbortSignal) {
-  using directory = temporaryDirectory();
-  using stack = new DisposableStack();
-  const socket = join(directory.path, "archive.sock");
-  const server = createServer().listen(socket);
-  stack.defer(() => void server.close());
-  await once(server, "listening");
-  const connected = once(server, "connection") as Promise<[Socket]>;
-  const answer = askAgent({ ...agentOf(options), signal }, "saveImages", { images, socket });
-  const [connection] = await Promise.race([connected, answer.then(() => connected)]);
-  stack.defer(() => void connection.destroy());
-  for await (const chunk of connection) {
-    signal.throwIfAborted();
-    yield chunk as Uint8Array;
-  }
-  await answer;
 }
 
 export async function loadImage(io: Io, archive: string, options: ImageOptions): Promise<void> {
@@ -173,16 +156,10 @@ function agentOf(options: Pick<ImageOptions, "dataDir">): { readonly dataDirecto
 /** The agent reads files only. So standard input (`-`) and the content of a URL go into a temporary one. */
 async function withFile<T>(source: string, use: (path: string) => Promise<T>): Promise<T> {
   if (source !== "-" && !/^https?:\/\//.test(source)) return use(existing(source));
-  using directory = temporaryDirectory();
+  using directory = temporaryDirectory("kubun-image-");
   const path = join(directory.path, "image.tar");
   await pipeline(source === "-" ? process.stdin : await bodyAt(source), createWriteStream(path));
   return await use(path);
-}
-
-function temporaryDirectory(): Disposable & { readonly path: string } {
-  // /tmp is often in memory, and images are large.
-  const path = mkdtempSync(join(process.env["TMPDIR"] ?? "/var/tmp", "kubun-image-"));
-  return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 
 async function bodyAt(url: string): Promise<AsyncIterable<Uint8Array>> {

@@ -9,20 +9,23 @@ import {
   localAnnotations,
   localNodeOf,
   type LocalPlace,
+  mustRestartFor,
   newFolderOf,
   newLocalVolume,
   placePatchOf,
   usesVolume,
 } from "#api/index.ts";
 import type { UnknownFolder } from "#api/problems/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";
-import { findUnknown, localVolumeOf, survey } from "./volume.ts";
+import { restoreClaim } from "./backup-restore.ts";
+import { findUnknown, localVolumeOf, newClaim, survey } from "./volume.ts";
 
 export interface RestoreOptions extends ConnectionOptions {
+  readonly backup?: string;
   readonly empty?: boolean;
   readonly folder?: string;
   readonly node?: string;
@@ -36,14 +39,13 @@ const {
   pods: podResource,
 } = resourceReferences;
 const merge = { type: "merge" } as const;
-/** A folder whose label is lost gets a claim of this size. */
-const capacityBytesDefault = 2 ** 30;
 
 /** Resolves with the exit code. */
 export async function restoreVolume(io: Io, claimName: string, options: RestoreOptions): Promise<number> {
-  if ((options.empty === true) === (options.folder !== undefined)) {
-    throw new UsageError("say where the files come from: either --folder NODE/FOLDER or --empty");
+  if ([options.backup, options.folder, options.empty].filter(Boolean).length > 1) {
+    throw new UsageError("the files come from one place: --backup NAME, --folder NODE/FOLDER or --empty");
   }
+  if (options.folder === undefined && !options.empty) return restoreClaim(io, claimName, options.backup, options);
   if (options.folder !== undefined && options.node !== undefined)
     throw new UsageError("--folder names its node; leave out --node");
   const { client, namespace } = await openSession(io, options);
@@ -74,7 +76,7 @@ export async function restoreVolume(io: Io, claimName: string, options: RestoreO
   const place = folder ? placeOfFolder(folder) : await emptyPlace(client, volume, options.node);
   const podsToReplace = async () =>
     (await client.list(podResource, { namespace })).items.filter(
-      (pod) => usesVolume(pod, volume) && mustRestart(pod, place),
+      (pod) => usesVolume(pod, volume) && mustRestartFor(pod, place.nodeName),
     );
   const bare = (await podsToReplace()).find((pod) => controllerOf(pod) === undefined);
   if (bare !== undefined && !options.force) {
@@ -123,23 +125,6 @@ async function emptyPlace(client: Client, volume: PersistentVolume, chosen: stri
   }
   const folder = newFolderOf(volume, crypto.randomUUID().slice(0, 8));
   return { nodeName, folder, annotations: { [localAnnotations.used]: null } };
-}
-
-/** A pod that only waits for the volume on the right node mounts the new folder by itself. */
-function mustRestart({ spec, status }: Pod, { nodeName }: LocalPlace): boolean {
-  if (!spec?.nodeName) return false;
-  const hasSandbox = isConditionTrue(status?.conditions, "PodReadyToStartContainers") || status?.phase === "Running";
-  return spec.nodeName !== nodeName || hasSandbox;
-}
-
-/** The claim names its volume, so that no pod makes the provisioner create an empty one first. */
-function newClaim(
-  metadata: { namespace: string; name: string },
-  { capacityBytes }: UnknownFolder,
-): PersistentVolumeClaim {
-  const resources = { requests: { storage: String(capacityBytes ?? capacityBytesDefault) } };
-  const volumeName = `pvc-${crypto.randomUUID()}`;
-  return { metadata, spec: { accessModes: ["ReadWriteOnce"], resources, storageClassName: "local", volumeName } };
 }
 
 /** The files were found and not made for this claim, so they stay when the claim is deleted. */

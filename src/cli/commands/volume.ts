@@ -1,10 +1,15 @@
 /** `agent volume …`: the local volumes of the cluster, and the folders that hold them. */
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import {
+  backups,
+  formatAge,
+  formatQuantity,
   isBoundTo,
   isLocalVolume,
   localNodeOf,
   localVolumeInventories,
+  quantityFromValue,
+  restores,
   snapshotResources,
   storageBytes,
   volumeMoves,
@@ -41,13 +46,14 @@ export async function listVolumes(io: Io, options: OutputOptions): Promise<void>
   );
   if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
   if (listed.length === 0) return io.error("There are no local volumes. A claim without a storage class gets one.\n");
-  const rows = listed.map(({ claim = "-", state, capacity, node, folder }) => [
+  const rows = listed.map(({ claim = "-", state, capacity, node, folder, volume, backupTime }) => [
     claim,
     state,
     capacity === undefined ? "-" : formatBytes(storageBytes({ storage: capacity })),
+    backupTime ? `${formatAge(backupTime, Date.now())} old` : volume ? "none" : "-",
     `${node}/${folder}`,
   ]);
-  io.out(formatTable(["CLAIM", "STATE", "CAPACITY", "FOLDER"], rows));
+  io.out(formatTable(["CLAIM", "STATE", "CAPACITY", "BACKUP", "FOLDER"], rows));
 }
 
 export interface MoveOptions extends OutputOptions {
@@ -99,18 +105,22 @@ export async function deleteFolder(
 
 export const survey = async (client: Client): Promise<VolumeSurvey> => surveyLocalVolumes(await readVolumes(client));
 
-/** The folders are read first. A folder appears after its volume or move, so a new one never counts as unknown. */
+/** The folders are read first. A folder appears after its volume, move or restore, so a new one never counts as unknown. */
 async function readVolumes(client: Client): Promise<ClusterState> {
   const { items: inventories } = await client.list(localVolumeInventories, {});
   const { items: moves } = await client.list(volumeMoves, {});
-  const [volumes, nodes, contents] = await Promise.all([
+  const { items: restoring } = await client.list(restores, {});
+  const [volumes, nodes, made, contents] = await Promise.all([
     client.list(resourceReferences.persistentVolumes, {}),
     client.list(resourceReferences.nodes, {}),
+    client.list(backups, {}),
     ifFound(client.list(snapshotResources.contents, {})),
   ]);
   return {
     localVolumeInventories: inventories,
     volumeMoves: moves,
+    restores: restoring,
+    backups: made.items,
     persistentVolumes: volumes.items,
     nodes: nodes.items,
     ...(contents && { volumeSnapshotContents: contents.items }),
@@ -139,4 +149,21 @@ export async function localVolumeOf(
   if (volume === undefined || !isBoundTo(volume, claim)) return undefined;
   if (isLocalVolume(volume)) return volume;
   throw new UsageError(`the claim ${claim.metadata.name} has no local volume; its own driver looks after ${name}`);
+}
+
+/** A folder whose label is lost gets a claim of this size. */
+const capacityBytesDefault = 2 ** 30;
+
+/** The claim names its volume, so that no pod makes the provisioner create an empty one first. */
+export function newClaim(
+  metadata: { namespace: string; name: string },
+  { capacityBytes }: Pick<UnknownFolder, "capacityBytes">,
+): PersistentVolumeClaim {
+  const resources = {
+    requests: {
+      storage: formatQuantity(quantityFromValue(capacityBytes ?? capacityBytesDefault, "BinarySI")),
+    },
+  };
+  const volumeName = `pvc-${crypto.randomUUID()}`;
+  return { metadata, spec: { accessModes: ["ReadWriteOnce"], resources, storageClassName: "local", volumeName } };
 }

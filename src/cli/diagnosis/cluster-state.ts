@@ -22,7 +22,15 @@ export interface ReadState {
 }
 
 /** The API server may have no cache of a custom resource yet. */
-const needLeader: readonly Key[] = ["certificates", "clusterImages"];
+const needLeader: readonly Key[] = [
+  "certificates",
+  "clusterImages",
+  "localVolumeInventories",
+  "volumeMoves",
+  "backups",
+  "backupSchedules",
+  "restores",
+];
 
 /** The lists come from the cache of the API server, which also answers without a quorum. Never rejects. */
 export async function readClusterState(client: Client, request: StateRequest): Promise<ReadState> {

@@ -1,5 +1,6 @@
 /** Commands about the cluster as a whole. */
 import type { Io } from "../terminal/io.ts";
+import { defineBackup, exclude, missingNodes } from "./backup.ts";
 import type { AgentCommand } from "./command.ts";
 
 /** `agent --help` lists the commands in this order. */
@@ -9,6 +10,7 @@ export const clusterCommands = [
   defineCerts,
   defineEncryption,
   defineVolume,
+  defineBackup,
   defineSnapshot,
   defineRecover,
   defineUpgrade,
@@ -175,16 +177,22 @@ function defineVolume(program: AgentCommand, io: Io): void {
   volume
     .define(
       "restore <claim>",
-      "give a claim the files of a folder, or none",
-      "Give a claim other files, and restart its pods. Its present files are set aside, and never deleted.",
+      "give a claim the files of a backup or a folder",
+      "Give a claim the files of its newest backup, or others, and restart its pods. If its node is lost, they start elsewhere." +
+        " Its present files are set aside, and never deleted.",
     )
+    .option("--backup <name>", "the backup (default: the newest one that has the claim)")
     .option("--folder <node/folder>", "an unknown folder of agent volume list; a missing claim is created")
     .option("--empty", "accept an empty volume")
-    .option("--node <node>", "the node of the empty volume (default: the present one)")
+    .option("--node <node>", "the node that gets the files (default: the present one, if it is ready)")
     .option("--force", "also delete pods without a controller, which do not come back")
     .option("-y, --yes", "do not ask")
     .connected()
-    .examples("agent volume restore data-db-0 --folder m2/pvc-1f0c…", "agent volume restore cache --empty --node m3")
+    .examples(
+      "agent volume restore data-db-0",
+      "agent volume restore data-db-0 --folder m2/pvc-1f0c…",
+      "agent volume restore cache --empty --node m3",
+    )
     .runs(async ([claim = ""], options) =>
       (await import("../commands/volume-restore.ts")).restoreVolume(io, claim, options),
     );
@@ -195,16 +203,6 @@ function defineVolume(program: AgentCommand, io: Io): void {
     .examples("agent volume delete m2/pvc-1f0c…")
     .runs(async ([place = ""], options) => (await load()).deleteFolder(io, place, options));
 }
-
-const missingNodes = [
-  "--missing-nodes <what>",
-  "keep: wait for the other nodes; remove: lock out all of them and replace their pods",
-  ["keep", "remove"],
-] as const;
-const exclude = [
-  "--exclude <node>",
-  "lock out this node and replace its pods, and wait for the others; repeatable",
-] as const;
 
 function defineSnapshot(program: AgentCommand, io: Io): void {
   const snapshot = program.define("snapshot", "back up the store, and restore it").helpCommand(false);

@@ -34,7 +34,7 @@ const flagGroupHeadings: Readonly<Record<FlagGroup, string>> = {
 };
 
 /** Adds the flags of src/app/config/flags.ts to a command that starts a node. */
-function withNodeFlags(command: AgentCommand, groups: readonly FlagGroup[]): AgentCommand {
+export function withNodeFlags(command: AgentCommand, groups: readonly FlagGroup[]): AgentCommand {
   for (const group of groups) {
     command.optionsGroup(flagGroupHeadings[group]);
     if (group === "node") command.option("--config <file>", "YAML file with these settings, in camel case; flags win");

@@ -14,6 +14,7 @@ import type {
   ReconcileResult,
   ResourceReference,
 } from "#api/client/index.ts";
+import type { BackupEngine } from "./backup/engine.ts";
 import type { HostCertificateIssuer } from "./ingress/host-certificates.ts";
 import type { ReservedPorts } from "./load-balancer/facts.ts";
 import type { ServedKinds } from "./shared/served-kinds.ts";
@@ -159,6 +160,8 @@ export interface ControllerOptions {
   readonly nodeMonitorGraceMs?: number;
   /** If `chooseNodeForVolumes` is absent, every VolumeMove fails. */
   readonly chooseNodeForVolumes?: ChooseNodeForVolumes;
+  /** If `backups` is absent, no Backup is made. */
+  readonly backups?: BackupEngine;
   /** If `probeNodes` is absent, the silence of a node alone decides whether its pods are evicted. */
   readonly probeNodes?: ProbeNodes;
   /** This many finished pods are kept before the oldest are deleted. Upstream's default is 12500, and 0 keeps all. */

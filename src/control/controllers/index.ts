@@ -35,6 +35,7 @@ export function controllerPermissions(names?: readonly string[]): ReadonlyMap<st
   return rules;
 }
 
+export type { BackupEngine } from "./backup/engine.ts";
 export { kubeletServingSigner } from "./certificates/plan.ts";
 export type { ControllerDescriptor, ControllerOptions, LoadBalancerOptions, PolicyRule } from "./controller.ts";
 export type { ChallengeQuestion, HostCertificateIssuer, IssuedCertificate } from "./ingress/host-certificates.ts";

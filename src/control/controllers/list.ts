@@ -2,6 +2,10 @@
  * Every controller. A new controller is a folder and a line here: its role, identity, informers, queue and metrics
  * follow from its definition.
  */
+export { backupController } from "./backup/controller.ts";
+export { volumeFailoverController } from "./backup/failover-controller.ts";
+export { restoreController } from "./backup/restore-controller.ts";
+export { backupScheduleController } from "./backup/schedule-controller.ts";
 export { bootstrapSigner, tokenCleaner } from "./bootstrap-tokens/controller.ts";
 export { certificateApprover, certificateCleaner, certificateSigner } from "./certificates/controller.ts";
 export { podCertificateRequestCleaner } from "./certificates/pod-request-cleaner.ts";

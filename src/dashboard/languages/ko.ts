@@ -121,6 +121,65 @@ const problemTexts: ProblemTexts = {
     what: "클레임의 {volume} 볼륨이 사라졌습니다.",
     remedy: "PersistentVolume을 복원하거나, 클레임을 교체하고 백업에서 데이터를 복원하세요.",
   },
+  BackupFailed: {
+    what: "{location}에 대한 마지막 백업이 실패했습니다.",
+    remedy: '원인을 없애고 "agent backup create"를 실행하세요. 일정이 있으면 15분 안에 자동으로 다시 시도합니다.',
+  },
+  BackupIncomplete: {
+    what: "{location}에 대한 마지막 백업에 일부가 빠져 있습니다.",
+    remedy: '원인을 없애고 "agent backup create"를 실행하세요. 일정이 있으면 한 시간 안에 자동으로 다시 시도합니다.',
+  },
+  BackupLate: {
+    what: "{name} 일정이 {location}에 완전한 백업을 제때 만들지 못했습니다.",
+    remedy:
+      '"agent backup list"로 백업이 실패했는지, 아직 실행 중인지 확인하세요. 멈춘 백업은 "agent backup delete"로 끝낼 수 있습니다.',
+  },
+  BackupNotVerified: {
+    what: "{location}의 백업을 한 번도 검증하지 않았습니다.",
+    remedy: "하나를 검증하세요. 클러스터가 모든 데이터를 읽고 확인합니다. 일정이 있으면 매주 검증합니다.",
+  },
+  BackupVerificationFailed: {
+    what: "{location}의 {name} 백업이 손상되었거나 읽을 수 없습니다.",
+    remedy: '원인을 없애고 "agent backup verify"를 실행하세요. 데이터가 손상되었다면 즉시 다른 곳에 백업하세요.',
+  },
+  BackupNotDeleted: {
+    what: "오래된 {name} 백업의 데이터를 삭제할 수 없습니다.",
+    remedy: '원인을 없애면 클러스터가 1분 안에 다시 시도합니다. "agent delete backup {name}"은 데이터를 그대로 둡니다.',
+  },
+  BackupScheduleInvalid: {
+    what: "{name} 일정의 시각을 읽을 수 없어 백업이 만들어지지 않습니다.",
+    remedy: '다른 시각을 지정하세요: agent backup schedule "0 3 * * *" --name {name}',
+  },
+  BackupScheduleSuspended: {
+    what: "클러스터가 복원되어 {name} 일정이 백업을 만들지 않습니다.",
+    remedy: '연습이 아니고 이전 클러스터가 없어졌다면 "agent backup schedule --name {name}"을 실행하세요.',
+  },
+  RestoreFailing: {
+    what: "{backup} 백업의 복원이 진행되지 않습니다.",
+    remedy: '원인을 없애면 자동으로 계속됩니다. "agent delete restore {name}"을 실행하면 복원을 포기합니다.',
+  },
+  RestoreFailed: {
+    what: "{backup} 백업의 복원이 실패했습니다. 교체된 파일은 없습니다.",
+    remedy: '원인을 없애고 다시 복원하세요. "agent delete restore {name}"을 실행하면 이 문제가 사라집니다.',
+  },
+  VolumeRestoring: {
+    what: "백업에서 볼륨의 파일을 복원하고 있습니다.",
+    remedy: "기다리세요. 모든 파일이 준비되면 파드가 시작됩니다.",
+  },
+  VolumeMissingWithBackup: {
+    what: "{node} 노드에서 볼륨의 파일이 사라졌습니다. 이 클레임을 쓰는 파드는 시작되지 않습니다. 최신 백업은 {age} 전의 것입니다.",
+    remedy:
+      '디스크를 다시 연결하거나 "agent volume restore {claim}"으로 백업을 복원하세요. --empty를 붙이면 빈 볼륨으로 시작합니다.',
+  },
+  VolumeNodeLostWithBackup: {
+    what: "볼륨이 있는 {node} 노드가 준비되지 않았거나 삭제되었습니다. 최신 백업은 {age} 전의 것입니다.",
+    remedy:
+      '노드를 되살리세요. 또는 "agent volume restore {claim}"으로 백업에서 파드를 다른 노드에 시작하세요. 백업 이후에 쓴 내용은 없습니다.',
+  },
+  FailoverNotPossible: {
+    what: "이 클레임은 장애 조치를 요청하지만, 노드를 잃어도 장애 조치가 일어나지 않습니다.",
+    remedy: "메시지가 가리키는 것을 고치세요.",
+  },
   VolumeMissing: {
     what: "{usedSince}부터 {node} 노드에 있던 볼륨의 파일이 사라졌습니다. 이 클레임을 쓰는 파드는 시작되지 않습니다.",
     remedy:
@@ -550,11 +609,37 @@ export const korean: Texts = {
     Present: "정상",
     New: "아직 사용 안 함",
     Moving: "이동 중",
+    Restoring: "복원 중",
     Missing: "파일 없음",
     NodeLost: "노드 없음",
     Unknown: "알 수 없는 파일",
     UnknownSnapshot: "알 수 없는 스냅샷",
   },
+  backups: "백업",
+  backupSchedules: "일정",
+  backupTimes: "시각",
+  backupSuspended: "일시 중지됨",
+  backupSize: "크기",
+  location: "위치",
+  lastBackup: "마지막 백업",
+  noBackup: "없음",
+  noBackups: "일정이 없습니다. 다음 명령은 지금 한 번, 그리고 매일 밤 백업을 만듭니다:",
+  backupStates: {
+    Waiting: "대기 중",
+    Running: "실행 중",
+    Completed: "완료",
+    PartiallyFailed: "불완전",
+    Failed: "실패",
+    Deleting: "삭제 중",
+  },
+  backUpNow: "지금 백업",
+  backUpQuestion: (location: string) => `지금 ${location}에 백업할까요?`,
+  backUpText: "로컬 볼륨에 쓰는 파드가 잠시 멈출 수 있습니다.",
+  backupBegun: "작업을 시작했습니다. 실패하면 개요에 이유가 표시됩니다.",
+  verify: "검증",
+  verified: "검증됨",
+  verifyQuestion: (name: string) => `${name} 백업을 검증할까요?`,
+  verifyText: "클러스터가 이 백업의 저장소에 있는 모든 데이터를 읽고 확인합니다.",
   move: "이동",
   moveQuestion: (claim: string) => `${claim} 볼륨을 다른 노드로 옮길까요?`,
   moveText:

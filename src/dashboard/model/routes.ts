@@ -2,7 +2,16 @@
 
 export const base = "/ui/";
 
-export const pageNames = ["workloads", "network", "volumes", "members", "kinds", "deploy", "create"] as const;
+export const pageNames = [
+  "workloads",
+  "network",
+  "volumes",
+  "backups",
+  "members",
+  "kinds",
+  "deploy",
+  "create",
+] as const;
 export type PageName = "overview" | (typeof pageNames)[number];
 
 export const tabNames = ["summary", "logs", "terminal", "yaml", "history"] as const;

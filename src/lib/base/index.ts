@@ -12,6 +12,7 @@ export { cloneJson, equalJson, getKey, isJsonObject, jsonLength, type JsonObject
 export type { KeepRunning, Running } from "./keep-running.ts";
 export { largestClient, networkOfClient } from "./largest-client.ts";
 export { KeyedLock } from "./keyed-lock.ts";
+export { linesOf } from "./lines.ts";
 export { mulberry32 } from "./fake-world.ts";
 export { followClockSteps, isFromFuture } from "./clock-steps.ts";
 export { Heap } from "./heap.ts";

@@ -1,5 +1,5 @@
 /** The real World: system clock, random numbers, and a log on stderr. */
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import type { Clock, LogFields, Logger, Random, World } from "./world.ts";
 
 export { writePrivate } from "./private-file.ts";
@@ -88,4 +88,10 @@ export const builtPath = (name: string): string =>
 export function openFilesMax(): number {
   const [, max] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
   return max === undefined ? Infinity : Number(max);
+}
+
+/** Makes a folder that only this user can enter. It lies in /var/tmp, because /tmp is often in memory. */
+export function temporaryDirectory(prefix: string): Disposable & { readonly path: string } {
+  const path = mkdtempSync(`${process.env["TMPDIR"] ?? "/var/tmp"}/${prefix}`);
+  return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }

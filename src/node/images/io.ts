@@ -1,7 +1,10 @@
 /** Asks the kubelet of another node for blobs, with mutual TLS, and sends archives to the command that saves them. */
-import { connect } from "node:net";
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { type Clock, joinHostPort, within } from "#lib/base/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
 import { type BlobSource, download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
 import type { Peer } from "./plan.ts";
@@ -43,4 +46,26 @@ export function connectToPeer(clock: Clock, { nodeName, address, port }: Peer, t
 
 export async function sendToSocket(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
   await pipeline(bytes, connect(path));
+}
+
+/** `send` has the kubelet's process write an archive to a socket. Its result says whether the archive is complete. */
+export async function* receiveFromSocket(
+  send: (socket: string) => Promise<unknown>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  using directory = temporaryDirectory("kubun-image-");
+  using stack = new DisposableStack();
+  const socket = join(directory.path, "archive.sock");
+  const server = createServer().listen(socket);
+  stack.defer(() => void server.close());
+  await once(server, "listening");
+  const connected = once(server, "connection") as Promise<[Socket]>;
+  const answer = send(socket);
+  const [connection] = await Promise.race([connected, answer.then(() => connected)]);
+  stack.defer(() => void connection.destroy());
+  for await (const chunk of connection) {
+    signal.throwIfAborted();
+    yield chunk as Uint8Array;
+  }
+  await answer;
 }

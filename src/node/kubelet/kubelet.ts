@@ -4,6 +4,8 @@
  */
 import { createEventRecorder, createInformer, resourceReferences } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
+import { KeptRepositories } from "./backup/kept-repositories.ts";
+import { VolumeBackups } from "./backup/volume-backups.ts";
 import type { KubeletBase } from "./base.ts";
 import { createContainersPart } from "./containers/containers-part.ts";
 import { createKubeletEvents } from "./events.ts";
@@ -90,6 +92,24 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   });
   parts.defer(reports.stop);
 
+  const started = Promise.withResolvers<void>();
+  const runtimePod = (uid: string) => pods.runtimeCache.pod(uid);
+  const backups = options.backups && {
+    serve: options.backups.serve,
+    kept: new KeptRepositories({ clock: world.clock, folder: options.backups.folder, directory }),
+    volumes: new VolumeBackups({
+      clock: world.clock,
+      nodeName,
+      events,
+      runtime,
+      runtimePod,
+      restic: options.backups.restic,
+      volumes: volumes.localVolumes,
+      pods: pods.list,
+      started: started.promise,
+    }),
+  };
+
   return {
     async start() {
       await eviction.watchPressure();
@@ -103,6 +123,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       await volumes.startDrivers();
       await pods.followApi();
       await eviction.watchPods();
+      started.resolve();
     },
     async stop() {
       parts.dispose();
@@ -117,8 +138,9 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       runtime,
       host,
       pods: pods.list,
-      runtimePod: (uid) => pods.runtimeCache.pod(uid),
+      runtimePod,
       localVolumes: volumes.localVolumes,
+      backups,
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,
       check: options.check,

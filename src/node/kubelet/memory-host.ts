@@ -106,11 +106,15 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
         directories.add(path);
         return { isNew };
       },
-      async copyLocal({ from, to }) {
-        directories.add(to);
-        const found = [...files].filter(([path]) => isBelow(path, from));
-        for (const [path, content] of found) files.set(to + path.slice(from.length), content);
+      async copyLocal({ folders }) {
+        for (const { from, to } of folders) {
+          directories.add(to);
+          const found = [...files].filter(([path]) => isBelow(path, from));
+          for (const [path, content] of found) files.set(to + path.slice(from.length), content);
+        }
       },
+      beginFill: async ({ path }) => (directories.has(path) ? undefined : `${path}.partial`),
+      endFill: async ({ path }) => void directories.add(path),
       async receiveLocal({ to, isLast }) {
         if (isLast) directories.add(to);
       },

@@ -2,6 +2,7 @@
 import type { Client } from "#api/client/index.ts";
 import type { Taint } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
+import type { Restic, ServeRepository } from "#lib/restic/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { SharedImages } from "./containers/images.ts";
 import type { EvictionPolicy } from "./eviction/eviction-manager.ts";
@@ -59,6 +60,8 @@ export interface KubeletOptions {
   readonly sharedImages?: SharedImages | undefined;
   /** With these certificates, the node fetches volumes from other nodes. */
   readonly peerTls?: () => PeerTls;
+  /** Without `backups`, the node saves no volumes and keeps no repositories. `folder` holds those of other nodes. */
+  readonly backups?: { readonly restic: Restic; readonly serve: ServeRepository; readonly folder: string };
   /** Drivers of devices and volumes register and mount below `driverDirectory`. The default is `directory`. */
   readonly driverDirectory?: string;
   /** `callPlugin` calls drivers. The default is gRPC over their sockets. */

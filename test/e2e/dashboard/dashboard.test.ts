@@ -49,6 +49,7 @@ describe.skipIf(cannotRun(obstacle, noTool("chromium")))("the dashboard", () => 
     "objects/services": "ClusterIP",
     network: "Choose a cell",
     volumes: "Local volumes",
+    backups: "Backups",
     members: "Leader",
     kinds: "APIService",
     deploy: "Host name",

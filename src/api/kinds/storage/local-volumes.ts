@@ -4,6 +4,7 @@
  * The PersistentVolume names the node and the folder that hold the data. A move or a restore fills a folder of a new
  * name, and then changes both in one write. So an old folder is never mounted again, also when its node returns.
  */
+import { isConditionTrue } from "../../meta/conditions.ts";
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -24,6 +25,8 @@ export const localAnnotations = {
   moving: "local.kubun.dev/moving",
   /** On a claim, it says how long its pods may be frozen for a copy, such as `30s`. */
   freezeTimeout: "local.kubun.dev/freeze-timeout",
+  /** On a claim, it says how long its node may be lost, such as `5m`. Then its newest backup is restored elsewhere. */
+  failoverAfter: "local.kubun.dev/failover-after",
 } as const;
 
 /** A LocalKind is the first segment of the kubelet's routes. */
@@ -80,7 +83,7 @@ export interface LocalPlace {
 }
 
 /** Returns the merge patch that gives the volume another folder. It fails if the volume has changed since it was read. */
-export function placePatchOf({ metadata }: PersistentVolume, { nodeName, folder, annotations }: LocalPlace): object {
+export function placePatchOf({ metadata }: PersistentVolume, { nodeName, folder, annotations }: LocalPlace) {
   return {
     metadata: {
       resourceVersion: metadata.resourceVersion,
@@ -147,4 +150,40 @@ export function usesVolume({ metadata, spec, status }: Pod, volume: PersistentVo
   return (spec?.volumes ?? []).some(
     (each) => (each.ephemeral ? `${metadata.name}-${each.name}` : each.persistentVolumeClaim?.claimName) === name,
   );
+}
+
+/** These volumes and pods must be on one node. */
+export interface VolumeGroup {
+  readonly volumes: readonly PersistentVolume[];
+  readonly pods: readonly Pod[];
+}
+
+/** Returns the volume, its pods, their other local volumes on the same node, the pods of those, and so on. */
+export function groupOf(
+  first: PersistentVolume,
+  allVolumes: readonly PersistentVolume[],
+  allPods: readonly Pod[],
+): VolumeGroup {
+  const neighbours = allVolumes.filter(
+    (volume) => isLocalVolume(volume) && localNodeOf(volume) === localNodeOf(first) && volume.status?.phase === "Bound",
+  );
+  const volumes = new Map([[first.metadata.name, first]]);
+  const pods = new Set<Pod>();
+  // The iteration of a Map also visits what is added during it.
+  for (const volume of volumes.values()) {
+    for (const pod of allPods.filter((each) => !pods.has(each) && usesVolume(each, volume))) {
+      pods.add(pod);
+      for (const other of neighbours) {
+        if (!volumes.has(other.metadata.name) && usesVolume(pod, other)) volumes.set(other.metadata.name, other);
+      }
+    }
+  }
+  return { volumes: [...volumes.values()], pods: [...pods] };
+}
+
+/** Returns true if the pod must be replaced to get a volume's new folder. One that waits on the right node mounts it by itself. */
+export function mustRestartFor({ spec, status }: Pod, nodeName: string): boolean {
+  if (!spec?.nodeName) return false;
+  const hasSandbox = isConditionTrue(status?.conditions, "PodReadyToStartContainers") || status?.phase === "Running";
+  return spec.nodeName !== nodeName || hasSandbox;
 }

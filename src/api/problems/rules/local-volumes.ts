@@ -1,5 +1,6 @@
 /** Problems of local volumes: files that are missing or out of reach, files without a volume, and failed moves. */
 import { localAnnotations } from "../../kinds/storage/local-volumes.ts";
+import { formatAge } from "../../meta/time.ts";
 import { placeOf, type SurveyedVolume, surveyLocalVolumes } from "../local-volumes.ts";
 import { described, type Finding, type ProblemObject, type RuleContext } from "../problem.ts";
 import type { ClusterState } from "../state.ts";
@@ -12,7 +13,13 @@ export function* localVolumeProblems(state: ClusterState, context: RuleContext):
     const object = claimOf(each);
     const claim = object.namespace === "default" ? object.name : `${object.name} -n ${object.namespace}`;
     const common = { severity: "critical", object, command } as const;
-    if (each.state === "NodeLost") {
+    if (each.state === "Restoring") {
+      yield { code: "VolumeRestoring", severity: "warning", object, command: "agent get restores" };
+    } else if (each.backupTime !== undefined) {
+      const code = each.state === "NodeLost" ? "VolumeNodeLostWithBackup" : "VolumeMissingWithBackup";
+      const parameters = { node, claim, age: formatAge(each.backupTime, context.nowMs) };
+      yield { code, ...common, since, parameters, command: `agent volume restore ${claim}` };
+    } else if (each.state === "NodeLost") {
       yield { code: "VolumeNodeLost", ...common, since, parameters: { node, claim } };
     } else {
       const usedSince = volume.metadata.annotations![localAnnotations.used]!;
@@ -52,7 +59,11 @@ export function unavailableVolumes(state: ClusterState, context: RuleContext) {
 
 function isUnavailable({ volume, state, nodeLostAt }: SurveyedVolume, context: RuleContext): boolean {
   if (volume.status?.phase !== "Bound") return false;
-  return state === "Missing" || (state === "NodeLost" && (nodeLostAt === undefined || context.isOverdue(nodeLostAt)));
+  return (
+    state === "Missing" ||
+    state === "Restoring" ||
+    (state === "NodeLost" && (nodeLostAt === undefined || context.isOverdue(nodeLostAt)))
+  );
 }
 
 function claimOf({ volume }: SurveyedVolume): ProblemObject {

@@ -1,6 +1,8 @@
 /** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
+import { join } from "node:path";
 import { serverLabel } from "#api/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
+import { createRestic, serveRepository } from "#lib/restic/io.ts";
 import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
 import { createLinuxHost, createLogind, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
@@ -60,6 +62,15 @@ export const kubelet = defineComponent({
       moreMetrics: () => readIngressMetrics(paths.ingressSocket),
       sharedImages: images?.shared,
       peerTls: () => ({ ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
+      backups: {
+        restic: createRestic({
+          folder: join(paths.backupWork, "kubelet"),
+          agentCommand: agentCommand(),
+          nodeAuthorities: () => tls.apiServerCa,
+        }),
+        serve: serveRepository,
+        folder: paths.keptBackups,
+      },
       check: async (query) =>
         (await import("../../checks/index.ts")).checkRunningNode(config, nodes?.list() ?? [], query),
       offerServers:

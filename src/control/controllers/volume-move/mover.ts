@@ -12,6 +12,7 @@
  */
 import {
   claimPatchOf,
+  groupOf,
   isLocalVolume,
   isLocalVolumeUsed,
   isReason,
@@ -34,7 +35,7 @@ import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { ChooseNodeForVolumes } from "../controller.ts";
 import { allowReader, removeFromNode, transferToNode } from "../local-volumes/node-disks.ts";
 import { deleteObject, ifFound } from "../shared/writes.ts";
-import { groupOf, isNodeReady, kubeletOf, refusalOf } from "./plan.ts";
+import { isNodeReady, kubeletOf, refusalOf } from "./plan.ts";
 
 const {
   nodes: nodeResource,

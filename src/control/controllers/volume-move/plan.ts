@@ -1,47 +1,9 @@
 /** What a move of local volumes consists of, and what stands against it. Pure. */
-import {
-  controllerOf,
-  hasMoveEnded,
-  isConditionTrue,
-  isLocalVolume,
-  keyOf,
-  localNodeOf,
-  usesVolume,
-  type VolumeMove,
-} from "#api/index.ts";
-import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
-
-/** These volumes and pods can only move together. */
-export interface MoveGroup {
-  readonly volumes: readonly PersistentVolume[];
-  readonly pods: readonly Pod[];
-}
-
-/** Returns the volume, its pods, their other local volumes on the same node, the pods of those, and so on. */
-export function groupOf(
-  first: PersistentVolume,
-  allVolumes: readonly PersistentVolume[],
-  allPods: readonly Pod[],
-): MoveGroup {
-  const neighbours = allVolumes.filter(
-    (volume) => isLocalVolume(volume) && localNodeOf(volume) === localNodeOf(first) && volume.status?.phase === "Bound",
-  );
-  const volumes = new Map([[first.metadata.name, first]]);
-  const pods = new Set<Pod>();
-  // The iteration of a Map also visits what is added during it.
-  for (const volume of volumes.values()) {
-    for (const pod of allPods.filter((each) => !pods.has(each) && usesVolume(each, volume))) {
-      pods.add(pod);
-      for (const other of neighbours) {
-        if (!volumes.has(other.metadata.name) && usesVolume(pod, other)) volumes.set(other.metadata.name, other);
-      }
-    }
-  }
-  return { volumes: [...volumes.values()], pods: [...pods] };
-}
+import { controllerOf, hasMoveEnded, isConditionTrue, keyOf, type VolumeGroup, type VolumeMove } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 
 /** Returns why the pods must not be deleted for the move, or undefined. */
-export function refusalOf({ pods }: MoveGroup, { spec }: VolumeMove): string | undefined {
+export function refusalOf({ pods }: VolumeGroup, { spec }: VolumeMove): string | undefined {
   for (const pod of pods) {
     const owner = controllerOf(pod);
     if (owner?.kind === "DaemonSet") return `the pod ${keyOf(pod)} of a DaemonSet uses it, and must stay on its node`;

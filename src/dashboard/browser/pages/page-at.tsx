@@ -12,6 +12,7 @@ import { Events, Nodes, Pods } from "./lists.tsx";
 import { Members } from "./members.tsx";
 import { Network } from "./network.tsx";
 import { Overview } from "./overview.tsx";
+import { Backups } from "./backups.tsx";
 import { Volumes } from "./volumes.tsx";
 import { Workloads } from "./workloads.tsx";
 
@@ -20,6 +21,7 @@ const pages: Readonly<Record<PageName, ComponentType>> = {
   workloads: Workloads,
   network: Network,
   volumes: Volumes,
+  backups: Backups,
   members: Members,
   kinds: Kinds,
   deploy: Deploy,

@@ -3,7 +3,7 @@ import { useMemo } from "preact/hooks";
 import { type ClusterState, type ListedFolder, listLocalFolders, problemSources } from "#api/problems/index.ts";
 import { amountOf, formatBytes } from "../../model/format.ts";
 import type { Tone } from "../../model/summaries.ts";
-import { Button, ObjectLink, Page, Status } from "../components/basics.tsx";
+import { Age, Button, ObjectLink, Page, Status } from "../components/basics.tsx";
 import { ask } from "../components/dialogs.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { request } from "../state/api.ts";
@@ -16,6 +16,8 @@ const sourceNames = [
   "localVolumeInventories",
   "volumeMoves",
   "nodes",
+  "backups",
+  "restores",
   "volumeSnapshotContents",
 ] as const;
 
@@ -23,6 +25,7 @@ const tones: Readonly<Record<ListedFolder["state"], Tone>> = {
   Present: "good",
   New: "idle",
   Moving: "busy",
+  Restoring: "busy",
   Missing: "bad",
   NodeLost: "bad",
   Unknown: "busy",
@@ -59,6 +62,13 @@ export function Volumes() {
         width: 110,
         value: ({ capacity }) => amountOf(capacity),
         cell: ({ capacity }) => capacity !== undefined && formatBytes(amountOf(capacity)),
+      },
+      {
+        title: t.lastBackup,
+        width: 130,
+        value: ({ backupTime }) => backupTime,
+        cell: ({ backupTime, volume }) =>
+          backupTime ? <Age time={backupTime} /> : volume && <Status tone="busy">{t.noBackup}</Status>,
       },
       { title: t.folder, width: 3, value: ({ folder }) => folder },
     ],

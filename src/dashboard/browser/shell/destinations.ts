@@ -28,6 +28,7 @@ export const menu = (): readonly (readonly Destination[])[] => [
     { title: t.secrets, icon: "secrets", place: listOf(known.secrets) },
     { title: t.claims, icon: "storage", place: listOf(known.persistentVolumeClaims) },
     { title: t.localVolumes, icon: "storage", place: { page: "volumes" } },
+    { title: t.backups, icon: "history", place: { page: "backups" } },
   ],
   [
     { title: t.nodes, icon: "nodes", place: listOf(known.nodes) },

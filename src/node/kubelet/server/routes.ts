@@ -14,6 +14,7 @@ import type { Reports } from "../stats/reports.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
 import { createGate, type Peer, type Subresource } from "./access/gate.ts";
 import { Reviews } from "./access/reviews.ts";
+import { backupRoutes, type NodeBackups } from "./backup-routes.ts";
 import { findLogged, findPod, findRunning } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";
 import { localVolumeRoutes, type PeerEnv } from "./local-volume-routes.ts";
@@ -42,6 +43,7 @@ export interface KubeletApiOptions {
   readonly pods: () => Iterable<Pod>;
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;
+  readonly backups?: NodeBackups | undefined;
   /** Returns a file of an image that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
@@ -128,6 +130,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     return blob ? new Response(blob.stream(), { headers: { "Content-Length": String(blob.size) } }) : notFound();
   });
   app.route("/", localVolumeRoutes(options.localVolumes, needs));
+  if (options.backups) app.route("/", backupRoutes(world.clock, options.backups, needs));
 
   app.get("/containerLogs/:namespace/:pod/:container", needs(["proxy"]), async (c) => {
     const { container, ...of } = c.req.param();

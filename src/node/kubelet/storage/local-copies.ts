@@ -5,8 +5,8 @@ import { InconsistentCopyError } from "./storage-host.ts";
 export interface CopyWork {
   /** A request with another `id` for the same target begins a new copy, after the present one has ended. */
   readonly id: string;
-  /** `source` is the path of the folder on this node that the copy reads, if there is one. */
-  readonly source?: string;
+  /** `sources` has the paths of the folders on this node that the copy reads. */
+  readonly sources?: readonly string[];
   readonly run: (signal: AbortSignal) => Promise<void>;
 }
 
@@ -50,6 +50,14 @@ export class LocalCopies {
     return true;
   }
 
+  /** Resolves when the copy is complete. It first ends another copy to the same target. `signal` ends this one. */
+  async run(target: string, work: CopyWork, signal: AbortSignal): Promise<void> {
+    while (this.#copies.has(target)) await this.cancel(target);
+    signal.throwIfAborted();
+    const copy = this.#begin(target, { ...work, run: (own) => work.run(AbortSignal.any([own, signal])) });
+    await copy.done.finally(() => this.#forget(target, copy));
+  }
+
   /** Resolves when nothing writes to the target any more. */
   async cancel(target: string): Promise<void> {
     const copy = this.#copies.get(target);
@@ -60,7 +68,7 @@ export class LocalCopies {
   }
 
   isRead(source: string): boolean {
-    return this.#copies.values().some(({ work, state }) => work.source === source && state !== "ended");
+    return this.#copies.values().some(({ work, state }) => work.sources?.includes(source) && state !== "ended");
   }
 
   #begin(target: string, work: CopyWork): Copy {

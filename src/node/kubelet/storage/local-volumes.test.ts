@@ -21,9 +21,9 @@ function start(users: readonly PathUser[] = []) {
   const world = createFakeWorld({ startMs: 0 });
   const host = createMemoryHost();
   const running = new Map<string, RunningCopy>();
-  host.storage.copyLocal = ({ to, writers }, { signal, onFreeze }) => {
+  host.storage.copyLocal = ({ folders, writers }, { signal, onFreeze }) => {
     const copy = { ...Promise.withResolvers<void>(), writers, onFreeze };
-    running.set(to.split("/").at(-1)!, copy);
+    running.set(folders[0]!.to.split("/").at(-1)!, copy);
     signal.addEventListener("abort", () => copy.reject(new Error("aborted")));
     return copy.promise;
   };

@@ -11,6 +11,7 @@ import {
   type LocalKind,
   localNodeOf,
   type LocalTransfer,
+  snapshotContents,
   storageBytes,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -23,7 +24,7 @@ import type { Inventory } from "./inventory.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { besideFolder, isLeftover, localDirectories, localKinds, localPathOf } from "./local-folders.ts";
 import type { PathUser } from "./pod-storage.ts";
-import type { LocalCopyPaths, PeerTls } from "./storage-host.ts";
+import type { LocalCopyPaths, LocalFill, PeerTls } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 export interface LocalVolumesOptions {
@@ -39,6 +40,10 @@ export interface LocalVolumesOptions {
   readonly usersOf: (path: string) => readonly PathUser[];
   /** With these certificates, the node fetches volumes from other nodes. */
   readonly peerTls: (() => PeerTls) | undefined;
+}
+
+export interface VolumeFilling extends Pick<LocalFill, "capacityBytes" | "sizeBytes"> {
+  readonly write: (parent: string, signal: AbortSignal) => Promise<void>;
 }
 
 const freezeMsDefault = 10_000;
@@ -73,8 +78,8 @@ export class LocalVolumes implements VolumePlugin {
   async copy(kind: LocalKind, name: string, { from, sizeBytes, mayBeMissing }: LocalCopy): Promise<boolean> {
     const to = this.#pathOf(kind, name);
     const source = this.#pathOf(from.kind, from.handle);
-    const run = (signal: AbortSignal) => this.#copy({ from: source, to, sizeBytes, mayBeMissing }, signal);
-    return this.#published(await this.#copies.ask(to, { id: source, source, run }));
+    const run = (signal: AbortSignal) => this.#copy([{ from: source, to, sizeBytes, mayBeMissing }], signal);
+    return this.#published(await this.#copies.ask(to, { id: source, sources: [source], run }));
   }
 
   /** Makes one pass of a transfer from another node. If the result is false, the caller asks again. */
@@ -88,6 +93,58 @@ export class LocalVolumes implements VolumePlugin {
       await host.storage.receiveLocal({ ...transfer, tls: peerTls() }, signal);
     };
     return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, run }));
+  }
+
+  /**
+   * Copies the volumes as they are at one point in time, for a backup. Each path ends with `volume`. The
+   * copies are no snapshots of the API, and end with the result, or else at the next start of the kubelet.
+   */
+  async stage(
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<{ readonly paths: readonly string[] } & AsyncDisposable> {
+    const { storage } = this.#options.host;
+    // A path that stays the same lets restic find its earlier snapshot of the volume.
+    const parents = names.map((name) => besideFolder(this.#pathOf("localSnapshots", `backup-${name}`), "partial"));
+    const paths = parents.map((parent) => `${parent}/${snapshotContents.volume}`);
+    const sources = names.map((name) => this.#pathOf("localVolumes", name));
+    const folders = sources.map((from, index) => ({ from, to: paths[index]!, sizeBytes: 0, mayBeMissing: false }));
+    const remove = async (): Promise<void> => {
+      for (const path of paths) await storage.removeLocal(path);
+      await storage.removeLeftovers(parents, []);
+    };
+    await this.#recovered;
+    await using stack = new AsyncDisposableStack();
+    stack.defer(remove);
+    // A copy whose removal has failed would be taken for the new one.
+    if ((await Promise.all(parents.map((parent) => this.#options.host.list(parent)))).flat().length > 0) await remove();
+    await this.#copies.run(paths[0]!, { id: "backup", sources, run: (until) => this.#copy(folders, until) }, signal);
+    const staged = stack.move();
+    return { paths, [Symbol.asyncDispose]: () => staged.disposeAsync() };
+  }
+
+  /**
+   * Makes the folder of a volume from a backup, unless it exists. `write` fills the folder `volume` inside of the one that
+   * it is given. No pod sees a part of the files.
+   */
+  async fill(name: string, { write, ...sizes }: VolumeFilling, signal: AbortSignal): Promise<void> {
+    const { host, inventory } = this.#options;
+    const path = this.#pathOf("localVolumes", name);
+    const fill = { path, inner: snapshotContents.volume, ...sizes };
+    const run = async (until: AbortSignal): Promise<void> => {
+      await this.#recovered;
+      const parent = await host.storage.beginFill(fill);
+      if (parent === undefined) return;
+      try {
+        await write(parent, until);
+        await host.storage.endFill(fill);
+      } catch (error) {
+        await host.storage.removeLeftovers([parent], []);
+        throw error;
+      }
+    };
+    await this.#copies.run(path, { id: "restore", run }, signal);
+    await inventory.publish();
   }
 
   /** Lets another node fetch the folder for the next minute. The result says whether a pod of this node still has it. */
@@ -139,11 +196,11 @@ export class LocalVolumes implements VolumePlugin {
     return isComplete;
   }
 
-  async #copy(paths: Omit<LocalCopyPaths, "writers">, signal: AbortSignal): Promise<void> {
+  async #copy(folders: readonly LocalCopyPaths[], signal: AbortSignal): Promise<void> {
     const { host, events, freezes, usersOf } = this.#options;
     await this.#recovered;
-    const users = usersOf(paths.from).filter(({ readOnly }) => !readOnly);
-    const podUids = users.map(({ pod }) => pod.metadata.uid!);
+    const users = folders.flatMap(({ from }) => usersOf(from)).filter(({ readOnly }) => !readOnly);
+    const podUids = [...new Set(users.map(({ pod }) => pod.metadata.uid!))];
     let endFreeze: (() => number) | undefined;
     const onFreeze = (isFrozen: boolean): void => {
       const frozenMs = endFreeze?.();
@@ -156,7 +213,7 @@ export class LocalVolumes implements VolumePlugin {
     };
     try {
       await host.storage.copyLocal(
-        { ...paths, writers: { podUids, freezeMsMax: freezeLimitOf(users) } },
+        { folders, writers: { podUids, freezeMsMax: freezeLimitOf(users) } },
         { signal, onFreeze },
       );
     } finally {

@@ -33,17 +33,24 @@ export interface StorageHost {
     of: { readonly sizeBytes: number; readonly mayCreate: boolean },
   ): Promise<LocalState | undefined>;
   /**
-   * `to` appears when the copy is complete and on disk, and has the source as it was at one point in time. Nothing else
-   * may write to `to`. `onFreeze` is told when the writers are frozen and thawed. Rejects with InconsistentCopyError.
+   * Each `to` appears when it is complete and on disk. All have their sources as these were at one point in time. Nothing
+   * else may write to them. `onFreeze` is told when the writers are frozen and thawed. Rejects with InconsistentCopyError.
    */
   copyLocal(
-    copy: LocalCopyPaths,
+    copy: PointInTimeCopy,
     watch: { readonly signal: AbortSignal; readonly onFreeze: (isFrozen: boolean) => void },
   ): Promise<void>;
   /** Makes one pass over a volume of another node. `to` appears after the last pass, verified and on disk. */
   receiveLocal(receipt: LocalReceipt, signal: AbortSignal): Promise<void>;
   /** Returns the answer to a request of `receiveLocal` on another node. */
   sendLocal(path: string, request: Uint8Array, signal: AbortSignal): ReadableStream<Uint8Array>;
+  /**
+   * Begins a volume that another program fills. Resolves with a folder that has the empty volume below the name `inner`,
+   * or with undefined if the volume exists. Rejects if the disk has too little room for `sizeBytes`.
+   */
+  beginFill(fill: LocalFill): Promise<string | undefined>;
+  /** The volume appears, and is on disk. */
+  endFill(fill: LocalFill): Promise<void>;
   /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
   /** Thaws the pods, and removes what interrupted copies and deletions have left. */
@@ -73,6 +80,11 @@ export interface LocalState {
   readonly unlimited?: string;
 }
 
+export interface PointInTimeCopy {
+  readonly folders: readonly LocalCopyPaths[];
+  readonly writers: Writers;
+}
+
 export interface LocalCopyPaths {
   readonly from: string;
   readonly to: string;
@@ -80,7 +92,13 @@ export interface LocalCopyPaths {
   readonly sizeBytes: number;
   /** With `mayBeMissing`, the copy of a missing folder is empty. */
   readonly mayBeMissing: boolean;
-  readonly writers: Writers;
+}
+
+export interface LocalFill {
+  readonly path: string;
+  readonly inner: string;
+  readonly capacityBytes: number;
+  readonly sizeBytes: number;
 }
 
 /** These pods may write to a volume while it is copied. */

@@ -38,7 +38,7 @@ async function startWriter(way: "write" | "mmap", { isInPod = true, isOnTmpfs = 
     const writers = { podUids: [uid], freezeMsMax: 60_000, ...more };
     const { signal } = new AbortController();
     await storage.copyLocal(
-      { from, to, sizeBytes: 0, mayBeMissing: false, writers },
+      { folders: [{ from, to, sizeBytes: 0, mayBeMissing: false }], writers },
       { signal, onFreeze() {}, ...watch },
     );
     return to;

@@ -2,14 +2,22 @@
  * Local volumes and snapshots on disk. Each is built under another name and then renamed, and renamed before it is
  * deleted, so a folder that exists is complete. On btrfs it is a subvolume, elsewhere a directory with a project quota.
  */
-import { chmodSync, existsSync, fsyncSync, mkdirSync, renameSync, rmSync, statfsSync } from "node:fs";
+import { chmodSync, existsSync, fsyncSync, lstatSync, mkdirSync, renameSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path/posix";
 import { joinHostPort, streamOf } from "#lib/base/index.ts";
+import { syncFileSystem } from "#lib/linux/io.ts";
 import { besideFolder } from "../../storage/local-folders.ts";
-import type { LocalCopyPaths, LocalReceipt, LocalState } from "../../storage/storage-host.ts";
+import type {
+  LocalCopyPaths,
+  LocalFill,
+  LocalReceipt,
+  LocalState,
+  PointInTimeCopy,
+  Writers,
+} from "../../storage/storage-host.ts";
 import * as btrfs from "./btrfs.ts";
 import { withDirectory } from "./directory-calls.ts";
-import { thawPods } from "./freezer.ts";
+import { freezePods, thawPods } from "./freezer.ts";
 import * as projects from "./project-quotas.ts";
 
 export function prepareLocal(
@@ -30,38 +38,90 @@ export function prepareLocal(
 }
 
 export async function copyLocal(
-  { from, to, sizeBytes, mayBeMissing, writers }: LocalCopyPaths,
+  { folders, writers }: PointInTimeCopy,
   onFreeze: (isFrozen: boolean) => void,
 ): Promise<void> {
-  if (existsSync(to)) return;
-  if (!existsSync(from)) {
+  const wanted = folders.filter(({ to }) => !existsSync(to));
+  const present = wanted.filter(({ from }) => existsSync(from));
+  for (const { from, to, sizeBytes, mayBeMissing } of wanted.filter((each) => !present.includes(each))) {
     if (!mayBeMissing) throw new Error(`the files to be copied are missing on this node (${from})`);
-    return void prepareLocal(to, { sizeBytes, mayCreate: true });
+    prepareLocal(to, { sizeBytes, mayCreate: true });
   }
-  const partial = besideFolder(to, "partial");
-  discardPartial(to);
-  try {
-    if (btrfs.isSubvolume(from)) btrfs.snapshot(from, partial);
-    else {
-      const [{ copyTree }, { TargetTree }] = await Promise.all([
-        import("./tree/copy-tree.ts"),
-        import("./tree/target-tree.ts"),
-      ]);
-      makeEmpty(partial, sizeBytes);
-      using target = new TargetTree({ root: partial, records: besideFolder(to, "records") });
-      await copyTree(from, target, writers, onFreeze);
-    }
+  using partials = new DisposableStack();
+  for (const { to } of present) discardPartial(partials.adopt(to, discardPartial));
+  if (present.every(({ from }) => btrfs.isSubvolume(from))) await snapshotSubvolumes(present, writers, onFreeze);
+  else await copyFolders(present, writers, onFreeze);
+  for (const { to, sizeBytes } of present) {
     publish(to);
-  } finally {
-    discardPartial(to);
+    limit(to, sizeBytes);
   }
-  limit(to, sizeBytes);
+}
+
+/** The snapshot of one subvolume is atomic, so only several need a freeze. */
+async function snapshotSubvolumes(
+  folders: readonly LocalCopyPaths[],
+  { podUids, freezeMsMax }: Writers,
+  onFreeze: (isFrozen: boolean) => void,
+): Promise<void> {
+  const freezer = folders.length > 1 ? await freezePods(podUids, freezeMsMax, onFreeze) : undefined;
+  try {
+    for (const { from, to } of folders) btrfs.snapshot(from, besideFolder(to, "partial"));
+    freezer?.checkTime();
+  } finally {
+    await freezer?.thaw();
+  }
+}
+
+async function copyFolders(
+  folders: readonly LocalCopyPaths[],
+  writers: Writers,
+  onFreeze: (isFrozen: boolean) => void,
+): Promise<void> {
+  const [{ copyTrees }, { TargetTree }] = await Promise.all([
+    import("./tree/copy-tree.ts"),
+    import("./tree/target-tree.ts"),
+  ]);
+  using targets = new DisposableStack();
+  const trees = folders.map(({ from, to, sizeBytes }) => {
+    const root = besideFolder(to, "partial");
+    makeEmpty(root, sizeBytes);
+    return { from, target: targets.use(new TargetTree({ root, records: besideFolder(to, "records") })) };
+  });
+  const onData = () => checkRoom(dirname(folders[0]!.to), 0, "the disk has too little room for a copy of the volume");
+  await copyTrees(trees, writers, { onFreeze, onData });
+}
+
+export function beginFill({ path, inner, capacityBytes, sizeBytes }: LocalFill): string | undefined {
+  if (existsSync(path)) return undefined;
+  discardPartial(path);
+  checkRoom(dirname(path), sizeBytes, "the disk of the node has too little room");
+  const partial = besideFolder(path, "partial");
+  mkdirSync(partial, { mode: 0o700 });
+  makeEmpty(`${partial}/${inner}`, capacityBytes);
+  return partial;
+}
+
+export function endFill({ path, inner, capacityBytes }: LocalFill): void {
+  const filled = `${besideFolder(path, "partial")}/${inner}`;
+  // The content comes from another node, and a link in place of the folder would lead pods anywhere.
+  if (!lstatSync(filled).isDirectory()) throw new Error("the backup holds no folder");
+  withDirectory(filled, syncFileSystem);
+  renameSync(filled, path);
+  withDirectory(dirname(path), fsyncSync);
+  discardPartial(path);
+  limit(path, capacityBytes);
+}
+
+/** A copy leaves this share of the disk free. Below it, the kubelet would evict the pods of this node. */
+const freeShareMin = 0.1;
+
+function checkRoom(folder: string, bytes: number, complaint: string): void {
+  const { bavail, blocks, bsize } = statfsSync(folder);
+  if (bavail - bytes / bsize < blocks * freeShareMin) throw new Error(`${complaint}: a tenth of it must stay free`);
 }
 
 /** The other node must send something within this time, or it counts as lost. */
 const answerMsMax = 120_000;
-/** A transfer leaves this share of the disk free. Below it, the kubelet would evict the pods of this node. */
-const freeShareMin = 0.1;
 
 export async function receiveLocal({ from, to, sizeBytes, isLast, tls }: LocalReceipt): Promise<void> {
   if (existsSync(to)) return;
@@ -101,10 +161,7 @@ export async function receiveLocal({ from, to, sizeBytes, isLast, tls }: LocalRe
     if (response.status === 200 && response.body) return streamOf(refreshing(response.body));
     throw new Error(`node ${from.nodeName} answers with the status ${response.status}`);
   };
-  const onData = (bytes: number): void => {
-    const { bavail, blocks, bsize } = statfsSync(partial);
-    if (bavail - bytes / bsize < blocks * freeShareMin) throw new Error("the disk of the new node has too little room");
-  };
+  const onData = (bytes: number) => checkRoom(partial, bytes, "the disk of the new node has too little room");
   try {
     using target = new TargetTree({ root: partial, records: openRecords });
     const { misses } = await receiveTree(target, { ask, onData, isLive: !isLast });

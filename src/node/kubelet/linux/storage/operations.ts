@@ -10,7 +10,15 @@ import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { readFileSystem } from "../machine-usage.ts";
 import { growDisk, mountDisk } from "./disks.ts";
-import { copyLocal, prepareLocal, receiveLocal, removeLeftovers, removeLocal } from "./local-disk.ts";
+import {
+  beginFill,
+  copyLocal,
+  endFill,
+  prepareLocal,
+  receiveLocal,
+  removeLeftovers,
+  removeLocal,
+} from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
 
 export const operations = {
@@ -28,6 +36,8 @@ export const operations = {
   prepareLocal,
   copyLocal,
   receiveLocal,
+  beginFill,
+  endFill,
   removeLocal,
   removeLeftovers,
 };

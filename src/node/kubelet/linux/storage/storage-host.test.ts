@@ -15,6 +15,7 @@ import {
 } from "#lib/linux/io.ts";
 import { MS, S_IFIFO } from "#lib/linux/index.ts";
 import type { Disk } from "../../storage/storage-host.ts";
+import type { LocalCopyPaths } from "../../storage/storage-host.ts";
 import { createStorageHost } from "./storage-host.ts";
 
 const here = createStorageHost();
@@ -22,7 +23,10 @@ const apart = createStorageHost([process.execPath, resolve(import.meta.dir, "../
 const { signal } = new AbortController();
 const mebibyte = 2 ** 20;
 const sized = (sizeBytes: number) => ({ sizeBytes, mayCreate: true });
-const idle = { mayBeMissing: false, writers: { podUids: [], freezeMsMax: 0 } };
+const idleCopy = (paths: Omit<LocalCopyPaths, "mayBeMissing">) => ({
+  folders: [{ ...paths, mayBeMissing: false }],
+  writers: { podUids: [], freezeMsMax: 0 },
+});
 const watch = { signal, onFreeze() {} };
 
 const folders: string[] = [];
@@ -77,13 +81,13 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
         for (const path of [one, other])
           expect(await here.prepareLocal(path, sized(8 * mebibyte))).toEqual({ isNew: true });
         fs.writeFileSync(join(one, "text"), "before");
-        await here.copyLocal({ from: one, to: snapshot, sizeBytes: 0, ...idle }, watch);
+        await here.copyLocal(idleCopy({ from: one, to: snapshot, sizeBytes: 0 }), watch);
         fs.writeFileSync(join(one, "text"), "after");
         expect([await fits(one, 12), await fits(other, 4)]).toEqual([false, true]);
         expect(await here.prepareLocal(one, sized(32 * mebibyte))).toEqual({ isNew: false });
         expect(await fits(one, 12)).toBe(true);
 
-        await here.copyLocal({ from: snapshot, to: restored, sizeBytes: 8 * mebibyte, ...idle }, watch);
+        await here.copyLocal(idleCopy({ from: snapshot, to: restored, sizeBytes: 8 * mebibyte }), watch);
         expect([fs.readFileSync(join(restored, "text"), "utf8"), await fits(restored, 12)]).toEqual(["before", false]);
         for (const path of [one, other, snapshot, restored]) await here.removeLocal(path);
         expect([fs.readdirSync(join(root, "volumes")), fs.readdirSync(join(root, "snapshots"))]).toEqual([[], []]);
@@ -118,7 +122,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     fs.writeSync(sparse, "end", 2 ** 33);
     fs.closeSync(sparse);
 
-    await apart.copyLocal({ from, to, sizeBytes: 0, ...idle }, watch);
+    await apart.copyLocal(idleCopy({ from, to, sizeBytes: 0 }), watch);
     const stat = (name: string) => fs.lstatSync(join(to, name));
     expect(stat("second")).toMatchObject({ uid: 7, gid: 8, mode: 0o104750, nlink: 2, size: 4 });
     expect(getExtendedAttribute(join(to, "second"), "trusted.note")).toEqual(Uint8Array.of(1, 2));
@@ -133,7 +137,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
 
   test("are not restored from a snapshot that is missing", async () => {
     const root = newFolder();
-    const copy = { from: join(root, "snapshots/lost"), to: join(root, "volumes/new"), sizeBytes: 0, ...idle };
+    const copy = idleCopy({ from: join(root, "snapshots/lost"), to: join(root, "volumes/new"), sizeBytes: 0 });
     await expect(apart.copyLocal(copy, watch)).rejects.toThrow("are missing");
     expect(fs.readdirSync(root)).toEqual([]);
   });

@@ -1,7 +1,7 @@
 /** StorageHost on Linux. Each call that a file system can hold up runs in a process of its own. */
 import { mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
-import { streamOf } from "#lib/base/index.ts";
+import { linesOf, streamOf } from "#lib/base/index.ts";
 import { mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
 import { InconsistentCopyError, type StorageHost } from "../../storage/storage-host.ts";
 import type { Operations, Report } from "./operations.ts";
@@ -22,6 +22,7 @@ const mountTimeoutMs = 60_000;
 const answerTimeoutMs = 10_000;
 /** A process that waits for a server may end only when the server is back, even after SIGKILL. */
 const killTimeoutMs = 2_000;
+const reportLengthMax = 2 ** 20;
 
 /** `agentCommand` starts this program. Without it the calls are made in this process, and have no time limit. */
 export function createStorageHost(agentCommand?: readonly string[]): StorageHost {
@@ -65,6 +66,8 @@ export function createStorageHost(agentCommand?: readonly string[]): StorageHost
       const command = [...agentCommand, "storage-operation", "sendLocal", path];
       return Bun.spawn(command, { stdin: request, stderr: "ignore", env: {}, signal, killSignal: "SIGKILL" }).stdout;
     },
+    beginFill: (fill) => run("beginFill", [fill]),
+    endFill: (fill) => run("endFill", [fill]),
     removeLocal: (path) => run("removeLocal", [path]),
     removeLeftovers: (paths, podUids) => run("removeLeftovers", [paths, podUids]),
   };
@@ -101,16 +104,10 @@ async function* sendHere(path: string, request: Uint8Array): AsyncGenerator<Uint
 
 /** Passes the reports about a freeze on as they come. Resolves with the last report. */
 async function readReports(output: ReadableStream<Uint8Array>, { onFreeze }: Limits): Promise<Report | undefined> {
-  const decoder = new TextDecoder();
   let last: Report | undefined;
-  let rest = "";
-  for await (const chunk of output) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = lines.pop()!;
-    for (const line of lines) {
-      last = JSON.parse(line) as Report;
-      if ("isFrozen" in last) onFreeze?.(last.isFrozen);
-    }
+  for await (const line of linesOf(output, reportLengthMax)) {
+    last = JSON.parse(line) as Report;
+    if ("isFrozen" in last) onFreeze?.(last.isFrozen);
   }
   return last;
 }

@@ -1,5 +1,5 @@
 /**
- * Copies a volume as it is at one point in time, on a file system without snapshots (decision 0097).
+ * Copies volumes as they are at one point in time, on a file system without snapshots (decision 0097).
  *
  *     copy ──► copy what has changed ──► freeze the pods ──► copy what has changed ──► compare stamps ──► thaw
  *                │ nothing has changed
@@ -17,37 +17,48 @@ const livePassesMax = 3;
 /** On ext4, xfs, btrfs and f2fs, a write through `mmap` to a clean page sets the times of the file. On tmpfs it does not. */
 const magicsWithExactTimes: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e, 0xf2f52010]);
 
-/** `onFreeze` is called before the pods are frozen, and after they are thawed. Throws InconsistentCopyError. */
-export async function copyTree(
-  from: string,
-  target: TargetTree,
+export interface CopyWatch {
+  /** `onFreeze` is called before the pods are frozen, and after they are thawed. */
+  readonly onFreeze: (isFrozen: boolean) => void;
+  /** `onData` is called again and again while data is copied and the pods run. It may throw. */
+  readonly onData: () => void;
+}
+
+/** All targets have their sources as these were at the same point in time. Throws InconsistentCopyError. */
+export async function copyTrees(
+  folders: readonly { readonly from: string; readonly target: TargetTree }[],
   { podUids, freezeMsMax }: Writers,
-  onFreeze: (isFrozen: boolean) => void,
+  { onFreeze, onData }: CopyWatch,
 ): Promise<void> {
-  using source = new SourceTree(from);
-  const hasExactTimes = podUids.length === 0 || magicsWithExactTimes.has(statfsSync(from).type >>> 0);
-  const livePass = () => copyChanges(source, target, { isLive: true, onProgress() {} });
-  livePass();
-  target.sync();
+  using sources = new DisposableStack();
+  const trees = folders.map(({ from, target }) => ({ source: sources.use(new SourceTree(from)), target }));
+  const hasExactTimes =
+    podUids.length === 0 || folders.every(({ from }) => magicsWithExactTimes.has(statfsSync(from).type >>> 0));
+  const hasLivePassChanges = () =>
+    trees.map((tree) => copyChanges(tree, { isLive: true, onProgress: onData })).some(({ changes }) => changes > 0);
+  const finish = () => trees.forEach(({ target }) => target.finish());
+  hasLivePassChanges();
+  for (const { target } of trees) target.sync();
   for (let passes = 1; passes < livePassesMax && hasExactTimes; passes++) {
-    if (livePass().changes === 0) return target.finish();
+    if (!hasLivePassChanges()) return finish();
   }
-  if (!hasExactTimes) target.distrustFiles();
+  if (!hasExactTimes) for (const { target } of trees) target.distrustFiles();
 
   const freezer = await freezePods(podUids, freezeMsMax, onFreeze);
   if (freezer === undefined) {
     // The last changes may be those of a pod that has just ended.
     await Bun.sleep(settleMs);
-    livePass();
-    if (livePass().changes === 0) return target.finish();
+    hasLivePassChanges();
+    if (!hasLivePassChanges()) return finish();
     throw new InconsistentCopyError(
       "the volume keeps changing, and the program that writes to it cannot be frozen: it is no container of a pod with " +
         "this claim, or its container is older than this version of kubun; stop or restart it",
     );
   }
   try {
-    const { misses } = copyChanges(source, target, { isLive: false, onProgress: freezer.checkTime });
-    if (misses > 0 || !target.matches(source.entries()) || !freezer.isFrozen()) {
+    const outcomes = trees.map((tree) => copyChanges(tree, { isLive: false, onProgress: freezer.checkTime }));
+    const isComplete = outcomes.every(({ misses }) => misses === 0);
+    if (!isComplete || !trees.every(({ source, target }) => target.matches(source.entries())) || !freezer.isFrozen()) {
       freezer.checkTime();
       throw new InconsistentCopyError(
         "the volume changed while its pods were frozen; stop the other program that writes to it, such as a pod with a " +
@@ -57,12 +68,11 @@ export async function copyTree(
   } finally {
     await freezer.thaw();
   }
-  target.finish();
+  finish();
 }
 
 function copyChanges(
-  source: SourceTree,
-  target: TargetTree,
+  { source, target }: { readonly source: SourceTree; readonly target: TargetTree },
   { isLive, onProgress }: { readonly isLive: boolean; readonly onProgress: () => void },
 ): PassOutcome {
   for (const entry of source.entries()) {

@@ -6,7 +6,7 @@ import { mulberry32, streamOf } from "#lib/base/index.ts";
 import { getExtendedAttribute, setExtendedAttribute } from "#lib/linux/io.ts";
 import { firstSeed } from "#test/support/seed.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { copyTree } from "./copy-tree.ts";
+import { copyTrees } from "./copy-tree.ts";
 import type { Entry } from "./entry.ts";
 import { receiveTree } from "./receive-tree.ts";
 import { sendTree } from "./send-tree.ts";
@@ -250,6 +250,7 @@ test("a copy on one node equals its source", async () => {
   for (let done = 0; done < 300; done++) changeAtRandom(from, random);
   using target = open();
   const freezes: boolean[] = [];
-  await copyTree(from, target, { podUids: [], freezeMsMax: 1 }, (isFrozen) => void freezes.push(isFrozen));
+  const watch = { onFreeze: (isFrozen: boolean) => void freezes.push(isFrozen), onData() {} };
+  await copyTrees([{ from, target }], { podUids: [], freezeMsMax: 1 }, watch);
   expect({ tree: describeTree(to), freezes }).toEqual({ tree: describeTree(from), freezes: [] });
 });

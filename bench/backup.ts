@@ -1,0 +1,69 @@
+/**
+ * The time of a backup to a folder, beside that of restic alone on the same files, and the memory that the agent needs
+ * meanwhile. The first backup saves everything, and the second finds nothing new.
+ *
+ *   bun bench/backup.ts [--megabytes 2000] [--files 10000] [-o json]
+ *
+ * Needs root and restic. The temporary folder decides the file system.
+ */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { temporaryDirectory } from "#lib/base/io.ts";
+import { Segment } from "#lab/chaos/segment.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
+import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
+import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { numberFlag } from "./support/flags.ts";
+import { timeMs } from "./support/timing.ts";
+import { agentOf, extraMegabytesDuring, startNodes, statefulSetWith, volumePathOf } from "./support/volumes.ts";
+
+await Promise.all([ensureTool("busybox"), ensureInstalled("restic", "restic")]);
+await enterOwnNetwork();
+
+const files = numberFlag("--files", 10_000);
+const fileBytes = Math.floor((numberFlag("--megabytes", 2000) * 1e6) / files);
+process.env["RESTIC_PASSWORD"] = "benchmark";
+
+using outside = temporaryDirectory("kubun-backup-");
+using segment = new Segment(2);
+await using stack = new AsyncDisposableStack();
+const nodes = await startNodes(segment, stack);
+const agent = agentOf(nodes[0]!);
+await importBusybox(nodes[0]!);
+await agent(["apply", "-f", "-"], statefulSetWith("db", { image: busyboxImage, command: ["sleep", "1000000"] }));
+const volume = await volumePathOf(nodes, "data-db-0");
+const owner = nodes.findIndex(({ dataDirectory }) => volume.startsWith(dataDirectory));
+
+// The repositories are made before the volume has files, so that no figure has the time for that.
+const restic = (...words: string[]) =>
+  mustRun(["restic", "-r", join(outside.path, "alone"), "--cache-dir", join(outside.path, "cache"), ...words]);
+const backUp = (location: string) => agent(["backup", "create", "--to", location]);
+const folder = `node:m${owner + 1}:${join(outside.path, "kubun")}`;
+await restic("init");
+await backUp(folder);
+await backUp("nodes");
+for (let index = 0; index < files; index++) {
+  mkdirSync(join(volume, String(index % 100)), { recursive: true });
+  writeFileSync(join(volume, String(index % 100), String(index)), randomBytes(fileBytes));
+}
+await mustRun(["sync"]);
+
+const resticFirstMs = await timeMs(() => restic("backup", volume));
+const firstMs = await timeMs(() => backUp(folder));
+const resticSecondMs = await timeMs(() => restic("backup", volume));
+const secondMs = await timeMs(() => backUp(folder));
+let toOtherNodeMs = 0;
+const extraMegabytesOfBothNodes = await extraMegabytesDuring(nodes, async () => {
+  toOtherNodeMs = await timeMs(() => backUp("nodes"));
+});
+printFigures({
+  resticFirstMs,
+  firstMs,
+  firstRatio: firstMs / resticFirstMs,
+  resticSecondMs,
+  secondMs,
+  toOtherNodeMs,
+  extraMegabytesOfBothNodes,
+});

@@ -1,0 +1,222 @@
+/** Backup and BackupSchedule: the store, its keys, the loaded images and all local volumes, in repositories of restic. */
+import type { KubeObject } from "../meta/object.ts";
+import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
+import { defineOwnKind, described, listOf, object, text } from "./own-kind.ts";
+
+export interface BackupTarget {
+  /** The location is `nodes` for the disks of other nodes, or a place. */
+  readonly location: string;
+  /** The Secret is in kube-system. It has the key `password`, and the credentials of the location. */
+  readonly secretName: string;
+  /** With the location `nodes`, this many other nodes keep each repository, if there are so many. The default is 2. */
+  readonly copies?: number;
+}
+
+export interface Backup extends KubeObject {
+  readonly spec: {
+    readonly target: BackupTarget;
+    readonly scheduleName?: string;
+    /** Each new value asks for a verification. */
+    readonly verificationRequest?: string;
+    /** `discard` deletes the data of the backup, and then the object. To delete the object leaves the data. */
+    readonly discard?: boolean;
+  };
+  readonly status?: BackupStatus;
+}
+
+/** A backup that has `PartiallyFailed` has the store, but lacks a volume, the images, or one of several copies. */
+const backupPhases = ["Running", "Completed", "PartiallyFailed", "Failed"] as const;
+
+/** All times follow RFC 3339. */
+export interface BackupStatus {
+  readonly phase: (typeof backupPhases)[number];
+  /** `message` says what a running backup does. */
+  readonly message?: string | undefined;
+  readonly errors?: readonly string[];
+  readonly attempts?: number;
+  readonly startTime?: string;
+  readonly completionTime?: string;
+  /** An attempt may have written to these repositories. */
+  readonly repositories?: readonly RepositoryName[];
+  readonly volumes?: readonly SavedVolume[];
+  /** `state` has the store and its keys, `objects` the objects of all namespaces, and `images` the loaded images. */
+  readonly state?: readonly SnapshotCopy[];
+  readonly objects?: readonly SnapshotCopy[];
+  readonly images?: readonly SnapshotCopy[];
+  readonly sizeBytes?: number;
+  readonly addedBytes?: number;
+  readonly verification?: { readonly request: string; readonly time: string; readonly error?: string | undefined };
+  readonly discardError?: string;
+}
+
+/**
+ * A place holds repositories, each in a folder with its name. It is a URL of restic, `node:NODE:/FOLDER`, or `node:NODE`
+ * for a folder in the data directory of that node.
+ */
+export interface RepositoryName {
+  readonly place: string;
+  /** The name is that of the node that writes to the repository, or `clusterRepository`. */
+  readonly name: string;
+}
+
+export interface SnapshotCopy {
+  readonly place: string;
+  readonly snapshotId: string;
+}
+
+export interface SavedVolume {
+  readonly name: string;
+  /** The form is `namespace/name`. */
+  readonly claim: string;
+  /** The claim was deleted, and the volume was retained. */
+  readonly isReleased?: boolean;
+  readonly node: string;
+  /** Volumes of one group share a pod, and are of one point in time. The group has the name of its first volume. */
+  readonly group: string;
+  readonly capacityBytes: number;
+  readonly sizeBytes: number;
+  readonly copies: readonly SnapshotCopy[];
+}
+
+export interface BackupSchedule extends KubeObject {
+  readonly spec: {
+    /** The syntax is that of a CronJob. */
+    readonly schedule: string;
+    readonly target: BackupTarget;
+    readonly keep?: Retention;
+    readonly verifyEveryDays?: number;
+    readonly suspend?: boolean;
+  };
+  readonly status?: BackupScheduleStatus;
+}
+
+/** It keeps the `last` backups, and the newest one of each of so many days, weeks and months that have one. */
+export interface Retention {
+  readonly last?: number;
+  readonly daily?: number;
+  readonly weekly?: number;
+  readonly monthly?: number;
+}
+
+export interface BackupScheduleStatus {
+  /** `message` says why the schedule is invalid. */
+  readonly message?: string | undefined;
+  readonly lastScheduleTime?: string | undefined;
+  readonly lastSuccessTime?: string | undefined;
+  readonly lastVerificationTime?: string | undefined;
+  readonly nextTime?: string | undefined;
+  /** From this time on, the next complete backup is late. */
+  readonly lateTime?: string | undefined;
+}
+
+const integer: JSONSchemaProps = { type: "integer" };
+const count = (description: string, value: number, minimum = 0): JSONSchemaProps => ({
+  type: "integer",
+  minimum,
+  maximum: 1_000,
+  default: value,
+  description,
+});
+const copies = listOf(object({ place: text, snapshotId: text }));
+
+const target = object(
+  {
+    location: {
+      ...described("nodes for the disks of other nodes, node:NODE:/FOLDER, or a URL of restic without a password."),
+      pattern: "^(nodes|node:[a-z0-9.-]+:/[^,]*|(azure|b2|gs|rclone|rest|s3|sftp|swift):[^,]+)$",
+      maxLength: 1_000,
+    },
+    secretName: described("A Secret in kube-system with the key password, and the credentials of the location."),
+    copies: count("With the location nodes, this many other nodes keep each backup.", 2, 1),
+  },
+  ["location", "secretName"],
+);
+
+export const { reference: backups, definition: backupDefinition } = defineOwnKind<Backup>({
+  kind: "Backup",
+  plural: "backups",
+  namespaced: false,
+  description:
+    "A backup of the store, its keys, the loaded images and all local volumes. To delete it leaves its data.",
+  columns: [
+    { name: "Phase", type: "string", jsonPath: ".status.phase" },
+    { name: "Location", type: "string", jsonPath: ".spec.target.location" },
+    { name: "Verified", type: "date", jsonPath: ".status.verification.time" },
+  ],
+  spec: object(
+    {
+      target,
+      scheduleName: described("The schedule that has made the backup. Its retention policy discards it."),
+      verificationRequest: described("Each new value makes the cluster read and check all data of the backup."),
+      discard: { type: "boolean", description: "Delete the data of the backup, and then this object." },
+    },
+    ["target"],
+  ),
+  status: object({
+    phase: { type: "string", enum: [...backupPhases] },
+    message: text,
+    errors: listOf(text),
+    attempts: integer,
+    startTime: text,
+    completionTime: text,
+    repositories: listOf(object({ place: text, name: text })),
+    volumes: listOf(
+      object({
+        name: text,
+        claim: text,
+        isReleased: { type: "boolean" },
+        node: text,
+        group: text,
+        capacityBytes: integer,
+        sizeBytes: integer,
+        copies,
+      }),
+    ),
+    state: copies,
+    objects: copies,
+    images: copies,
+    sizeBytes: integer,
+    addedBytes: integer,
+    verification: object({ request: text, time: text, error: text }),
+    discardError: text,
+  }),
+});
+
+export const { reference: backupSchedules, definition: backupScheduleDefinition } = defineOwnKind<BackupSchedule>({
+  kind: "BackupSchedule",
+  plural: "backupschedules",
+  namespaced: false,
+  description: "Makes and verifies Backups, and discards old ones. To delete it leaves its Backups.",
+  columns: [
+    { name: "Schedule", type: "string", jsonPath: ".spec.schedule" },
+    { name: "Location", type: "string", jsonPath: ".spec.target.location" },
+    { name: "Suspend", type: "boolean", jsonPath: ".spec.suspend" },
+    { name: "Last success", type: "date", jsonPath: ".status.lastSuccessTime" },
+  ],
+  spec: object(
+    {
+      schedule: described("When backups are made, in the syntax of a CronJob, and in UTC. The first is made at once."),
+      target,
+      keep: {
+        ...object({
+          last: count("Keep this many of the newest backups.", 3, 1),
+          daily: count("Keep the newest backup of this many days.", 7),
+          weekly: count("Keep the newest backup of this many weeks.", 4),
+          monthly: count("Keep the newest backup of this many months.", 6),
+        }),
+        default: {},
+      },
+      verifyEveryDays: count("Read and check all data this often.", 7, 1),
+      suspend: { type: "boolean", description: "Neither make nor discard backups." },
+    },
+    ["schedule", "target"],
+  ),
+  status: object({
+    message: text,
+    lastScheduleTime: text,
+    lastSuccessTime: text,
+    lastVerificationTime: text,
+    nextTime: text,
+    lateTime: text,
+  }),
+});

@@ -1,0 +1,128 @@
+/** What controllers, kubelets, commands and the dashboard must agree on about backups (decision 0099). */
+import type { Repository, RepositoryAccess, Saved, FailureReason } from "#lib/restic/index.ts";
+import type { Backup, SavedVolume } from "../../bundled/backup.ts";
+import type { Restore } from "../../bundled/restore.ts";
+import type { PersistentVolumeClaim } from "../../types/core.v1.ts";
+import { localAnnotations } from "./local-volumes.ts";
+
+/** With this location, nodes keep each other's repositories. */
+export const otherNodes = "nodes";
+/** Only servers write to this repository. No node can have its name. */
+export const clusterRepository = "_cluster";
+export const backupSecretNamespace = "kube-system";
+/** A claim with this label of Velero is in no backup. */
+export const excludeFromBackupLabel = "velero.io/exclude-from-backup";
+/** A restored cluster has this annotation on its suspended schedules, because the cluster of the backup may still run. */
+export const suspendedByRestoreAnnotation = "kubun.dev/suspended-by-restore";
+
+/** These are the names of the files and folders in the snapshots. */
+export const snapshotContents = {
+  volume: "volume",
+  state: "state",
+  objects: "objects.jsonl",
+  images: "images.tar",
+} as const;
+
+/** Returns the node that has a place, and its folder there. The folder is absent if it lies in the data directory. */
+export function keeperOf(place: string): { readonly nodeName: string; readonly folder?: string } | undefined {
+  const [, nodeName, folder] = /^node:([^:]+)(?::(.+))?$/.exec(place) ?? [];
+  return nodeName === undefined ? undefined : { nodeName, ...(folder && { folder }) };
+}
+
+export const placeOnNode = (nodeName: string, folder?: string): string =>
+  folder === undefined ? `node:${nodeName}` : `node:${nodeName}:${folder}`;
+
+/** Returns the URL or path of the repository `name` in a place that is a URL or a path. */
+export const repositoryUrl = (place: string, name: string): string =>
+  // A bucket of B2 or Azure ends with a colon if it has no path.
+  `${place.replace(/\/+$/, "")}${place.endsWith(":") ? "" : "/"}${name}`;
+
+export const hasBackupEnded = ({ status }: Backup): boolean => status !== undefined && status.phase !== "Running";
+
+export const hasRestoreEnded = ({ status }: Restore): boolean =>
+  status?.phase === "Succeeded" || status?.phase === "Failed";
+
+export const isVerificationPending = ({ spec, status }: Backup): boolean =>
+  spec.verificationRequest !== undefined && spec.verificationRequest !== status?.verification?.request;
+
+/** Returns a name such as `daily-20261226-030000`. */
+export const backupNameAt = (prefix: string, ms: number): string =>
+  `${prefix}-${new Date(ms).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-")}`;
+
+/** No part of a backup is older than this time. */
+export const timeOfBackup = ({ metadata, status }: Backup): string =>
+  status?.startTime ?? metadata.creationTimestamp ?? "";
+
+/** Returns the backups that have ended and are not discarded, the newest first. */
+export const endedBackups = (all: Iterable<Backup>): readonly Backup[] =>
+  [...all]
+    .filter((each) => hasBackupEnded(each) && !each.spec.discard)
+    .sort((a, b) => timeOfBackup(b).localeCompare(timeOfBackup(a)));
+
+export interface VolumeCopy {
+  readonly backup: Backup;
+  readonly saved: SavedVolume;
+}
+
+/** Returns the newest copy of each volume, by the name of the volume. */
+export function newestCopies(all: Iterable<Backup>): ReadonlyMap<string, VolumeCopy> {
+  const copies = new Map<string, VolumeCopy>();
+  for (const backup of endedBackups(all)) {
+    for (const saved of backup.status!.volumes ?? [])
+      if (!copies.has(saved.name)) copies.set(saved.name, { backup, saved });
+  }
+  return copies;
+}
+
+/** Returns the newest backup that has all of these volumes. */
+export const newestBackupOf = (all: Iterable<Backup>, volumeNames: readonly string[]): Backup | undefined =>
+  endedBackups(all).find(({ status }) =>
+    volumeNames.every((name) => status!.volumes?.some((each) => each.name === name)),
+  );
+
+/** Returns how long the node of the claim may be lost, or undefined if its annotation is absent or no time such as `1h30m`. */
+export function failoverAfterMs({ metadata }: PersistentVolumeClaim): number | undefined {
+  const [whole, ...parts] =
+    /^(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(metadata.annotations?.[localAnnotations.failoverAfter] ?? "") ?? [];
+  return whole ? parts.reduce((sum, part = "0") => sum * 60 + Number(part), 0) * 1000 : undefined;
+}
+
+/** With a RepositoryGrant, a kubelet serves one repository for a minute to the client that knows the token. */
+export interface RepositoryGrant {
+  readonly token: string;
+  readonly folder?: string | undefined;
+  readonly name: string;
+  readonly access: RepositoryAccess;
+}
+
+/** A SaveJob asks a kubelet to save volumes, as they are at one point in time, to each of the repositories. */
+export interface SaveJob {
+  readonly volumes: readonly { readonly folder: string; readonly tags: readonly string[] }[];
+  /** The hooks of these pods run before and after that point. */
+  readonly podUids: readonly string[];
+  readonly repositories: readonly Repository[];
+}
+
+export interface SaveOutcome {
+  /** There is one list for each volume, with one entry for each repository. */
+  readonly snapshots: readonly (readonly (Saved | JobFailure)[])[];
+  /** A hook that fails after the point in time does not spoil the snapshots. */
+  readonly hookErrors: readonly string[];
+}
+
+/** A RestoreJob asks a kubelet to make the folder of a volume from a snapshot. It does nothing if the folder exists. */
+export interface RestoreJob {
+  readonly repository: Repository;
+  readonly snapshotId: string;
+  readonly folder: string;
+  readonly capacityBytes: number;
+  readonly sizeBytes: number;
+}
+
+export interface JobFailure {
+  readonly error: string;
+  readonly reason: FailureReason;
+}
+
+/** A kubelet answers a job with lines of JSON: one of progress every few seconds, and at last the outcome. */
+export type JobReport<Result> = { readonly progress: string } | { readonly result: Result } | JobFailure;

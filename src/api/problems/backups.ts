@@ -1,0 +1,48 @@
+/** How the backups of each location stand. */
+import type { Backup, BackupSchedule } from "../bundled/index.ts";
+import { endedBackups, timeOfBackup } from "../kinds/storage/backups.ts";
+import { parseTime } from "../meta/time.ts";
+import type { ClusterState } from "./state.ts";
+
+export interface LocationSurvey {
+  readonly location: string;
+  /** `newest` is the newest backup that can be restored. */
+  readonly newest: Backup | undefined;
+  /** `failed` is the newest backup, if it is not complete. */
+  readonly failed: Backup | undefined;
+  /** `damaged` is the backup that was verified last, if that has failed. */
+  readonly damaged: Backup | undefined;
+  readonly late: readonly BackupSchedule[];
+  readonly lastSuccessTime: string | undefined;
+  readonly lastVerificationTime: string | undefined;
+}
+
+export function surveyBackups(
+  { backups = [], backupSchedules = [] }: ClusterState,
+  nowMs: number,
+): readonly LocationSurvey[] {
+  const locations = new Set([...backups, ...backupSchedules].map(({ spec }) => spec.target.location));
+  return Array.from(locations, (location): LocationSurvey => {
+    const isHere = ({ spec }: Backup | BackupSchedule) => spec.target.location === location;
+    const ended = endedBackups(backups.filter(isHere));
+    const schedules = backupSchedules.filter(isHere);
+    const verified = ended
+      .filter(({ status }) => status!.verification)
+      .sort((a, b) => b.status!.verification!.time.localeCompare(a.status!.verification!.time));
+    const isGood = ({ status }: Backup) => !status!.verification!.error;
+    const verifiedTimes = [
+      verified.find(isGood)?.status!.verification!.time,
+      ...schedules.map(({ status }) => status?.lastVerificationTime),
+    ];
+    const success = ended.find(({ status }) => status!.phase === "Completed");
+    return {
+      location,
+      newest: ended.find(({ status }) => status!.phase !== "Failed"),
+      failed: ended[0] === success ? undefined : ended[0],
+      damaged: verified[0] === undefined || isGood(verified[0]) ? undefined : verified[0],
+      late: schedules.filter(({ spec, status }) => !spec.suspend && (parseTime(status?.lateTime) ?? Infinity) <= nowMs),
+      lastSuccessTime: success && timeOfBackup(success),
+      lastVerificationTime: verifiedTimes.filter(Boolean).sort().at(-1),
+    };
+  });
+}

@@ -1,0 +1,130 @@
+/** Problems of backups, of restores, and of claims that could not fail over although they ask for it. */
+import {
+  failoverAfterMs,
+  isVerificationPending,
+  newestCopies,
+  suspendedByRestoreAnnotation,
+} from "../../kinds/storage/backups.ts";
+import { isLocalVolume, isLocalVolumeUsed, localAnnotations, usesVolume } from "../../kinds/storage/local-volumes.ts";
+import { keyOf } from "../../meta/keys.ts";
+import { surveyBackups } from "../backups.ts";
+import { described, type Finding, type RuleContext } from "../problem.ts";
+import type { ClusterState } from "../state.ts";
+
+export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): Iterable<Finding> {
+  const { backups = [], backupSchedules = [], restores = [] } = state;
+  if (state.backups === undefined || state.backupSchedules === undefined) return;
+  for (const { location, newest, failed, damaged, late, lastVerificationTime } of surveyBackups(state, nowMs)) {
+    const parameters = { location };
+    if (failed) {
+      const { phase, completionTime: since, errors = [] } = failed.status!;
+      const code = phase === "Failed" ? "BackupFailed" : "BackupIncomplete";
+      yield {
+        code,
+        severity: "critical",
+        ...described("Backup", failed.metadata),
+        since,
+        parameters,
+        detail: errors[0],
+      };
+    }
+    for (const { metadata, status } of late) {
+      yield {
+        code: "BackupLate",
+        severity: "critical",
+        ...described("BackupSchedule", metadata),
+        since: status!.lateTime,
+        parameters,
+      };
+    }
+    const isVerifying = backups.some((each) => each.spec.target.location === location && isVerificationPending(each));
+    if (damaged) {
+      const { time: since, error: detail } = damaged.status!.verification!;
+      yield {
+        code: "BackupVerificationFailed",
+        severity: "critical",
+        ...described("Backup", damaged.metadata),
+        since,
+        parameters,
+        detail,
+      };
+    } else if (newest && lastVerificationTime === undefined && !isVerifying) {
+      const { object } = described("Backup", newest.metadata);
+      yield {
+        code: "BackupNotVerified",
+        severity: "warning",
+        object,
+        parameters,
+        command: `agent backup verify ${object.name}`,
+      };
+    }
+  }
+  const undeleted = backups.find(({ status }) => status?.discardError);
+  if (undeleted) {
+    yield {
+      code: "BackupNotDeleted",
+      severity: "warning",
+      ...described("Backup", undeleted.metadata),
+      detail: undeleted.status!.discardError,
+    };
+  }
+  for (const { metadata, spec, status } of backupSchedules) {
+    const common = { severity: "critical", ...described("BackupSchedule", metadata) } as const;
+    if (status?.message) yield { code: "BackupScheduleInvalid", ...common, detail: status.message };
+    if (spec.suspend && metadata.annotations?.[suspendedByRestoreAnnotation])
+      yield { code: "BackupScheduleSuspended", ...common, severity: "warning" };
+  }
+  for (const { metadata, spec, status } of restores) {
+    if (status?.error === undefined) continue;
+    const code = status.phase === "Failed" ? "RestoreFailed" : "RestoreFailing";
+    yield {
+      code,
+      severity: "critical",
+      ...described("Restore", metadata),
+      parameters: { backup: spec.backupName },
+      detail: status.error,
+    };
+  }
+}
+
+export function* failoverProblems(state: ClusterState): Iterable<Finding> {
+  const { persistentVolumeClaims = [], persistentVolumes = [], pods = [], backups } = state;
+  const asking = persistentVolumeClaims.filter(
+    ({ metadata }) => metadata.annotations?.[localAnnotations.failoverAfter] !== undefined,
+  );
+  if (asking.length === 0 || backups === undefined) return;
+  const copies = newestCopies(backups);
+  const volumes = new Map(persistentVolumes.map((volume) => [volume.metadata.name, volume]));
+  const podsByNamespace = Map.groupBy(pods, ({ metadata }) => metadata.namespace);
+  for (const claim of asking) {
+    const volume = volumes.get(claim.spec?.volumeName);
+    if (volume === undefined || !isLocalVolume(volume) || !isLocalVolumeUsed(volume)) continue;
+    const users = (podsByNamespace.get(claim.metadata.namespace) ?? []).filter((pod) => usesVolume(pod, volume));
+    const unfenced = users.find(({ metadata }) => metadata.annotations?.["kubun.dev/fence-after"] === undefined);
+    const used = new Set(
+      users.flatMap(({ spec }) => spec?.volumes ?? []).map((each) => each.persistentVolumeClaim?.claimName),
+    );
+    const unwilling = persistentVolumeClaims.find((other) => {
+      const otherVolume =
+        other.metadata.namespace === claim.metadata.namespace &&
+        used.has(other.metadata.name) &&
+        volumes.get(other.spec?.volumeName);
+      return otherVolume && isLocalVolume(otherVolume) && !asking.includes(other);
+    });
+    const detail =
+      failoverAfterMs(claim) === undefined
+        ? `the annotation ${localAnnotations.failoverAfter} must be a time such as 5m`
+        : unfenced
+          ? `the pod ${keyOf(unfenced)} lacks the annotation kubun.dev/fence-after`
+          : unwilling
+            ? `its pod also uses the claim ${unwilling.metadata.name}, which lacks the annotation ${localAnnotations.failoverAfter}`
+            : !copies.has(volume.metadata.name!) && "no backup has the volume";
+    if (detail)
+      yield {
+        code: "FailoverNotPossible",
+        severity: "warning",
+        ...described("PersistentVolumeClaim", claim.metadata),
+        detail,
+      };
+  }
+}

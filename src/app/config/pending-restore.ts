@@ -1,0 +1,18 @@
+/** What `agent backup restore` finds in a backup, and what it leaves for the first start of the new cluster. */
+import { readFileSync } from "node:fs";
+import type { RestoredBackup } from "#cluster/membership/index.ts";
+import { formats, refuseNewerFormat } from "#lib/base/index.ts";
+import { writePrivate } from "#lib/base/io.ts";
+
+/** These are the files in the snapshot of the state. */
+export const stateFiles = { store: "cluster.db", keys: "encryption.keys", backup: "backup.json" } as const;
+
+export function writePendingRestore(path: string, restored: RestoredBackup): void {
+  writePrivate(path, JSON.stringify({ format: formats.dataDirectory.writes, ...restored }));
+}
+
+export function readPendingRestore(path: string): RestoredBackup {
+  const file = JSON.parse(readFileSync(path, "utf8")) as RestoredBackup & { readonly format: number };
+  refuseNewerFormat("dataDirectory", path, file.format);
+  return file;
+}

@@ -1,0 +1,86 @@
+/** Gives the controllers of backups what they need of this server: restic, the store, the keys and the images. */
+import { scrypt } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Client } from "#api/client/index.ts";
+import { snapshotContents } from "#api/index.ts";
+import type { BackupEngine } from "#control/controllers/index.ts";
+import { createRestic } from "#lib/restic/io.ts";
+import type { ImageCommands } from "#node/images/index.ts";
+import { receiveFromSocket } from "#node/images/io.ts";
+import { writeFileDurably } from "#store/backup/index.ts";
+import { agentCommand } from "../config/agent-command.ts";
+import { stateFiles } from "../config/pending-restore.ts";
+import { architecture } from "../config/version.ts";
+import { Backups, type BackupsOptions } from "../server/backups.ts";
+
+export interface BackupEngineOptions extends BackupsOptions {
+  readonly clusterId: string;
+  readonly administrator: Client;
+  readonly nodeAuthorities: () => string;
+  readonly images: ImageCommands | undefined;
+}
+
+export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
+  const { config, paths, clusterId, administrator, nodeAuthorities, images } = options;
+  const folder = join(paths.backupWork, "leader");
+  const staging = join(folder, "staging");
+  // A server that was killed has left its files.
+  rmSync(staging, { recursive: true, force: true });
+  const newFolder = () => {
+    const path = join(staging, crypto.randomUUID().slice(0, 8));
+    mkdirSync(path, { recursive: true, mode: 0o700 });
+    return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
+  };
+
+  return {
+    nodeName: config.nodeName,
+    clusterId,
+    administrator,
+    restic: createRestic({ folder, agentCommand: agentCommand(), nodeAuthorities }),
+    passwordOfNode,
+    isRestorePending: () => existsSync(paths.pendingRestore),
+    async stageState(backup) {
+      using stack = new DisposableStack();
+      const path = join(stack.use(newFolder()).path, snapshotContents.state);
+      // The keys are read before and after the store, so a rotation meanwhile loses none.
+      const readKeys = () => linesOfFile(paths.encryptionKeys);
+      const before = readKeys();
+      await new Backups(options).save(join(path, stateFiles.store));
+      writeFileSync(join(path, stateFiles.keys), [...new Set([...before, ...readKeys()])].join("\n"), { mode: 0o600 });
+      writeFileSync(join(path, stateFiles.backup), JSON.stringify(backup, undefined, 2), { mode: 0o600 });
+      const staged = stack.move();
+      return { path, [Symbol.dispose]: () => staged.dispose() };
+    },
+    ...(images && {
+      images: {
+        architecture,
+        archive: (references, signal) => receiveFromSocket((socket) => images.save(references, socket), signal),
+        async load(archive) {
+          using temporary = newFolder();
+          const path = join(temporary.path, snapshotContents.images);
+          await writeFileDurably(path, archive);
+          const { result, warnings } = await images.load(path);
+          if (warnings.length > 0) throw new Error(warnings.join("; "));
+          return result;
+        },
+      },
+    }),
+  };
+}
+
+const linesOfFile = (path: string): readonly string[] =>
+  existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
+
+/** scrypt (RFC 7914) makes it expensive for the thief of a node to guess the user's password from that of the node. */
+function passwordOfNode(password: string, nodeName: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    scrypt(
+      Uint8Array.fromBase64(password),
+      `kubun backup of the node ${nodeName}`,
+      32,
+      { N: 2 ** 14, r: 8, p: 1 },
+      (error, key) => (error ? reject(error) : resolve(btoa(key.toHex()))),
+    );
+  });
+}

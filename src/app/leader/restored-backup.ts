@@ -1,0 +1,36 @@
+/** The first leader of a cluster that `agent backup restore` has made completes that restore. */
+import { existsSync, rmSync } from "node:fs";
+import { adoptRestoredBackup } from "#cluster/membership/index.ts";
+import { errorMessage, repeat } from "#lib/base/index.ts";
+import { defineComponent, type Problem, started } from "../components/component.ts";
+import { readPendingRestore } from "../config/pending-restore.ts";
+import { apiServer } from "../server/api-server.ts";
+import { administrator, localClient } from "../server/identities.ts";
+import { leaderKey } from "./term.ts";
+
+const retryMs = 1_000;
+
+/** The other components do not wait for it, because an admission webhook whose pod is not back yet may hold it up. */
+export const restoredBackup = defineComponent({
+  name: "restore of the backup",
+  runsIn: "leader",
+  needs: { apiServer, leaderKey },
+  onError: "restart",
+  start({ world, paths, apiServer, leaderKey }) {
+    const last: { problem: Problem } = { problem: undefined };
+    if (!existsSync(paths.pendingRestore)) return started(last);
+    const client = localClient(apiServer, { user: administrator, userAgent: "agent", leaderKey });
+    const cancel = repeat(world.clock, retryMs, async () => {
+      try {
+        await adoptRestoredBackup(client, readPendingRestore(paths.pendingRestore));
+        rmSync(paths.pendingRestore);
+        last.problem = undefined;
+        cancel();
+      } catch (error) {
+        last.problem = `volumes and images are not restored yet: ${errorMessage(error)}`;
+      }
+    });
+    return started(last, cancel);
+  },
+  health: ({ problem }) => problem,
+});

@@ -1,0 +1,39 @@
+/** Waits for work that the cluster does. The wait outlasts a change of the leader, and a restart of the server. */
+import { type Client, ifFound, type ResourceReference } from "#api/client/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
+import { oneLine } from "../output/text.ts";
+import type { Io } from "../terminal/io.ts";
+import { withProgress } from "../terminal/progress.ts";
+
+export interface Awaited<T> {
+  readonly activity: string;
+  readonly isDone: (object: T) => boolean;
+  readonly progressOf?: (object: T) => string | undefined;
+}
+
+const pollMs = 200;
+const outageMsMax = 60_000;
+
+/** Resolves with the object when it is done, or with undefined when it is gone. */
+export function awaitObject<T extends KubeObject>(
+  io: Io,
+  client: Client,
+  resource: ResourceReference<T>,
+  { metadata: { name = "", uid } }: T,
+  { activity, isDone, progressOf }: Awaited<T>,
+): Promise<T | undefined> {
+  return withProgress(io, activity, async ({ update }) => {
+    for (let answeredMs = performance.now(); ; await Bun.sleep(pollMs)) {
+      try {
+        const object = await ifFound(client.get(resource, { name }));
+        if (object === undefined || object.metadata.uid !== uid) return undefined;
+        if (isDone(object)) return object;
+        answeredMs = performance.now();
+        update([activity, oneLine(progressOf?.(object) ?? "")].filter(Boolean).join(": "));
+      } catch (error) {
+        if (io.signal.aborted || isReason(error, "Forbidden") || performance.now() - answeredMs > outageMsMax)
+          throw error;
+      }
+    }
+  });
+}

@@ -1,0 +1,153 @@
+/** `agent backup list --from` and `agent backup restore --from`, which read a repository without any cluster. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import {
+  type Backup,
+  clusterRepository,
+  formatAge,
+  keeperOf,
+  otherNodes,
+  placeOnNode,
+  repositoryUrl,
+  snapshotContents,
+} from "#api/index.ts";
+import { type NodeChoice, type NodeSettings, planRestore, resolveConfig, restoreNode, stateFiles } from "#app/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
+import type { Snapshot } from "#lib/restic/index.ts";
+import { createRestic } from "#lib/restic/io.ts";
+import { openLocation, readBackup } from "#store/backup/index.ts";
+import { UsageError } from "../errors.ts";
+import { formatData, isDataFormat } from "../output/format.ts";
+import { formatTable } from "../output/table.ts";
+import { oneLine } from "../output/text.ts";
+import type { Io } from "../terminal/io.ts";
+import { withProgress } from "../terminal/progress.ts";
+import { type CredentialOptions, givenPassword, parsePlace, secretDataOf } from "./backup-target.ts";
+import { askAboutNodes, describeNodes, formatNodes } from "./other-nodes.ts";
+
+export interface SourceOptions extends CredentialOptions {
+  readonly from: string;
+  readonly output?: "table" | "json" | "yaml";
+}
+
+export interface DisasterOptions extends SourceOptions, NodeChoice {
+  readonly install?: boolean;
+  /** `start` is false with `--no-start`. */
+  readonly start: boolean;
+}
+
+const tagOf = ({ tags = [] }: Snapshot, name: string): string =>
+  tags.find((tag) => tag.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
+
+export async function listStoredBackups(io: Io, options: SourceOptions): Promise<void> {
+  using source = await openSource(io, options);
+  const listed = source.states.map((each) => ({
+    name: tagOf(each, "backup"),
+    time: each.time,
+    clusterId: tagOf(each, "cluster"),
+  }));
+  if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
+  io.out(
+    formatTable(
+      ["BACKUP", "AGE", "CLUSTER"],
+      listed.map(({ name, time, clusterId }) => [name, formatAge(time, Date.now()), clusterId]),
+    ),
+  );
+}
+
+/** Resolves with the exit code, when the node has stopped or is installed. `settings` has the flags of `agent up`. */
+export async function restoreCluster(
+  io: Io,
+  name: string | undefined,
+  options: DisasterOptions,
+  settings: NodeSettings,
+): Promise<number> {
+  if (!(await writeDataDirectory(io, name, options, settings))) return 1;
+  if (options.install) return (await import("./install.ts")).install(io, { ...settings, check: false });
+  if (options.start) return (await import("./up.ts")).up(io, settings);
+  if (!isDataFormat(options.output))
+    io.out('\nStart the node with "agent up" or "agent install". It then restores the volumes and the images.\n');
+  return 0;
+}
+
+/** Resolves with false if the user has given up. */
+async function writeDataDirectory(
+  io: Io,
+  name: string | undefined,
+  options: DisasterOptions,
+  settings: NodeSettings,
+): Promise<boolean> {
+  const { dataDirectory, nodeName } = await resolveConfig(settings);
+  using source = await openSource(io, options);
+  const snapshot = source.states.findLast((each) => name === undefined || tagOf(each, "backup") === name);
+  if (snapshot === undefined)
+    throw new UsageError(`there is no backup ${name} in ${source.url}; "agent backup list --from" shows all`);
+  await withProgress(io, `reading ${tagOf(snapshot, "backup")}`, () =>
+    source.repository.restore(snapshot.id, source.folder),
+  );
+  const state = join(source.folder, snapshotContents.state);
+  const store = await openLocation(state, {}).read(stateFiles.store, readBackup);
+  const saved = JSON.parse(readFileSync(join(state, stateFiles.backup), "utf8")) as Backup;
+
+  const given = { dataDirectory, nodeName, missingNodes: options.missingNodes, exclude: options.exclude };
+  const planned = await planRestore(store, given);
+  // `restoreNode` then refuses, and names the flags.
+  if (!planned.isDecided && !io.canAsk) io.error(formatNodes(planned.nodes));
+  const choice = !planned.isDecided && io.canAsk ? await askAboutNodes(io, planned.nodes) : {};
+  if (choice === undefined) return false;
+
+  const from = tagOf(snapshot, "place");
+  const to = source.url.startsWith("/") ? placeOnNode(nodeName, source.url) : source.url;
+  const keeper = keeperOf(from);
+  const { nodes } = await planRestore(store, { ...given, ...choice });
+  // A worker that returns serves its repositories by itself, to all nodes. Its folder is only read to get the store.
+  const staysWithKeeper =
+    !to.startsWith("node:") &&
+    nodes.some((each) => each.name === keeper?.nodeName && each.role === "worker" && !each.isExcluded);
+  const backup = { ...saved, status: { ...saved.status!, state: [{ place: from, snapshotId: snapshot.id }] } };
+  const restored = { backup, moved: staysWithKeeper ? undefined : { from, to }, secret: source.secret };
+  const outcome = await withProgress(io, `restoring into ${dataDirectory}`, () =>
+    restoreNode(store, { ...given, ...choice, backup: { restored, keysFile: join(state, stateFiles.keys) } }),
+  );
+  for (const error of saved.status!.errors ?? []) io.error(`Warning: this backup is incomplete: ${oneLine(error)}\n`);
+  if (isDataFormat(options.output)) io.out(formatData({ backup: saved.metadata.name, ...outcome }, options.output));
+  else {
+    io.out(
+      `restored ${saved.metadata.name}, as of ${saved.status!.startTime}, into ${dataDirectory}: a new cluster with one server.\n` +
+        `Each pod starts when its files are back. "agent get restores" shows the progress.\n${describeNodes(outcome.nodes)}`,
+    );
+  }
+  return true;
+}
+
+async function openSource(io: Io, options: SourceOptions) {
+  const { url, credentials } = parsePlace(options.from, options);
+  if (url === otherNodes || keeperOf(url)) {
+    throw new UsageError(
+      "name the folder itself: /var/lib/kubun/backups/nodes on a node that has kept backups, a copy of it, or sftp:root@NODE:/var/lib/kubun/backups/nodes",
+    );
+  }
+  if (url.startsWith("/") && !existsSync(url)) throw new UsageError(`the folder ${url} does not exist`);
+  const password = givenPassword(options);
+  if (password === undefined)
+    throw new UsageError("the backup needs its password; pass --password-file FILE, or set RESTIC_PASSWORD");
+  using stack = new DisposableStack();
+  const { path: folder } = stack.use(temporaryDirectory("kubun-restore-"));
+  const label = `the repository ${clusterRepository} in ${url}`;
+  const repository = createRestic({ folder }).open(
+    { url: repositoryUrl(url, clusterRepository), label, password, credentials },
+    io.signal,
+  );
+  const all = await withProgress(io, `reading ${url}`, () => repository.snapshots());
+  const states = all.filter((each) => tagOf(each, "part") === snapshotContents.state);
+  if (states.length === 0) throw new UsageError(`${url} holds no backup that has come to its end`);
+  const kept = stack.move();
+  return {
+    url,
+    folder,
+    repository,
+    states,
+    secret: secretDataOf(password, credentials),
+    [Symbol.dispose]: () => kept.dispose(),
+  };
+}

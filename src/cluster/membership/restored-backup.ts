@@ -1,0 +1,100 @@
+/**
+ * Completes `agent backup restore` in the new cluster. Its store is that of the backup, in which the backup still runs.
+ * These writes end it, and ask for the volumes and images. All can be repeated.
+ */
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import {
+  type Backup,
+  backups,
+  backupSchedules,
+  backupSecretNamespace,
+  type BackupStatus,
+  hasBackupEnded,
+  isReason,
+  type Restore,
+  restores,
+  suspendedByRestoreAnnotation,
+} from "#api/index.ts";
+
+export interface RestoredBackup {
+  /** This is the Backup as it was when its last part, the store, was saved. */
+  readonly backup: Backup;
+  /** The data of the place `from` was found at the place `to`. */
+  readonly moved?: { readonly from: string; readonly to: string } | undefined;
+  /** `secret` has the password and the credentials that have opened it, in base64. */
+  readonly secret: Readonly<Record<string, string>>;
+}
+
+const merge = { type: "merge" } as const;
+
+/** The client acts as an administrator. */
+export async function adoptRestoredBackup(client: Client, { backup, moved, secret }: RestoredBackup): Promise<void> {
+  const { name: backupName = "" } = backup.metadata;
+  const placeOf = (place: string) => (place === moved?.from ? moved.to : place);
+  const secretName = { namespace: backupSecretNamespace, name: backup.spec.target.secretName };
+  if (!(await ifFound(client.patch(resourceReferences.secrets, secretName, { data: secret }, merge)))) {
+    await client.create(resourceReferences.secrets, { metadata: secretName, data: secret });
+  }
+
+  for (const { metadata, spec } of (await client.list(backupSchedules, {})).items) {
+    const annotations = spec.suspend ? {} : { [suspendedByRestoreAnnotation]: backupName };
+    const patch = {
+      metadata: { annotations },
+      spec: { suspend: true, target: { location: placeOf(spec.target.location) } },
+    };
+    await client.patch(backupSchedules, { name: metadata.name! }, patch, merge);
+  }
+  for (const each of (await client.list(backups, {})).items) {
+    const name = { name: each.metadata.name! };
+    const status = name.name === backupName ? backup.status : each.status;
+    // The cluster of the backup may still run. This one must neither continue its work, nor delete its data.
+    if (each.spec.discard || !hasBackupEnded({ ...each, ...(status && { status }) }))
+      await client.delete(backups, name);
+    else {
+      await client.patch(backups, name, { spec: { target: { location: placeOf(each.spec.target.location) } } }, merge);
+      await client.patch(
+        backups,
+        name,
+        { status: { ...withPlaces(status!, placeOf), message: null } },
+        { ...merge, subresource: "status" },
+      );
+    }
+  }
+
+  const { volumes = [], images = [] } = backup.status!;
+  const present = new Set(
+    (await client.list(resourceReferences.persistentVolumes, {})).items.map(({ metadata }) => metadata.name),
+  );
+  const groups = Map.groupBy(
+    volumes.filter(({ name }) => present.has(name)),
+    ({ group }) => group,
+  );
+  const wanted: Restore[] = Array.from(groups.values(), (group, index) => ({
+    metadata: { name: `${backupName}-${index + 1}` },
+    spec: { backupName, when: "Missing", volumes: group.map(({ name }) => ({ source: name, volumeName: name })) },
+  }));
+  if (images.length > 0)
+    wanted.push({ metadata: { name: `${backupName}-images` }, spec: { backupName, when: "Missing", images: true } });
+  for (const { metadata } of (await client.list(restores, {})).items) {
+    if (!wanted.some((each) => each.metadata.name === metadata.name))
+      await ifFound(client.delete(restores, { name: metadata.name! }));
+  }
+  for (const restore of wanted) {
+    await client.create(restores, restore).catch((error: unknown) => {
+      if (!isReason(error, "AlreadyExists")) throw error;
+    });
+  }
+}
+
+function withPlaces(status: BackupStatus, placeOf: (place: string) => string): BackupStatus {
+  const moved = <T extends { readonly place: string }>(all: readonly T[] = []) =>
+    all.map((each) => ({ ...each, place: placeOf(each.place) }));
+  return {
+    ...status,
+    repositories: moved(status.repositories),
+    state: moved(status.state),
+    objects: moved(status.objects),
+    images: moved(status.images),
+    volumes: (status.volumes ?? []).map((volume) => ({ ...volume, copies: moved(volume.copies) })),
+  };
+}

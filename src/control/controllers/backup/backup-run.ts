@@ -1,0 +1,362 @@
+/**
+ * One attempt at a backup (decision 0099).
+ *
+ *     plan ──► the volumes of each node ──┬──► the store, its keys, and the list of all other parts
+ *          ├─► the objects ───────────────┤
+ *          └─► the images ────────────────┘
+ *
+ * The store comes last, so a backup that a restore finds in a repository has all of its parts.
+ */
+import { resourceReferences } from "#api/client/index.ts";
+import {
+  type Backup,
+  type BackupStatus,
+  clusterImages,
+  formatTime,
+  isReason,
+  localFolderOf,
+  otherNodes,
+  type RepositoryName,
+  type SavedVolume,
+  type SaveJob,
+  type SaveOutcome,
+  snapshotContents,
+  type SnapshotCopy,
+  storageBytes,
+  type VolumeGroup,
+} from "#api/index.ts";
+import { errorMessage, repeat, Semaphore, sleep, untilAborted } from "#lib/base/index.ts";
+import type { OpenRepository, Saved, SaveOptions } from "#lib/restic/index.ts";
+import { exportObjects } from "./export-objects.ts";
+import {
+  claimOfVolume,
+  copiedRepositories,
+  distinctRepositories,
+  keyOfRepository,
+  type NodePlan,
+  planBackup,
+  planImages,
+  titleOf,
+} from "./plan.ts";
+import { type BackupContext, hasReason, labelOf, NodeSilentError, Repositories, runJob } from "./repositories.ts";
+import { patchStatus, uidTagOf } from "./status.ts";
+
+const nodesAtOnce = 8;
+const progressMs = 3_000;
+/** A node that does not answer is asked again for this long, which is enough for its agent to restart. */
+const silentNodeMsMax = 60_000;
+const silentNodePauseMs = 3_000;
+/** The status stays well below the limit of the store, whatever nodes report. */
+const errorsMax = 20;
+const errorLengthMax = 1_000;
+
+export class BackupRun {
+  readonly #context: BackupContext;
+  readonly #backup: Backup;
+  /** `#earlier` has the other backups with the same location. */
+  readonly #earlier: readonly Backup[];
+  readonly #errors = new Set<string>();
+  readonly #volumes: SavedVolume[] = [];
+  /** The key is the part that is being saved. */
+  readonly #progress = new Map<string, string>();
+  /** The key is `keyOfRepository`. */
+  readonly #prepared = new Map<string, Promise<void>>();
+  #sizeBytes = 0;
+  #addedBytes = 0;
+
+  constructor(context: BackupContext, backup: Backup, earlier: readonly Backup[]) {
+    this.#context = context;
+    this.#backup = backup;
+    this.#earlier = earlier;
+  }
+
+  /** Resolves with the last status. Rejects only if the signal has aborted, or if the API has failed. */
+  async run(): Promise<BackupStatus> {
+    const { world, client, signal } = this.#context;
+    const { attempts = 0 } = this.#backup.status ?? {};
+    const begun = { phase: "Running", attempts: attempts + 1, startTime: formatTime(world.clock.now()) } as const;
+    await patchStatus(client, this.#backup, begun);
+    const stopProgress = this.#showProgress();
+    try {
+      return await this.#saveAll(begun);
+    } catch (error) {
+      signal.throwIfAborted();
+      return { ...begun, ...this.#outcome([errorMessage(error)]), phase: "Failed" };
+    } finally {
+      await stopProgress();
+    }
+  }
+
+  async #saveAll(begun: BackupStatus): Promise<BackupStatus> {
+    const { client, engine, signal } = this.#context;
+    const { target } = this.#backup.spec;
+    using repositories = await Repositories.open(this.#context, target);
+    const { plan, images } = await this.#plan();
+    if (plan.cluster.length === 0) {
+      throw new Error('no other node is ready to keep the backup; name a place for it with "--to"');
+    }
+    const planned = [...plan.cluster, ...plan.nodes.flatMap((node) => node.repositories)];
+    const touched = distinctRepositories([...(this.#backup.status?.repositories ?? []), ...planned]);
+    await patchStatus(client, this.#backup, { repositories: touched });
+    for (const error of [...plan.errors, ...images.errors]) this.#errors.add(error);
+
+    // A wrong password or a missing disk must show before new repositories are made for the nodes.
+    const cluster = await this.#usable(repositories, plan.cluster);
+    if (cluster.length === 0) throw new Error([...this.#errors].at(-1));
+    const turns = new Semaphore(nodesAtOnce);
+    const saveStream = (name: string, read: () => AsyncIterable<Uint8Array>) =>
+      this.#saveHere(repositories, cluster, name, (repository, options) => repository.saveStream(name, read, options));
+    const readObjects = () =>
+      exportObjects(engine.administrator, { signal, onError: (text) => this.#errors.add(text) });
+    const readImages = () => engine.images!.archive(images.references, signal);
+    const [objects, savedImages] = await Promise.all([
+      saveStream(snapshotContents.objects, readObjects),
+      images.references.length === 0 ? [] : saveStream(snapshotContents.images, readImages),
+      ...plan.nodes.map((node) => turns.run(() => this.#saveNode(repositories, node))),
+    ]);
+    signal.throwIfAborted();
+
+    const parts = { ...begun, repositories: touched, objects, images: savedImages };
+    using staged = await engine.stageState({ ...this.#backup, status: { ...parts, ...this.#outcome() } });
+    const state = await this.#saveHere(repositories, cluster, snapshotContents.state, (repository, options) =>
+      repository.saveFolder(staged.path, options),
+    );
+    signal.throwIfAborted();
+    return { ...parts, state, ...this.#outcome(), ...(state.length === 0 && { phase: "Failed" }) };
+  }
+
+  #outcome(first: readonly string[] = []): BackupStatus {
+    const all = [...new Set([...first, ...this.#errors])].map((error) => error.slice(0, errorLengthMax));
+    return {
+      phase: all.length === 0 ? "Completed" : "PartiallyFailed",
+      errors:
+        all.length <= errorsMax
+          ? all
+          : [...all.slice(0, errorsMax), `There are ${all.length - errorsMax} more errors.`],
+      volumes: this.#volumes.toSorted((a, b) => a.claim.localeCompare(b.claim)),
+      sizeBytes: this.#sizeBytes,
+      addedBytes: this.#addedBytes,
+      completionTime: formatTime(this.#context.world.clock.now()),
+    };
+  }
+
+  async #plan() {
+    const { client, engine } = this.#context;
+    const shared = { isShared: true };
+    const [{ items: nodes }, volumes, claims, pods, images] = await Promise.all([
+      client.list(resourceReferences.nodes, shared),
+      client.list(resourceReferences.persistentVolumes, shared),
+      client.list(resourceReferences.persistentVolumeClaims, shared),
+      client.list(resourceReferences.pods, shared),
+      client.list(clusterImages, {}),
+    ]);
+    const facts = { nodes, volumes: volumes.items, claims: claims.items, pods: pods.items, earlier: this.#earlier };
+    return {
+      plan: planBackup({ ...facts, target: this.#backup.spec.target, leader: engine.nodeName }),
+      images: planImages(images.items, { nodes, architecture: engine.images?.architecture }),
+    };
+  }
+
+  /** Prepares the repositories that no earlier backup has used, and returns those without a failure. */
+  async #usable(repositories: Repositories, names: readonly RepositoryName[]): Promise<readonly RepositoryName[]> {
+    const usable: RepositoryName[] = [];
+    for (const name of names) {
+      try {
+        if (this.#backupsIn(name).length === 0) await this.#prepare(repositories, name);
+        usable.push(name);
+      } catch (error) {
+        this.#errors.add(errorMessage(error));
+      }
+    }
+    return usable;
+  }
+
+  #prepare(repositories: Repositories, name: RepositoryName): Promise<void> {
+    return this.#prepared.getOrInsertComputed(keyOfRepository(name), () =>
+      repositories.prepare(name, () => this.#onMissing(name)),
+    );
+  }
+
+  /** A disk that is not mounted looks like an empty folder, and must not get a new repository in silence. */
+  async #onMissing(name: RepositoryName): Promise<void> {
+    const { client, world } = this.#context;
+    const lost = this.#backupsIn(name);
+    if (lost.length === 0) return;
+    const error = `${labelOf(name)} is gone`;
+    if (this.#backup.spec.target.location !== otherNodes) {
+      throw new Error(`${error}; bring it back, or give up its ${lost.length} backups with "agent delete backup NAME"`);
+    }
+    const time = formatTime(world.clock.now());
+    for (const backup of lost) {
+      await patchStatus(client, backup, {
+        verification: { request: backup.spec.verificationRequest ?? "", time, error },
+      });
+    }
+  }
+
+  #backupsIn(name: RepositoryName): readonly Backup[] {
+    return this.#earlier.filter((backup) =>
+      copiedRepositories(backup).some((each) => keyOfRepository(each) === keyOfRepository(name)),
+    );
+  }
+
+  async #saveHere(
+    repositories: Repositories,
+    names: readonly RepositoryName[],
+    part: string,
+    save: (repository: OpenRepository, options: SaveOptions) => Promise<Saved>,
+  ): Promise<readonly SnapshotCopy[]> {
+    const copies: SnapshotCopy[] = [];
+    for (const name of names) {
+      this.#progress.set(part, `saving to ${name.place}`);
+      const tags = [...this.#tags(), `part=${part}`, `place=${name.place}`];
+      const attempt = async () => save(await repositories.onLeader(name, "append"), { host: "kubun", tags });
+      try {
+        const saved = await attempt().catch(async (error: unknown) => {
+          if (!hasReason(error, "NoRepository")) throw error;
+          await this.#prepare(repositories, name);
+          return attempt();
+        });
+        this.#count(saved, copies);
+        copies.push({ place: name.place, snapshotId: saved.snapshotId });
+      } catch (error) {
+        this.#errors.add(errorMessage(error));
+      }
+    }
+    this.#progress.delete(part);
+    return copies;
+  }
+
+  /** Never rejects. */
+  async #saveNode(repositories: Repositories, { nodeName, groups, repositories: planned }: NodePlan): Promise<void> {
+    const names = await this.#usable(repositories, planned);
+    for (const group of groups) {
+      const titles = group.volumes.map(titleOf).join(" and ");
+      try {
+        if (names.length === 0) throw new Error(`the node ${nodeName} has no repository`);
+        const save = () => this.#askNode(repositories, { nodeName, group, names, titles });
+        let outcome = await save();
+        const unprepared = names.filter((_, index) => needsPreparation(outcome.snapshots[0]![index]!));
+        for (const name of unprepared) await this.#prepare(repositories, name);
+        if (unprepared.length > 0) outcome = await save();
+        this.#record(outcome, { nodeName, group, names });
+      } catch (error) {
+        if (!(await this.#isDeleted(group))) this.#errors.add(`${titles} was not saved: ${errorMessage(error)}`);
+      }
+      this.#progress.delete(titles);
+    }
+  }
+
+  /** A volume that its user has deleted during the backup is not missed. Resolves with false if the API does not tell. */
+  async #isDeleted({ volumes }: VolumeGroup): Promise<boolean> {
+    const { client } = this.#context;
+    const reads = volumes.map(({ metadata }) =>
+      client.get(resourceReferences.persistentVolumes, { name: metadata.name! }),
+    );
+    return (await Promise.allSettled(reads)).every(
+      (read) => read.status === "rejected" && isReason(read.reason, "NotFound"),
+    );
+  }
+
+  async #askNode(
+    repositories: Repositories,
+    { nodeName, group, names, titles }: GroupOnNode & { readonly titles: string },
+  ): Promise<SaveOutcome> {
+    const { world, signal } = this.#context;
+    const job: SaveJob = {
+      volumes: group.volumes.map((volume) => ({
+        folder: localFolderOf(volume),
+        tags: [...this.#tags(), `claim=${claimOfVolume(volume)}`, `volume=${volume.metadata.name}`],
+      })),
+      podUids: group.pods.flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.uid!] : [])),
+      repositories: await Promise.all(names.map((name) => repositories.forNode(name, nodeName, "append"))),
+    };
+    const onProgress = (text: string) => this.#progress.set(titles, text.slice(0, errorLengthMax));
+    for (let silentSinceMs: number | undefined; ; await untilAborted(sleep(world.clock, silentNodePauseMs), signal)) {
+      try {
+        return await runJob<SaveOutcome>(this.#context, { nodeName, path: "save" }, job, onProgress);
+      } catch (error) {
+        silentSinceMs ??= world.clock.monotonicMs();
+        if (!(error instanceof NodeSilentError) || world.clock.monotonicMs() - silentSinceMs > silentNodeMsMax)
+          throw error;
+        onProgress(errorMessage(error));
+      }
+    }
+  }
+
+  #record({ snapshots, hookErrors }: SaveOutcome, { nodeName, group, names }: GroupOnNode): void {
+    for (const error of hookErrors) this.#errors.add(String(error));
+    for (const [index, volume] of group.volumes.entries()) {
+      const copies: SnapshotCopy[] = [];
+      let sizeBytes = 0;
+      for (const [position, { place }] of names.entries()) {
+        const saved = snapshots[index]![position]!;
+        if ("error" in saved) this.#errors.add(`${titleOf(volume)} was not saved: on ${nodeName}, ${saved.error}`);
+        else if (!isPlausible(saved)) throw new Error(`the node ${nodeName} has reported nonsense`);
+        else {
+          this.#count(saved, copies);
+          copies.push({ place, snapshotId: saved.snapshotId });
+          ({ sizeBytes } = saved);
+        }
+      }
+      if (copies.length === 0) continue;
+      this.#volumes.push({
+        name: volume.metadata.name!,
+        claim: claimOfVolume(volume),
+        ...(volume.status?.phase === "Released" && { isReleased: true }),
+        node: nodeName,
+        group: group.volumes[0]!.metadata.name!,
+        capacityBytes: storageBytes(volume.spec!.capacity),
+        sizeBytes,
+        copies,
+      });
+    }
+  }
+
+  /** Only the first of the copies counts. */
+  #count({ sizeBytes, addedBytes }: Saved, before: readonly SnapshotCopy[]): void {
+    if (before.length > 0) return;
+    this.#sizeBytes += sizeBytes;
+    this.#addedBytes += addedBytes;
+  }
+
+  #tags(): readonly string[] {
+    return [
+      `backup=${this.#backup.metadata.name}`,
+      uidTagOf(this.#backup),
+      `cluster=${this.#context.engine.clusterId}`,
+    ];
+  }
+
+  /** Returns a function that ends the reports, and resolves when the last one is written. */
+  #showProgress(): () => Promise<void> {
+    const { world, client } = this.#context;
+    let shown = "";
+    let writing = Promise.resolve();
+    const cancel = repeat(world.clock, progressMs, () => {
+      const message = Array.from(this.#progress, ([part, text]) => `${part}: ${text}`).join("; ");
+      if (message === shown) return undefined;
+      shown = message;
+      writing = patchStatus(client, this.#backup, { message }).catch((error: unknown) => {
+        world.log.debug("the progress of a backup was not written", { error });
+      });
+      return writing;
+    });
+    return () => (cancel(), writing);
+  }
+}
+
+interface GroupOnNode {
+  readonly nodeName: string;
+  readonly group: VolumeGroup;
+  readonly names: readonly RepositoryName[];
+}
+
+const needsPreparation = (saved: SaveOutcome["snapshots"][number][number]): boolean =>
+  "error" in saved && (saved.reason === "NoRepository" || saved.reason === "WrongPassword");
+
+/** A status that the API refuses would let one stolen node spoil the backups of all. */
+const isPlausible = ({ snapshotId, sizeBytes, addedBytes }: Saved): boolean =>
+  typeof snapshotId === "string" &&
+  /^[0-9a-f]{8,64}$/.test(snapshotId) &&
+  [sizeBytes, addedBytes].every((bytes) => Number.isInteger(bytes) && bytes >= 0 && bytes < 2 ** 48);

@@ -1,0 +1,95 @@
+/** Makes, verifies and discards Backups. The key is a location, so only one of these uses its repositories at a time. */
+import { type Backup, backups, formatTime, hasBackupEnded, isVerificationPending, timeOfBackup } from "#api/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { type ControllerDescriptor, watch } from "../controller.ts";
+import { deleteObject } from "../shared/writes.ts";
+import { identity, LongRuns, permissions, restorePendingMs } from "./descriptor.ts";
+import { patchStatus } from "./status.ts";
+
+/** A new leader begins an interrupted backup again. One that brings its leaders down must not do that for ever. */
+const attemptsMax = 3;
+const discardRetryMs = 60_000;
+
+export const backupController: ControllerDescriptor = {
+  name: "backup-controller",
+  identity,
+  permissions,
+  concurrency: 2,
+  setUp({ world, client, informers, recorder, options: { backups: engine } }) {
+    if (engine === undefined) return { watches: [], reconcile: async () => undefined };
+    const runs = new LongRuns();
+    const contextOf = (signal: AbortSignal) => ({ world, client, engine, signal });
+    const warn = (backup: Backup, reason: string, message: string) =>
+      recorder.event(backup, { type: "Warning", reason, message });
+    /** The key is the location, and the value a time on the monotonic clock. */
+    const discardPausedUntil = new Map<string, number>();
+
+    async function make(backup: Backup, others: readonly Backup[]): Promise<void> {
+      const { BackupRun } = await import("./backup-run.ts");
+      const status =
+        (backup.status?.attempts ?? 0) >= attemptsMax
+          ? {
+              phase: "Failed" as const,
+              errors: [`it was interrupted ${attemptsMax} times`],
+              completionTime: formatTime(world.clock.now()),
+            }
+          : await runs.run(backup, (signal) => new BackupRun(contextOf(signal), backup, others).run());
+      await patchStatus(client, backup, { ...status, message: null });
+      if (status.phase !== "Completed") warn(backup, "BackupFailed", status.errors![0]!);
+    }
+
+    async function verify(backup: Backup): Promise<void> {
+      const { verifyBackup } = await import("./upkeep.ts");
+      const error = await runs.run(backup, (signal) =>
+        verifyBackup(contextOf(signal), backup).then(
+          () => null,
+          (cause: unknown) => (signal.throwIfAborted(), errorMessage(cause)),
+        ),
+      );
+      const verification = { request: backup.spec.verificationRequest, time: formatTime(world.clock.now()), error };
+      await patchStatus(client, backup, { verification });
+      if (error !== null) warn(backup, "BackupVerificationFailed", error);
+    }
+
+    async function discard(location: string, discarded: readonly Backup[]): Promise<void> {
+      const { discardBackups } = await import("./upkeep.ts");
+      try {
+        await discardBackups(contextOf(runs.stopped), discarded);
+      } catch (error) {
+        runs.stopped.throwIfAborted();
+        discardPausedUntil.set(location, world.clock.monotonicMs() + discardRetryMs);
+        for (const backup of discarded) await patchStatus(client, backup, { discardError: errorMessage(error) });
+        return void warn(discarded[0]!, "BackupNotDeleted", errorMessage(error));
+      }
+      for (const backup of discarded) await deleteObject(client, backups, backup);
+    }
+
+    const informer = informers.informer(backups);
+    return {
+      watches: [
+        watch(informer, ({ spec }) => [spec.target.location]),
+        runs.watch(informer, ({ spec }) => spec.discard === true),
+      ],
+      stop: () => runs.stop(),
+      async reconcile(location) {
+        if (engine.isRestorePending()) return { requeueAfterMs: restorePendingMs };
+        // A backup that has ended must never run again, so the informer's copies are not good enough.
+        const all = (await client.list(backups, {})).items
+          .filter(({ spec }) => spec.target.location === location)
+          .sort((a, b) => timeOfBackup(a).localeCompare(timeOfBackup(b)));
+        const discarded = all.filter(({ spec }) => spec.discard);
+        const kept = all.filter(({ spec }) => !spec.discard);
+        const pauseMs = (discardPausedUntil.get(location) ?? 0) - world.clock.monotonicMs();
+        if (pauseMs <= 0) discardPausedUntil.delete(location);
+        const unfinished = kept.find((each) => !hasBackupEnded(each));
+        const unverified = kept.find(isVerificationPending);
+        // Discarding comes first, because it makes room.
+        if (discarded.length > 0 && pauseMs <= 0) await discard(location, discarded);
+        else if (unfinished) await make(unfinished, kept.filter(hasBackupEnded));
+        else if (unverified) await verify(unverified);
+        else return pauseMs > 0 ? { requeueAfterMs: pauseMs } : undefined;
+        return { requeueAfterMs: 0 };
+      },
+    };
+  },
+};

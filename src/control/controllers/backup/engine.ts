@@ -1,0 +1,24 @@
+/** What the controllers of backups need of the server on which they run. */
+import type { Client } from "#api/client/index.ts";
+import type { Backup } from "#api/index.ts";
+import type { Restic } from "#lib/restic/index.ts";
+
+export interface BackupEngine {
+  readonly nodeName: string;
+  readonly clusterId: string;
+  readonly restic: Restic;
+  /** `administrator` reads the objects of all namespaces for a backup, and creates them for a restore. */
+  readonly administrator: Client;
+  /** Resolves with the password of a node's repository. It tells nothing about the others. Both are in base64. */
+  passwordOfNode(password: string, nodeName: string): Promise<string>;
+  /** Writes the store, its keys and `backup` into a folder with the name `state`. The folder ends with the result. */
+  stageState(backup: Backup): Promise<{ readonly path: string } & Disposable>;
+  /** `images` is absent unless this server has the embedded runtime. */
+  readonly images?: {
+    readonly architecture: string;
+    archive(references: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array>;
+    load(archive: AsyncIterable<Uint8Array>): Promise<readonly string[]>;
+  };
+  /** Returns true while the objects are still those of the cluster from whose backup this one was made. */
+  isRestorePending(): boolean;
+}

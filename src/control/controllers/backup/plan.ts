@@ -1,0 +1,177 @@
+/** What a backup consists of, and where each part goes. Pure. */
+import {
+  type Backup,
+  type BackupTarget,
+  type ClusterImage,
+  clusterRepository,
+  controllerOf,
+  endedBackups,
+  excludeFromBackupLabel,
+  groupOf,
+  holdsImage,
+  isLocalVolume,
+  isLocalVolumeUsed,
+  keyOf,
+  localAnnotations,
+  localNodeOf,
+  otherNodes,
+  placeOnNode,
+  type RepositoryName,
+  serverLabel,
+  type VolumeGroup,
+} from "#api/index.ts";
+import type { Node, PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import { isNodeReady } from "../volume-move/plan.ts";
+
+export interface BackupFacts {
+  readonly target: BackupTarget;
+  /** `leader` names the node that saves the store. */
+  readonly leader: string;
+  readonly nodes: readonly Node[];
+  readonly volumes: readonly PersistentVolume[];
+  readonly claims: readonly PersistentVolumeClaim[];
+  readonly pods: readonly Pod[];
+  /** `earlier` has the other backups with the same location. */
+  readonly earlier: readonly Backup[];
+}
+
+export interface BackupPlan {
+  readonly cluster: readonly RepositoryName[];
+  readonly nodes: readonly NodePlan[];
+  /** `errors` says what cannot be saved. */
+  readonly errors: readonly string[];
+}
+
+export interface NodePlan {
+  readonly nodeName: string;
+  readonly repositories: readonly RepositoryName[];
+  readonly groups: readonly VolumeGroup[];
+}
+
+const copiesDefault = 2;
+
+export const claimOfVolume = ({ spec }: PersistentVolume): string =>
+  spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";
+
+/** Messages call a volume by its claim. */
+export const titleOf = (volume: PersistentVolume): string => claimOfVolume(volume) || volume.metadata.name!;
+
+export function planBackup(facts: BackupFacts): BackupPlan {
+  const excluded = new Set(facts.claims.filter(isExcluded).map(keyOf));
+  // A volume that no pod has used is empty, and one that is about to be deleted is not wanted.
+  const wanted = facts.volumes.filter(
+    (volume) =>
+      isLocalVolume(volume) &&
+      isLocalVolumeUsed(volume) &&
+      !excluded.has(claimOfVolume(volume)) &&
+      !(volume.status?.phase === "Released" && volume.spec!.persistentVolumeReclaimPolicy === "Delete"),
+  );
+  const errors: string[] = [];
+  const nodes: NodePlan[] = [];
+  for (const [nodeName, volumes] of Map.groupBy(wanted, localNodeOf)) {
+    const repositories = repositoriesOf({ name: nodeName, writer: nodeName }, facts);
+    const isReady = isNodeReady(facts.nodes.find(({ metadata }) => metadata.name === nodeName));
+    const groups: VolumeGroup[] = [];
+    for (const group of groupsOf(volumes, facts.pods)) {
+      const obstacle = !isReady
+        ? `its node ${nodeName} is not ready`
+        : repositories.length === 0
+          ? "no other node is ready"
+          : group.volumes.some(({ metadata }) => metadata.annotations?.[localAnnotations.moving]) &&
+            "it is being moved";
+      if (obstacle) errors.push(...group.volumes.map((volume) => `${titleOf(volume)} was not saved: ${obstacle}`));
+      else groups.push(group);
+    }
+    if (groups.length > 0) nodes.push({ nodeName, repositories, groups });
+  }
+  return { cluster: repositoriesOf({ name: clusterRepository, writer: facts.leader }, facts), nodes, errors };
+}
+
+/** An ephemeral volume ends with its pod, so no restore could use it. */
+const isExcluded = (claim: PersistentVolumeClaim): boolean =>
+  claim.metadata.labels?.[excludeFromBackupLabel] === "true" || controllerOf(claim)?.kind === "Pod";
+
+function groupsOf(volumes: readonly PersistentVolume[], pods: readonly Pod[]): readonly VolumeGroup[] {
+  const podsWithVolumes = pods.filter(({ spec }) => spec?.volumes?.some((each) => each.persistentVolumeClaim));
+  const groups: VolumeGroup[] = [];
+  const grouped = new Set<PersistentVolume>();
+  for (const volume of volumes) {
+    if (grouped.has(volume)) continue;
+    // An earlier claim of the same name may have left a volume, which the pods do not use.
+    const group = groupOf(volume, volumes, volume.status?.phase === "Bound" ? podsWithVolumes : []);
+    for (const each of group.volumes) grouped.add(each);
+    groups.push(group);
+  }
+  return groups;
+}
+
+/**
+ * Among nodes, a repository stays where it is, so that the next backup is incremental. New ones go to servers first,
+ * because a stolen worker could wipe its disk, and then to the next names, which spreads them.
+ */
+function repositoriesOf(
+  { name, writer }: { readonly name: string; readonly writer: string },
+  { target, nodes, earlier }: BackupFacts,
+): readonly RepositoryName[] {
+  if (target.location !== otherNodes) return [{ place: target.location, name }];
+  const used = endedBackups(earlier)
+    .flatMap(copiedRepositories)
+    .filter((each) => each.name === name);
+  const candidates = nodes
+    .filter((node) => node.metadata.name !== writer && isNodeReady(node))
+    .map(({ metadata, spec }) => {
+      const place = placeOnNode(metadata.name!);
+      const age = used.findIndex((each) => each.place === place);
+      const rank = [
+        Number(spec?.unschedulable === true && age < 0),
+        age < 0 ? used.length : age,
+        Number(metadata.labels?.[serverLabel] === undefined),
+        Number(metadata.name! < writer),
+      ];
+      return { place, rank };
+    })
+    .sort((a, b) => a.rank.map((each, index) => each - b.rank[index]!).find(Boolean) ?? (a.place < b.place ? -1 : 1));
+  return candidates.slice(0, target.copies ?? copiesDefault).map(({ place }) => ({ place, name }));
+}
+
+export interface StoredSnapshot extends RepositoryName {
+  readonly snapshotId: string;
+}
+
+/** Returns all snapshots that make up the backup. */
+export function snapshotsOf({ status }: Backup): readonly StoredSnapshot[] {
+  const { state = [], objects = [], images = [], volumes = [] } = status ?? {};
+  return [
+    ...[...state, ...objects, ...images].map((copy) => ({ ...copy, name: clusterRepository })),
+    ...volumes.flatMap(({ node, copies }) => copies.map((copy) => ({ ...copy, name: node }))),
+  ];
+}
+
+export const keyOfRepository = ({ place, name }: RepositoryName): string => `${place} ${name}`;
+
+export const distinctRepositories = (all: readonly RepositoryName[]): readonly RepositoryName[] => [
+  ...new Map(all.map(({ place, name }) => [keyOfRepository({ place, name }), { place, name }])).values(),
+];
+
+/** Returns the repositories that have a snapshot of the backup. */
+export const copiedRepositories = (backup: Backup): readonly RepositoryName[] =>
+  distinctRepositories(snapshotsOf(backup));
+
+/** Returns the names of the images that the leader can fetch, and a reason for each of the others. */
+export function planImages(
+  images: readonly ClusterImage[],
+  { nodes, architecture }: { readonly nodes: readonly Node[]; readonly architecture: string | undefined },
+): { readonly references: readonly string[]; readonly errors: readonly string[] } {
+  const references: string[] = [];
+  const errors: string[] = [];
+  for (const image of images) {
+    const { reference } = image.spec;
+    const obstacle =
+      image.spec.architecture !== architecture
+        ? `the leading server cannot handle images for ${image.spec.architecture}; keep it with "agent image save"`
+        : !nodes.some((node) => isNodeReady(node) && holdsImage(node, image)) && "no ready node has it";
+    if (obstacle) errors.push(`the image ${reference} was not saved: ${obstacle}`);
+    else references.push(reference);
+  }
+  return { references, errors };
+}

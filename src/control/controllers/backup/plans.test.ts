@@ -1,0 +1,225 @@
+import { describe, expect, test } from "bun:test";
+import {
+  affinityToNode,
+  type Backup,
+  type BackupSchedule,
+  formatTime,
+  type KubeObject,
+  localVolumeDriver,
+  type SavedVolume,
+  serverLabel,
+} from "#api/index.ts";
+import { planNamespace } from "./namespace-plan.ts";
+import { type BackupFacts, planBackup } from "./plan.ts";
+import { planSchedule, type ScheduleFacts } from "./schedule-plan.ts";
+
+const target = { location: "nodes", secretName: "s" };
+const hourMs = 3_600_000;
+const nowMs = Date.parse("2026-12-26T12:00:00Z");
+
+function backup(hoursAgo: number, status: object = {}): Backup {
+  const time = formatTime(nowMs - hoursAgo * hourMs);
+  return {
+    metadata: { name: `${hoursAgo}h` },
+    spec: { target },
+    status: { phase: "Completed", startTime: time, completionTime: time, ...status },
+  };
+}
+
+describe("a backup", () => {
+  const node = (name: string, ready = "True") => ({
+    metadata: { name, labels: name.startsWith("s") ? { [serverLabel]: "" } : {} },
+    status: { conditions: [{ type: "Ready", status: ready }] },
+  });
+  const volume = (name: string, nodeName: string, annotations: object = { "local.kubun.dev/used": "once" }) => ({
+    metadata: { name, annotations },
+    spec: {
+      csi: { driver: localVolumeDriver, volumeHandle: name },
+      claimRef: { namespace: "n", name },
+      nodeAffinity: affinityToNode(nodeName),
+    },
+    status: { phase: "Bound" },
+  });
+  const plan = (facts: object) =>
+    planBackup({
+      target,
+      leader: "s1",
+      nodes: [node("s1"), node("s2"), node("s3"), node("a")],
+      volumes: [],
+      claims: [],
+      pods: [],
+      earlier: [],
+      ...facts,
+    } as BackupFacts);
+
+  test("goes to other nodes, servers first, and stays where its repository is", () => {
+    const placesOf = (facts: object) =>
+      plan({ volumes: [volume("v", "s2")], ...facts }).nodes[0]!.repositories.map(({ place }) => place);
+    expect(placesOf({})).toEqual(["node:s3", "node:s1"]);
+    const earlier = [backup(1, { volumes: [{ node: "s2", copies: [{ place: "node:a" }] }] })];
+    expect(placesOf({ earlier })).toEqual(["node:a", "node:s3"]);
+    expect(placesOf({ earlier, nodes: [node("s2"), node("s3"), node("a", "Unknown")] })).toEqual(["node:s3"]);
+  });
+
+  test("takes the volumes of one pod together, leaves out unused and excluded ones, and names those that it cannot take", () => {
+    const uses = ["data", "wal"].map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } }));
+    const { nodes, errors } = plan({
+      volumes: [
+        volume("data", "a"),
+        volume("other", "a"),
+        volume("wal", "a"),
+        volume("new", "a", {}),
+        volume("cache", "a"),
+        volume("far", "gone"),
+      ],
+      claims: [{ metadata: { namespace: "n", name: "cache", labels: { "velero.io/exclude-from-backup": "true" } } }],
+      pods: [{ metadata: { namespace: "n", name: "db" }, spec: { volumes: uses } }],
+    });
+    expect(
+      nodes.flatMap(({ groups }) => groups.map(({ volumes }) => volumes.map(({ metadata }) => metadata.name))),
+    ).toEqual([["data", "wal"], ["other"]]);
+    expect(errors).toEqual(["n/far was not saved: its node gone is not ready"]);
+  });
+});
+
+describe("a schedule", () => {
+  const none = { last: 1, daily: 0, weekly: 0, monthly: 0 };
+  const plan = (
+    backups: readonly Backup[],
+    spec: Partial<BackupSchedule["spec"]> = {},
+    more: Partial<ScheduleFacts> = {},
+  ) => {
+    const schedule = {
+      metadata: { creationTimestamp: formatTime(nowMs - hourMs) },
+      spec: { schedule: "0 3 * * *", target, ...spec },
+    };
+    return planSchedule({ schedule, backups, volumeNames: new Set(), inUse: new Set(), nowMs, ...more });
+  };
+  const discarded = (...parameters: Parameters<typeof plan>) =>
+    plan(...parameters).discard.map(({ metadata }) => metadata.name);
+
+  test("is due at once, then at its times, soon after a failure, and never twice", () => {
+    const cases = [
+      [],
+      [backup(9)],
+      [backup(10)],
+      [backup(0.2, { phase: "Failed" })],
+      [backup(0.3, { phase: "Failed" })],
+      [backup(30, { phase: "Running" })],
+    ];
+    expect(cases.map((each) => plan(each).isDue)).toEqual([true, false, true, false, true, false]);
+  });
+
+  test("is late ten minutes after the time that follows its last complete backup", () => {
+    expect(plan([backup(1, { phase: "PartiallyFailed" }), backup(33)]).status.lateTime).toBe("2026-12-26T03:10:00Z");
+  });
+
+  test("verifies its first backup, and then one each week", () => {
+    const verifiedAt = (hoursAgo: number) =>
+      backup(hoursAgo, { verification: { time: formatTime(nowMs - hoursAgo * hourMs) } });
+    const cases = [
+      [backup(1)],
+      [backup(1), verifiedAt(100)],
+      [backup(1), verifiedAt(170)],
+      [backup(1, { phase: "Failed" })],
+    ];
+    expect(cases.map((each) => plan(each).verify?.metadata.name)).toEqual(["1h", undefined, "1h", undefined]);
+  });
+
+  test("keeps the last backups, and the newest of days, weeks and months", () => {
+    const all = Array.from({ length: 200 }, (_, index) => backup(12 * index + 1));
+    const gone = discarded(all, { keep: { last: 2, daily: 3, weekly: 2, monthly: 3 } });
+    expect(
+      all.filter(({ metadata }) => !gone.includes(metadata.name)).map(({ status }) => status!.startTime!.slice(5, 13)),
+    ).toEqual(["12-26T11", "12-25T23", "12-24T23", "12-20T23", "11-30T23", "10-31T23"]);
+  });
+
+  test("lets no failed or incomplete backup replace a complete one", () => {
+    const failed = { phase: "Failed" };
+    const partial = { phase: "PartiallyFailed" };
+    const all = [
+      backup(1, failed),
+      backup(2, failed),
+      backup(3, partial),
+      backup(4, partial),
+      backup(5),
+      backup(6, partial),
+      backup(7),
+    ];
+    expect(discarded(all, { keep: none })).toEqual(["2h", "4h", "6h", "7h"]);
+  });
+
+  test("keeps the last copy of a volume that exists, and what a restore reads", () => {
+    const all = [
+      backup(1),
+      backup(2, { volumes: [{ name: "v" }] }),
+      backup(3),
+      backup(4, { volumes: [{ name: "deleted" }] }),
+    ];
+    expect(discarded(all, { keep: none }, { volumeNames: new Set(["v"]), inUse: new Set(["3h"]) })).toEqual(["4h"]);
+  });
+
+  test.each([{ suspend: true }, { schedule: "often" }, { schedule: "0 0 31 2 *" }])("does nothing with %j", (spec) => {
+    expect(plan([backup(50), backup(60)], { keep: none, ...spec })).toMatchObject({ isDue: false, discard: [] });
+  });
+});
+
+describe("the restore of a namespace", () => {
+  const object = (kind: string, more: object = {}, metadata: object = {}) =>
+    ({
+      apiVersion: "v1",
+      kind,
+      metadata: { namespace: "shop", name: "x", uid: "1", resourceVersion: "2", ...metadata },
+      ...more,
+    }) as KubeObject;
+  const plan = (...objects: KubeObject[]) =>
+    planNamespace({ source: "shop", name: "copy", objects, volumes: [{ name: "pvc-1" } as SavedVolume], unique: "u" });
+  const owned = { ownerReferences: [{ kind: "Database", controller: true }] };
+
+  test("begins with what pods need, and leaves out what controllers make or have finished", () => {
+    const finished = { status: { conditions: [{ type: "Complete", status: "True" }] } };
+    const objects = [
+      object("ResourceQuota"),
+      object("Deployment"),
+      object("Pod", {}, owned),
+      object("Job", finished),
+      object("Secret", {}, owned),
+      object("Namespace"),
+    ];
+    expect(plan(...objects).map(({ wanted }) => wanted.kind)).toEqual([
+      "Namespace",
+      "Secret",
+      "Deployment",
+      "ResourceQuota",
+    ]);
+  });
+
+  test("gives a claim a new volume, and never an empty one in place of files that the backup lacks", () => {
+    const annotations = {
+      "pv.kubernetes.io/bind-completed": "yes",
+      "volume.kubernetes.io/selected-node": "m1",
+      own: "kept",
+    };
+    const [saved, lacking] = plan(
+      ...["pvc-1", "nfs"].map((volumeName) =>
+        object("PersistentVolumeClaim", { spec: { volumeName } }, { annotations }),
+      ),
+    );
+    expect(saved!.wanted).toMatchObject({ spec: { volumeName: "pvc-1-u" } });
+    expect(saved!.wanted.metadata).toEqual({ namespace: "copy", name: "x", labels: {}, annotations: { own: "kept" } });
+    expect(lacking).toMatchObject({
+      wanted: { spec: { volumeName: "nfs" } },
+      warning: expect.stringContaining("has no files"),
+    });
+  });
+
+  test("takes no address, port or right of the original", () => {
+    const subjects = [{ namespace: "shop" }, { namespace: "monitoring" }];
+    const [binding, service] = plan(
+      object("Service", { spec: { clusterIP: "10.43.0.9", ports: [{ port: 80, nodePort: 30080 }] } }),
+      object("RoleBinding", { subjects }),
+    );
+    expect(service!.wanted).toHaveProperty("spec", { ports: [{ port: 80 }] });
+    expect(binding!.wanted).toHaveProperty("subjects", [{ namespace: "copy" }, { namespace: "monitoring" }]);
+  });
+});

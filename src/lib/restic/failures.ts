@@ -1,0 +1,48 @@
+/** Explains why restic has failed. Before version 0.17 all failures have the exit code 1, so its text must tell. Pure. */
+import { type FailureReason, ResticError } from "./types.ts";
+
+export const installAdvice = 'Install it on every node, for example with "apt install restic" or "dnf install restic"';
+
+const patterns: readonly (readonly [FailureReason, RegExp])[] = [
+  ["Full", /no space left on device|disk quota exceeded|507 Insufficient Storage|\(507\)|XMinioStorageFull/i],
+  ["WrongPassword", /wrong password or no key found/],
+  ["Locked", /repository is already locked/],
+  ["NoRepository", /unable to open config file.*(no such file|does not exist)|repository does not exist/i],
+];
+
+const detailLengthMax = 500;
+
+export const reasonOf = (output: string): FailureReason =>
+  patterns.find(([, pattern]) => pattern.test(output))?.[0] ?? "Other";
+
+/** `output` is the standard error of restic. */
+export function explainFailure(label: string, output: string): ResticError {
+  const reason = reasonOf(output);
+  return new ResticError(reason, `${label} ${explanationOf(reason, output)}`);
+}
+
+function explanationOf(reason: FailureReason, output: string): string {
+  switch (reason) {
+    case "Full":
+      return 'is full; make room there, or delete older backups with "agent backup delete"';
+    case "WrongPassword":
+      return "has another password";
+    case "NoRepository":
+      return "does not exist";
+    case "Locked": {
+      const holder = /PID \d+ on \S+/.exec(output)?.[0] ?? "another process";
+      return `is locked by ${holder}; if that has ended, its lock expires within 30 minutes, or by "restic unlock --remove-all"`;
+    }
+    default:
+      return `cannot be used: ${detailOf(output)}`;
+  }
+}
+
+/** Leaves out what restic repeats, and the stack of Go that it prints after some errors. */
+function detailOf(output: string): string {
+  const isNoise = /^\s|^(github\.com\/|main\.|runtime\.|golang\.org\/|Is there a repository|(rest|s3|sftp):|\/\S+$)/;
+  const lines = output.split("\n").filter((line) => line !== "" && !isNoise.test(line));
+  const distinct = new Set(lines.map((line) => line.replace(/^Fatal: |returned error, retrying after \S+ /g, "")));
+  const detail = [...distinct].join("; ").replaceAll(/\/\/[^/@\s]*@/g, "//");
+  return detail.length > detailLengthMax ? `…${detail.slice(-detailLengthMax)}` : detail || "restic was killed";
+}

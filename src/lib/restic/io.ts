@@ -1,0 +1,2 @@
+export { createRestic, findRestic } from "./program.ts";
+export { serveRepository } from "./rest-server.ts";

@@ -1,0 +1,254 @@
+/** Runs restic. It works with version 0.14, which Debian 12 has, and with all later ones. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { basename, dirname, join } from "node:path";
+import { isJsonObject, linesOf } from "#lib/base/index.ts";
+import { explainFailure, installAdvice, reasonOf } from "./failures.ts";
+import { invocationOf } from "./invocation.ts";
+import { watchForStall } from "./stall.ts";
+import {
+  type OpenRepository,
+  type Repository,
+  type Restic,
+  ResticError,
+  type Saved,
+  type SaveOptions,
+  type Snapshot,
+} from "./types.ts";
+
+export interface ResticOptions {
+  /** The folder gets restic's cache and temporary files. No other process may use it. */
+  readonly folder: string;
+  /** `agentCommand` starts this program. With it, restic never outlives this process. */
+  readonly agentCommand?: readonly string[];
+  /** Returns the authorities of the nodes that serve repositories, in PEM. */
+  readonly nodeAuthorities?: () => string;
+}
+
+interface Run {
+  readonly words: readonly string[];
+  readonly cwd?: string;
+  readonly input?: () => AsyncIterable<Uint8Array>;
+  readonly newPassword?: string;
+}
+
+const lineLengthMax = 2 ** 20;
+const errorLengthMax = 16 * 1024;
+const listBytesMax = 64 * 2 ** 20;
+/** After SIGINT, restic has this long to remove its lock. */
+const stopMs = 5_000;
+const inheritedVariables = ["PATH", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "SSL_CERT_FILE", "SSH_AUTH_SOCK"];
+
+/** Returns the path of the program, or undefined if it is not installed. */
+export const findRestic = (): string | undefined =>
+  Bun.which("restic", { PATH: process.env["PATH"] ?? "" }) ?? undefined;
+
+export function createRestic(options: ResticOptions): Restic {
+  // A process that was killed has left its files.
+  rmSync(join(options.folder, "runs"), { recursive: true, force: true });
+  return { open: (repository, signal) => new ProgramRepository(options, repository, signal) };
+}
+
+class ProgramRepository implements OpenRepository {
+  readonly #options: ResticOptions;
+  readonly #repository: Repository;
+  readonly #signal: AbortSignal;
+
+  constructor(options: ResticOptions, repository: Repository, signal: AbortSignal) {
+    const authorities = repository.isOnNode && { caCertificate: options.nodeAuthorities?.() ?? "" };
+    this.#options = options;
+    this.#repository = { ...repository, credentials: { ...repository.credentials, ...authorities } };
+    this.#signal = signal;
+  }
+
+  async init(): Promise<void> {
+    await this.#text({ words: ["init"] });
+  }
+
+  async unlock(): Promise<void> {
+    await this.#text({ words: ["unlock"] });
+  }
+
+  async addPassword(newPassword: string): Promise<void> {
+    await this.#unlocking(() => this.#text({ words: ["key", "add"], newPassword }));
+  }
+
+  saveFolder(path: string, options: SaveOptions): Promise<Saved> {
+    return this.#unlocking(() => this.#save({ words: [basename(path)], cwd: dirname(path) }, options));
+  }
+
+  saveStream(name: string, input: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<Saved> {
+    return this.#unlocking(() => this.#save({ words: ["--stdin", `--stdin-filename=${name}`], input }, options));
+  }
+
+  async snapshots(): Promise<readonly Snapshot[]> {
+    const listed = JSON.parse(await this.#text({ words: ["snapshots", "--json", "--no-lock"] })) as Snapshot[] | null;
+    return (listed ?? []).toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time));
+  }
+
+  async restore(snapshotId: string, target: string): Promise<void> {
+    const keepsHoles = (await this.#text({ words: ["restore", "--help"] })).includes("--sparse");
+    const flags = ["--quiet", "--no-lock", `--target=${target}`, ...(keepsHoles ? ["--sparse"] : [])];
+    await this.#text({ words: ["restore", ...flags, "--", snapshotId] });
+  }
+
+  dump(snapshotId: string, name: string): AsyncIterable<Uint8Array> {
+    return this.#run({ words: ["dump", "--quiet", "--no-lock", "--", snapshotId, `/${name}`] });
+  }
+
+  async forget(snapshotIds: readonly string[]): Promise<void> {
+    const run = (...words: string[]) => this.#unlocking(() => this.#text({ words }));
+    try {
+      await run("forget", "--quiet", "--prune", "--", ...snapshotIds);
+    } catch (error) {
+      if (!(error instanceof ResticError && error.reason === "Full")) throw error;
+      // Without repacking, restic needs next to no room to make some.
+      await run("prune", "--quiet", "--max-repack-size=0");
+    }
+  }
+
+  async check(): Promise<void> {
+    await this.#text({ words: ["check", "--quiet", "--no-lock", "--read-data"] });
+  }
+
+  async #save(run: Run, { host, tags, onProgress }: SaveOptions): Promise<Saved> {
+    const words = ["backup", "--json", `--host=${host}`, `--tag=${tags.join()}`, ...run.words];
+    let saved: Saved | undefined;
+    for await (const line of linesOf(this.#run({ ...run, words }), lineLengthMax)) {
+      const message: unknown = line.startsWith("{") ? JSON.parse(line) : undefined;
+      if (!isJsonObject(message)) continue;
+      if (message["message_type"] === "status") onProgress?.(Number(message["percent_done"]));
+      if (message["message_type"] !== "summary") continue;
+      saved = {
+        snapshotId: String(message["snapshot_id"]),
+        sizeBytes: Number(message["total_bytes_processed"]),
+        addedBytes: Number(message["data_added"]),
+      };
+    }
+    if (saved === undefined) throw explainFailure(this.#repository.label, "restic has reported no snapshot");
+    return saved;
+  }
+
+  /** A lock is stale if its process on this machine has ended, or if it is older than half an hour. */
+  async #unlocking<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      if (!(error instanceof ResticError && error.reason === "Locked")) throw error;
+      await this.unlock();
+      return work();
+    }
+  }
+
+  async #text(run: Run): Promise<string> {
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of this.#run(run)) {
+      bytes += chunk.length;
+      if (bytes > listBytesMax) throw explainFailure(this.#repository.label, "the answer of restic is too long");
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks).toString();
+  }
+
+  /** Yields the standard output. It ends, also early, only when restic has ended. */
+  async *#run(run: Run): AsyncGenerator<Uint8Array> {
+    const signal = this.#signal;
+    signal.throwIfAborted();
+    await using stack = new AsyncDisposableStack();
+    const runs = join(this.#options.folder, "runs");
+    mkdirSync(runs, { recursive: true, mode: 0o700 });
+    const folder = stack.adopt(mkdtempSync(`${runs}/`), (path) => rmSync(path, { recursive: true, force: true }));
+    const child = this.#spawn(run, folder);
+    const stop = (): void => {
+      child.kill("SIGINT");
+      const timer = setTimeout(() => child.kill("SIGKILL"), stopMs);
+      void child.exited.then(() => clearTimeout(timer));
+    };
+    signal.addEventListener("abort", stop);
+    stack.defer(async () => {
+      signal.removeEventListener("abort", stop);
+      if (child.exitCode === null) stop();
+      await child.exited;
+    });
+
+    let stall = "";
+    const onStall = (complaint: string): void => {
+      stall = complaint;
+      stop();
+    };
+    if (run.words[0] === "backup") stack.defer(watchForStall(child.pid, this.#repository.url, onStall));
+    const complaints = readComplaints(child.stderr, stop);
+    const feeding = Promise.allSettled([run.input && feed(child, run.input())]);
+    yield* child.stdout;
+    const [code, output, [fed]] = await Promise.all([child.exited, complaints, feeding]);
+    signal.throwIfAborted();
+    if (fed.status === "rejected") throw fed.reason;
+    if (code !== 0) throw explainFailure(this.#repository.label, stall || output);
+  }
+
+  #spawn({ words, cwd, newPassword }: Run, folder: string) {
+    const program = findRestic();
+    if (program === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${installAdvice}`);
+    const { agentCommand } = this.#options;
+    const { flags, variables, files } = invocationOf(this.#repository, folder);
+    for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content, { mode: 0o600 });
+    const [verb = "", ...rest] = words;
+    if (newPassword !== undefined) {
+      writeFileSync(join(folder, "new-password"), Uint8Array.fromBase64(newPassword), { mode: 0o600 });
+      rest.push(`--new-password-file=${folder}/new-password`);
+    }
+    const launcher = agentCommand ? [...agentCommand, "exec-child", String(process.pid)] : [];
+    const cache = [`--cache-dir=${join(this.#options.folder, "cache")}`, "--cleanup-cache"];
+    return Bun.spawn([...launcher, program, verb, ...flags, ...cache, ...rest], {
+      cwd: cwd ?? folder,
+      env: {
+        ...Object.fromEntries(inheritedVariables.map((name) => [name, process.env[name]])),
+        ...(this.#repository.isOnNode && { NO_PROXY: "*" }),
+        ...variables,
+        HOME: homedir(),
+        TMPDIR: folder,
+        RESTIC_PROGRESS_FPS: "1",
+      },
+      stdin: "pipe",
+      stdout: "pipe",
+      stderr: "pipe",
+    });
+  }
+}
+
+/** Resolves with the end of the text. A full target does not mend itself, but restic would try for minutes. */
+async function readComplaints(stream: ReadableStream<Uint8Array>, giveUp: () => void): Promise<string> {
+  const decoder = new TextDecoder();
+  let text = "";
+  let isFull = false;
+  for await (const chunk of stream) {
+    if (isFull) continue;
+    text = (text + decoder.decode(chunk, { stream: true })).slice(-errorLengthMax);
+    isFull = reasonOf(text) === "Full";
+    if (isFull) giveUp();
+  }
+  return text;
+}
+
+/** Rejects if `chunks` fails. The end of the input would make a snapshot of a part, so restic is killed instead. */
+async function feed(child: Bun.Subprocess<"pipe">, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  const isTaken = async (write: () => unknown): Promise<boolean> => {
+    try {
+      await write();
+      return true;
+    } catch {
+      // The pipe is closed because restic has failed, and its own message says why.
+      return false;
+    }
+  };
+  try {
+    for await (const chunk of chunks) {
+      if (!(await isTaken(() => Promise.all([child.stdin.write(chunk), child.stdin.flush()])))) return;
+    }
+  } catch (error) {
+    child.kill("SIGKILL");
+    throw error;
+  }
+  await isTaken(() => child.stdin.end());
+}

@@ -1,0 +1,154 @@
+/** Serves a folder by the protocol "REST Backend" of restic's references, version 2. restic can open the folder directly, too. */
+import { createHash, randomUUID } from "node:crypto";
+import { link, mkdir, open, readdir, rm, stat, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { RepositoryAccess, ServedRepository, ServeRepository } from "./types.ts";
+
+const listType = "application/vnd.x.restic.rest.v2";
+const types = ["data", "index", "keys", "locks", "snapshots"];
+const filePath = new RegExp(`^(?:config|(${types.join("|")})/([0-9a-f]{64}))$`);
+/** No pack of restic is larger. */
+const fileBytesMax = 256 * 2 ** 20;
+/** A client may write locks of this size also when the disk is nearly full. */
+const lockBytesMax = 4096;
+const locksMax = 1_000;
+/** Below this share of free space, the kubelet would evict the pods of the node. */
+const freeShareMin = 0.1;
+/** A file in `uploads` that has not changed for this long belongs to a process that was killed. */
+const uploadMsMax = 60 * 60_000;
+
+const answer = (status: number): Response => new Response(null, { status });
+
+export const serveRepository: ServeRepository = async (request, path, repository) => {
+  try {
+    return await route(request, path, repository);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT") return answer(404);
+    if (code === "ENOSPC" || code === "EDQUOT") return answer(507);
+    throw error;
+  }
+};
+
+async function route(request: Request, path: string, repository: ServedRepository): Promise<Response> {
+  const { folder, access } = repository;
+  const { method } = request;
+  if (path === "" && method === "POST") return access === "full" ? create(folder) : answer(403);
+  if (method === "GET" && types.some((type) => path === `${type}/`)) return list(join(folder, path));
+  const [whole, type = "config", name] = filePath.exec(path) ?? [];
+  if (whole === undefined) return answer(404);
+  const file = join(folder, type === "data" ? `data/${name!.slice(0, 2)}/${name}` : path);
+  if (method === "GET" || method === "HEAD") return read(request, file);
+  if (!mayChange(access, method, type)) return answer(403);
+  if (method === "POST") return write(request, { file, type, name }, repository);
+  await rm(file, { force: true });
+  return answer(200);
+}
+
+function mayChange(access: RepositoryAccess, method: string, type: string): boolean {
+  if (access === "read" || (method !== "POST" && method !== "DELETE")) return false;
+  return access === "full" || type === "locks" || (method === "POST" && type !== "keys" && type !== "config");
+}
+
+async function create(folder: string): Promise<Response> {
+  for (const type of types) await mkdir(join(folder, type), { recursive: true, mode: 0o700 });
+  await syncFolder(dirname(folder));
+  return answer(200);
+}
+
+async function list(folder: string): Promise<Response> {
+  const files: { name: string; size: number }[] = [];
+  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+    // A lock may be removed meanwhile.
+    const found = entry.isFile() && (await stat(join(entry.parentPath, entry.name)).catch(() => undefined));
+    if (found) files.push({ name: entry.name, size: found.size });
+  }
+  return Response.json(files, { headers: { "Content-Type": listType } });
+}
+
+async function read({ method, headers }: Request, file: string): Promise<Response> {
+  const { size } = await stat(file);
+  const [range, first = "0", last = ""] = /^bytes=(\d+)-(\d*)$/.exec(headers.get("Range") ?? "") ?? [];
+  const start = Number(first);
+  const end = last === "" ? size : Math.min(size, Number(last) + 1);
+  if (start > end) return answer(416);
+  return new Response(method === "HEAD" ? null : Bun.file(file).slice(start, end).stream(), {
+    status: range ? 206 : 200,
+    headers: {
+      "Content-Length": String(end - start),
+      ...(range && { "Content-Range": `bytes ${start}-${end - 1}/${size}` }),
+    },
+  });
+}
+
+interface Upload {
+  readonly file: string;
+  readonly type: string;
+  /** The configuration is the only file whose name is not the digest of its content. */
+  readonly name: string | undefined;
+}
+
+async function write(request: Request, { file, type, name }: Upload, repository: ServedRepository): Promise<Response> {
+  const bytes = Number(request.headers.get("Content-Length") ?? NaN);
+  if (!(bytes <= (type === "locks" ? lockBytesMax : fileBytesMax))) return answer(413);
+  if (!(await hasRoom(repository, type, bytes))) {
+    // A client whose upload is cut off would see a broken connection, and not the reason.
+    for await (const _ of request.body ?? []);
+    return answer(507);
+  }
+  const uploads = join(repository.folder, "uploads");
+  await makeFolder(uploads);
+  if (type === "locks") await removeStaleUploads(uploads);
+  const upload = join(uploads, randomUUID());
+  try {
+    const digest = await receive(request, upload);
+    if (name !== undefined && digest !== name) return answer(400);
+    await makeFolder(dirname(file));
+    await link(upload, file);
+    await syncFolder(dirname(file));
+    return answer(200);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+    return answer(name === undefined ? 403 : 200);
+  } finally {
+    await rm(upload, { force: true });
+  }
+}
+
+/** Resolves with the SHA-256 of the body when the file is synced. */
+async function receive({ body }: Request, path: string): Promise<string> {
+  await using file = await open(path, "wx", 0o600);
+  const hash = createHash("sha256");
+  for await (const chunk of body ?? []) {
+    hash.update(chunk);
+    await file.writeFile(chunk);
+  }
+  await file.sync();
+  return hash.digest("hex");
+}
+
+async function hasRoom({ folder, access, guardedFolder }: ServedRepository, type: string, bytes: number) {
+  if (type === "locks") return (await readdir(join(folder, type))).length < locksMax;
+  const [own, guarded, { bavail, blocks, bsize }] = await Promise.all([
+    stat(folder),
+    stat(guardedFolder),
+    statfs(folder),
+  ]);
+  return bavail - bytes / bsize >= (access === "append" && own.dev === guarded.dev ? blocks * freeShareMin : 0);
+}
+
+async function removeStaleUploads(uploads: string): Promise<void> {
+  for (const path of (await readdir(uploads)).map((name) => join(uploads, name))) {
+    const { mtimeMs = Infinity } = (await stat(path).catch(() => undefined)) ?? {};
+    if (mtimeMs < Date.now() - uploadMsMax) await rm(path, { force: true });
+  }
+}
+
+async function makeFolder(path: string): Promise<void> {
+  if (await mkdir(path, { recursive: true, mode: 0o700 })) await syncFolder(dirname(path));
+}
+
+async function syncFolder(path: string): Promise<void> {
+  await using folder = await open(path, "r");
+  await folder.sync();
+}

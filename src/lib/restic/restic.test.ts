@@ -1,0 +1,95 @@
+/** The real restic, on a folder and through the REST server of this folder. */
+import { describe, expect, onTestFinished, test } from "bun:test";
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { cannotRun } from "#test/support/skip.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { createRestic, findRestic } from "./program.ts";
+import { serveRepository } from "./rest-server.ts";
+import type { RepositoryAccess } from "./types.ts";
+
+const options = { host: "m1", tags: ["a=b"] };
+const { signal } = new AbortController();
+
+/** The password of basic authentication names the rights. */
+function start() {
+  const folder = testFolder();
+  const root = join(folder, "repository");
+  const serve = (request: Request, access: RepositoryAccess) =>
+    serveRepository(request, new URL(request.url).pathname.slice(1), { folder: root, access, guardedFolder: "/proc" });
+  const server = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch: (request) =>
+      serve(
+        request,
+        atob(request.headers.get("authorization")!.slice("Basic ".length)).split(":")[1] as RepositoryAccess,
+      ),
+  });
+  onTestFinished(() => server.stop(true));
+  const restic = createRestic({ folder: join(folder, "work") });
+  const open = (access: RepositoryAccess, password = "secret") => {
+    const credentials = { RESTIC_REST_USERNAME: "kubun", RESTIC_REST_PASSWORD: access };
+    return restic.open({ url: `rest:${server.url}`, label: "it", password: btoa(password), credentials }, signal);
+  };
+  const ask = async (access: RepositoryAccess, method: string, path: string, body?: string) => {
+    const headers = { "Content-Length": String(body?.length ?? 0) };
+    return (await serve(new Request(`http://node/${path}`, { method, headers, body }), access)).status;
+  };
+  return { folder, root, open, ask };
+}
+
+describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))("restic", () => {
+  test("saves, restores, checks and forgets through the server, and names each failure", async () => {
+    const { folder, open } = start();
+    await expect(open("full").unlock()).rejects.toMatchObject({ reason: "NoRepository" });
+    await open("full").init();
+    await expect(open("append", "other").unlock()).rejects.toMatchObject({ reason: "WrongPassword" });
+    await open("full").addPassword(btoa("other"));
+    mkdirSync(join(folder, "volume"));
+    writeFileSync(join(folder, "volume/file"), "text");
+    const { snapshotId, sizeBytes } = await open("append", "other").saveFolder(join(folder, "volume"), options);
+    await open("read").restore(snapshotId, join(folder, "back"));
+    expect([sizeBytes, readFileSync(join(folder, "back/volume/file"), "utf8")]).toEqual([4, "text"]);
+
+    async function* failing() {
+      yield new Uint8Array(1_000_000);
+      throw new Error("the source has failed");
+    }
+    await expect(open("append").saveStream("part", failing, options)).rejects.toThrow("the source has failed");
+    expect(await open("read").snapshots()).toMatchObject([{ tags: options.tags }]);
+    await open("read").check();
+    await open("full").forget([snapshotId]);
+    expect([await open("read").snapshots(), readdirSync(join(folder, "work/runs"))]).toEqual([[], []]);
+  });
+});
+
+test("a client that appends can neither delete nor replace anything but locks, and one that reads changes nothing", async () => {
+  const { root, ask } = start();
+  const name = createHash("sha256").update("data").digest("hex");
+  expect([
+    await ask("append", "POST", ""),
+    await ask("full", "POST", ""),
+    await ask("full", "POST", "config", "first"),
+  ]).toEqual([403, 200, 200]);
+  const tried = async (access: RepositoryAccess, type: string) => [
+    await ask(access, "POST", `${type}/${name}`, "data"),
+    await ask(access, "DELETE", `${type}/${name}`),
+  ];
+  for (const type of ["data", "index", "snapshots"]) expect(await tried("append", type)).toEqual([200, 403]);
+  expect([await tried("append", "keys"), await tried("append", "locks"), await tried("read", "locks")]).toEqual([
+    [403, 403],
+    [200, 200],
+    [403, 403],
+  ]);
+  expect([
+    await ask("append", "POST", `index/${name}`, "fake"),
+    await ask("append", "POST", "config", "fake"),
+    await ask("full", "POST", "config", "fake"),
+    await ask("append", "DELETE", "config"),
+    await ask("full", "GET", "data/..%2f..%2fsecret"),
+  ]).toEqual([400, 403, 403, 403, 404]);
+  expect(["config", `index/${name}`].map((path) => readFileSync(join(root, path), "utf8"))).toEqual(["first", "data"]);
+  expect(readdirSync(join(root, "uploads"))).toEqual([]);
+});

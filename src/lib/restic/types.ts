@@ -1,0 +1,87 @@
+/** A Repository has all that is needed to open a repository of restic. */
+export interface Repository {
+  /** The URL is in restic's notation, such as `s3:https://host/bucket/m1`, or an absolute path. It has no password. */
+  readonly url: string;
+  /** Messages call the repository by this text. */
+  readonly label: string;
+  /** The password is in base64, because a key file can hold any bytes. */
+  readonly password: string;
+  /** The keys are variables of restic's backends, such as `AWS_ACCESS_KEY_ID`, or one of `credentialFiles`. */
+  readonly credentials: Readonly<Record<string, string>>;
+  /** A node of the cluster serves the repository, with the certificate of its kubelet. */
+  readonly isOnNode?: boolean;
+}
+
+export interface Restic {
+  /** All methods of the result reject with ResticError. They end restic when `signal` aborts. */
+  open(repository: Repository, signal: AbortSignal): OpenRepository;
+}
+
+export interface OpenRepository {
+  init(): Promise<void>;
+  /** Removes stale locks. That also shows whether the repository exists, and whether the password fits. */
+  unlock(): Promise<void>;
+  /** Lets a further password open the repository. It is in base64. */
+  addPassword(password: string): Promise<void>;
+  /** The snapshot has the folder below the last segment of its path. */
+  saveFolder(path: string, options: SaveOptions): Promise<Saved>;
+  /** The snapshot has one file. `read` may be called more than once. */
+  saveStream(name: string, read: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<Saved>;
+  /** Resolves with the snapshots, oldest first. */
+  snapshots(): Promise<readonly Snapshot[]>;
+  /** Writes the content of a snapshot into the folder `target`. */
+  restore(snapshotId: string, target: string): Promise<void>;
+  dump(snapshotId: string, name: string): AsyncIterable<Uint8Array>;
+  /** Deletes the snapshots, and then the data that no other one needs. */
+  forget(snapshotIds: readonly string[]): Promise<void>;
+  /** Reads and checks all data. */
+  check(): Promise<void>;
+}
+
+export interface SaveOptions {
+  readonly host: string;
+  /** No tag may contain a comma. */
+  readonly tags: readonly string[];
+  /** `share` goes from 0 to 1. */
+  readonly onProgress?: (share: number) => void;
+}
+
+export interface Saved {
+  /** Older versions of restic tell only the first eight digits. */
+  readonly snapshotId: string;
+  readonly sizeBytes: number;
+  /** The repository did not have these bytes before. They are counted before their compression. */
+  readonly addedBytes: number;
+}
+
+export interface Snapshot {
+  readonly id: string;
+  /** The time follows RFC 3339. */
+  readonly time: string;
+  readonly tags?: readonly string[];
+}
+
+/** `append` allows new data, and the removal of locks. Only `full` can create a repository, or change its keys. */
+export type RepositoryAccess = "read" | "append" | "full";
+
+export interface ServedRepository {
+  readonly folder: string;
+  readonly access: RepositoryAccess;
+  /** A client that appends must leave a tenth of the disk free, if the repository shares it with this folder. */
+  readonly guardedFolder: string;
+}
+
+/** Answers a request of restic. `path` is the part of its URL after that of the repository, such as `data/1f0c…`. */
+export type ServeRepository = (request: Request, path: string, repository: ServedRepository) => Promise<Response>;
+
+export type FailureReason = "NotInstalled" | "NoRepository" | "WrongPassword" | "Locked" | "Full" | "Other";
+
+export class ResticError extends Error {
+  override readonly name = "ResticError";
+  readonly reason: FailureReason;
+
+  constructor(reason: FailureReason, message: string) {
+    super(message);
+    this.reason = reason;
+  }
+}

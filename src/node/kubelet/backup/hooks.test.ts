@@ -1,0 +1,57 @@
+import { expect, test } from "bun:test";
+import { hookOf } from "./hooks.ts";
+import { KeptRepositories } from "./kept-repositories.ts";
+
+const pod = (prefix: string, fields: Record<string, string>) => ({
+  metadata: {
+    namespace: "shop",
+    name: "db",
+    annotations: Object.fromEntries(
+      Object.entries(fields).map(([name, value]) => [`${prefix}hook.backup.velero.io/${name}`, value]),
+    ),
+  },
+});
+
+test("hooks have Velero's annotations and defaults", () => {
+  expect(hookOf(pod("", { command: "/bin/sync" }), "pre")).toMatchObject({
+    command: ["/bin/sync"],
+    container: "",
+    timeoutMs: 30_000,
+    mayFail: false,
+  });
+  const post = pod("post.", { command: '["a", "b c"]', container: "x", timeout: "5m", "on-error": "Continue" });
+  expect(hookOf(post, "post")).toMatchObject({
+    command: ["a", "b c"],
+    container: "x",
+    timeoutMs: 300_000,
+    mayFail: true,
+  });
+  expect(hookOf(post, "pre")).toBeUndefined();
+});
+
+test.each([
+  ["command", "[sh, -c]"],
+  ["command", "[]"],
+  ["timeout", "2h"],
+  ["on-error", "ignore"],
+])("a hook with the %s %s is an error, and never left out", (name, value) => {
+  expect(() => hookOf(pod("pre.", { command: "sync", [name]: value }), "pre")).toThrow(
+    `pre.hook.backup.velero.io/${name} of the pod shop/db`,
+  );
+});
+
+test("a repository is served for a minute after its grant, and never outside of its folder", () => {
+  let nowMs = 0;
+  const clock = { monotonicMs: () => nowMs };
+  const kept = new KeptRepositories({ clock, folder: "/kept", directory: "/kubelet" });
+  const grant = { token: "t".repeat(48), name: "m2", access: "append" } as const;
+  for (const wrong of [{ name: ".." }, { name: "a/b" }, { token: "" }])
+    expect(() => kept.grant({ ...grant, ...wrong })).toThrow("invalid");
+  kept.grant(grant);
+  expect([kept.find(grant.token), kept.find("")]).toEqual([
+    { folder: "/kept/m2", access: "append", guardedFolder: "/kubelet" },
+    undefined,
+  ]);
+  nowMs = 60_001;
+  expect(kept.find(grant.token)).toBeUndefined();
+});

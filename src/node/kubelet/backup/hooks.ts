@@ -1,0 +1,78 @@
+/** Commands that a pod wants to run before and after the snapshot of a backup. The annotations are those of Velero. */
+import { keyOf } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { type Clock, errorMessage, parseDuration, within } from "#lib/base/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
+import type { RuntimePod } from "../pod/runtime-cache.ts";
+import { readText } from "../probes/handlers.ts";
+import { findRunning } from "../server/find-container.ts";
+
+export interface Hook {
+  readonly pod: Pod;
+  readonly phase: "pre" | "post";
+  /** An empty name stands for the first container. */
+  readonly container: string;
+  readonly command: readonly string[];
+  readonly timeoutMs: number;
+  readonly mayFail: boolean;
+}
+
+const timeoutMsDefault = 30_000;
+/** A tenant's hook holds up the backups of the whole node. */
+const timeoutMsMax = 60 * 60_000;
+const outputBytesMax = 400;
+
+/** Returns undefined if the pod has no such hook. Throws if an annotation cannot be read. Pure. */
+export function hookOf(pod: Pod, phase: Hook["phase"]): Hook | undefined {
+  const { annotations = {} } = pod.metadata;
+  const prefixes = [`${phase}.hook.backup.velero.io`, ...(phase === "pre" ? ["hook.backup.velero.io"] : [])];
+  const prefix = prefixes.find((each) => annotations[`${each}/command`]);
+  if (prefix === undefined) return undefined;
+  const invalid = (name: string, expected: string) =>
+    new Error(`the annotation ${prefix}/${name} of the pod ${keyOf(pod)} must be ${expected}`);
+  const command = commandOf(annotations[`${prefix}/command`]!);
+  if (command === undefined) throw invalid("command", 'one program, or a list in JSON such as ["sh", "-c", "sync"]');
+  const timeout = annotations[`${prefix}/timeout`];
+  const timeoutMs = timeout === undefined ? timeoutMsDefault : (parseDuration(timeout) ?? 0);
+  if (timeoutMs <= 0 || timeoutMs > timeoutMsMax) throw invalid("timeout", "a time of at most 1h, such as 5m");
+  const onError = annotations[`${prefix}/on-error`] ?? "Fail";
+  if (onError !== "Fail" && onError !== "Continue") throw invalid("on-error", "Fail or Continue");
+  const container = annotations[`${prefix}/container`] ?? "";
+  return { pod, phase, container, command, timeoutMs, mayFail: onError === "Continue" };
+}
+
+function commandOf(text: string): readonly string[] | undefined {
+  if (!text.startsWith("[")) return [text];
+  try {
+    const words = JSON.parse(text) as unknown[];
+    return words.length > 0 && words.every((word) => typeof word === "string") ? words : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export interface HookDependencies {
+  readonly clock: Clock;
+  readonly runtime: Pick<Runtime, "exec">;
+  readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
+}
+
+/** Resolves with the reason if the hook has failed. */
+export async function runHook(dependencies: HookDependencies, hook: Hook): Promise<string | undefined> {
+  const failure = await execute(dependencies, hook).catch(errorMessage);
+  return failure && `the ${hook.phase} hook of the pod ${keyOf(hook.pod)} has failed: ${failure}`;
+}
+
+async function execute({ clock, runtime, runtimePod }: HookDependencies, hook: Hook): Promise<string | undefined> {
+  const { pod, container, command, timeoutMs } = hook;
+  const { containerId } = findRunning(pod, (await runtimePod(pod.metadata.uid!)).containers, container);
+  const session = await runtime.exec(containerId, { command, tty: false, stdin: false });
+  try {
+    const result = Promise.all([session.exited, readText(session.stderr, outputBytesMax), readText(session.stdout, 0)]);
+    const [exitCode, complaint] = (await within(clock, timeoutMs, { result, late: undefined })) ?? [];
+    if (exitCode === undefined) return `it has not ended within ${timeoutMs / 1000} s`;
+    return exitCode === 0 ? undefined : `exit code ${exitCode}${complaint ? `: ${complaint.trim()}` : ""}`;
+  } finally {
+    session.close();
+  }
+}

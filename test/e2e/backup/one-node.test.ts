@@ -1,0 +1,212 @@
+/** Backups of one node to a folder: hooks, parts of a restore, restic by hand, and all that can go wrong with the target. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+  chmodSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { mustRun } from "#scripts/run.ts";
+import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
+import { Cluster, obstacle } from "../harness.ts";
+import { importBusybox } from "../images.ts";
+import { database, ordersIn, secret, shopOf, waitMs } from "./shop.ts";
+
+const claim = "shop/data-db-0";
+const hooks = {
+  "pre.hook.backup.velero.io/command": '["sh", "-c", "[ ! -e /data/refuse ] && echo dumped > /dumps/dump"]',
+  "post.hook.backup.velero.io/command": '["sh", "-c", "rm -f /dumps/dump; echo >> /data/after"]',
+};
+
+describe.skipIf(cannotRun(obstacle))("backups to a folder", () => {
+  let cluster: Cluster;
+  let outside: string;
+  let disk: string;
+  let password: string;
+  const nodes: Record<string, Cluster> = {};
+  const { agent, apply, backups, problem, problems, pathOf, volume, takesOrders } = shopOf(nodes);
+
+  const restic = (repository: string, ...words: string[]) =>
+    mustRun(["restic", "--no-cache", "-r", join(disk, repository), ...words], { env: { RESTIC_PASSWORD: password } });
+  const failureOf = async (...words: string[]) => {
+    const { code, stderr } = await cluster.cli(words);
+    expect(code).toBe(1);
+    return stderr;
+  };
+  const codes = async () => (await problems()).map(({ code }) => code);
+
+  beforeAll(async () => {
+    outside = mkdtempSync(join(tmpdir(), "kubun-outside-"));
+    disk = join(outside, "disk");
+    nodes["m1"] = cluster = new Cluster(["--node-name", "m1", "--log-level", "warn", "--disable", "proxy,dns,ingress"]);
+    await cluster.start();
+    await importBusybox(cluster);
+    await cluster.must(["create", "namespace", "shop"]);
+    await apply(secret, "shop");
+    await apply(database("db", { node: "m1", annotations: hooks, claims: ["data", "dumps"] }), "shop");
+    await cluster.must(["create", "service", "nodeport", "db", "--tcp=80", "-n", "shop"]);
+  });
+
+  afterAll(async () => {
+    await cluster[Symbol.asyncDispose]();
+    rmSync(outside, { recursive: true, force: true });
+  });
+
+  test("print a password, with which restic itself checks and restores them", async () => {
+    const running = await takesOrders(claim);
+    await volume("shop/dumps-db-0");
+    chmodSync(pathOf(running), 0o710);
+    expect(await failureOf("backup", "create")).toContain("no other node");
+    const { code, stdout, stderr } = await cluster.cli(["backup", "create", "--to", disk]);
+    expect([code, stdout]).toEqual([
+      0,
+      expect.stringContaining("the store, its keys, the loaded images, and 2 volumes"),
+    ]);
+    password = /^ {2}(\S+)$/m.exec(stderr)![1]!;
+    for (const repository of readdirSync(disk)) await restic(repository, "check", "--read-data");
+    const byHand = join(outside, "by-hand");
+    await restic("m1", "restore", "latest", "--tag", `claim=${claim}`, "--target", join(byHand, "data"));
+    await restic("m1", "restore", "latest", "--tag", "claim=shop/dumps-db-0", "--target", join(byHand, "dumps"));
+    expect(ordersIn(join(byHand, "data/volume"))).toBeGreaterThanOrEqual(running.orders);
+    expect(readFileSync(join(byHand, "dumps/volume/dump"), "utf8")).toBe("dumped\n");
+    expect(readdirSync(pathOf(await volume("shop/dumps-db-0")))).toEqual([]);
+  });
+
+  test("are a problem until one is verified", async () => {
+    const { command } = await problem("BackupNotVerified");
+    expect(await agent(...command!.split(" ").slice(1))).toContain("is intact");
+    expect(await codes()).not.toContain("BackupNotVerified");
+  });
+
+  test("give back a namespace, also under another name, with its files in place before its pod starts", async () => {
+    expect(await agent("backup", "restore", "-n", "shop", "--as", "copy")).toContain("namespace/copy was restored");
+    const copy = await takesOrders("copy/data-db-0", 1);
+    expect(statSync(pathOf(copy)).mode & 0o777).toBe(0o710);
+    expect(await agent("get", "services", "-n", "copy")).toContain("NodePort");
+    await agent("delete", "namespace", "copy");
+    const again = await cluster.cli(["backup", "restore", "-n", "shop"]);
+    expect(again).toMatchObject({ code: 0, stderr: expect.stringContaining("exists, and keeps its files") });
+    expect(await failureOf("backup", "restore", "-n", "none")).toContain("has no namespace none");
+    await agent("delete", "restores", "--all");
+  });
+
+  test("give back a claim under another name, and one whose files are gone", async () => {
+    await agent("backup", "restore", "-n", "shop", "--claim", "data-db-0", "--as", "default/old");
+    expect(ordersIn(pathOf(await volume("default/old")))).toBeGreaterThan(0);
+    await agent("delete", "pvc", "old");
+
+    rmSync(pathOf(await volume(claim)), { recursive: true });
+    const { command } = await problem("VolumeMissingWithBackup");
+    const words = command!.split(" ").slice(1);
+    expect(await failureOf(...words)).toContain("--yes");
+    await agent(...words, "--yes");
+    await takesOrders(claim, 1);
+  });
+
+  test("leave a volume out when its hook fails, say so, and still run the hook after it", async () => {
+    const path = pathOf(await volume(claim));
+    writeFileSync(join(path, "refuse"), "");
+    expect(await failureOf("backup", "create")).toContain("the pre hook of the pod shop/db-0 has failed: exit code 1");
+    expect([existsSync(join(path, "after")), (await problem("BackupIncomplete")).severity]).toEqual([true, "critical"]);
+    expect(await agent("events", "-A")).toMatch(/BackupFailed/);
+    rmSync(join(path, "refuse"));
+  });
+
+  test("refuse another password, and make no new repository where the disk is missing", async () => {
+    const wrong = join(outside, "wrong");
+    writeFileSync(wrong, "guess\n");
+    expect(await failureOf("backup", "create", "--password-file", wrong)).toContain("have another password");
+    expect(await failureOf("backup", "list", "--from", disk, "--password-file", wrong)).toContain(
+      "has another password",
+    );
+    renameSync(disk, `${disk}.away`);
+    expect(await failureOf("backup", "create")).toContain("is gone; bring it back");
+    expect([existsSync(disk), (await problem("BackupFailed")).detail]).toEqual([
+      false,
+      expect.stringContaining("is gone"),
+    ]);
+    renameSync(`${disk}.away`, disk);
+  });
+
+  test("remove the lock of a restic that was killed", async () => {
+    const locks = join(disk, "m1/locks");
+    await eventually("a killed restic has left its lock", async () => {
+      const holder = Bun.spawn(
+        ["restic", "--no-cache", "-r", join(disk, "m1"), "check", "--read-data", "--limit-download=1"],
+        {
+          env: { ...process.env, RESTIC_PASSWORD: password },
+          stdout: "ignore",
+        },
+      );
+      const isLocked = () => readdirSync(locks).some((name) => /^[0-9a-f]{64}$/.test(name));
+      await eventually("restic locks", async () => isLocked() || holder.exitCode !== null, waitMs, 5);
+      holder.kill("SIGKILL");
+      await holder.exited;
+      return isLocked();
+    });
+    await agent("backup", "create");
+    expect([readdirSync(locks), await codes()]).toEqual([[], expect.not.arrayContaining(["BackupFailed"])]);
+  });
+
+  test("say that a target is full, and leave the older backup in it intact", async () => {
+    const small = join(outside, "small");
+    mkdirSync(small);
+    await mustRun(["mount", "-t", "tmpfs", "-o", "size=12m", "tmpfs", small]);
+    try {
+      await agent("backup", "create", "--to", small);
+      const older = (await backups()).at(-1)!.metadata.name!;
+      const large = join(pathOf(await volume(claim)), "large");
+      await mustRun(["dd", "if=/dev/urandom", `of=${large}`, "bs=1M", "count=20"]);
+      expect(await failureOf("backup", "create", "--to", small)).toContain("is full; make room there");
+      rmSync(large);
+      await agent("backup", "verify", older);
+      for (const { metadata, spec } of await backups())
+        if (spec.target.location.endsWith(small)) await agent("delete", "backup", metadata.name!);
+    } finally {
+      await mustRun(["umount", small]);
+    }
+  });
+
+  test("are discarded by their schedule only, and their data with them", async () => {
+    const byHand = (await backups()).map(({ metadata }) => metadata.name);
+    const keep = ["--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0", "--keep-monthly", "0"];
+    await agent("backup", "schedule", "@every 1s", "--to", disk, ...keep);
+    const scheduled = async () => (await backups()).filter(({ spec }) => spec.scheduleName === "default");
+    const first = (await eventually("a backup begins", async () => (await scheduled())[0], waitMs, 200)).metadata.name!;
+    await eventually(
+      "it is discarded",
+      async () => (await scheduled()).every(({ metadata }) => metadata.name !== first),
+      2 * waitMs,
+      1000,
+    );
+    await agent("backup", "schedule", "--suspend");
+    await eventually(
+      "the work ends",
+      async () => !/Running|Waiting|Deleting|running/.test(await agent("backup", "list")),
+      waitMs,
+      1000,
+    );
+    expect((await backups()).map(({ metadata }) => metadata.name)).toEqual(expect.arrayContaining(byHand));
+    for (const repository of ["m1", "_cluster"])
+      expect(await restic(repository, "snapshots", "--json")).not.toContain(first);
+  });
+
+  test("fail their verification when a byte has changed", async () => {
+    const pack = new Bun.Glob("m1/data/*/*").scanSync({ cwd: disk, absolute: true }).next().value!;
+    const bytes = readFileSync(pack);
+    bytes[20]! ^= 1;
+    chmodSync(pack, 0o600);
+    writeFileSync(pack, bytes);
+    expect(await failureOf("backup", "verify")).toContain("the repository m1 in node:m1:");
+    await problem("BackupVerificationFailed");
+  });
+});

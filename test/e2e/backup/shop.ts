@@ -1,0 +1,120 @@
+/** A database for the tests of backups, and the commands with which they look at it. */
+import { Database } from "bun:sqlite";
+import { expect } from "bun:test";
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { Backup } from "#api/index.ts";
+import type { ListedFolder, Problem } from "#api/problems/index.ts";
+import type { Cluster } from "../../support/cluster.ts";
+import { eventually } from "../../support/eventually.ts";
+import { busyboxImage } from "../images.ts";
+
+/** The program adds the next order to SQLite in WAL mode, for ever. Each order has the password from a Secret. */
+const ordering = `
+process.on("SIGTERM", () => process.exit());
+const db = new (require("bun:sqlite").Database)("/data/shop.db");
+db.run("PRAGMA journal_mode = WAL; PRAGMA busy_timeout = 60000; CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, password TEXT)");
+for (;; await Bun.sleep(100)) db.run("INSERT INTO orders (password) VALUES (?)", [process.env.PASSWORD]);`;
+
+export const secret = {
+  apiVersion: "v1",
+  kind: "Secret",
+  metadata: { name: "shop" },
+  stringData: { PASSWORD: "sesame" },
+};
+
+export interface DatabaseOptions {
+  /** The pod prefers this node. */
+  readonly node: string;
+  readonly annotations?: Readonly<Record<string, string>>;
+  /** The pod has the claim `CLAIM-NAME-0` at `/CLAIM` for each of these. The default is `data`. */
+  readonly claims?: readonly string[];
+}
+
+/** The pod runs the Bun of this machine, on a loaded image. */
+export function database(name: string, { node, annotations = {}, claims = ["data"] }: DatabaseOptions): object {
+  const hostFolders = ["/usr", "/lib", "/lib64", dirname(process.execPath)].filter((path) => existsSync(path));
+  const preference = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }] };
+  const container = {
+    name,
+    image: busyboxImage,
+    command: [process.execPath, "-e", ordering],
+    envFrom: [{ secretRef: { name: "shop" } }],
+    volumeMounts: [
+      ...claims.map((claim) => ({ name: claim, mountPath: `/${claim}` })),
+      ...hostFolders.map((mountPath, index) => ({ name: `host-${index}`, mountPath, readOnly: true })),
+    ],
+  };
+  const spec = {
+    affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, preference }] } },
+    containers: [container],
+    volumes: hostFolders.map((path, index) => ({ name: `host-${index}`, hostPath: { path } })),
+  };
+  return {
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata: { name },
+    spec: {
+      selector: { matchLabels: { app: name } },
+      template: { metadata: { labels: { app: name }, annotations }, spec },
+      volumeClaimTemplates: claims.map((claim) => ({
+        metadata: { name: claim },
+        spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "50Mi" } } },
+      })),
+    },
+  };
+}
+
+export const waitMs = 180_000;
+
+/** `nodes` has the present agent of each machine. The first one is a server. */
+export function shopOf(nodes: Record<string, Cluster>) {
+  const server = () => Object.values(nodes)[0]!;
+  const agent = async (...words: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await server().cli(words);
+    if (code !== 0) throw new Error(`agent ${words.join(" ")}: code ${code}\n${stdout}${stderr}`);
+    return stdout;
+  };
+  const read = async <T>(...words: string[]): Promise<T> => JSON.parse(await agent(...words, "-o", "json"));
+  const problems = async (): Promise<readonly Problem[]> =>
+    JSON.parse((await server().cli(["status", "-o", "json"])).stdout).problems;
+  const pathOf = ({ node, folder }: ListedFolder) => join(nodes[node]!.dataDirectory, "kubelet/volumes", folder);
+  const volume = (claim: string, fits = (found: ListedFolder) => found.state === "Present") => {
+    const find = async () =>
+      (await read<ListedFolder[]>("volume", "list")).find((each) => each.claim === claim && fits(each));
+    return eventually(`the volume of ${claim} is as expected`, find, waitMs, 500);
+  };
+  return {
+    agent,
+    read,
+    problems,
+    pathOf,
+    volume,
+    apply: (object: object, namespace = "default") =>
+      server().must(["apply", "-n", namespace, "-f", "-"], { stdin: JSON.stringify(object) }),
+    backups: () => read<Backup[]>("backup", "list"),
+    problem: (code: string) =>
+      eventually(code, async () => (await problems()).find((each) => each.code === code), waitMs, 1000),
+
+    /** Resolves when the pod adds orders to the volume of the claim, after a check that it has at least so many earlier ones. */
+    async takesOrders(claim: string, atLeast = 0): Promise<ListedFolder & { readonly orders: number }> {
+      const found = await volume(claim);
+      const orders = await eventually("the database exists", async () => ordersIn(pathOf(found)), waitMs, 200);
+      expect(orders).toBeGreaterThanOrEqual(atLeast);
+      await eventually(`the pod of ${claim} writes`, async () => ordersIn(pathOf(found)) > orders, waitMs, 200);
+      return { ...found, orders };
+    },
+  };
+}
+
+/** Returns the number of orders. Throws if the database is damaged, or if one of them is missing or wrong. */
+export function ordersIn(folder: string): number {
+  using db = new Database(join(folder, "shop.db"), { readwrite: true });
+  db.run("PRAGMA busy_timeout = 10000");
+  expect(db.query("PRAGMA integrity_check").values()).toEqual([["ok"]]);
+  const [count, last] = db
+    .query("SELECT count(*) FILTER (WHERE password = 'sesame'), coalesce(max(id), 0) FROM orders")
+    .values()[0]!;
+  expect(count).toBe(last);
+  return Number(count);
+}
