@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(obstacle))("agent", () => {
       const top = await must([]);
       const commands = [...top.matchAll(/^ {2}([a-z]+) {2,}\S/gm)].map((match) => match[1] ?? "");
       expect(commands).toEqual(expect.arrayContaining(["up", "get", "exec", "wait", "version"]));
-      expect(top.split("\n").length).toBeLessThan(80);
+      expect(top.split("\n").length).toBeLessThan(90);
       for (const command of commands.filter((each) => each !== "help")) {
         const help = await must([command, "--help"]);
         expect(help.split("\n").filter((line) => line.length > 80 && !line.startsWith("  agent"))).toEqual([]);

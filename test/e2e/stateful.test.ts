@@ -1,7 +1,7 @@
 /** StatefulSets, DaemonSets and Jobs, and volumes on the disk of the node. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
@@ -62,10 +62,13 @@ describe.skipIf(cannotRun(obstacle))("workloads other than Deployments", () => {
   });
 
   /** The folders of claims on the node. */
-  const volumes = () => {
+  const entries = () => {
     const folder = join(cluster.dataDirectory, "kubelet", "volumes");
     return existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : [];
   };
+
+  /** The label of a volume lies beside it, and begins with a dot. */
+  const volumes = () => entries().filter((path) => !basename(path).startsWith("."));
 
   test("pods of a StatefulSet keep their data, and deleted claims leave no files", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: database });
@@ -79,7 +82,7 @@ describe.skipIf(cannotRun(obstacle))("workloads other than Deployments", () => {
     await cluster.must(["delete", "sts/db"]);
     expect(volumes()).toHaveLength(2);
     await cluster.must(["delete", "pvc", "--all"]);
-    await eventually("the folders are gone", async () => volumes().length === 0);
+    await eventually("the folders are gone", async () => entries().length === 0);
     await eventually("the volumes are gone", async () => (await cluster.must(["get", "pv", "-o", "name"])) === "");
   });
 

@@ -122,7 +122,8 @@ export const problemTexts = {
   },
   BackupFailed: {
     what: "The last backup to {location} has failed.",
-    remedy: 'Remove the cause, and run "agent backup create". A schedule tries again by itself within 15 minutes.',
+    remedy:
+      'Remove the cause, and run "agent backup create". A schedule tries again by itself within 15 minutes. To give up this place, run "agent backup delete {name}".',
   },
   BackupIncomplete: {
     what: "The last backup to {location} lacks some of its parts.",

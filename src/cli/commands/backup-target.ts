@@ -133,7 +133,8 @@ export async function prepareTarget(
   await (present
     ? client.update(resourceReferences.secrets, secret)
     : client.create(resourceReferences.secrets, secret));
-  if (chosen === undefined) {
+  // The user may have passed over the password of an attempt that has failed, so it is shown until one has succeeded.
+  if (chosen === undefined || (given === undefined && known.length === 0)) {
     io.error(
       `The backups get this password. Keep it outside of the cluster: without it, they cannot be restored.\n\n  ${atob(password)}\n\n`,
     );

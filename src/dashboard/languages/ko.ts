@@ -123,7 +123,8 @@ const problemTexts: ProblemTexts = {
   },
   BackupFailed: {
     what: "{location}에 대한 마지막 백업이 실패했습니다.",
-    remedy: '원인을 없애고 "agent backup create"를 실행하세요. 일정이 있으면 15분 안에 자동으로 다시 시도합니다.',
+    remedy:
+      '원인을 없애고 "agent backup create"를 실행하세요. 일정이 있으면 15분 안에 자동으로 다시 시도합니다. 이 위치를 포기하려면 "agent backup delete {name}"을 실행하세요.',
   },
   BackupIncomplete: {
     what: "{location}에 대한 마지막 백업에 일부가 빠져 있습니다.",

@@ -26,9 +26,9 @@ function explanationOf(reason: FailureReason, output: string): string {
     case "Full":
       return 'is full; make room there, or delete older backups with "agent backup delete"';
     case "WrongPassword":
-      return "has another password";
+      return "has another password; pass the right one with --password-file";
     case "NoRepository":
-      return "does not exist";
+      return "does not exist; check the place, and that its disk is mounted";
     case "Locked": {
       const holder = /PID \d+ on \S+/.exec(output)?.[0] ?? "another process";
       return `is locked by ${holder}; if that has ended, its lock expires within 30 minutes, or by "restic unlock --remove-all"`;
