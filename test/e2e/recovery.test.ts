@@ -47,13 +47,13 @@ async function roles(of: Cluster): Promise<Record<string, string>> {
   return Object.fromEntries(members.map(({ name, role }) => [name, role]));
 }
 
-/** Waits until `agent status` has exactly these problems of nodes. */
+/** Waits until `agent status` has exactly these problems of nodes. No volume has the folder of `volumeFile`, so that is unknown. */
 async function expectProblems(of: Cluster, ...expected: readonly string[]): Promise<void> {
   const read = async (): Promise<void> => {
     const { stdout } = await of.cli(["status", "-o", "json", "--data-dir", of.dataDirectory]);
     const { problems } = JSON.parse(stdout) as { problems: { code: string; object: { kind: string; name: string } }[] };
     const found = problems
-      .filter(({ object }) => object.kind === "Node")
+      .filter(({ code, object }) => object.kind === "Node" && code !== "VolumeUnknown")
       .map(({ code, object }) => `${object.name} ${code}`);
     expect(found.sort()).toEqual([...expected]);
   };
