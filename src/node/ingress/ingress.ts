@@ -84,6 +84,8 @@ const serviceIndex = "service";
 const responseTimeoutMsDefault = 300_000;
 /** Changes of endpoints are collected for this long. */
 const removedCheckMs = 500;
+/** A removed endpoint that still has requests is probed this often. */
+const removedRecheckMs = 2_000;
 /** From this number of routes on, rebuilding the tables may use only `planShare` of the time. */
 const manyRoutes = 200;
 const planShare = 0.25;
@@ -308,16 +310,18 @@ export class IngressProxy {
 
   /**
    * An endpoint that is removed may finish its exchanges. But when its node has died, they are repeated or fail at
-   * once.
+   * once. So they are when its pod ends later, and the packet that closes a connection is lost with the pod's device.
    */
-  #checkRemovedSoon(): void {
+  #checkRemovedSoon(delayMs = removedCheckMs): void {
     const { world, upstream } = this.#options;
-    this.#cancelCheck ??= world.clock.after(removedCheckMs, () => {
+    this.#cancelCheck ??= world.clock.after(delayMs, () => {
       this.#cancelCheck = undefined;
       for (const { endpoint, backend } of this.#hosts.active()) {
         const { all, isHttp2 } = this.#endpointsOf(backend);
         const isListed = all.some(({ address, port }) => address === endpoint.address && port === endpoint.port);
-        if (!isListed) void upstream.closeIfUnreachable({ ...endpoint, isHttp2 });
+        if (isListed) continue;
+        void upstream.closeIfUnreachable({ ...endpoint, isHttp2 });
+        this.#checkRemovedSoon(removedRecheckMs);
       }
     });
   }

@@ -295,10 +295,11 @@ describe("endpoints that fail", () => {
     expect(await Promise.all(Array.from({ length: 20 }, post))).toEqual(Array.from({ length: 20 }, () => 200));
   });
 
-  test("a removed endpoint is asked whether its machine lives, and may finish its request", async () => {
+  test("a removed endpoint is asked again and again whether it lives, and may finish its request", async () => {
     let first: Socket | undefined;
     const port = await rawServer((socket, count) => {
-      if (count > 0) return void socket.resume().on("close", () => first!.write("HTTP/1.1 204 No Content\r\n\r\n"));
+      if (count === 1) return void socket.resume();
+      if (count > 1) return void socket.resume().on("close", () => first!.write("HTTP/1.1 204 No Content\r\n\r\n"));
       first = socket.once("data", () => {
         const slice = endpointSlices.get(`default/draining-${port}`)!;
         endpointSlices.put({ ...slice, endpoints: [] });
