@@ -47,7 +47,7 @@ export class RegistryClient {
     const resume = async (offset: number) => {
       const response = await this.#get(path, { range: `bytes=${offset}-` });
       if (response.headers.get("content-range")?.startsWith(`bytes ${offset}-`)) return bodyOf(response);
-      return void response.body?.cancel();
+      return void discardBody(response);
     };
     return download(bodyOf(await this.#get(path, {})), { ...this.#options, bytesMax: size, resume, failed });
   }
@@ -63,7 +63,7 @@ export class RegistryClient {
     if (mirrorOf !== undefined) url.searchParams.set("ns", mirrorOf);
     const first = await this.#follow(url, headers);
     if (first.status !== 401) return check(first, url);
-    void first.body?.cancel();
+    discardBody(first);
     this.#authorization = await this.#authorize(first.headers.get("www-authenticate") ?? "");
     return check(await this.#follow(url, headers), url);
   }
@@ -77,7 +77,7 @@ export class RegistryClient {
       const response = await this.#fetch(url, { headers });
       const location = response.headers.get("location");
       if (response.status < 300 || response.status >= 400 || !location) return response;
-      await response.body?.cancel();
+      discardBody(response);
       url = this.#allowed(new URL(location, url));
     }
     throw failed("too many redirects");
@@ -145,7 +145,7 @@ export class RegistryClient {
 function check(response: Response, url: URL): Response {
   const { status } = response;
   if (status === 200 || status === 206) return response;
-  void response.body?.cancel();
+  discardBody(response);
   const blob = /\/blobs\/([^/]+)$/.exec(url.pathname)?.[1];
   if (status === 404 && blob) throw failed(`the registry has the manifest, but not its blob ${blob}`);
   if (status === 404) throw new RuntimeError("ImageNotFound", "not found");
@@ -194,4 +194,9 @@ function describeNetworkError(error: unknown, url: URL): string {
     return "server gave HTTP response to HTTPS client; allow that with an http:// endpoint in registries.yaml";
   }
   return message;
+}
+
+/** To cancel a body whose connection has broken rejects, and an unhandled rejection would end the process. */
+function discardBody({ body }: Response): void {
+  body?.cancel().catch(() => undefined);
 }
