@@ -87,7 +87,11 @@ export function defineBackup(program: AgentCommand, io: Io): void {
         : (await loadDisaster()).listStoredBackups(io, { ...options, from: options.from }),
     );
   backup
-    .define("verify [backup]", "read and check all data of a backup (default: the newest)")
+    .define(
+      "verify [backup]",
+      "read and check all data of a backup",
+      "Read and check all data of the newest backup, or of the one that is named.",
+    )
     .outputs("table", "json", "yaml")
     .connected()
     .examples("agent backup verify")
