@@ -445,7 +445,9 @@ describe.skipIf(cannotRun(obstacle))("agent", () => {
       });
       expect(await sender.exited).toBe(0);
       expect(taken).toBeGreaterThan(0);
-      expect(taken).toBeLessThan(32 * 1024 * 1024);
+      // The bytes cross two connections, and the kernel may grow the buffers of each to its limits.
+      const limitOf = (name: string) => Number(readFileSync(`/proc/sys/net/ipv4/${name}`, "utf8").split("\t")[2]);
+      expect(taken).toBeLessThan(2 * (limitOf("tcp_rmem") + limitOf("tcp_wmem")) + 12 * 1024 * 1024);
     });
 
     test("the container stops writing when the output is not read", async () => {
