@@ -56,7 +56,7 @@ export class DemoCluster {
       // The pid may belong to another program by then.
       `if grep -qsF '${dataDirectory}' /proc/${pid}/cmdline; then kill ${pid}; fi`,
       `while grep -qsF '${dataDirectory}' /proc/${pid}/cmdline; do sleep 0.1; done`,
-      `'${agent}' reset --data-dir '${dataDirectory}'`,
+      `'${agent}' reset --yes --delete-volumes --data-dir '${dataDirectory}'`,
     ]);
     writeFileSync(path, ["set -e", ...lines, `rm -r '${this.folder}'`, ""].join("\n"));
     for (const node of this.nodes) node.release();
