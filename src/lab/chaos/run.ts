@@ -17,7 +17,7 @@ import { StoreClients } from "./store-clients.ts";
 
 export interface ChaosOptions {
   readonly nodes: number;
-  /** `forMs` says how long faults are inflicted. */
+  /** `forMs` says how long faults are inflicted. The run goes on until two kinds of them have happened. */
   readonly forMs: number;
   readonly seed: number;
   /** `only` names the faults to inject. An empty list stands for all. */
@@ -94,9 +94,11 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
       leader: () => cluster.leader(),
       token: async () => (await cluster.anyAgent().run(["token", "create", "--uses", "0"])).trim(),
     };
-    while (world.clock.monotonicMs() - startedMs < options.forMs) {
+    const leftMs = () => Math.max(0, options.forMs - (world.clock.monotonicMs() - startedMs));
+    // One slow fault can fill a short run, which would then prove little.
+    while (leftMs() > 0 || Object.keys(hits).length < Math.min(2, chosen.length)) {
       const fault = random.pick(chosen);
-      const leftSeconds = Math.ceil((options.forMs - (world.clock.monotonicMs() - startedMs)) / 1000);
+      const leftSeconds = Math.ceil(leftMs() / 1000);
       onProgress(`${fault.name}; ${store.acknowledgedWrites} writes acknowledged; ${leftSeconds} s to go`);
       await fault.inflict(context);
       hits[fault.name] = (hits[fault.name] ?? 0) + 1;
@@ -124,7 +126,6 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     const { operations } = store;
     if (store.acknowledgedWrites < operationsMin)
       violations.push(`only ${store.acknowledgedWrites} writes: it proves nothing`);
-    if (Object.keys(hits).length === 0) violations.push("nothing went wrong: it proves nothing");
     if (options.historyFile) writeFileSync(options.historyFile, packHistory(operations, store.watches, model));
     return {
       seed,
