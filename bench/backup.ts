@@ -1,6 +1,7 @@
 /**
  * The time of a backup to a folder, beside that of restic alone on the same files, and the memory that the agent needs
- * meanwhile. The first backup saves everything, and the second finds nothing new.
+ * meanwhile. The first backup saves everything, and the second finds nothing new. Both read the volume at rest. A further
+ * first backup, to another folder, meets a volume that is written to, and must copy it.
  *
  *   bun bench/backup.ts [--megabytes 2000] [--files 10000] [-o json]
  *
@@ -42,8 +43,7 @@ const restic = (...words: string[]) =>
 const backUp = (location: string) => agent(["backup", "create", "--to", location]);
 const folder = `node:m${owner + 1}:${join(outside.path, "kubun")}`;
 await restic("init");
-await backUp(folder);
-await backUp("nodes");
+for (const location of [folder, `${folder}-busy`, "nodes"]) await backUp(location);
 for (let index = 0; index < files; index++) {
   mkdirSync(join(volume, String(index % 100)), { recursive: true });
   writeFileSync(join(volume, String(index % 100), String(index)), randomBytes(fileBytes));
@@ -54,16 +54,21 @@ const resticFirstMs = await timeMs(() => restic("backup", volume));
 const firstMs = await timeMs(() => backUp(folder));
 const resticSecondMs = await timeMs(() => restic("backup", volume));
 const secondMs = await timeMs(() => backUp(folder));
+const writing = setInterval(() => writeFileSync(join(volume, "log"), randomBytes(100)), 100);
+const busyFirstMs = await timeMs(() => backUp(`${folder}-busy`));
 let toOtherNodeMs = 0;
-const extraMegabytesOfBothNodes = await extraMegabytesDuring(nodes, async () => {
+const extraMegabytesOfOneNode = await extraMegabytesDuring(nodes, async () => {
   toOtherNodeMs = await timeMs(() => backUp("nodes"));
 });
+clearInterval(writing);
 printFigures({
   resticFirstMs,
   firstMs,
   firstRatio: firstMs / resticFirstMs,
   resticSecondMs,
   secondMs,
+  busyFirstMs,
+  busyFirstRatio: busyFirstMs / resticFirstMs,
   toOtherNodeMs,
-  extraMegabytesOfBothNodes,
+  extraMegabytesOfOneNode,
 });

@@ -1,6 +1,6 @@
 /**
  * How long a pod is interrupted by a snapshot and by a move of its local volume, which has many small files and one
- * large one to which the pod keeps writing. Also shows the memory that the processes of both nodes need meanwhile.
+ * large one to which the pod keeps writing. Also shows the memory that the processes of a node need meanwhile.
  *
  *   bun bench/volumes.ts [--megabytes 2000] [--files 10000] [--rounds 3] [-o json]
  *
@@ -65,7 +65,7 @@ const freezeMs = await frozenMsOf(server);
 
 const moveMs: number[] = [];
 const interruptionMs: number[] = [];
-const moveExtraMegabytesOfBothNodes = await extraMegabytesDuring(nodes, async () => {
+const moveExtraMegabytesOfOneNode = await extraMegabytesDuring(nodes, async () => {
   for (let round = 0; round < rounds; round++) {
     const before = (await writesGoOn()).length;
     moveMs.push(await timeMs(() => agent(["volume", "move", "data-db-0"])));
@@ -79,7 +79,7 @@ printFigures({
   freezeMaxMs: Math.max(...freezeMs),
   moveMaxMs: Math.max(...moveMs),
   moveInterruptionMaxMs: Math.max(...interruptionMs),
-  moveExtraMegabytesOfBothNodes,
+  moveExtraMegabytesOfOneNode,
 });
 
 function fill(path: string): void {

@@ -82,12 +82,13 @@ export async function startNodes({ machines }: Segment, stack: AsyncDisposableSt
 
 /** Resolves with how far the anonymous memory of the agents has risen, with all their processes except restic. */
 export async function extraMegabytesDuring(nodes: readonly Cluster[], work: () => Promise<void>): Promise<number> {
-  const measure = () => nodes.reduce((sum, node) => sum + kilobytesOf(node.agent!.pid), 0) / 1024;
+  const measure = () => nodes.map((node) => kilobytesOf(node.agent!.pid) / 1024);
   const resting = measure();
-  let peak = resting;
-  const sampling = setInterval(() => (peak = Math.max(peak, measure())), 200);
+  let extra = 0;
+  const sample = () => (extra = Math.max(extra, ...measure().map((now, index) => now - resting[index]!)));
+  const sampling = setInterval(sample, 200);
   await work().finally(() => clearInterval(sampling));
-  return peak - resting;
+  return extra;
 }
 
 function kilobytesOf(pid: number | string): number {

@@ -57,7 +57,7 @@ export const table: readonly Row[] = [
   ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "default", "root"],
   ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "default", "root"],
   ["src/node/{network/network,network/dual-stack,policy/nft-policy-table,dns/address}", "default", "root"],
-  ["src/node/kubelet/linux/{linux-host,storage/storage-host,storage/freezer}", "default", "root"],
+  ["src/node/kubelet/linux/{linux-host,storage/{storage-host,freezer,resting-volumes}}", "default", "root"],
   ["{src/lib/netlink/netlink,test/integration/images/*}", "default", "root"],
 
   // Comparisons with programs of other projects.

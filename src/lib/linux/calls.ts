@@ -10,6 +10,7 @@ import {
   FSCONFIG_SET_STRING,
   MNT_DETACH,
   MOUNT_ATTR,
+  MOVE_MOUNT_F_EMPTY_PATH,
   O,
   OPEN_TREE_CLONE,
   RESOLVE,
@@ -100,6 +101,19 @@ export function cloneMountTree(of: string | number, attributes: MountAttributes)
   } catch (error) {
     systemCall("close", "close", fd);
     throw error;
+  }
+}
+
+/** Shows `source` at `target`. Unlike a bind mount with a remount, the mount never appears without its attributes. */
+export function bindWithAttributes(source: string, target: string, attributes: MountAttributes): void {
+  const tree = cloneMountTree(source, attributes);
+  const arena = new Arena();
+  try {
+    const to = arena.string(target);
+    systemCall("move_mount", `mount ${target}`, tree, arena.string(""), AT_FDCWD, to, MOVE_MOUNT_F_EMPTY_PATH);
+  } finally {
+    arena.release();
+    systemCall("close", "close", tree);
   }
 }
 

@@ -111,8 +111,9 @@ class ProgramRepository implements OpenRepository {
     await this.#text({ words: ["check", "--quiet", "--no-lock", "--read-data"] });
   }
 
-  async #save(run: Run, { host, tags, onProgress }: SaveOptions): Promise<Saved> {
-    const words = ["backup", "--json", `--host=${host}`, `--tag=${tags.join()}`, ...run.words];
+  async #save(run: Run, { host, tags, readsAll, onProgress }: SaveOptions): Promise<Saved> {
+    const flags = ["--json", `--host=${host}`, `--tag=${tags.join()}`, ...(readsAll ? ["--force"] : [])];
+    const words = ["backup", ...flags, ...run.words];
     let saved: Saved | undefined;
     for await (const line of linesOf(this.#run({ ...run, words }), lineLengthMax)) {
       const message: unknown = line.startsWith("{") ? JSON.parse(line) : undefined;

@@ -42,6 +42,8 @@ export interface SaveOptions {
   readonly host: string;
   /** No tag may contain a comma. */
   readonly tags: readonly string[];
+  /** With `readsAll`, restic does not take a file for unchanged because its last snapshot has the same times and inode. */
+  readonly readsAll?: boolean;
   /** `share` goes from 0 to 1. */
   readonly onProgress?: (share: number) => void;
 }

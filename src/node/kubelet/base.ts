@@ -20,5 +20,8 @@ export interface KubeletBase {
 
 export const podsDirectoryOf = (directory: string): string => `${directory}/pods`;
 
+/** A backup reads volumes that are at rest through read-only mounts in this directory. */
+export const backupViewsDirectoryOf = (directory: string): string => `${directory}/backup-views`;
+
 /** Returns the function that gives the directory of a pod by its uid. */
 export const podDirectoriesOf = (directory: string) => (uid: string) => `${podsDirectoryOf(directory)}/${uid}`;

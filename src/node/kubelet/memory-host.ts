@@ -113,6 +113,8 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
           for (const [path, content] of found) files.set(to + path.slice(from.length), content);
         }
       },
+      viewResting: async () => undefined,
+      fingerprintOf: async () => undefined,
       beginFill: async ({ path }) => (directories.has(path) ? undefined : `${path}.partial`),
       endFill: async ({ path }) => void directories.add(path),
       async receiveLocal({ to, isLast }) {

@@ -209,4 +209,19 @@ describe.skipIf(cannotRun(obstacle))("backups to a folder", () => {
     expect(await failureOf("backup", "verify")).toContain("the repository m1 in node:m1:");
     await problem("BackupVerificationFailed");
   });
+
+  test("read a volume in place once it is at rest, and give the same rows back", async () => {
+    await agent("scale", "statefulset", "db", "--replicas=0", "-n", "shop");
+    disk = join(outside, "second-disk");
+    const isReadInPlace = async () => {
+      await agent("backup", "create", "--to", disk);
+      return (await restic("m1", "snapshots", "--json", "--tag", `claim=${claim}`)).includes("/backup-views/");
+    };
+    await eventually("a backup in place", isReadInPlace, waitMs);
+    expect(readFileSync(`/proc/${cluster.agent!.pid}/mountinfo`, "utf8")).not.toContain(
+      `${cluster.dataDirectory}/kubelet/backup-views`,
+    );
+    await agent("backup", "restore", "-n", "shop", "--claim", "data-db-0", "--as", "default/rested");
+    expect(ordersIn(pathOf(await volume("default/rested")))).toBe(ordersIn(pathOf(await volume(claim))));
+  });
 });

@@ -2,6 +2,7 @@
 import { type JobFailure, type RestoreJob, type SaveJob, type SaveOutcome } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, Semaphore } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import { type Restic, ResticError, type Saved } from "#lib/restic/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
@@ -11,7 +12,7 @@ export interface VolumeBackupsOptions extends HookDependencies {
   readonly nodeName: string;
   readonly events: KubeletEvents;
   readonly restic: Restic;
-  readonly volumes: Pick<LocalVolumes, "stage" | "fill">;
+  readonly volumes: Pick<LocalVolumes, "view" | "stage" | "fill">;
   readonly pods: () => readonly Pod[];
   /** `started` resolves when the kubelet knows its pods. */
   readonly started: Promise<void>;
@@ -22,10 +23,25 @@ export interface JobControl {
   readonly onProgress: (text: string) => void;
 }
 
+interface Hooks {
+  readonly before: readonly Hook[];
+  readonly after: readonly Hook[];
+}
+
 export class VolumeBackups {
   readonly #options: VolumeBackupsOptions;
-  /** Each job that saves holds a copy of its volumes on the disk. */
+  /** Each job that saves holds a copy of its volumes on the disk, or the one folder of views. */
   readonly #saving = new Semaphore(1);
+  /**
+   * restic skips the files whose times equal those in its last snapshot of the path. That is safe only if the volume did
+   * not change while that snapshot was read. This cache has the volumes and repositories for which that is known.
+   */
+  readonly #provenReads = new Cache<string, true>({
+    name: "proven-backup-reads",
+    bytesMax: 2 ** 20,
+    ageMs: 40 * 24 * 3_600_000,
+    bytesOf: () => 0,
+  });
 
   constructor(options: VolumeBackupsOptions) {
     this.#options = options;
@@ -41,40 +57,70 @@ export class VolumeBackups {
     await volumes.fill(folder, { ...sizes, write }, signal);
   }
 
-  async #save({ volumes, podUids, repositories }: SaveJob, { signal, onProgress }: JobControl): Promise<SaveOutcome> {
-    const { nodeName: host, restic, started } = this.#options;
-    await started;
-    signal.throwIfAborted();
-    const pods = this.#options.pods().filter(({ metadata }) => podUids.includes(metadata.uid!));
-    const [before, after] = (["pre", "post"] as const).map((phase) => pods.flatMap((pod) => hookOf(pod, phase) ?? []));
+  async #save(job: SaveJob, control: JobControl): Promise<SaveOutcome> {
+    await this.#options.started;
+    control.signal.throwIfAborted();
+    const pods = this.#options.pods().filter(({ metadata }) => job.podUids.includes(metadata.uid!));
+    const hooksOf = (phase: "pre" | "post") => pods.flatMap((pod) => hookOf(pod, phase) ?? []);
+    const hooks = { before: hooksOf("pre"), after: hooksOf("post") };
+    // Hooks write to the volumes, and must not wait for restic.
+    const hasHooks = hooks.before.length + hooks.after.length > 0;
+    return (hasHooks ? undefined : await this.#saveInPlace(job, control)) ?? this.#saveCopies(job, hooks, control);
+  }
+
+  /** Resolves with undefined if a volume is not at rest. A snapshot that a write has spoilt is deleted with its backup. */
+  async #saveInPlace(job: SaveJob, control: JobControl): Promise<SaveOutcome | undefined> {
+    const folders = job.volumes.map(({ folder }) => folder);
+    await using sources = await this.#options.volumes.view(folders, control.signal);
+    if (sources === undefined) return undefined;
+    const keys = folders.flatMap((folder) => job.repositories.map(({ label }) => `${folder} ${label}`));
+    const readsAll = !keys.every((key) => this.#provenReads.get(key));
+    for (const key of keys) this.#provenReads.delete(key);
+    const snapshots = await this.#saveFolders(job, { paths: sources.paths, readsAll }, control);
+    if (!(await sources.isUnchanged())) return undefined;
+    if (snapshots.flat().every((each) => "snapshotId" in each))
+      for (const key of keys) this.#provenReads.set(key, true);
+    return { snapshots, hookErrors: [] };
+  }
+
+  async #saveCopies(job: SaveJob, { before, after }: Hooks, control: JobControl): Promise<SaveOutcome> {
+    const { signal, onProgress } = control;
     await using stack = new AsyncDisposableStack();
     const hookErrors: string[] = [];
     let paths: readonly string[];
     try {
       onProgress("its hooks run");
-      for (const hook of before!) {
+      for (const hook of before) {
         const failure = await this.#run(hook);
         if (failure !== undefined) throw new Error(failure);
       }
       onProgress("taking a snapshot");
-      const folders = volumes.map(({ folder }) => folder);
+      const folders = job.volumes.map(({ folder }) => folder);
       ({ paths } = stack.use(await this.#options.volumes.stage(folders, signal)));
     } finally {
       // A hook may have locked tables, so its counterpart runs whatever has happened.
-      for (const hook of after!) hookErrors.push(...[await this.#run(hook)].filter((each) => each !== undefined));
+      for (const hook of after) hookErrors.push(...[await this.#run(hook)].filter((each) => each !== undefined));
     }
+    return { snapshots: await this.#saveFolders(job, { paths, readsAll: false }, control), hookErrors };
+  }
 
+  async #saveFolders(
+    { volumes, repositories }: SaveJob,
+    { paths, readsAll }: { readonly paths: readonly string[]; readonly readsAll: boolean },
+    { signal, onProgress }: JobControl,
+  ): Promise<SaveOutcome["snapshots"]> {
+    const { nodeName: host, restic } = this.#options;
     const snapshots: (Saved | JobFailure)[][] = [];
     for (const [index, { tags }] of volumes.entries()) {
       const copies: (Saved | JobFailure)[] = [];
       for (const repository of repositories) {
         const report = (share: number) => onProgress(`${Math.floor(share * 100)} % are in ${repository.label}`);
-        const saving = restic.open(repository, signal).saveFolder(paths[index]!, { host, tags, onProgress: report });
-        copies.push(await saving.catch(jobFailureOf));
+        const options = { host, tags, readsAll, onProgress: report };
+        copies.push(await restic.open(repository, signal).saveFolder(paths[index]!, options).catch(jobFailureOf));
       }
       snapshots.push(copies);
     }
-    return { snapshots, hookErrors };
+    return snapshots;
   }
 
   /** Resolves with the reason if the hook has failed, and must not. */

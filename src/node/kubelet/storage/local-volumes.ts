@@ -16,7 +16,7 @@ import {
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { parseDuration, type World } from "#lib/base/index.ts";
-import { podsDirectoryOf } from "../base.ts";
+import { backupViewsDirectoryOf, podsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import type { Freezes } from "./freezes.ts";
@@ -46,6 +46,18 @@ export interface VolumeFilling extends Pick<LocalFill, "capacityBytes" | "sizeBy
   readonly write: (parent: string, signal: AbortSignal) => Promise<void>;
 }
 
+/** Each path ends with `volume`, and stays the same from one backup to the next, so that restic finds its last snapshot. */
+export interface BackupSources extends AsyncDisposable {
+  readonly paths: readonly string[];
+}
+
+export interface RestingSources extends BackupSources {
+  /** What was read from the paths is one point in time only if this resolves with true afterwards. */
+  isUnchanged(): Promise<boolean>;
+}
+
+/** A volume that has changed within this time will probably change again while a backup reads it. */
+const restMs = 10_000;
 const freezeMsDefault = 10_000;
 const freezeMsMax = 10 * 60_000;
 /** The controller of a move renews the permission of the other node every few seconds. */
@@ -95,16 +107,34 @@ export class LocalVolumes implements VolumePlugin {
     return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, run }));
   }
 
+  /** Shows the volumes in place, for a backup. Resolves with undefined unless all of them are at rest. */
+  async view(names: readonly string[], signal: AbortSignal): Promise<RestingSources | undefined> {
+    const { world, host, directory } = this.#options;
+    const root = backupViewsDirectoryOf(directory);
+    const sources = names.map((name) => this.#pathOf("localVolumes", name));
+    const paths = names.map((name) => `${root}/${name}/${snapshotContents.volume}`);
+    const remove = () => host.storage.removeMountPoint(root, root);
+    await this.#recovered;
+    await using stack = new AsyncDisposableStack();
+    stack.defer(remove);
+    const changedBeforeMs = world.clock.now() - restMs;
+    const folders = sources.map((from, index) => ({ from, to: paths[index]! }));
+    const fingerprint = await host.storage.viewResting({ folders, changedBeforeMs }, signal);
+    if (fingerprint === undefined) return undefined;
+    stack.move();
+    return {
+      paths,
+      isUnchanged: async () => (await host.storage.fingerprintOf(sources, changedBeforeMs, signal)) === fingerprint,
+      [Symbol.asyncDispose]: remove,
+    };
+  }
+
   /**
-   * Copies the volumes as they are at one point in time, for a backup. Each path ends with `volume`. The
-   * copies are no snapshots of the API, and end with the result, or else at the next start of the kubelet.
+   * Copies the volumes as they are at one point in time, for a backup. The copies are no snapshots of the API, and end
+   * with the result, or else at the next start of the kubelet.
    */
-  async stage(
-    names: readonly string[],
-    signal: AbortSignal,
-  ): Promise<{ readonly paths: readonly string[] } & AsyncDisposable> {
+  async stage(names: readonly string[], signal: AbortSignal): Promise<BackupSources> {
     const { storage } = this.#options.host;
-    // A path that stays the same lets restic find its earlier snapshot of the volume.
     const parents = names.map((name) => besideFolder(this.#pathOf("localSnapshots", `backup-${name}`), "partial"));
     const paths = parents.map((parent) => `${parent}/${snapshotContents.volume}`);
     const sources = names.map((name) => this.#pathOf("localVolumes", name));
@@ -182,6 +212,8 @@ export class LocalVolumes implements VolumePlugin {
   /** A pod is frozen only while an incomplete copy exists. */
   async #recover(): Promise<void> {
     const { host, directory } = this.#options;
+    const views = backupViewsDirectoryOf(directory);
+    if ((await host.list(views)).length > 0) await host.storage.removeMountPoint(views, views);
     const leftovers: string[] = [];
     for (const parent of localKinds.map((kind) => `${directory}/${localDirectories[kind]}`)) {
       leftovers.push(...(await host.list(parent)).filter(isLeftover).map((name) => `${parent}/${name}`));

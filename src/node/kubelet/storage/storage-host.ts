@@ -40,6 +40,13 @@ export interface StorageHost {
     copy: PointInTimeCopy,
     watch: { readonly signal: AbortSignal; readonly onFreeze: (isFrozen: boolean) => void },
   ): Promise<void>;
+  /**
+   * Mounts each volume read-only at `to`, and resolves with their fingerprint. Resolves with undefined if one has changed
+   * lately, or if a copy is the better way on this machine. The caller removes the mount points in both cases.
+   */
+  viewResting(view: RestingView, signal: AbortSignal): Promise<string | undefined>;
+  /** The result differs after any change. It is undefined if a folder is missing, or has changed since `changedBeforeMs`. */
+  fingerprintOf(folders: readonly string[], changedBeforeMs: number, signal: AbortSignal): Promise<string | undefined>;
   /** Makes one pass over a volume of another node. `to` appears after the last pass, verified and on disk. */
   receiveLocal(receipt: LocalReceipt, signal: AbortSignal): Promise<void>;
   /** Returns the answer to a request of `receiveLocal` on another node. */
@@ -92,6 +99,12 @@ export interface LocalCopyPaths {
   readonly sizeBytes: number;
   /** With `mayBeMissing`, the copy of a missing folder is empty. */
   readonly mayBeMissing: boolean;
+}
+
+export interface RestingView {
+  readonly folders: readonly Pick<LocalCopyPaths, "from" | "to">[];
+  /** The last change of each volume must lie before this time of the wall clock. */
+  readonly changedBeforeMs: number;
 }
 
 export interface LocalFill {

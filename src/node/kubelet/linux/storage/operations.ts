@@ -20,6 +20,7 @@ import {
   removeLocal,
 } from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
+import { fingerprintOf, viewResting } from "./resting-volumes.ts";
 
 export const operations = {
   mountNfs,
@@ -35,6 +36,8 @@ export const operations = {
     ),
   prepareLocal,
   copyLocal,
+  viewResting,
+  fingerprintOf,
   receiveLocal,
   beginFill,
   endFill,

@@ -60,6 +60,8 @@ export function createStorageHost(agentCommand?: readonly string[]): StorageHost
     },
     prepareLocal: (path, options) => run("prepareLocal", [path, options]),
     copyLocal: (copy, watch) => run("copyLocal", [copy], watch),
+    viewResting: (view, signal) => run("viewResting", [view], { signal }),
+    fingerprintOf: (folders, changedBeforeMs, signal) => run("fingerprintOf", [folders, changedBeforeMs], { signal }),
     receiveLocal: (receipt, signal) => run("receiveLocal", [receipt], { signal }),
     sendLocal(path, request, signal) {
       if (agentCommand === undefined) return streamOf(sendHere(path, request));

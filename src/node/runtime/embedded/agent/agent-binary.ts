@@ -7,8 +7,8 @@
  */
 import { closeSync, openSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { cloneMountTree, mount, unmount, systemCall, Arena } from "#lib/linux/io.ts";
-import { AT_FDCWD, MOUNT_ATTR, MOVE_MOUNT_F_EMPTY_PATH, MS } from "#lib/linux/index.ts";
+import { bindWithAttributes, mount, unmount } from "#lib/linux/io.ts";
+import { MOUNT_ATTR, MS } from "#lib/linux/index.ts";
 
 export const protectedBinaryPath = (runDirectory: string) => join(runDirectory, "agent");
 
@@ -24,25 +24,10 @@ export function protectBinary(command: readonly string[], runDirectory: string):
   unmount(target);
   rmSync(target, { force: true });
   closeSync(openSync(target, "w", 0o500));
-  const tree = cloneMountTree(executable, {
+  bindWithAttributes(executable, target, {
     set: MOUNT_ATTR.RDONLY | MOUNT_ATTR.NOSUID | MOUNT_ATTR.NODEV,
     propagation: MS.PRIVATE,
   });
-  const arena = new Arena();
-  try {
-    systemCall(
-      "move_mount",
-      `mount ${target}`,
-      tree,
-      arena.string(""),
-      AT_FDCWD,
-      arena.string(target),
-      MOVE_MOUNT_F_EMPTY_PATH,
-    );
-  } finally {
-    arena.release();
-    closeSync(tree);
-  }
   return [target, ...rest];
 }
 

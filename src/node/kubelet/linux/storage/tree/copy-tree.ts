@@ -5,17 +5,15 @@
  *                │ nothing has changed
  *                └──► the copy is complete, and no pod is frozen
  */
-import { closeSync, statfsSync } from "node:fs";
+import { closeSync } from "node:fs";
 import { InconsistentCopyError, type Writers } from "#node/kubelet/storage/storage-host.ts";
 import { freezePods } from "../freezer.ts";
 import { updateContent } from "./content.ts";
-import { settleMs, SourceTree } from "./source-tree.ts";
+import { notesEveryWrite, settleMs, SourceTree } from "./source-tree.ts";
 import type { PassOutcome, TargetTree } from "./target-tree.ts";
 
 /** Each pass while the pods run leaves less for the freeze. Further passes gain little. */
 const livePassesMax = 3;
-/** On ext4, xfs, btrfs and f2fs, a write through `mmap` to a clean page sets the times of the file. On tmpfs it does not. */
-const magicsWithExactTimes: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e, 0xf2f52010]);
 
 export interface CopyWatch {
   /** `onFreeze` is called before the pods are frozen, and after they are thawed. */
@@ -32,8 +30,7 @@ export async function copyTrees(
 ): Promise<void> {
   using sources = new DisposableStack();
   const trees = folders.map(({ from, target }) => ({ source: sources.use(new SourceTree(from)), target }));
-  const hasExactTimes =
-    podUids.length === 0 || folders.every(({ from }) => magicsWithExactTimes.has(statfsSync(from).type >>> 0));
+  const hasExactTimes = podUids.length === 0 || folders.every(({ from }) => notesEveryWrite(from));
   const hasLivePassChanges = () =>
     trees.map((tree) => copyChanges(tree, { isLive: true, onProgress: onData })).some(({ changes }) => changes > 0);
   const finish = () => trees.forEach(({ target }) => target.finish());

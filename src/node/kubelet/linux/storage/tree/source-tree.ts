@@ -11,11 +11,17 @@ import {
   openSync,
   readdirSync,
   readlinkSync,
+  statfsSync,
 } from "node:fs";
 import { O, RESOLVE, S_IFMT } from "#lib/linux/index.ts";
 import { Arena, SystemCallError, systemCall, trySystemCall } from "#lib/linux/io.ts";
 import { readAttributes } from "./attributes.ts";
 import { bytesOf, type Details, type Entry, pathBelow, typeOf } from "./entry.ts";
+
+export interface SourceEntry extends Entry {
+  /** `changedMs` is the time of the last change of the content or the metadata. No container can set it. */
+  readonly changedMs: number;
+}
 
 /** An OpenEntry is an entry of the source whose content can be read. */
 export interface OpenEntry extends Disposable {
@@ -30,6 +36,11 @@ export interface OpenEntry extends Disposable {
  * direct I/O, which sets the time when it begins.
  */
 export const settleMs = 1_100;
+
+const magicsWithExactTimes: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e, 0xf2f52010]);
+
+/** On ext4, xfs, btrfs and f2fs, a write through `mmap` to a clean page sets the times of the file. On tmpfs it does not. */
+export const notesEveryWrite = (path: string): boolean => magicsWithExactTimes.has(statfsSync(path).type >>> 0);
 
 /** These are the flags WAIT_BEFORE, WRITE and WAIT_AFTER of sync_file_range(2). */
 const writeAndWait = 7;
@@ -48,7 +59,7 @@ export class SourceTree implements Disposable {
   }
 
   /** Yields each directory before what it holds. Entries that vanish meanwhile are left out. */
-  *entries(): Generator<Entry> {
+  *entries(): Generator<SourceEntry> {
     yield entryOf("", fstatSync(this.#root, { bigint: true }));
     const directories = [""];
     for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
@@ -100,7 +111,7 @@ export class SourceTree implements Disposable {
     }
   }
 
-  *#list(directory: string): Generator<Entry> {
+  *#list(directory: string): Generator<SourceEntry> {
     const fd = this.#openPath(directory);
     if (fd === undefined) return;
     try {
@@ -130,7 +141,7 @@ export class SourceTree implements Disposable {
   }
 }
 
-function entryOf(path: string, info: BigIntStats): Entry {
+function entryOf(path: string, info: BigIntStats): SourceEntry {
   const inode = `${info.dev}:${info.ino}`;
   return {
     path,
@@ -143,6 +154,7 @@ function entryOf(path: string, info: BigIntStats): Entry {
     mtimeNs: info.mtimeNs,
     sharedInode: info.nlink > 1n && !info.isDirectory() ? inode : undefined,
     stamp: `${inode}:${info.ctimeNs}:${info.size}`,
+    changedMs: Number(info.ctimeMs),
     isSettled: Math.abs(Date.now() - Number(info.ctimeMs)) > settleMs,
   };
 }

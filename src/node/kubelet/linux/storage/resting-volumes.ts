@@ -1,0 +1,53 @@
+/**
+ * A volume that does not change is its own snapshot. A backup reads it in place, and so needs neither the time nor the
+ * room for a copy. Equal fingerprints before and after prove that it has read one point in time (decision 0100).
+ */
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync } from "node:fs";
+import { MOUNT_ATTR, MS } from "#lib/linux/index.ts";
+import { bindWithAttributes, syncFileSystem, SystemCallError } from "#lib/linux/io.ts";
+import type { RestingView } from "../../storage/storage-host.ts";
+import { isSubvolume } from "./btrfs.ts";
+import { withDirectory } from "./directory-calls.ts";
+import { notesEveryWrite, SourceTree } from "./tree/source-tree.ts";
+
+/** Without NOSYMFOLLOW, a container could lead the reader out of the volume by replacing a directory with a link. */
+const viewAttributes = {
+  set: MOUNT_ATTR.RDONLY | MOUNT_ATTR.NOSUID | MOUNT_ATTR.NODEV | MOUNT_ATTR.NOEXEC | MOUNT_ATTR.NOSYMFOLLOW,
+  propagation: MS.PRIVATE,
+  isRecursiveReadOnly: true,
+};
+
+export function viewResting({ folders, changedBeforeMs }: RestingView): string | undefined {
+  const sources = folders.map(({ from }) => from);
+  // The snapshot of a subvolume costs nothing, and cannot be spoilt by a later write.
+  if (!sources.every((from) => existsSync(from) && notesEveryWrite(from) && !isSubvolume(from))) return undefined;
+  // A program that has mapped a file sets its time only when it touches a clean page, so all pages are written back.
+  for (const from of sources) withDirectory(from, syncFileSystem);
+  const fingerprint = fingerprintOf(sources, changedBeforeMs);
+  if (fingerprint === undefined) return undefined;
+  try {
+    for (const { from, to } of folders) {
+      mkdirSync(to, { recursive: true, mode: 0o700 });
+      bindWithAttributes(from, to, viewAttributes);
+    }
+  } catch (error) {
+    // Such a mount needs root and Linux 5.14. Without them, the caller makes a copy.
+    if (error instanceof SystemCallError) return undefined;
+    throw error;
+  }
+  return fingerprint;
+}
+
+export function fingerprintOf(folders: readonly string[], changedBeforeMs: number): string | undefined {
+  const hash = createHash("sha256");
+  for (const folder of folders) {
+    if (!existsSync(folder)) return undefined;
+    using tree = new SourceTree(folder);
+    for (const { path, stamp, changedMs } of tree.entries()) {
+      if (changedMs >= changedBeforeMs) return undefined;
+      hash.update(`${path}\0${stamp}\0`, "latin1");
+    }
+  }
+  return hash.digest("hex");
+}
