@@ -83,10 +83,11 @@ export const benchmarks: readonly Benchmark[] = [
     name: "backup",
     title: "Backups beside restic alone",
     about:
-      "The volume has 10,000 files of random bytes, 2 GB in all. The memory is that of both agents, without restic.",
+      "The volume has 10,000 files of random bytes, 2 GB in all. The memory is that of the agent that needs most, without restic.",
     goals: [
       { title: "first backup, as a multiple of restic alone", figure: ["firstRatio"], atMost: 1.2 },
-      { title: "further memory, MB", figure: ["extraMegabytesOfBothNodes"], atMost: 50 },
+      { title: "the same for a volume that is written to", figure: ["busyFirstRatio"], atMost: 1.2 },
+      { title: "further memory, MB", figure: ["extraMegabytesOfOneNode"], atMost: 50 },
     ],
   },
   {

@@ -72,6 +72,7 @@ export function factsOf(
     budgetsOf: () => [],
     nodesWithVolumes: new Set<string>(),
     nodesWithSnapshots: new Set<string>(),
+    nodesWithBackups: new Set<string>(),
     loadedImages: [],
     outcomes: new Map(),
     nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),

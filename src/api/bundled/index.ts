@@ -21,7 +21,14 @@ export {
   localVolumeInventories,
   type LocalVolumeInventory,
 } from "./local-volume-inventory.ts";
-export { type Machine, type NodePool, nodePools, type NodePoolSpec, type NodePoolStatus } from "./node-pool.ts";
+export {
+  type Machine,
+  type NodePool,
+  nodePoolLabel,
+  nodePools,
+  type NodePoolSpec,
+  type NodePoolStatus,
+} from "./node-pool.ts";
 export { type Restore, restores, type RestoreStatus } from "./restore.ts";
 export * from "./service-traffic.ts";
 export { hasMoveEnded, type MovingVolume, type VolumeMove, volumeMoves, type VolumeMoveStatus } from "./volume-move.ts";

@@ -5,6 +5,9 @@ import type { Taint } from "../types/core.v1.ts";
 import type { Condition } from "../types/meta.v1.ts";
 import { conditions, defineOwnKind, object, readyColumn, text } from "./own-kind.ts";
 
+/** The nodes of a pool have this label, with the name of the pool. */
+export const nodePoolLabel = "kubun.dev/node-pool";
+
 export interface NodePool extends KubeObject {
   readonly spec: NodePoolSpec;
   readonly status?: NodePoolStatus;

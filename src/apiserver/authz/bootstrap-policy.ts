@@ -181,8 +181,8 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("delete list update watch", core, "nodes"),
     rule("create", core, "pods/eviction"),
     paths("post", "/kubun/v1/tokens"),
-    // Machines with snapshots or loaded images are kept.
-    rule("list", "kubun.dev", "clusterimages"),
+    // Machines with backups, snapshots or loaded images are kept.
+    rule("list", "kubun.dev", "backups clusterimages"),
     rule("list", "snapshot.storage.k8s.io", "volumesnapshotcontents"),
     // The what-if needs all that the scheduler reads.
     rule(

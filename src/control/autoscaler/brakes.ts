@@ -64,6 +64,7 @@ function haltsOf({ pools, nodes }: ScalingFacts): ReadonlyMap<string, string> {
 
 function protectionsOf(facts: ScalingFacts): ReadonlyMap<string, string> {
   const protections = lastCopiesOf(facts);
+  for (const name of facts.nodesWithBackups) protections.set(name, "it has the data of a Backup");
   for (const name of facts.nodesWithSnapshots) protections.set(name, "it has the data of a VolumeSnapshot");
   for (const name of facts.nodesWithVolumes) protections.set(name, "it has the data of a PersistentVolume");
   for (const [name, { metadata }] of facts.nodes) {

@@ -8,8 +8,11 @@ import {
   resourceReferences,
 } from "#api/client/index.ts";
 import {
+  type Backup,
+  backups,
   clusterImages,
   isReason,
+  keeperOf,
   type KubeObject,
   localVolumeDriver,
   type NodePool,
@@ -49,9 +52,10 @@ export class ClusterView {
 
   async facts(pools: readonly NodePool[], outcomes: ScalingFacts["outcomes"]): Promise<ScalingFacts> {
     const { world, profiles } = this.#options;
-    const [snapshots, loadedImages] = await Promise.all([
+    const [snapshots, loadedImages, allBackups] = await Promise.all([
       this.#listIfServed(snapshotResources.contents),
       this.#listIfServed(clusterImages),
+      this.#listIfServed(backups),
     ]);
     const nodes = [...this.nodes.list()];
     const pods = [...this.pods.list()];
@@ -65,6 +69,7 @@ export class ClusterView {
       daemonSets: [...this.#daemonSets.list()],
       nodesWithVolumes: new Set([...this.#volumes.list()].flatMap(namesInAffinity)),
       nodesWithSnapshots: new Set(snapshots.flatMap(nodeOfSnapshot)),
+      nodesWithBackups: new Set(allBackups.flatMap(keepersOf)),
       loadedImages,
       whatIf: new WhatIf({ listers: this.#listers, nodes, pods, profiles }),
       newSuffix: () =>
@@ -82,6 +87,9 @@ export class ClusterView {
     }
   }
 }
+
+const keepersOf = ({ status }: Backup): readonly string[] =>
+  (status?.repositories ?? []).flatMap(({ place }) => keeperOf(place)?.nodeName ?? []);
 
 /** The handle of a local snapshot begins with the name of its node. */
 function nodeOfSnapshot({ spec, status }: VolumeSnapshotContent): readonly string[] {

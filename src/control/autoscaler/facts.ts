@@ -16,6 +16,8 @@ export interface ScalingFacts {
   readonly nodesWithVolumes: ReadonlySet<string>;
   /** `nodesWithSnapshots` holds the nodes that hold the snapshot of a local volume. */
   readonly nodesWithSnapshots: ReadonlySet<string>;
+  /** `nodesWithBackups` holds the nodes that keep a repository of a backup. */
+  readonly nodesWithBackups: ReadonlySet<string>;
   readonly loadedImages: readonly ClusterImage[];
   /** Calls of providers that have ended, by the name of the machine. */
   readonly outcomes: ReadonlyMap<string, Outcome>;

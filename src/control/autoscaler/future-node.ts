@@ -1,11 +1,11 @@
 /** What a node of a pool will look like before it exists. Pure. */
-import type { NodePool } from "#api/index.ts";
+import { type NodePool, nodePoolLabel } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { ScalingFacts } from "./facts.ts";
 
 export const labelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({
   ...spec.labels,
-  "kubun.dev/node-pool": metadata.name!.slice(0, 63),
+  [nodePoolLabel]: metadata.name!.slice(0, 63),
 });
 
 /** Adds the node to the what-if, with the pods that DaemonSets will start on it. */

@@ -14,6 +14,7 @@ import {
   keyOf,
   localAnnotations,
   localNodeOf,
+  nodePoolLabel,
   otherNodes,
   placeOnNode,
   type RepositoryName,
@@ -107,7 +108,8 @@ function groupsOf(volumes: readonly PersistentVolume[], pods: readonly Pod[]): r
 
 /**
  * Among nodes, a repository stays where it is, so that the next backup is incremental. New ones go to servers first,
- * because a stolen worker could wipe its disk, and then to the next names, which spreads them.
+ * because a stolen worker could wipe its disk, and then to the next names, which spreads them. The machines of a pool
+ * come last, because the autoscaler cannot remove one that keeps a repository.
  */
 function repositoriesOf(
   { name, writer }: { readonly name: string; readonly writer: string },
@@ -124,6 +126,7 @@ function repositoriesOf(
       const age = used.findIndex((each) => each.place === place);
       const rank = [
         Number(spec?.unschedulable === true && age < 0),
+        Number(metadata.labels?.[nodePoolLabel] !== undefined),
         age < 0 ? used.length : age,
         Number(metadata.labels?.[serverLabel] === undefined),
         Number(metadata.name! < writer),

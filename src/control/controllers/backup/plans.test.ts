@@ -6,6 +6,7 @@ import {
   formatTime,
   type KubeObject,
   localVolumeDriver,
+  nodePoolLabel,
   type SavedVolume,
   serverLabel,
 } from "#api/index.ts";
@@ -59,6 +60,8 @@ describe("a backup", () => {
     const earlier = [backup(1, { volumes: [{ node: "s2", copies: [{ place: "node:a" }] }] })];
     expect(placesOf({ earlier })).toEqual(["node:a", "node:s3"]);
     expect(placesOf({ earlier, nodes: [node("s2"), node("s3"), node("a", "Unknown")] })).toEqual(["node:s3"]);
+    const pooled = { ...node("a"), metadata: { name: "a", labels: { [nodePoolLabel]: "pool" } } };
+    expect(placesOf({ earlier, nodes: [node("s2"), node("s3"), pooled, node("b")] })).toEqual(["node:s3", "node:b"]);
   });
 
   test("takes the volumes of one pod together, leaves out unused and excluded ones, and names those that it cannot take", () => {
