@@ -9,6 +9,8 @@ export interface Awaited<T> {
   readonly activity: string;
   readonly isDone: (object: T) => boolean;
   readonly progressOf?: (object: T) => string | undefined;
+  /** The first warning is printed, also without a terminal. */
+  readonly warningOf?: (object: T) => string | undefined;
 }
 
 const pollMs = 200;
@@ -20,15 +22,19 @@ export function awaitObject<T extends KubeObject>(
   client: Client,
   resource: ResourceReference<T>,
   { metadata: { name = "", uid } }: T,
-  { activity, isDone, progressOf }: Awaited<T>,
+  { activity, isDone, progressOf, warningOf }: Awaited<T>,
 ): Promise<T | undefined> {
-  return withProgress(io, activity, async ({ update }) => {
+  return withProgress(io, activity, async ({ update, error: print }) => {
+    let hasWarned = false;
     for (let answeredMs = performance.now(); ; await Bun.sleep(pollMs)) {
       try {
         const object = await ifFound(client.get(resource, { name }));
         if (object === undefined || object.metadata.uid !== uid) return undefined;
         if (isDone(object)) return object;
         answeredMs = performance.now();
+        const warning: string | undefined = hasWarned ? undefined : warningOf?.(object);
+        if (warning) print(`Warning: ${warning}\n`);
+        hasWarned ||= Boolean(warning);
         update([activity, oneLine(progressOf?.(object) ?? "")].filter(Boolean).join(": "));
       } catch (error) {
         if (io.signal.aborted || isReason(error, "Forbidden") || performance.now() - answeredMs > outageMsMax)

@@ -2,7 +2,9 @@
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import {
   type Backup,
+  backups,
   controllerOf,
+  endedBackups,
   formatAge,
   groupOf,
   hasRestoreEnded,
@@ -16,6 +18,7 @@ import {
   timeOfBackup,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { checkNodeName } from "../arguments/node-name.ts";
 import { awaitObject } from "../changes/await-object.ts";
 import { openSession } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
@@ -44,7 +47,7 @@ export async function restoreNamespace(
   const { namespace: source, as: name = source } = options;
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) throw new UsageError(`${name} is no name of a namespace`);
   const { client } = await openSession(io, options);
-  const backup = await findBackup(client, backupName, ({ status }) => (status!.objects ?? []).length > 0);
+  const backup = await chooseBackup(client, backupName, ({ status }) => (status!.objects ?? []).length > 0);
   const restore = await carryOut(io, client, { backupName: backup.metadata.name!, namespace: { source, name } });
   const isOwned = ({ metadata }: Restore) => metadata.ownerReferences?.some(({ uid }) => uid === restore.metadata.uid);
   const all = [restore];
@@ -65,6 +68,7 @@ export async function restoreClaim(
   options: PartOptions,
 ): Promise<number> {
   const { client, namespace: sourceNamespace } = await openSession(io, options);
+  await checkNodeName(client, options.node);
   const source = `${sourceNamespace}/${claimName}`;
   const [name = "", namespace = sourceNamespace] = (options.as ?? claimName).split("/").reverse();
   const claim = await ifFound(client.get(claims, { namespace, name }));
@@ -76,7 +80,7 @@ export async function restoreClaim(
       named.find((each) => each.name === volume?.metadata.name) ?? named.find((each) => !each.isReleased) ?? named[0]
     );
   };
-  const backup = await findBackup(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);
+  const backup = await chooseBackup(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);
   const saved = savedIn(backup)!;
   const spec = { backupName: backup.metadata.name!, ...(options.node && { node: options.node }) };
   const done = (restore: Restore, more = "") =>
@@ -100,6 +104,24 @@ export async function restoreClaim(
     ? `If ${localNodeOf(volume)} returns, its files are kept, and are not mounted.`
     : "Its former files are kept.";
   return done(await carryOut(io, client, { ...spec, volumes: wanted }), `${kept} "agent volume list" shows them.\n`);
+}
+
+/** If the newest backup has failed its verification, only the user can say whether an older one is better. */
+async function chooseBackup(
+  client: Client,
+  name: string | undefined,
+  fits: (backup: Backup) => boolean,
+  what?: string,
+): Promise<Backup> {
+  const newest = await findBackup(client, name, fits, what);
+  const errorOf = ({ status }: Backup) => status!.verification?.error;
+  if (name !== undefined || !errorOf(newest)) return newest;
+  const other = endedBackups((await client.list(backups, {})).items).find((each) => fits(each) && !errorOf(each));
+  if (other === undefined) return newest;
+  throw new UsageError(
+    `the newest backup, ${describe(newest)}, has failed its verification: ${oneLine(errorOf(newest)!)}\n` +
+      `Name it to try it all the same, or name the one before it: ${describe(other)}.`,
+  );
 }
 
 /** A claim that names its volume gets no empty one from the provisioner meanwhile. */
@@ -161,6 +183,10 @@ async function follow(io: Io, client: Client, restore: Restore): Promise<Restore
     activity: "restoring",
     isDone: hasRestoreEnded,
     progressOf: ({ status }) => status?.error ?? status?.message,
+    warningOf: ({ metadata, status }) =>
+      status?.error &&
+      `${oneLine(status.error)}\nThe cluster tries again, also if this command ends. ` +
+        `To cancel that: agent delete restore ${metadata.name}`,
   });
   if (ended === undefined) throw new UsageError("the restore was cancelled");
   return ended;

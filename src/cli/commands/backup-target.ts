@@ -15,6 +15,7 @@ import {
 } from "#api/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
 import { backends, variablesFor } from "#lib/restic/index.ts";
+import { checkNodeName } from "../arguments/node-name.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { findDataDirectory, type LocalNodeOptions } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
@@ -41,6 +42,10 @@ export interface Place {
 /** The credentials come from the URL, from the flags, and from the variables that restic reads. */
 export function parsePlace(text: string, options: CredentialOptions): Place {
   const [, scheme] = /^([a-z0-9]+):/.exec(text) ?? [];
+  if (/^(local:)?\s*$/.test(text)) throw new UsageError("the place of backups is empty; name a folder or a URL");
+  // ssh would take such a host or user for an option.
+  if (/^sftp:(\/\/)?([^@/]*@)?-/.test(text))
+    throw new UsageError("the name of a host or a user cannot begin with a dash");
   if (text.includes(",")) throw new UsageError("the place of backups must not contain a comma");
   if (text === otherNodes || keeperOf(text)?.folder?.startsWith("/")) return { url: text, credentials: {} };
   if (scheme === undefined || scheme === "local") return { url: resolve(text.replace(/^local:/, "")), credentials: {} };
@@ -101,7 +106,8 @@ export async function prepareTarget(
   const usable = endedBackups(made.items).filter(({ status }) => status!.phase !== "Failed");
   const known = [...schedules.items, ...usable].map(({ spec }) => spec.target);
   const { url, credentials } = parsePlace(options.to ?? usual?.location ?? known[0]?.location ?? otherNodes, options);
-  const location = url.startsWith("/") ? placeOnNode(localNodeName(options), url) : url;
+  const location = url.startsWith("/") ? placeOnNode(localNodeFor(url, options), url) : url;
+  await checkNodeName(client, keeperOf(location)?.nodeName);
   const before = known.find((each) => each.location === location);
   const name = before?.secretName ?? `backup-${createHash("sha256").update(location).digest("hex").slice(0, 10)}`;
   const copies =
@@ -144,8 +150,12 @@ export async function prepareTarget(
 
 const newPassword = (): string => crypto.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");
 
-function localNodeName(options: LocalNodeOptions): string {
-  const node = readNodeFile(dataPaths(findDataDirectory(options)).node);
+function localNodeFor(folder: string, options: LocalNodeOptions): string {
+  const paths = dataPaths(findDataDirectory(options));
+  if (`${folder}/`.startsWith(`${resolve(paths.kubelet)}/`)) {
+    throw new UsageError(`${paths.kubelet} belongs to pods and their volumes; name a folder outside of it`);
+  }
+  const node = readNodeFile(paths.node);
   if (node !== undefined) return node.nodeName;
   throw new UsageError("this machine runs no node that could write to the folder; write --to node:NODE:/FOLDER");
 }

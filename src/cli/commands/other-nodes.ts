@@ -43,7 +43,7 @@ export function describeNodes(nodes: readonly OtherNode[]): string {
         'To lock it out later, run "agent delete node NODE".',
     awaited.length > 0 && '"agent status" shows the nodes that are not back yet, and how to go on without them.',
     awaited.length < nodes.length &&
-      "Claims and volumes stay. A pod with a local volume waits for a node with the name of the volume's node.",
+      "Claims and volumes stay. A pod whose local volume is in no backup waits for a node with the name of the volume's node.",
     'Any other node can join with its old data directory, and keeps its volumes. Print a token with "agent token create",\n' +
       "stop the agent of that node, and run there:\n\n  agent join SERVER --token TOKEN    # for a service: agent install --join SERVER --token TOKEN",
   ];

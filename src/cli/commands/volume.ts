@@ -24,6 +24,7 @@ import {
 } from "#api/problems/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { startMove } from "#cluster/membership/index.ts";
+import { checkNodeName } from "../arguments/node-name.ts";
 import { followMoves } from "../changes/follow-moves.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
@@ -69,6 +70,7 @@ export async function moveVolume(io: Io, claimName: string, options: MoveOptions
   if (volume === undefined)
     throw new UsageError(`the claim ${claimName} has no volume yet, so there is nothing to move`);
   const { to, force, output } = options;
+  await checkNodeName(client, to);
   const name = volume.metadata.name!;
   const move = await startMove(client, {
     volumeName: name,

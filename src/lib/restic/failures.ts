@@ -34,6 +34,8 @@ function explanationOf(reason: FailureReason, output: string): string {
       return `is locked by ${holder}; if that has ended, its lock expires within 30 minutes, or by "restic unlock --remove-all"`;
     }
     default:
+      if (output.includes("Host key verification failed"))
+        return 'has a host key that is not known; pass the output of "ssh-keyscan HOST" with --known-hosts';
       return `cannot be used: ${detailOf(output)}`;
   }
 }

@@ -208,6 +208,25 @@ describe.skipIf(cannotRun(obstacle))("backups to a folder", () => {
     writeFileSync(pack, bytes);
     expect(await failureOf("backup", "verify")).toContain("the repository m1 in node:m1:");
     await problem("BackupVerificationFailed");
+    const refusal = await failureOf("volume", "restore", "data-db-0", "-n", "shop", "--yes");
+    expect(refusal).toMatch(/has failed its verification: .*\n.*name the one before it/);
+  });
+
+  test("refuse a place or a node that cannot be meant, and leave no object behind", async () => {
+    const before = await agent("get", "backups,restores,volumemoves", "-o", "name");
+    const refusals = [
+      [["backup", "create", "--to", ""], "is empty"],
+      [["backup", "create", "--to", join(cluster.dataDirectory, "kubelet/volumes/copy")], "belongs to pods"],
+      [["backup", "create", "--to", "sftp:-oProxyCommand=x:/x"], "cannot begin with a dash"],
+      [["backup", "create", "--to", "node:zz:/x"], "there is no node zz"],
+      [["volume", "restore", "data-db-0", "-n", "shop", "--node", "zz", "--yes"], "there is no node zz"],
+      [["volume", "move", "data-db-0", "-n", "shop", "--to", "zz"], "there is no node zz"],
+    ] as const;
+    for (const [words, message] of refusals) {
+      const { code, stderr } = await cluster.cli(words);
+      expect([code === 0, stderr]).toEqual([false, expect.stringContaining(message)]);
+    }
+    expect(await agent("get", "backups,restores,volumemoves", "-o", "name")).toBe(before);
   });
 
   test("read a volume in place once it is at rest, and give the same rows back", async () => {
