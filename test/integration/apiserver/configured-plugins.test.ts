@@ -1,6 +1,7 @@
 /** Admission plugins that have a configuration, or are off by default. */
 import { expect, test } from "bun:test";
 import type { PluginConfiguration } from "#apiserver/admission/plugin.ts";
+import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { startAudited } from "./audit-harness.ts";
 import { deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
@@ -29,10 +30,13 @@ async function withAccount(api: TestServer): Promise<void> {
   expect((await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount)).code).toBe(201);
 }
 
-const rateLimit = (...limits: readonly object[]) =>
-  plugins({
+/** Time stands still, so that no bucket gains a token while the machine is busy. */
+const rateLimit = (...limits: readonly object[]) => ({
+  world: { ...createSystemWorld({ level: "error" }), clock: { ...systemClock, monotonicMs: () => 0 } },
+  ...plugins({
     EventRateLimit: [{ apiVersion: "eventratelimit.admission.k8s.io/v1alpha1", kind: "Configuration", limits }],
-  });
+  }),
+});
 
 test.each([
   ["Server", {}, {}],
