@@ -33,7 +33,8 @@ await using stack = new AsyncDisposableStack();
 const nodes = await startNodes(segment, stack);
 const agent = agentOf(nodes[0]!);
 await importBusybox(nodes[0]!);
-await agent(["apply", "-f", "-"], statefulSetWith("db", { image: busyboxImage, command: ["sleep", "1000000"] }));
+const writer = "until [ -e /data/log ]; do sleep 1; done; while sleep 0.2; do date > /data/log; done";
+await agent(["apply", "-f", "-"], statefulSetWith("db", { image: busyboxImage, command: ["sh", "-c", writer] }));
 const volume = await volumePathOf(nodes, "data-db-0");
 const owner = nodes.findIndex(({ dataDirectory }) => volume.startsWith(dataDirectory));
 
@@ -54,13 +55,13 @@ const resticFirstMs = await timeMs(() => restic("backup", volume));
 const firstMs = await timeMs(() => backUp(folder));
 const resticSecondMs = await timeMs(() => restic("backup", volume));
 const secondMs = await timeMs(() => backUp(folder));
-const writing = setInterval(() => writeFileSync(join(volume, "log"), randomBytes(100)), 100);
+// From now on, the pod writes to this file.
+writeFileSync(join(volume, "log"), "");
 const busyFirstMs = await timeMs(() => backUp(`${folder}-busy`));
 let toOtherNodeMs = 0;
 const extraMegabytesOfOneNode = await extraMegabytesDuring(nodes, async () => {
   toOtherNodeMs = await timeMs(() => backUp("nodes"));
 });
-clearInterval(writing);
 printFigures({
   resticFirstMs,
   firstMs,
