@@ -239,7 +239,7 @@ const filesWithIo: readonly string[] = [
   "lab/bench/{control-plane,store,usage}.ts",
   "lab/chaos/**",
   "lab/sim/{run,simulate}.ts",
-  "lib/base/{crc32,io,private-file,reopen-listener}.ts",
+  "lib/base/{crc32,io,private-file,proxy-option,reopen-listener}.ts",
   "lib/grpc/sockets/**",
   "lib/http/sockets/**",
   "lib/linux/**",

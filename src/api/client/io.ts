@@ -1,6 +1,7 @@
 /** HTTPS through Bun's fetch, and kubeconfig files. */
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { proxyOptionFor } from "#lib/base/io.ts";
 import { createClient } from "./client.ts";
 import { KubeconfigError, parseKubeconfig, type KubeconfigConnection, type PemSource } from "./kubeconfig.ts";
 import type { Client, Transport } from "./types.ts";
@@ -30,7 +31,12 @@ export function createHttpsTransport(options: HttpsTransportOptions): Transport 
       request.headers.set("Authorization", `Bearer ${options.token}`);
     }
     // A watch can be silent for minutes. Bun's own limit of five minutes would end it.
-    return fetch(request, { tls, timeout: false, signal: request.signal } as BunFetchRequestInit);
+    return fetch(request, {
+      ...proxyOptionFor(request.url),
+      tls,
+      timeout: false,
+      signal: request.signal,
+    } as BunFetchRequestInit);
   };
 }
 

@@ -19,6 +19,7 @@ export function createKubeletConnector(tls: KubeletConnectorOptions): KubeletCon
     request: (target, path, init) =>
       fetch(`https://${hostOf(target)}${path}`, {
         ...init,
+        proxy: false,
         timeout: false,
         redirect: "manual",
         tls: { ca: tls.ca, cert: tls.cert, key: tls.key, serverName: target.nodeName },

@@ -1,6 +1,9 @@
+import { proxyOptionFor } from "#lib/base/io.ts";
+
 /** Calls an HTTP extender of the scheduler. */
 export async function callExtender(url: string, body: unknown, timeoutMs: number): Promise<unknown> {
   const response = await fetch(url, {
+    ...proxyOptionFor(url),
     method: "POST",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify(body),

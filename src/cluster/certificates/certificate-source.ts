@@ -16,6 +16,7 @@ export function certificateSource(url: string): CertificateSource {
   const ask = async <T>(path: string, init: BunFetchRequestInit): Promise<T> => {
     const response = await fetch(url + path, {
       ...init,
+      proxy: false,
       keepalive: false,
       signal: AbortSignal.timeout(answerWithinMs),
     });

@@ -100,7 +100,12 @@ export async function askMembership(
   const url = `https://${joinHostPort(peer.address, peer.port)}`;
   const signal = AbortSignal.timeout(questionMsMax);
   const json = async <T>(path: string, init: Init): Promise<T> => {
-    const response = await fetch(url + path, { ...init, signal, keepalive: false } as BunFetchRequestInit);
+    const response = await fetch(url + path, {
+      ...init,
+      proxy: false,
+      signal,
+      keepalive: false,
+    } as BunFetchRequestInit);
     if (!response.ok) throw new JoinError(`${url} answered ${response.status}`);
     return (await response.json()) as T;
   };
@@ -152,7 +157,11 @@ async function ask(clock: Clock, url: string, init: Init): Promise<JoinAnswer> {
 async function send(clock: Clock, url: string, path: string, init: Init): Promise<Response> {
   for (let tries = 1; ; tries++) {
     try {
-      return await fetch(url + path, { ...init, signal: AbortSignal.timeout(answerWithinMs) } as BunFetchRequestInit);
+      return await fetch(url + path, {
+        ...init,
+        proxy: false,
+        signal: AbortSignal.timeout(answerWithinMs),
+      } as BunFetchRequestInit);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ECONNRESET" && tries < triesMax) {
         await sleep(clock, tries * retryMs);

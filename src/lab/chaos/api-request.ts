@@ -19,6 +19,7 @@ export function requestsOf(agent: Agent<Machine>): ApiRequest {
   return (address, path, { method, body, contentType = "application/json" }) =>
     fetch(`https://${address}:6443${path}`, {
       method,
+      proxy: false,
       keepalive: false,
       signal: AbortSignal.timeout(timeoutMs),
       ...(body === undefined ? {} : { body }),

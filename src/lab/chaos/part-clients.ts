@@ -68,7 +68,7 @@ export function partClients(agent: Agent<Machine>, serviceAddress: string): read
       part: "pods",
       async ask() {
         const init = { headers: { connection: "close" }, keepalive: false, signal: AbortSignal.timeout(timeoutMs) };
-        const response = await fetch(`http://${serviceAddress}/`, init);
+        const response = await fetch(`http://${serviceAddress}/`, { ...init, proxy: false });
         if (!response.ok) throw new Error(`HTTP ${response.status}`);
       },
     },

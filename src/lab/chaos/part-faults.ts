@@ -220,7 +220,7 @@ async function bothAnswer(address: string): Promise<void> {
   while (pods.size < 2) {
     signal.throwIfAborted();
     const init = { headers: { connection: "close" }, keepalive: false, signal };
-    const response = await fetch(`http://${address}/`, init).catch(() => Bun.sleep(50));
+    const response = await fetch(`http://${address}/`, { ...init, proxy: false }).catch(() => Bun.sleep(50));
     if (response) pods.add(((await response.json()) as { readonly pod: string }).pod);
   }
 }

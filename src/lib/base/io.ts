@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import type { Clock, LogFields, Logger, Random, World } from "./world.ts";
 
 export { writePrivate } from "./private-file.ts";
+export { proxyOptionFor } from "./proxy-option.ts";
 
 export const systemClock: Clock = {
   now: () => Date.now(),

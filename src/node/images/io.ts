@@ -28,6 +28,7 @@ export function connectToPeer(clock: Clock, { nodeName, address, port }: Peer, t
       const url = `https://${joinHostPort(address, port)}/images/blobs/${digest}`;
       // A redirect would let a stolen node send this node's certificate to another kubelet.
       const result = fetch(url, {
+        proxy: false,
         redirect: "manual",
         decompress: false,
         signal: giveUp.signal,

@@ -1,5 +1,6 @@
 /** Client of the Docker Registry HTTP API v2, for pulls only. */
 import { STATUS_CODES } from "node:http";
+import { proxyOptionFor } from "#lib/base/io.ts";
 import { getCACertificates } from "node:tls";
 import { type Clock, within } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
@@ -89,7 +90,14 @@ export class RegistryClient {
     const signal = AbortSignal.any([this.#options.signal, giveUp.signal]);
     try {
       const tls = url.protocol === "https:" ? { tls: tlsOptionsOf(tlsOf(url.host)) } : {};
-      const result = fetch(url, { ...request, ...tls, redirect: "manual", decompress: false, signal });
+      const result = fetch(url, {
+        ...request,
+        ...tls,
+        ...proxyOptionFor(url),
+        redirect: "manual",
+        decompress: false,
+        signal,
+      });
       const response = await within(clock, pace.periodMs, { result, late: undefined });
       if (response !== undefined) return response;
       giveUp.abort();
