@@ -1,9 +1,9 @@
 /**
- * The API port of a worker: forwards TCP connections to a server that answers. TLS is end to end, between client and
- * server. Connections to a server that stops answering are closed; otherwise the client would wait for a long time.
+ * The API port of a worker: forwards TCP connections to a server that is ready. TLS is end to end, between client and
+ * server. Connections to a server that stops answering, or that is left for a better one, are closed; otherwise the client would wait for a long time.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, joinHostPort, repeat, type World } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 
 export interface ApiForwarderOptions {
@@ -11,11 +11,14 @@ export interface ApiForwarderOptions {
   readonly hostname: string;
   readonly port: number;
   readonly servers: readonly ServerAddress[];
+  /** The default asks `/readyz`. */
+  readonly isReady?: (server: ServerAddress) => Promise<boolean>;
 }
 
 const connectTimeoutMs = 1_000;
 const checkMs = 2_000;
-/** After this many failed checks in a row, a server counts as unreachable. */
+const readyzMsMax = 3_000;
+/** After this many failed checks in a row, a server counts as unreachable, or as not ready. */
 const failuresMax = 2;
 
 interface Upstream {
@@ -30,7 +33,9 @@ export class ApiForwarder {
   #upstreams: Upstream[];
   /** `#current` is the index of the server in use. */
   #current = 0;
-  #cancelCheck: Cancel | undefined;
+  #cancelChecks: readonly Cancel[] = [];
+  /** `#unreadyChecks` counts the checks in a row in which the server in use was not ready. */
+  #unreadyChecks = 0;
   readonly #clients = new Set<Socket>();
 
   private constructor(options: ApiForwarderOptions) {
@@ -48,7 +53,10 @@ export class ApiForwarder {
       forwarder.#listener.once("error", reject);
       forwarder.#listener.listen(options.port, options.hostname, () => resolve());
     });
-    forwarder.#checkPeriodically();
+    forwarder.#cancelChecks = [
+      repeat(options.world.clock, checkMs, () => forwarder.#checkConnections()),
+      repeat(options.world.clock, checkMs, () => forwarder.#checkReadiness()),
+    ];
     return forwarder;
   }
 
@@ -64,7 +72,7 @@ export class ApiForwarder {
   }
 
   async close(): Promise<void> {
-    this.#cancelCheck?.();
+    for (const cancel of this.#cancelChecks) cancel();
     for (const upstream of this.#upstreams) closeConnections(upstream);
     for (const client of this.#clients) client.destroy();
     await new Promise<void>((resolve) => this.#listener.close(() => resolve()));
@@ -90,15 +98,7 @@ export class ApiForwarder {
   }
 
   /** A failed machine closes no connections, so each server is checked by connecting to it. */
-  #checkPeriodically(): void {
-    this.#cancelCheck = this.#options.world.clock.after(checkMs, () => {
-      void this.#checkAll().then(() => {
-        if (this.#listener.listening) this.#checkPeriodically();
-      });
-    });
-  }
-
-  async #checkAll(): Promise<void> {
+  async #checkConnections(): Promise<void> {
     await Promise.all(
       this.#upstreams.map(async (upstream) => {
         const socket = await dial(upstream.server);
@@ -109,6 +109,46 @@ export class ApiForwarder {
         this.#useNextAfter(upstream);
       }),
     );
+  }
+
+  /**
+   * The kernel also accepts connections for a server that hangs, or that has lost the other servers. Such a server is left
+   * only for one that is ready, because no server is during an election.
+   */
+  async #checkReadiness(): Promise<void> {
+    const { world, isReady = askReadyz } = this.#options;
+    const current = this.#upstreams[this.#current];
+    if (current === undefined || this.#upstreams.length === 1) return;
+    this.#unreadyChecks = (await isReady(current.server)) ? 0 : this.#unreadyChecks + 1;
+    if (this.#unreadyChecks < failuresMax) return;
+    const others = this.#upstreams.filter((each) => each !== current);
+    const answers = await Promise.all(others.map(({ server }) => isReady(server)));
+    const ready = others.filter((each, index) => answers[index] && this.#upstreams.includes(each));
+    const next = ready[Math.floor(world.random.float() * ready.length)];
+    if (next === undefined || this.#upstreams[this.#current] !== current) return;
+    world.log.warn(`the server ${current.server.name} is not ready, so this node uses ${next.server.name} now`);
+    this.#current = this.#upstreams.indexOf(next);
+    this.#unreadyChecks = 0;
+    closeConnections(current);
+  }
+}
+
+/**
+ * A server that refuses anonymous requests counts as ready. The answer only chooses among the known servers, whose
+ * certificates the clients check, so this request does not.
+ */
+async function askReadyz({ address, port }: ServerAddress): Promise<boolean> {
+  const options = {
+    proxy: false,
+    tls: { rejectUnauthorized: false },
+    signal: AbortSignal.timeout(readyzMsMax),
+  } as const;
+  try {
+    const response = await fetch(`https://${joinHostPort(address, port)}/readyz`, options);
+    await response.bytes();
+    return response.status < 500;
+  } catch {
+    return false;
   }
 }
 

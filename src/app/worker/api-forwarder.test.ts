@@ -1,0 +1,31 @@
+import { expect, test } from "bun:test";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { eventually } from "#test/support/eventually.ts";
+import { ApiForwarder } from "./api-forwarder.ts";
+
+function startServer(name: string) {
+  const listener = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(name) });
+  return { name, address: "127.0.0.1", port: listener.port!, [Symbol.dispose]: () => void listener.stop(true) };
+}
+
+test("a worker leaves a server that accepts connections and is not ready, but only for one that is", async () => {
+  using a = startServer("a");
+  using b = startServer("b");
+  const { port, [Symbol.dispose]: free } = startServer("free");
+  free();
+  const world = createFakeWorld({ startMs: 0 });
+  const ready = new Set<string>();
+  let questions = 0;
+  const isReady = async ({ name }: { readonly name: string }) => (questions++, ready.has(name));
+  const forwarder = await ApiForwarder.open({ world, hostname: "127.0.0.1", port, servers: [a, b], isReady });
+  await using _closing = { [Symbol.asyncDispose]: () => forwarder.close() };
+  const inUse = async () => (await fetch(`http://127.0.0.1:${port}/`, { proxy: false, keepalive: false })).text();
+  const first = await inUse();
+
+  await eventually("several checks", async () => (await world.advance(2_000), questions > 5));
+  expect(await inUse()).toBe(first);
+  const other = first === "a" ? "b" : "a";
+  ready.add(other);
+  await world.advance(4_000);
+  expect(await inUse()).toBe(other);
+});
