@@ -5,7 +5,7 @@
  * the chain goes on with the next one.
  */
 import { addressBits, bytesOfIp, type Cidr, type IpFamily, networkOf } from "#lib/base/index.ts";
-import type { MessageWriter } from "./codec.ts";
+import { decodeAttributes, decodeList, decodeString, decodeU32be, type MessageWriter } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 
 export type Expression = (writer: MessageWriter) => void;
@@ -66,7 +66,7 @@ export const loadAddress = (family: IpFamily, side: "source" | "destination", in
 export const loadDestinationPort = (into: number): Expression =>
   payload({ into, base: "transport", offset: 2, length: 2 });
 
-const metaKeys = { mark: 3, iif: 4, oif: 5, iifname: 6, oifname: 7, l4proto: 16 } as const;
+const metaKeys = { mark: 3, iif: 4, oif: 5, iifname: 6, oifname: 7, nfproto: 15, l4proto: 16 } as const;
 
 export const loadMeta = (key: keyof typeof metaKeys, into: number): Expression =>
   expression("meta", (writer) => {
@@ -163,19 +163,17 @@ export const lookup = (options: {
 
 const dynamicOperations = { add: 0, update: 1, delete: 2 } as const;
 
-/** Changes a dynamic set or map from the packet path. `update` renews the timeout of an element but keeps its data. */
+/** Changes a dynamic set from the packet path. `update` adds an element, or renews its timeout. */
 export const changeSet = (options: {
   readonly set: string;
   readonly operation: keyof typeof dynamicOperations;
   readonly key: number;
-  readonly data?: number;
   readonly timeoutMs?: number;
 }): Expression =>
   expression("dynset", (writer) => {
     writer.attributeString(1, options.set);
     writer.attributeU32be(3, dynamicOperations[options.operation]);
     writer.attributeU32be(4, options.key);
-    if (options.data !== undefined) writer.attributeU32be(5, options.data);
     if (options.timeoutMs !== undefined) writer.attributeU64be(6, BigInt(options.timeoutMs));
   });
 
@@ -191,6 +189,16 @@ export const randomNumber = (options: {
     writer.attributeU32be(3, 1);
     writer.attributeU32be(4, options.offset ?? 0);
   });
+
+/** Loads a number as a part of a key. `immediate` would do the same, but the program `nft` cannot print that in a key. */
+export const constantNumber = (into: number, value: number): Expression =>
+  randomNumber({ into, modulus: 1, offset: value });
+
+/** Loads the address 0.0.0.0 or :: as a part of a key, in a form that the program `nft` can print and read. */
+export const loadAnyAddress = (family: IpFamily, into: number): Expression[] => [
+  loadAddress(family, "destination", into),
+  truncateAddress(family, into, 0),
+];
 
 /** Address and port (big-endian) come from registers. Ends the evaluation of this hook's NAT chains. */
 export const destinationNat = (
@@ -271,6 +279,12 @@ export function truncateAddress(family: IpFamily, register: number, prefixLength
   return bitwise({ register, mask, xor: new Uint8Array(mask.length) });
 }
 
+/** Sets all bits of the address in `register` behind the prefix to one. */
+export function fillAddress(family: IpFamily, register: number, prefixLength: number): Expression {
+  const xor = bytesOfIp({ family, value: (1n << BigInt(addressBits[family] - prefixLength)) - 1n });
+  return bitwise({ register, mask: xor.map((byte) => ~byte), xor });
+}
+
 /** Does the packet's source or destination lie in (or, with `!=`, outside) the network? Uses the first registers. */
 export function inNetwork(side: "source" | "destination", how: "==" | "!=", network: Cidr): Expression[] {
   const { family, prefixLength } = network;
@@ -296,3 +310,40 @@ export const connectionIs = (key: keyof typeof ctKeys, bits: number, scratch: nu
   bitwise({ register: scratch, mask: hostU32(bits), xor: new Uint8Array(4) }),
   compare(scratch, "!=", new Uint8Array(4)),
 ];
+
+/** A rule of an `inet` table must check the family before it loads an address. */
+export const isFamily = (family: IpFamily, scratch: number): Expression[] => [
+  loadMeta("nfproto", scratch),
+  compare(scratch, "==", Uint8Array.of(familyNumbers[family])),
+];
+
+export const isForPort = (protocol: "tcp" | "udp", port: number, scratch: number): Expression[] => [
+  loadMeta("l4proto", scratch),
+  compare(scratch, "==", Uint8Array.of(protocol === "tcp" ? 6 : 17)),
+  loadDestinationPort(scratch),
+  compare(scratch, "==", Uint8Array.of(port >> 8, port & 255)),
+];
+
+/**
+ * Reads the expressions of a rule, and says what it does with every packet. A rejection for one protocol or family counts,
+ * because firewalls end with one for each.
+ */
+export function decodeUnconditional(list: Uint8Array): "refuse" | { readonly jump: string } | undefined {
+  const inner = (bytes: Uint8Array | undefined) => decodeAttributes(bytes ?? new Uint8Array(0));
+  const number = (bytes: Uint8Array | undefined) => bytes && decodeU32be(bytes) | 0;
+  const expressions = decodeList(list)
+    .map(inner)
+    .map((each) => ({ name: decodeString(each.get(NFTA_EXPR.name)!), data: inner(each.get(NFTA_EXPR.data)) }))
+    .filter(({ name }) => name !== "counter" && name !== "log");
+  const last = expressions.pop();
+  const protocolKeys: readonly unknown[] = [metaKeys.nfproto, metaKeys.l4proto];
+  const isOfProtocol = expressions.every(
+    ({ name, data }) => name === "cmp" || (name === "meta" && protocolKeys.includes(number(data.get(2)))),
+  );
+  if (last?.name === "reject") return isOfProtocol ? "refuse" : undefined;
+  if (last?.name !== "immediate" || expressions.length > 0) return undefined;
+  const fields = inner(inner(last.data.get(2)).get(NFTA_DATA.verdict));
+  const chain = fields.get(NFTA_VERDICT.chain);
+  if (chain !== undefined) return { jump: decodeString(chain) };
+  return number(fields.get(NFTA_VERDICT.code)) === verdictCodes.drop ? "refuse" : undefined;
+}

@@ -13,7 +13,8 @@ import {
 } from "./codec.ts";
 import { MessageWriter, NLM_F, NLMSG, type Message } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
-import { writeVerdict, type Expression, type Verdict } from "./nft-expressions.ts";
+import { decodeUnconditional, writeVerdict, type Expression, type Verdict } from "./nft-expressions.ts";
+import { describeSet } from "./set-description.ts";
 import { isErrno, NETLINK, NetlinkError, NetlinkSocket } from "./socket.ts";
 
 const NFNL_SUBSYS_NFTABLES = 10;
@@ -37,8 +38,12 @@ const NFT_MSG = {
 } as const;
 const NF_DROP = 0;
 const NF_ACCEPT = 1;
-const hooks = { prerouting: 0, input: 1, forward: 2, output: 3, postrouting: 4 } as const;
-export type Hook = keyof typeof hooks;
+export const hookNumbers = { prerouting: 0, input: 1, forward: 2, output: 3, postrouting: 4 } as const;
+export type Hook = keyof typeof hookNumbers;
+
+/** An `inet` table sees the packets of both IP families. */
+export type TableFamily = IpFamily | "inet";
+const tableFamilyNumbers = { ...familyNumbers, inet: 1 } as const;
 
 /** Nested attribute lists have 16-bit lengths: elements travel in messages of at most this many bytes. */
 const elementListBytesMax = 60_000;
@@ -72,10 +77,12 @@ export class NftBatch {
   /** `#operations` has a description of each message, for errors. The index is the message's sequence − 1. */
   readonly #operations: string[] = ["begin batch"];
   readonly family: IpFamily;
+  readonly #tableFamily: number;
   #lastStart = 0;
 
-  /** All tables of the batch are of this family. Each family has its own names of tables. */
-  constructor(family: IpFamily = "IPv4") {
+  /** All tables of the batch are of `tableFamily`, and all addresses of `family`. Each family has its own names of tables. */
+  constructor(family: IpFamily = "IPv4", tableFamily: TableFamily = family) {
+    this.#tableFamily = tableFamilyNumbers[tableFamily];
     this.family = family;
     // Sequence numbers start at 1 in each batch, because all answers to one batch are read before the next is sent.
     this.#begin(NFNL_MSG_BATCH.begin, 0, 0, NFNL_SUBSYS_NFTABLES);
@@ -119,11 +126,18 @@ export class NftBatch {
       writer.attributeString(3, chain);
       if (base === undefined) return;
       writer.nested(4, () => {
-        writer.attributeU32be(1, hooks[base.hook]);
+        writer.attributeU32be(1, hookNumbers[base.hook]);
         writer.attributeU32be(2, base.priority);
       });
       if (base.policy !== undefined) writer.attributeU32be(5, base.policy === "drop" ? NF_DROP : NF_ACCEPT);
       writer.attributeString(7, base.type);
+    });
+  }
+
+  flushChain(table: string, chain: string): this {
+    return this.#message(`flush chain ${table}/${chain}`, NFT_MSG.deleteRule, 0, (writer) => {
+      writer.attributeString(1, table);
+      writer.attributeString(2, chain);
     });
   }
 
@@ -172,6 +186,8 @@ export class NftBatch {
       if (dynamic !== undefined) writer.nested(9, () => void writer.attributeU32be(1, dynamic.sizeMax));
       if (options.intervals === true) writer.nested(9, () => writeParts(writer, key));
       writer.attributeU32be(10, id);
+      const data = typeof options.data === "object" ? partsOf(options.data) : undefined;
+      if (key.includes("number")) writer.attribute(13, describeSet(key, data));
     });
   }
 
@@ -182,20 +198,25 @@ export class NftBatch {
     });
   }
 
-  /** Adds a rule at the end of the chain, or at its head. */
+  /** Adds a rule at the end of the chain, at its head, or before the rule with the handle `before`. */
   addRule(
     table: string,
     chain: string,
     expressions: readonly Expression[],
-    options: { readonly first?: boolean; readonly comment?: string } = {},
+    options: {
+      readonly first?: boolean;
+      readonly before?: bigint | undefined;
+      readonly comment?: string | undefined;
+    } = {},
   ): this {
-    const flags = NLM_F.create | (options.first === true ? 0 : NLM_F.append);
+    const flags = NLM_F.create | (options.first === true || options.before !== undefined ? 0 : NLM_F.append);
     return this.#message(`add rule to ${table}/${chain}`, NFT_MSG.newRule, flags, (writer) => {
       writer.attributeString(1, table);
       writer.attributeString(2, chain);
       writer.nested(4, () => {
         for (const each of expressions) each(writer);
       });
+      if (options.before !== undefined) writer.attributeU64be(6, options.before);
       if (options.comment !== undefined) writer.attribute(7, encodeComment(options.comment));
     });
   }
@@ -250,7 +271,7 @@ export class NftBatch {
       }
       if (list < 0) {
         this.#operations.push(`change elements of ${table}/${set}`);
-        this.#begin(how.type | (NFNL_SUBSYS_NFTABLES << 8), how.flags, familyNumbers[this.family], 0);
+        this.#begin(how.type | (NFNL_SUBSYS_NFTABLES << 8), how.flags, this.#tableFamily, 0);
         writer.attributeString(1, table);
         writer.attributeString(2, set);
         listStart = writer.length;
@@ -270,7 +291,7 @@ export class NftBatch {
 
   #message(operation: string, type: number, flags: number, body: (writer: MessageWriter) => void): this {
     this.#operations.push(operation);
-    this.#begin(type | (NFNL_SUBSYS_NFTABLES << 8), flags, familyNumbers[this.family], 0);
+    this.#begin(type | (NFNL_SUBSYS_NFTABLES << 8), flags, this.#tableFamily, 0);
     body(this.#writer);
     this.#writer.end();
     return this;
@@ -295,6 +316,8 @@ export interface NftChain {
 export interface NftRule {
   readonly handle: bigint;
   readonly comment: string;
+  /** `always` says what the rule does with every packet. It is undefined if it has conditions, or does something else. */
+  readonly always: "refuse" | { readonly jump: string } | undefined;
 }
 
 export class NftSocket implements Disposable {
@@ -302,8 +325,8 @@ export class NftSocket implements Disposable {
   readonly #family: number;
 
   /** Queries are about tables of this family. Batches have their own. */
-  constructor(family: IpFamily = "IPv4") {
-    this.#family = familyNumbers[family];
+  constructor(family: TableFamily = "IPv4") {
+    this.#family = tableFamilyNumbers[family];
     this.#netlink.enlargeBuffers();
   }
 
@@ -374,12 +397,12 @@ export class NftSocket implements Disposable {
     });
   }
 
-  /** The result is empty when the chain does not exist. */
-  rules(table: string, chain: string): NftRule[] {
+  /** Without `chain`, the result has the rules of the whole table. It is empty when the chain does not exist. */
+  rules(table: string, chain?: string): NftRule[] {
     const messages = this.#unlessAbsent(() =>
-      this.#dump(`rules of ${table}/${chain}`, NFT_MSG.getRule, (writer) => {
+      this.#dump(`rules of ${table}/${chain ?? ""}`, NFT_MSG.getRule, (writer) => {
         writer.attributeString(1, table);
-        writer.attributeString(2, chain);
+        if (chain !== undefined) writer.attributeString(2, chain);
       }),
     );
     return (messages ?? []).map((message) => {
@@ -388,6 +411,7 @@ export class NftSocket implements Disposable {
       return {
         handle: handle === undefined ? 0n : decodeU64be(handle),
         comment: decodeComment(attributes.get(7)),
+        always: decodeUnconditional(attributes.get(4) ?? new Uint8Array(0)),
       };
     });
   }

@@ -316,12 +316,26 @@ export class RouteSocket implements Disposable {
    * ENETUNREACH.
    */
   gatewayTo(address: string): string | undefined {
+    return this.#routeTo(address).gateway;
+  }
+
+  /** Returns the address from which this machine sends to another one, or undefined if no route leads there. */
+  sourceTowards(address: string): string | undefined {
+    try {
+      return this.#routeTo(address).preferredSource;
+    } catch (error) {
+      if (isErrno(error, "ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL", "EOPNOTSUPP")) return undefined;
+      throw error;
+    }
+  }
+
+  #routeTo(address: string): Route {
     const answer = this.#netlink.get(`look up the route to ${address}`, RTM.getRoute, (writer) => {
       const family = familyOf(address);
       writer.u8(familyNumbers[family], addressBits[family], 0, 0, 0, 0, 0, 0).u32(0);
       writer.attribute(RTA.destination, ipBytes(address));
     });
-    return decodeRoute(answer).gateway;
+    return decodeRoute(answer);
   }
 
   /** Returns the unicast routes of the main table. */

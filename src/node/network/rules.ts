@@ -93,8 +93,8 @@ function hostPortRules({ podCidr: { family }, reserved }: NetworkRules): readonl
     nft.lookup({ set: sets.hostPorts, key: 8, into: 8 }),
     nft.destinationNat(family, { address: 8, port: next }),
   ];
-  const addresses = [nft.loadAddress(family, "destination", 8), nft.immediate(8, ipBytes(anyAddress[family]))];
-  return addresses.map((address) => [...toNode, address, ...toPod]);
+  const addresses = [[nft.loadAddress(family, "destination", 8)], nft.loadAnyAddress(family, 8)];
+  return addresses.map((address) => [...toNode, ...address, ...toPod]);
 }
 
 /** Existing elements stay as they are. */

@@ -471,6 +471,10 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
       if (index !== gone) expect(second[client]).toBe(index);
     });
     for (let round = 0; round < 10; round++) expect(clients.map(chosen)).toEqual(second);
+    const all = servers.map((each) => each.ip);
+    endpointSlices.put(slice("web", all, [{ port: 8080 }]));
+    await applied();
+    expect(clients.map(chosen)).toEqual(second);
   });
 
   test("policy Local: outsiders meet only endpoints of this node, insiders all", async () => {

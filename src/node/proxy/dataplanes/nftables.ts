@@ -2,6 +2,7 @@
 import type { IpFamily, Logger } from "#lib/base/index.ts";
 import { forgetConnections, forgetUnanswered, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
+import { AffinityChains } from "../rules/affinity-chains.ts";
 import { commitChange, emptyState, planChange, planReplacement } from "../rules/nft-diff.ts";
 import { addEndpointChain, beginTable, type Layout } from "../rules/nft-layout.ts";
 import type { Frontend } from "../plan.ts";
@@ -26,6 +27,7 @@ export class NftDataplane implements Dataplane {
   /** `#layout` describes the table in force, including its name. */
   #layout: Layout;
   #state = emptyState();
+  #affinity: AffinityChains;
   #generation = 0;
   #tableHandle = 0n;
 
@@ -33,6 +35,7 @@ export class NftDataplane implements Dataplane {
     this.family = options.family;
     this.#options = options;
     this.#layout = options;
+    this.#affinity = new AffinityChains(options);
   }
 
   /**
@@ -48,10 +51,16 @@ export class NftDataplane implements Dataplane {
     const batch = beginTable(layout);
     const change = planReplacement(this.family, frontends);
     for (const chain of change.newChains) addEndpointChain(batch, layout, chain);
+    const affinity = new AffinityChains(layout);
+    affinity.set(
+      batch,
+      frontends.map((after) => ({ after })),
+    );
     for (const [set, elements] of change.add) batch.addElements(layout.table, set, elements);
     prepareHost(layout);
     this.#commit(batch);
     this.#layout = layout;
+    this.#affinity = affinity;
     this.#state = emptyState();
     commitChange(this.#state, change);
     this.#tableHandle = this.#nft.table(layout.table)?.handle ?? 0n;
@@ -65,10 +74,12 @@ export class NftDataplane implements Dataplane {
     // chains that are new, and would leave untranslated.
     const chains = new NftBatch(this.family);
     for (const chain of change.newChains) addEndpointChain(chains, this.#layout, chain);
+    this.#affinity.set(chains, changes);
     this.#commit(chains);
     const batch = new NftBatch(this.family);
     for (const [set, elements] of change.remove) batch.deleteElements(this.#layout.table, set, elements);
     for (const [set, elements] of change.add) batch.addElements(this.#layout.table, set, elements);
+    this.#affinity.deleteUnused(batch, changes);
     this.#commit(batch);
     commitChange(this.#state, change);
     this.#forget(staleUdpFlows(changes));

@@ -44,7 +44,11 @@ class Kernel {
     const internal = from === "inside" ? this.elements.get(`services-internal/${key}`) : undefined;
     const chain = internal ?? this.elements.get(`services/${key}`);
     if (chain === undefined) return [];
-    const count = Number(/(\d+)(-affine\d+s)?"}$/.exec(chain)?.[1]);
+    // A chain with affinity has the endpoints in its rules, and falls back on the same elements as the others.
+    const ofTarget = new RegExp(`^endpoints/${key}\\.\\d+\\.0\\.${internal === undefined ? 0 : 16}\\.0$`);
+    const count = chain.includes("affinity-")
+      ? [...this.elements.keys()].filter((id) => ofTarget.test(id)).length
+      : Number(/(\d+)"}$/.exec(chain)?.[1]);
     const offset = internal === undefined ? 0 : 1 << 20;
     return Array.from({ length: count }, (_, index) => {
       const number = offset + index;

@@ -21,13 +21,15 @@ import {
   bytesOfIp,
   type Cidr,
   cidrOf,
+  cidrSize,
   formatCidr,
   ipBytes,
   type IpFamily,
   loopbackNetworks,
+  networkOf,
 } from "#lib/base/index.ts";
 import { nft, NftBatch, type Element, type Expression } from "#lib/netlink/index.ts";
-import { endpointsOfFrontend, type Backend, type Frontend, type Protocol, type Target } from "../plan.ts";
+import { type Backend, type Frontend, type Protocol, type Target } from "../plan.ts";
 
 export interface Layout {
   readonly table: string;
@@ -48,7 +50,6 @@ export const setNames = {
   refusedOutside: "refused-outside",
   hairpin: "hairpin",
   affinity: "affinity",
-  affine: "affine-endpoints",
   restricted: "restricted",
   sources: "sources",
   yielding: "yielding",
@@ -71,7 +72,7 @@ const internalOffset = 1 << 20;
 /** One node remembers this many clients with session affinity. Further clients get a random endpoint each time. */
 const affineClientsMax = 1 << 18;
 const protocolNumbers: Readonly<Record<Protocol, number>> = { TCP: 6, UDP: 17, SCTP: 132 };
-const rejectChain = "reject";
+const rejectChain = "refusal";
 const sourcesChain = "check-source";
 const priorities = { guard: -300, refuse: -110, destinationNat: -105, stray: 0, sourceNat: 99 } as const;
 
@@ -80,12 +81,10 @@ export interface EndpointChain {
   readonly nodePort: boolean;
   readonly internal: boolean;
   readonly count: number;
-  readonly affinitySeconds: number;
 }
 
 export function chainName(chain: EndpointChain): string {
-  const affinity = chain.affinitySeconds === 0 ? "" : `-affine${chain.affinitySeconds}s`;
-  return `${chain.nodePort ? "nodeport-" : ""}${chain.internal ? "internal-" : ""}${chain.count}${affinity}`;
+  return `${chain.nodePort ? "nodeport-" : ""}${chain.internal ? "internal-" : ""}endpoints-${chain.count}`;
 }
 
 /** Returns a new table without frontends. */
@@ -99,15 +98,10 @@ export function beginTable(layout: Layout): NftBatch {
   batch.addSet(table, setNames.refusedOutside, { key: service, data: "verdict" });
   batch.addSet(table, setNames.endpoints, { key: [...service, "number"], data: ["address", "port"] });
   batch.addSet(table, setNames.hairpin, { key: ["address", "address"] });
-  batch.addSet(table, setNames.affine, { key: [...service, "address", "port"] });
-  batch.addSet(table, setNames.affinity, {
-    key: ["address", ...service],
-    data: ["address", "port"],
-    dynamic: { sizeMax: affineClientsMax },
-  });
+  batch.addSet(table, setNames.affinity, { key: ["address", "number"], dynamic: { sizeMax: affineClientsMax } });
   batch.addSet(table, setNames.restricted, { key: service });
   batch.addSet(table, setNames.yielding, { key: service });
-  batch.addSet(table, setNames.sources, { key: [...service, "address", "number"] });
+  batch.addSet(table, setNames.sources, { key: [...service, "address", "address"] });
   if (layout.family === "IPv4") addLoopbackGuard(batch, layout);
   addSourceCheck(batch, layout);
   addRefusals(batch, layout);
@@ -132,12 +126,6 @@ export function elementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
   }
   if (frontend.yieldsToPrograms === true) elements.push({ set: setNames.yielding, key });
   if (frontend.sourceRanges !== undefined) elements.push(...sourceElements(key, frontend.sourceRanges));
-  if (frontend.affinitySeconds > 0) {
-    const unique = new Map(endpointsOfFrontend(frontend).map((each) => [`${each.address}:${each.port}`, each]));
-    for (const backend of unique.values()) {
-      elements.push({ set: setNames.affine, key: join(key, backendData(backend)) });
-    }
-  }
   return elements;
 }
 
@@ -156,70 +144,86 @@ export function chainsOf(frontend: Frontend): EndpointChain[] {
   );
 }
 
-/**
- * Returns the first register of each value in a chain that chooses an endpoint. Keys are neighbouring values:
- *
- *   client . service . endpoint        (the number of the endpoint is replaced by its address and port)
- *
- * With IPv6 they occupy fifteen of the sixteen registers, and the last one is left for the mark.
- */
-function registersOf(family: IpFamily) {
-  const address = nft.addressRegisters(family);
-  const client = nft.registers.first;
-  const service = client + address;
-  const endpoint = service + address + 2;
-  return { client, service, endpoint, endpointPort: endpoint + address, mark: nft.registers.last };
-}
-
 export function addEndpointChain(batch: NftBatch, layout: Layout, chain: EndpointChain): void {
   const name = chainName(chain);
   const { table, family } = layout;
-  const at = registersOf(family);
+  const { first } = nft.registers;
+  const port = first + nft.addressRegisters(family);
+  const into = port + 2;
   const offset = chain.internal ? internalOffset : 0;
-  const loadService = loadServiceKey(family, { into: at.service, nodePort: chain.nodePort });
-  const numbers = [
-    nft.randomNumber({ into: at.endpoint, modulus: chain.count, offset }),
-    nft.immediate(at.endpoint, nft.hostU32(offset)),
-  ] as const;
-  const findEndpoint = nft.lookup({ set: setNames.endpoints, key: at.service, into: at.endpoint });
-  const toEndpoint = [
-    ...markExpressions(layout.markBit, at.mark),
-    nft.destinationNat(family, { address: at.endpoint, port: at.endpointPort }),
-  ];
   batch.addChain(table, name);
-  if (chain.affinitySeconds > 0) {
-    addAffinity(batch, layout, chain, { loadService, choose: [numbers[0], findEndpoint], toEndpoint });
+  for (const number of [nft.randomNumber({ into, modulus: chain.count, offset }), nft.constantNumber(into, offset)]) {
+    batch.addRule(table, name, [
+      ...markExpressions(layout.markBit, first),
+      ...loadServiceKey(family, { nodePort: chain.nodePort }),
+      number,
+      nft.lookup({ set: setNames.endpoints, key: first, into: first }),
+      nft.destinationNat(family, { address: first, port }),
+    ]);
   }
-  // With affinity, these rules serve clients that cannot be remembered.
-  for (const number of numbers) batch.addRule(table, name, [...loadService, number, findEndpoint, ...toEndpoint]);
+}
+
+/** An AffinityChain serves one target of a frontend with session affinity. */
+export interface AffinityChain {
+  readonly name: string;
+  readonly frontend: Frontend;
+  readonly endpoints: readonly Backend[];
+  /** This chain serves the clients that cannot be remembered, because the set is full. */
+  readonly fallback: EndpointChain;
+}
+
+const affinityChainName = ({ key }: Frontend, internal: boolean): string =>
+  `affinity-${internal ? "internal-" : ""}${key.replaceAll(/[^\w.]/g, "-")}`;
+
+export function affinityChainsOf(frontend: Frontend | undefined): readonly AffinityChain[] {
+  if (frontend === undefined || frontend.affinitySeconds === 0) return [];
+  return [frontend.target, frontend.internalTarget].flatMap((target, index) => {
+    if (target?.type !== "endpoints") return [];
+    const internal = index === 1;
+    const fallback = endpointChain(frontend, target, internal);
+    return [{ name: affinityChainName(frontend, internal), frontend, endpoints: target.endpoints, fallback }];
+  });
 }
 
 /**
- * The first rule uses the client's earlier endpoint, if it still exists. The second one chooses an endpoint and
- * remembers it. That can fail: the set may be full, and the kernel keeps deleted elements for up to a second, some
- * fifteen for each key.
+ * Creates the chain, or replaces its rules. The set remembers a client with the id of its endpoint. There are two rules for
+ * each endpoint: one for the clients that it has, and one that takes its share of the new ones.
  */
-function addAffinity(
+export function setAffinityChain(
   batch: NftBatch,
-  { table, family }: Layout,
-  chain: EndpointChain,
-  { loadService, choose, toEndpoint }: Readonly<Record<"loadService" | "choose" | "toEndpoint", readonly Expression[]>>,
+  { table, family, markBit }: Layout,
+  { name, frontend, endpoints, fallback }: AffinityChain,
+  idOf: (endpoint: Backend) => number,
 ): void {
-  const name = chainName(chain);
-  const at = registersOf(family);
-  const timeoutMs = chain.affinitySeconds * 1000;
-  const loadClient = [nft.loadAddress(family, "source", at.client), ...loadService];
-  const change = (operation: "update" | "delete") =>
-    nft.changeSet({ set: setNames.affinity, operation, key: at.client, data: at.endpoint, timeoutMs });
-  batch.addRule(table, name, [
-    ...loadClient,
-    nft.lookup({ set: setNames.affinity, key: at.client, into: at.endpoint }),
-    nft.lookup({ set: setNames.affine, key: at.service }),
-    change("update"),
-    ...toEndpoint,
-  ]);
-  // An update keeps the data of an existing element, so an element for a removed endpoint must be deleted first.
-  batch.addRule(table, name, [...loadClient, ...choose, change("delete"), change("update"), ...toEndpoint]);
+  const { first } = nft.registers;
+  const second = first + nft.addressRegisters(family);
+  const set = setNames.affinity;
+  const loadKey = (endpoint: Backend) => [
+    nft.loadAddress(family, "source", first),
+    nft.constantNumber(second, idOf(endpoint)),
+  ];
+  const sendTo = (endpoint: Backend) => [
+    ...loadKey(endpoint),
+    nft.changeSet({ set, operation: "update", key: first, timeoutMs: frontend.affinitySeconds * 1000 }),
+    ...markExpressions(markBit, first),
+    nft.loadMeta("l4proto", first),
+    nft.compare(first, "==", Uint8Array.of(protocolNumbers[frontend.protocol])),
+    nft.immediate(first, ipBytes(endpoint.address)),
+    nft.immediate(second, Uint8Array.of(endpoint.port >> 8, endpoint.port & 255)),
+    nft.destinationNat(family, { address: first, port: second }),
+  ];
+  batch.addChain(table, name).flushChain(table, name);
+  for (const endpoint of endpoints) {
+    batch.addRule(table, name, [...loadKey(endpoint), nft.lookup({ set, key: first }), ...sendTo(endpoint)]);
+  }
+  for (const [index, endpoint] of endpoints.entries()) {
+    const isChosen = [
+      nft.randomNumber({ into: first, modulus: endpoints.length - index }),
+      nft.compare(first, "==", nft.hostU32(0)),
+    ];
+    batch.addRule(table, name, [...isChosen, ...sendTo(endpoint)]);
+  }
+  batch.addRule(table, name, [nft.verdict({ type: "goto", chain: chainName(fallback) })]);
 }
 
 function leaveToPrograms(batch: NftBatch, { table, family, seesSockets }: Layout, chain: string): void {
@@ -232,16 +236,18 @@ function leaveToPrograms(batch: NftBatch, { table, family, seesSockets }: Layout
   ]);
 }
 
-/** One lookup for each length that a prefix can have. Only new connections to restricted frontends come here. */
+/** The set has the first and the last address of each range. There is one lookup for each length that a prefix can have. Only new connections to restricted frontends come here. */
 function addSourceCheck(batch: NftBatch, { table, family }: Layout): void {
   const source = 8 + nft.addressRegisters(family) + 2;
+  const last = source + nft.addressRegisters(family);
   batch.addChain(table, sourcesChain);
   for (let prefixLength = 0; prefixLength <= addressBits[family]; prefixLength++) {
     batch.addRule(table, sourcesChain, [
       ...loadServiceKey(family),
       nft.loadAddress(family, "source", source),
       nft.truncateAddress(family, source, prefixLength),
-      nft.immediate(source + nft.addressRegisters(family), nft.hostU32(prefixLength)),
+      nft.loadAddress(family, "source", last),
+      nft.fillAddress(family, last, prefixLength),
       nft.lookup({ set: setNames.sources, key: 8 }),
       nft.verdict({ type: "return" }),
     ]);
@@ -377,7 +383,7 @@ const fromCluster = (layout: Layout, how: "==" | "!="): Expression[] =>
 function loadServiceKey(family: IpFamily, { into = 8, nodePort = false } = {}): Expression[] {
   const protocol = into + nft.addressRegisters(family);
   return [
-    nodePort ? nft.immediate(into, ipBytes(anyAddress[family])) : nft.loadAddress(family, "destination", into),
+    ...(nodePort ? nft.loadAnyAddress(family, into) : [nft.loadAddress(family, "destination", into)]),
     nft.loadMeta("l4proto", protocol),
     nft.loadDestinationPort(protocol + 1),
   ];
@@ -395,12 +401,20 @@ function markExpressions(bit: number, scratch: number): Expression[] {
 }
 
 function sourceElements(key: Uint8Array, ranges: readonly string[]): SetElement[] {
-  const networks = new Map(ranges.map(cidrOf).map((cidr) => [formatCidr(cidr), cidr]));
+  const networks = new Map(
+    ranges
+      .map(cidrOf)
+      .map(networkOf)
+      .map((cidr) => [formatCidr(cidr), cidr]),
+  );
   return [
     { set: setNames.restricted, key },
     ...[...networks.values()].map((network) => ({
       set: setNames.sources,
-      key: join(key, join(bytesOfIp(network), nft.hostU32(network.prefixLength))),
+      key: join(
+        key,
+        join(bytesOfIp(network), bytesOfIp({ ...network, value: network.value + cidrSize(network) - 1n })),
+      ),
     })),
   ];
 }
@@ -416,7 +430,10 @@ function targetElements(
     return [{ set: setNames[where.refused], key, data: { type: "goto", chain: rejectChain } }];
   }
   const offset = where.internal ? internalOffset : 0;
-  const chain = chainName(endpointChain(frontend, target, where.internal));
+  const chain =
+    frontend.affinitySeconds > 0
+      ? affinityChainName(frontend, where.internal)
+      : chainName(endpointChain(frontend, target, where.internal));
   const elements: SetElement[] = target.endpoints.map((backend, index) => ({
     set: setNames.endpoints,
     key: join(key, nft.hostU32(offset + index)),
@@ -436,7 +453,6 @@ function endpointChain(
     nodePort: frontend.address === "",
     internal,
     count: target.endpoints.length,
-    affinitySeconds: frontend.affinitySeconds,
   };
 }
 

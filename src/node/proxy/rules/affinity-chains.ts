@@ -1,0 +1,47 @@
+/** Keeps the chains of the frontends with session affinity in one table up to date. */
+import type { NftBatch } from "#lib/netlink/index.ts";
+import type { Backend } from "../plan.ts";
+import type { FrontendChange } from "../rule-table.ts";
+import { affinityChainsOf, type Layout, setAffinityChain } from "./nft-layout.ts";
+
+const keyOf = ({ address, port }: Backend): string => `${address} ${port}`;
+
+export class AffinityChains {
+  readonly #layout: Layout;
+  /**
+   * `#ids` has the ids of the endpoints, by the name of their chain. An endpoint that returns gets a new id, so its former
+   * clients stay where they have gone meanwhile.
+   */
+  readonly #ids = new Map<string, ReadonlyMap<string, number>>();
+  #lastId = 0;
+
+  constructor(layout: Layout) {
+    this.#layout = layout;
+  }
+
+  /** The batch must be committed before elements lead to the chains. */
+  set(batch: NftBatch, changes: readonly Pick<FrontendChange, "after">[]): void {
+    for (const chain of changes.flatMap(({ after }) => affinityChainsOf(after))) {
+      const before = this.#ids.get(chain.name);
+      const ids = new Map(chain.endpoints.map(keyOf).map((key) => [key, before?.get(key) ?? this.#newId()]));
+      this.#ids.set(chain.name, ids);
+      setAffinityChain(batch, this.#layout, chain, (endpoint) => ids.get(keyOf(endpoint))!);
+    }
+  }
+
+  /** The batch must have removed the elements that lead to the chains. */
+  deleteUnused(batch: NftBatch, changes: readonly FrontendChange[]): void {
+    for (const { before, after } of changes) {
+      const kept = affinityChainsOf(after).map(({ name }) => name);
+      for (const { name } of affinityChainsOf(before).filter((chain) => !kept.includes(chain.name))) {
+        batch.deleteChain(this.#layout.table, name);
+        this.#ids.delete(name);
+      }
+    }
+  }
+
+  #newId(): number {
+    this.#lastId = (this.#lastId + 1) % 2 ** 31;
+    return this.#lastId;
+  }
+}
