@@ -2,6 +2,7 @@
  * Programs of other projects that tests need. They are downloaded before the tests start, because the namespaces of
  * the tests have no network.
  */
+import { existsSync } from "node:fs";
 import { debianObstacle } from "../debian.ts";
 import { ensureEarlierAgents, historyObstacle } from "../earlier-agents.ts";
 import { ensureGoProgram } from "../go-programs.ts";
@@ -24,6 +25,29 @@ const installed = (program: string, debianPackage: string): Source => ({
   ensure: () => ensureInstalled(program, debianPackage),
 });
 
+/** The keys are programs, and the values their Debian packages. */
+const hostPrograms = {
+  ufw: "ufw",
+  nft: "nftables",
+  dnsmasq: "dnsmasq-base",
+  "dbus-daemon": "dbus",
+  firewalld: "firewalld",
+  ip: "iproute2",
+};
+
+const programsOfHosts: Source = {
+  obstacle() {
+    // Under systemd, apt would start firewalld on the machine of the contributor.
+    if (existsSync("/run/systemd/system") && !Bun.which("firewalld")) return "firewalld is not installed";
+    return Object.entries(hostPrograms)
+      .map(([program, name]) => installed(program, name).obstacle())
+      .find(Boolean);
+  },
+  async ensure() {
+    for (const [program, name] of Object.entries(hostPrograms)) await ensureInstalled(program, name);
+  },
+};
+
 export const downloads = {
   kubectl: fromDebian("kubectl"),
   busybox: fromDebian("busybox"),
@@ -36,6 +60,7 @@ export const downloads = {
   curl: installed("curl", "curl"),
   restic: installed("restic", "restic"),
   docker: installed("dockerd", "docker.io"),
+  "programs of hosts": programsOfHosts,
   deno: { obstacle: () => undefined, ensure: () => ensureRuntime("deno") },
   node: { obstacle: () => undefined, ensure: () => ensureRuntime("node") },
   "client-go": { obstacle: goObstacle, ensure: () => ensureGoProgram("client-go") },

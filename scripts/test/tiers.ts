@@ -28,6 +28,8 @@ export const table: readonly Row[] = [
   // End-to-end tests.
   ["test/e2e/{slow-nodes,chaos}", "full", "alone"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
+  ["test/hosts/nft-listing", "full", "root", "programs of hosts"],
+  ["test/hosts/*", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
   ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],

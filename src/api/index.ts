@@ -99,3 +99,5 @@ export {
   type OpenApiV3,
 } from "./openapi/index.ts";
 export { familiesOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
+export { dnsServerPort } from "./meta/dns-port.ts";
+export { componentConditionOf, planComponentConditions, probeComponent } from "./meta/node-health.ts";

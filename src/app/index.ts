@@ -3,9 +3,8 @@ import type { Backup } from "#store/backup/index.ts";
 import type { AdminAnswer, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
 import type { AdminMethods } from "./admin-socket/methods.ts";
 import type { Finding } from "./checks/finding.ts";
-import type { Environment } from "./components/component.ts";
 import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
-import type { RunningNode } from "./node.ts";
+import type { RunningNode, StartOptions } from "./node.ts";
 import type { RecoveryOptions, RecoveryReport } from "./offline/recover.ts";
 import type { ResetOptions, ResetOutcome } from "./offline/reset.ts";
 import type { RestoreOptions, RestoreOutcome } from "./offline/restore.ts";
@@ -43,8 +42,8 @@ export async function probePort(target: { readonly address: string; readonly por
   return (await import("./checks/try-connect.ts")).tryConnect(target);
 }
 
-export async function startNode(config: NodeConfig, print: Environment["print"]): Promise<RunningNode> {
-  return (await import("./node.ts")).startNode(config, print);
+export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode | undefined> {
+  return (await import("./node.ts")).startNode(config, options);
 }
 
 export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) => void): Promise<void> {

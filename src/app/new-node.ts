@@ -3,7 +3,7 @@ import { existsSync, readFileSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
 import { joinCluster, UnansweredJoin } from "#cluster/membership/index.ts";
-import { formats, type IpFamily, joinHostPort, type World } from "#lib/base/index.ts";
+import { formats, type IpFamily, isLoopbackIp, joinHostPort, parseIp, type World } from "#lib/base/index.ts";
 import { systemRandom, writePrivate } from "#lib/base/io.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
 import type { JoinAnswer, JoinRequest } from "#store/cluster/index.ts";
@@ -13,6 +13,7 @@ import { ConfigError } from "./config/config-error.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { type NodeFile, type NodeFileCluster, readMachineId } from "./config/node-file.ts";
 import type { DataPaths } from "./config/paths.ts";
+import { addressesOfMachine, withAddressTowardsPeer } from "./config/preferred-addresses.ts";
 import { kubernetesVersion } from "./config/version.ts";
 import { freeName } from "./offline/set-aside.ts";
 import { usesDataplane } from "./preflight/preflight.ts";
@@ -47,6 +48,7 @@ export async function joinAsNewNode(
   const answer = await askToJoin(joining);
   const { role, clusterId, memberId, settings, servers, files } = answer;
   if (role === "server") checkStore(config, memberId);
+  checkServerAddresses(config, servers);
   // Keys that were there before may be the only ones for the Secrets of a backup.
   const { encryptionKeys } = paths;
   if (existsSync(encryptionKeys) && readFileSync(encryptionKeys, "utf8") !== files[basename(encryptionKeys)]) {
@@ -62,7 +64,22 @@ function thisMachine(): Pick<NodeFileCluster, "machineId"> {
   return machineId === undefined ? {} : { machineId };
 }
 
-async function askToJoin({ world, config, paths, proveFormerKeys }: Joining): Promise<JoinAnswer> {
+/** With Vagrant and VirtualBox, the first card of every machine has the same address. */
+function checkServerAddresses(config: NodeConfig, servers: JoinAnswer["servers"]): void {
+  const own = addressesOfMachine();
+  const { address: peer } = config.join!.peer;
+  // Several nodes can run on one machine.
+  if (parseIp(peer) === undefined || isLoopbackIp(peer) || own.includes(peer)) return;
+  const twin = servers.find(({ name, address }) => name !== config.nodeName && own.includes(address));
+  if (twin === undefined) return;
+  throw new ConfigError(
+    `the server ${twin.name} advertises ${twin.address}, which is also an address of this machine; ` +
+      `start that server with --advertise and an address that this machine can reach, such as ${peer}, and join again`,
+  );
+}
+
+async function askToJoin({ world, config: given, paths, proveFormerKeys }: Joining): Promise<JoinAnswer> {
+  const config = await withAddressTowardsPeer(given);
   const { peer, token = "" } = config.join!;
   const folder = openPkiFolder(paths.pki);
   const keys = joiningKeys(folder);

@@ -15,6 +15,7 @@ import type { NodeConfig } from "./config/node-config.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/node-file.ts";
 import { NodeIdentity } from "./config/node-identity.ts";
 import { dataPaths, type DataPaths } from "./config/paths.ts";
+import { withPreferredAddresses } from "./config/preferred-addresses.ts";
 import { fileOf, foundCluster, joinAsNewNode } from "./new-node.ts";
 import { preflight, type PreflightResult } from "./preflight/preflight.ts";
 import { releaseMemoryWhenIdle } from "./subprocesses/release-memory.ts";
@@ -32,8 +33,15 @@ const componentsOf = {
   worker: async () => (await import("./worker.ts")).workerComponents,
 };
 
-/** `print` receives the lines that say what has started. A first start that fails removes everything that it has made. */
-export async function startNode(given: NodeConfig, print: Environment["print"]): Promise<RunningNode> {
+export interface StartOptions {
+  /** `print` receives the lines that say what has started. */
+  readonly print: Environment["print"];
+  /** When this resolves, a start that is still under way is given up. */
+  readonly stopped: Promise<unknown>;
+}
+
+/** Resolves with undefined if the start was given up. A first start that fails removes everything that it has made. */
+export async function startNode(given: NodeConfig, { print, stopped }: StartOptions): Promise<RunningNode | undefined> {
   const world = createSystemWorld({ level: given.logLevel });
   const paths = dataPaths(given.dataDirectory);
   const checked = await preflight(given);
@@ -55,14 +63,19 @@ export async function startNode(given: NodeConfig, print: Environment["print"]):
     // It is written before anything else is made, so that `agent reset` can undo an incomplete first start.
     writeNodeFile(paths.node, file);
     const { role, settings } = file.cluster;
-    const config = { ...given, ...settings };
+    const config = withPreferredAddresses({ ...given, ...settings }, file.cluster.servers);
     const runner = new ComponentRunner({ place: "agent", environment: { world, config, paths, print }, onFatal });
     stack.defer(() => runner.stop());
     runner.provide(nodeIdentity, new NodeIdentity(paths.node, { ...file, ...fileOf(config, file.cluster) }, checked));
     runner.provide(endNode, over.resolve);
     const components = await componentsOf[role]();
-    const failure = await Promise.race([runner.start(components), failed.promise]);
-    if (failure !== undefined) throw failure;
+    const outcome = await Promise.race([
+      runner.start(components),
+      failed.promise,
+      stopped.then(() => "stopped" as const),
+    ]);
+    if (outcome === "stopped") return void (await stack.disposeAsync());
+    if (outcome !== undefined) throw outcome;
     if (role === "server") removeWorkerKeys(openPkiFolder(paths.pki));
     releaseMemoryWhenIdle();
     return { role, over: over.promise, stop: () => stack.disposeAsync() };

@@ -1,5 +1,7 @@
 /** A server is a node with the API server and, unless the store is an external etcd, a replica of the store. */
+import { addressWatch } from "./common/address-watch.ts";
 import { disabledFeatures } from "./common/disabled-features.ts";
+import { healthReport } from "./common/health-report.ts";
 import { ingressProcess } from "./common/ingress.ts";
 import { kubeletClock, kubeletProcess } from "./common/kubelet.ts";
 import { servicesProcess } from "./common/services.ts";
@@ -57,6 +59,8 @@ export const serverComponents: ComponentList = [
   kubeletClock,
   ingressProcess,
   disabledFeatures,
+  addressWatch,
+  healthReport,
   upgradeFollower,
   upgradeWatch,
   firstObjects,

@@ -2,7 +2,9 @@
  * A worker is a node without an API server. Its own API port forwards connections to a server that answers, so the
  * clients on this node always use the same address.
  */
+import { addressWatch } from "./common/address-watch.ts";
 import { disabledFeatures } from "./common/disabled-features.ts";
+import { healthReport } from "./common/health-report.ts";
 import { ingressProcess } from "./common/ingress.ts";
 import { kubeletClock, kubeletProcess } from "./common/kubelet.ts";
 import { servicesProcess } from "./common/services.ts";
@@ -32,5 +34,7 @@ export const workerComponents: ComponentList = [
   kubeletClock,
   ingressProcess,
   disabledFeatures,
+  addressWatch,
+  healthReport,
   upgradeFollower,
 ];

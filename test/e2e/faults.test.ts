@@ -193,7 +193,7 @@ describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
 
   test("the network device of a pod is deleted: the pod becomes reachable again", async () => {
     using route = new RouteSocket();
-    const device = route.links().find(({ name }) => name.startsWith("kub"))!;
+    const device = route.link(node.podDevices()[0]!)!;
     route.deleteLink(device.index);
     await eventually(
       "both pods answer",

@@ -150,7 +150,7 @@ export function traces(cluster: Cluster, podUids: Iterable<string>): Traces {
 /** The network devices of pods in this network namespace. */
 export function podDevices(): readonly string[] {
   using route = new RouteSocket();
-  return route.links().flatMap(({ name }) => (name.startsWith("kub") ? [name] : []));
+  return route.links().flatMap(({ name }) => (/^kub[0-9a-f]+$/.test(name) ? [name] : []));
 }
 
 function runDirectory({ dataDirectory }: Cluster): string | undefined {

@@ -67,7 +67,10 @@ describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
       await cluster.must(["create", "ingress", "web", "--rule=/*=web:8080"]);
       await eventually("the problem", async () => (await problems()).length > 0);
       expect(await problems()).toMatchObject([
-        { parameters: { component: "ingress" }, detail: expect.stringContaining("127.0.0.1:80: the port is taken by") },
+        {
+          parameters: { component: "HTTP proxy" },
+          detail: expect.stringContaining("127.0.0.1:80: the port is taken by"),
+        },
       ]);
       expect(await cluster.cli(["status"])).toMatchObject({
         code: 1,

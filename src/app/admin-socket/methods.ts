@@ -24,6 +24,8 @@ import { readKeys } from "../config/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
 
 export interface AdministeredNode {
+  /** A node that is starting answers only the question for its status. */
+  readonly isStarting?: boolean;
   /** `images` is undefined unless the runtime is the embedded one. */
   readonly images: ImageCommands | undefined;
   readonly subprocesses: () => readonly SubprocessStatus[];
@@ -166,6 +168,7 @@ export interface AgentStatus {
   readonly version: string;
   readonly uptimeSeconds: number;
   readonly memoryBytes: number;
+  readonly isStarting?: boolean | undefined;
   /** `parts` lists the subprocesses. */
   readonly parts: readonly SubprocessStatus[];
   /** Agents of earlier versions do not send it. */
@@ -179,12 +182,13 @@ export interface SubprocessStatus {
   readonly restarts: number;
 }
 
-async function agentStatus({ subprocesses, components }: AdministeredNode): Promise<AgentStatus> {
+async function agentStatus({ isStarting, subprocesses, components }: AdministeredNode): Promise<AgentStatus> {
   return {
     pid: process.pid,
     version: kubunVersion,
     uptimeSeconds: Math.round(process.uptime()),
     memoryBytes: process.memoryUsage.rss(),
+    ...(isStarting && { isStarting }),
     parts: subprocesses(),
     components: await components(),
   };

@@ -1,9 +1,9 @@
 /** Checks of this machine. They need no cluster, and leave nothing behind. */
 import { Resolver } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
-import { networkInterfaces, release, totalmem } from "node:os";
+import { release, totalmem } from "node:os";
 import { join } from "node:path";
-import { cidrHas, cidrsOf, errorMessage, formatCidr } from "#lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { isClockSynchronized } from "#lib/linux/io.ts";
 import { installAdvice } from "#lib/restic/index.ts";
 import { findRestic } from "#lib/restic/io.ts";
@@ -12,7 +12,9 @@ import { detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
 import { bindAddress, clusterFamilies } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { containerdSocket } from "../config/paths.ts";
-import { checkPort, type PortCheck, portsOf, usesDataplane } from "../preflight/preflight.ts";
+import { checkPort, type PortCheck } from "../preflight/check-port.ts";
+import { portsOf, usesDataplane } from "../preflight/preflight.ts";
+import { findRangeClashes } from "../preflight/range-clashes.ts";
 import { checkDisk, checkSync } from "./disk.ts";
 import { type Check, failed, ok, orElse, type Verdict, warning } from "./finding.ts";
 
@@ -121,19 +123,8 @@ function checkPorts({ config, node }: Machine): readonly Verdict[] {
 /** A node that joins gets the ranges of its cluster. */
 function checkAddresses({ config, node }: Machine): readonly Verdict[] {
   if (node !== "new" || config.join || !usesDataplane(config)) return [];
-  const own = Object.entries(networkInterfaces()).flatMap(([device, all = []]) =>
-    all.map(({ address }) => ({ device, address })),
-  );
-  const clashes = Object.entries({ "--pod-cidr": config.podCidr, "--service-cidr": config.serviceCidr }).flatMap(
-    ([flag, text]) =>
-      cidrsOf(text).flatMap((range) => {
-        const inside = own.find(({ address }) => cidrHas(range, address));
-        if (inside === undefined) return [];
-        const message = `${inside.device} has the address ${inside.address}, which is in the cluster's range ${formatCidr(range)}`;
-        return [
-          failed(message, `Choose another range with ${flag}, or remove the cluster that has left this address.`),
-        ];
-      }),
+  const clashes = findRangeClashes(config).map(({ message, flag }) =>
+    failed(message, `Choose another range with ${flag}, or remove the cluster that has left this address.`),
   );
   return orElse(clashes, `no device has an address in ${config.podCidr} or ${config.serviceCidr}`);
 }

@@ -7,8 +7,6 @@ import { gatewayResources } from "#api/index.ts";
 import { isServedGateway, servedIngresses } from "#api/routing/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { defineComponent } from "../components/component.ts";
-import { bindAddress } from "../config/addresses.ts";
-import { checkPort } from "../preflight/preflight.ts";
 import { nodeAccess } from "./node.ts";
 import { startSubprocess, subprocesses, subprocessHealth } from "./subprocesses.ts";
 
@@ -20,9 +18,6 @@ export const ingressProcess = defineComponent({
   onError: "restart",
   condition: ({ world, access }, signal) => waitForFirstRoute(world, access.proxyClient(), signal),
   start({ world, config, subprocesses, access }, lifecycle) {
-    const address = bindAddress(config);
-    checkPort({ address, port: config.httpPort, flag: "--http-port", needs: "the HTTP proxy" });
-    checkPort({ address, port: config.httpsPort, flag: "--https-port", needs: "the HTTP proxy" });
     const subprocess = subprocesses.open("ingress");
     return startSubprocess(subprocess, lifecycle, async () => {
       const { kubelet, proxy } = access.credentials;

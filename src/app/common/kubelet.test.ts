@@ -22,7 +22,7 @@ test("a kubelet that does not take renewed certificates counts as failed, and so
   };
   const context = { subprocesses: { open: () => subprocess }, identity: { cluster: {} }, network: {}, access };
   const failure = Promise.withResolvers<unknown>();
-  const lifecycle = { signal: new AbortController().signal, fail: failure.resolve, restart() {} };
+  const lifecycle = { signal: new AbortController().signal, fail: failure.resolve, restart() {}, waitsFor() {} };
   await using _ = await kubeletProcess.descriptor.start(context as never, lifecycle);
 
   renewals.dispatchEvent(new Event("renewed"));

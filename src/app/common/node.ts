@@ -10,10 +10,10 @@ import type { NodeTls } from "../subprocesses/protocol.ts";
 
 /**
  * Says why a node must stop: it has `left` its cluster. Or it must start again, because it was `promoted` from worker to
- * server, its certificates were `renewed`, or a component has `failed` that cannot restart alone. In an upgrade, it
+ * server, its certificates were `renewed`, its machine was `readdressed`, or a component has `failed` that cannot restart alone. In an upgrade, it
  * makes way for the `trial` of another program; on trial it ends as `proven` or `rejected`.
  */
-export type EndReason = "left" | "promoted" | "renewed" | "failed" | "trial" | TrialEnd;
+export type EndReason = "left" | "promoted" | "renewed" | "readdressed" | "failed" | "trial" | TrialEnd;
 
 /** Calling it stops all components. `agent up` then decides by the reason whether the node starts again. */
 export const endNode = defineSlot<(why: EndReason) => void>("the end of the node");

@@ -69,6 +69,8 @@ export interface Lifecycle {
   readonly signal: AbortSignal;
   /** Reports that the component has broken down. `onError` says what follows. */
   readonly fail: (error: unknown) => void;
+  /** A `start` that waits says for what. That is the problem of the component until it has started. */
+  readonly waitsFor: (what: string) => void;
   /** Stops the component and starts it again at once, without counting a failure. */
   readonly restart: () => void;
 }

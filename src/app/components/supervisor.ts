@@ -150,6 +150,7 @@ export class Supervisor {
     const lifecycle: Lifecycle = {
       signal: over.signal,
       fail: (error) => void (over.signal.aborted || this.#fail(error)),
+      waitsFor: (what) => void (this.#problem = `it waits for ${what}`),
       restart: () => void endRun({ type: "restarted" }),
     };
     this.#endRun = endRun;

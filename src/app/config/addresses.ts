@@ -100,7 +100,7 @@ function givenAddresses(config: NodeConfig): readonly string[] {
 
 /**
  * Returns the address at which other machines reach this one. Of those that the flags do not give, one beside a given
- * one is preferred.
+ * one is preferred, and then one of `preferredAddresses`.
  */
 function machineAddress(config: NodeConfig, family: IpFamily): string | undefined {
   const given = givenAddresses(config);
@@ -109,9 +109,14 @@ function machineAddress(config: NodeConfig, family: IpFamily): string | undefine
   const devices = Object.entries(networkInterfaces())
     .filter(([name]) => !/^(kb|kub|docker|veth|br-)/.test(name))
     .map(([, list = []]) => list.filter(({ internal }) => !internal).map(({ address }) => address));
-  const beside = devices.filter((addresses) => addresses.some((address) => given.includes(address)));
+  const all = devices.flat();
+  const preferred = (config.preferredAddresses ?? []).filter((address) => all.includes(address));
+  const besideOf = (known: readonly string[]) =>
+    devices.filter((addresses) => addresses.some((address) => known.includes(address))).flat();
   const unfit = family === "IPv6" ? unfitIpv6Addresses() : [];
-  return [...beside, ...devices].flat().find((address) => familyOf(address) === family && !unfit.includes(address));
+  return [...besideOf(given), ...preferred, ...besideOf(preferred), ...all].find(
+    (address) => familyOf(address) === family && !unfit.includes(address),
+  );
 }
 
 /** Returns link-local addresses, and those that do not last: temporary (RFC 8981), duplicate or deprecated ones. */

@@ -11,6 +11,8 @@ export interface NodeConfig extends FlagValues {
   readonly join?: JoinConfig;
   /** If `scheduler` is absent, one scheduler runs with upstream's defaults. */
   readonly scheduler?: SchedulerConfiguration;
+  /** Of the addresses of the machine, the node takes the first that is in this list. Flags come before it. */
+  readonly preferredAddresses?: readonly string[];
   readonly s3: S3Settings;
   readonly kubelet: KubeletPolicies;
   readonly containerLogs: ContainerLogLimits;

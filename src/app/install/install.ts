@@ -183,6 +183,6 @@ function writePublic(path: string, text: string): void {
 
 const isAnswering = ({ dataDirectory }: NodeConfig): Promise<boolean> =>
   askAgent({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").then(
-    () => true,
+    ({ agent }) => !agent.isStarting,
     () => false,
   );

@@ -14,7 +14,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { joinHostPort } from "#lib/base/index.ts";
 import { createFileDisk, DiskError } from "#store/member/index.ts";
 import { bindAddress } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -23,11 +22,8 @@ import { entriesOf, isKeptData } from "../config/kept-data.ts";
 import { checkNodeFile, readNodeFile } from "../config/node-file.ts";
 import { type DataPaths, dataPaths } from "../config/paths.ts";
 import { type Claim, claimDataplane } from "./dataplane-claim.ts";
-import { describeOwner, findListener } from "./port-owner.ts";
-
-export class PreflightError extends Error {
-  override readonly name = "PreflightError";
-}
+import { checkPort, type PortCheck, PreflightError } from "./check-port.ts";
+import { findRangeClashes } from "./range-clashes.ts";
 
 export interface PreflightResult {
   /** The data directory was absent, or held only data that outlives a node. */
@@ -52,6 +48,10 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
     for (const port of portsOf(config)) checkPort(port);
     const isRoot = process.getuid?.() === 0;
     if (usesDataplane(config) && isRoot) claim = (await claimDataplane()) ?? refuseSecondDataplane(paths);
+    // The addresses on `lo` are those of an earlier cluster, and lead nowhere else.
+    const isFounding = !existing && !config.join && usesDataplane(config);
+    const clash = isFounding && findRangeClashes(config).find(({ device }) => device !== "lo");
+    if (clash) throw new PreflightError(`${clash.message}; choose another range with ${clash.flag}`);
     return { isFirstStart: found.every(isKeptData), found, made, release: () => claim?.release() };
   } catch (error) {
     claim?.release();
@@ -152,13 +152,6 @@ export async function refuseSecondAgent(paths: DataPaths): Promise<void> {
   }
 }
 
-export interface PortCheck {
-  readonly address: string;
-  readonly port: number;
-  readonly flag: string;
-  readonly needs: string;
-}
-
 /** Returns the ports without which a node does not start. */
 export function portsOf(config: NodeConfig): readonly PortCheck[] {
   const bind = bindAddress(config);
@@ -174,31 +167,6 @@ export function portsOf(config: NodeConfig): readonly PortCheck[] {
   }
   if (servesEtcd(config)) ports.push({ ...config.etcdListen, flag: "--etcd-listen", needs: "the etcd API" });
   return ports;
-}
-
-/** Throws PreflightError: the obstacle, a semicolon, and what to do. */
-export function checkPort({ address, port, flag, needs }: PortCheck): void {
-  try {
-    Bun.listen({ hostname: address, port, socket: { data() {} } }).stop(true);
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    const what = `${needs} cannot listen on ${joinHostPort(address, port)}`;
-    switch (code) {
-      case "EADDRINUSE":
-        throw new PreflightError(
-          `${what}: the port is taken${describeOwner(findListener(port))}; stop that, or choose another with ${flag}`,
-          { cause: error },
-        );
-      case "EADDRNOTAVAIL":
-        throw new PreflightError(`${what}: this machine has no such address; correct --bind or --advertise`, {
-          cause: error,
-        });
-      case "EACCES":
-        throw new PreflightError(`${what}: ports below 1024 need root; choose another with ${flag}`, { cause: error });
-      default:
-        throw new PreflightError(`${what}: ${message}`, { cause: error });
-    }
-  }
 }
 
 /** Returns whether the node makes devices, rules or a DNS address on its machine. */

@@ -1,9 +1,12 @@
 /** Waits until this replica has everything that the cluster had committed when the server started. */
 import { catchUpWithAuthorities } from "#cluster/certificates/index.ts";
 import { rejoinAdvice } from "#cluster/membership/index.ts";
-import { cidrsOf, type Logger, sleep } from "#lib/base/index.ts";
+import { cidrsOf, type Logger, sleep, untilAborted } from "#lib/base/index.ts";
 import { type Storage, StorageError } from "#store/mvcc/index.ts";
+import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { nodeIdentity } from "../common/node.ts";
+import { subprocesses } from "../common/subprocesses.ts";
+import { ownRunner } from "../components/runner.ts";
 import { defineComponent, finished } from "../components/component.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -11,16 +14,45 @@ import { certificates, firstAddresses, renewingServer } from "./certificates.ts"
 import { store } from "./store.ts";
 
 const pollMs = 100;
+/** A start that has waited for this long says so. */
+const announceMs = 1_000;
 /** After this time, the server suspects Service rules and old authorities of keeping it from the others. */
 const suspicionMs = 5_000;
 
 export const quorum = defineComponent({
   name: "quorum",
   runsIn: "agent",
-  needs: { identity: nodeIdentity, certificates, store, addresses: firstAddresses },
-  async start({ world, config, print, identity, certificates, store: { storage }, addresses }, { signal }) {
-    for (let waitedMs = 0; !(await isReadable(storage)); waitedMs += pollMs) {
-      if (waitedMs === 0) print("waiting", "for the other servers");
+  needs: { runner: ownRunner, subprocesses, identity: nodeIdentity, certificates, store, addresses: firstAddresses },
+  async start(context, { signal, waitsFor }) {
+    const { world, config, paths, print, runner, subprocesses, identity, certificates, addresses } = context;
+    const { storage, member } = context.store;
+    const others = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
+    const where = others.map(({ name, address }) => `${name} at ${address}`).join(", ");
+    await using stack = new AsyncDisposableStack();
+    let isAnnounced = false;
+    const announce = (): void => {
+      if (isAnnounced) return;
+      isAnnounced = true;
+      print("waiting", `for the other servers${where && `: ${where}`}`);
+      waitsFor(
+        `a majority of the servers${where && `: ${where}`}. Start them, and open port ${config.peerPort}/tcp between them`,
+      );
+      const socket = serveAdminSocket(paths.root, {
+        isStarting: true,
+        images: undefined,
+        subprocesses: () => subprocesses.list(),
+        components: () => runner.status(),
+        injectError: () => false,
+        storage,
+        member,
+      });
+      stack.defer(() => socket.close());
+    };
+    // A first read can take seconds, and `agent status` must not take the agent for dead meanwhile.
+    const cancel = others.length > 0 ? world.clock.after(announceMs, announce) : undefined;
+    using _timer = { [Symbol.dispose]: () => cancel?.() };
+    for (let waitedMs = 0; !(await untilAborted(isReadable(storage), signal)); waitedMs += pollMs) {
+      announce();
       if (waitedMs === suspicionMs) await releaseClusterPorts(config, world.log);
       if (waitedMs === suspicionMs) {
         world.log.warn(
@@ -31,7 +63,6 @@ export const quorum = defineComponent({
         await catchUpWithAuthorities(renewingServer(storage, certificates, { world, config, identity, addresses }));
       }
       await sleep(world.clock, pollMs);
-      signal.throwIfAborted();
     }
     return finished;
   },

@@ -230,7 +230,7 @@ export function formatStatus({ cluster, healthy, node, problem, problems, worker
 function formatNode(node: NodeStatus): string {
   const { agent } = node;
   const running = agent
-    ? `running for ${formatHumanDuration(agent.uptimeSeconds * 1000)} (process ${agent.pid}, ${formatBytes(agent.memoryBytes)})`
+    ? `${agent.isStarting ? "STARTING" : "running"} for ${formatHumanDuration(agent.uptimeSeconds * 1000)} (process ${agent.pid}, ${formatBytes(agent.memoryBytes)})`
     : `DOWN: ${node.problem ?? "it does not answer"}`;
   return (
     line("This node", `${node.nodeName}, ${running}`) +

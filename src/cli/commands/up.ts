@@ -63,6 +63,7 @@ const endMessages: Readonly<Record<EndReason, string>> = {
   promoted: "the cluster has too few servers: this node becomes one; pods keep running",
   failed: "an unexpected error: the node starts again; pods keep running",
   renewed: "the certificates were renewed: the node starts again; pods keep running",
+  readdressed: "the machine has a new address: the node starts again; pods keep running",
   trial: "upgrade: the node tries another program; pods keep running",
   proven: "upgrade: this program is healthy and will be installed; pods keep running",
   rejected: "upgrade: the node goes back to its installed program; pods keep running",
@@ -77,10 +78,15 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
   let head = `kubun ${kubunVersion} (Kubernetes ${kubernetesVersion.split("+")[0]})\n`;
   // A node that waits for other servers must not hold up the boot, nor the start of those servers.
   const waiting = setTimeout(() => notifyService("READY=1\nSTATUS=still starting; see the log"), startMsMax);
-  const node = await startNode(config, (name, value) => {
+  const print = (name: string, value: string): void => {
     io.out(`${head}  ${name.padEnd(12)} ${value}\n`);
     head = "";
-  }).finally(() => clearTimeout(waiting));
+  };
+  const node = await startNode(config, { print, stopped }).finally(() => clearTimeout(waiting));
+  if (node === undefined) {
+    io.error(`${await stopped}: stopping; pods keep running\n`);
+    return "stopped";
+  }
   notifyService(`READY=1\nSTATUS=${config.nodeName} runs as a ${node.role}`);
   const what = node.role === "worker" ? "node" : "cluster";
   io.out(

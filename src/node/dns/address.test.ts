@@ -1,4 +1,4 @@
-/** The DNS address on a node of its own: pods reach it through their default route, without NAT. */
+/** The DNS address on a node of its own: pods reach it through their default route. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import packet from "dns-packet";
 import { closeSync, openSync } from "node:fs";

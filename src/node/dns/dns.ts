@@ -1,9 +1,21 @@
 /** The cluster's DNS server on one node: listeners around `DnsServer`, and the address that pods ask. */
 import type { Informer } from "#api/client/index.ts";
+import { dnsServerPort } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { cidrOf, familyOf, hostCidr, isLoopbackIp, joinHostPort, type Logger, type World } from "#lib/base/index.ts";
-import { isErrno, RouteSocket } from "#lib/netlink/index.ts";
+import {
+  type Cancel,
+  cidrOf,
+  familyOf,
+  hostCidr,
+  isLoopbackIp,
+  joinHostPort,
+  type Logger,
+  repeat,
+  type World,
+} from "#lib/base/index.ts";
+import { isErrno, NetlinkError, RouteSocket } from "#lib/netlink/index.ts";
+import { ensureRedirect, removeRedirect } from "./redirect.ts";
 import { DnsServer, type DnsServerStats } from "./server.ts";
 import { createLiveZone, type LiveZone } from "./zone.ts";
 import { DnsTcpListener } from "./tcp-listener.ts";
@@ -15,9 +27,9 @@ export interface DnsOptions {
   /** The informer is shared with other components, and is running. */
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
-  /** `address` is the cluster IP in the resolv.conf of pods. Every node answers it itself, without NAT. */
+  /** `address` is the cluster IP in the resolv.conf of pods. Every node answers it itself. */
   readonly address: string;
-  /** The default is 53. With 0, the server takes any port that is free for both UDP and TCP. */
+  /** Without a port, clients ask port 53. With 0, the server takes any port that is free for both UDP and TCP. */
   readonly port?: number;
   /** The default is `cluster.local`. */
   readonly domain?: string;
@@ -46,6 +58,8 @@ export interface Dns {
 
 const resolvConf = "/etc/resolv.conf";
 const portAttemptsMax = 20;
+/** Firewalls flush all rules when they are reloaded. */
+const repairMs = 1_000;
 
 export function createDns(options: DnsOptions): Dns {
   return new NodeDns(options);
@@ -58,6 +72,7 @@ class NodeDns implements Dns {
   readonly #upstream: HostUpstream;
   readonly #server: DnsServer;
   #udp: DnsUdpListener | undefined;
+  #cancelRepair: Cancel | undefined;
   #tcp: DnsTcpListener | undefined;
 
   constructor(options: DnsOptions) {
@@ -94,16 +109,31 @@ class NodeDns implements Dns {
 
   async start(): Promise<void> {
     if (this.#udp !== undefined) return;
-    const { address, port = 53 } = this.#options;
+    const { address } = this.#options;
+    let { port } = this.#options;
     try {
       claimAddress(address);
+      port ??= this.#keepRedirect() ? dnsServerPort : 53;
       await this.#listen(port);
     } catch (error) {
-      throw new Error(explain(error, address, port), { cause: error });
+      this.#cancelRepair?.();
+      throw new Error(explain(error, address, port ?? 53), { cause: error });
     }
   }
 
+  /** Returns false if the machine cannot translate ports. The server then needs port 53 itself. */
+  #keepRedirect(): boolean {
+    const { world, address } = this.#options;
+    if (!withNftables(() => ensureRedirect(address))) return false;
+    this.#cancelRepair = repeat(world.clock, repairMs, () => {
+      claimAddress(address);
+      if (ensureRedirect(address)) this.#log.warn("the rules for the cluster's DNS were gone, and are back");
+    });
+    return true;
+  }
+
   async stop(): Promise<void> {
+    this.#cancelRepair?.();
     this.#closeListeners();
     this.#upstream.close();
     this.#zone.close();
@@ -149,9 +179,21 @@ function claimAddress(address: string): void {
   route.addAddress({ interfaceIndex: loopback.index, address: hostCidr(address), scope: "host" });
 }
 
-/** Removes the address that a server of an earlier run has put on `lo`. */
+/** Returns false if the kernel refuses the work. */
+function withNftables(work: () => unknown): boolean {
+  try {
+    work();
+    return true;
+  } catch (error) {
+    if (error instanceof NetlinkError) return false;
+    throw error;
+  }
+}
+
+/** Removes the address and the rules of an earlier run. */
 export async function destroyDns({ address }: { readonly address: string }): Promise<void> {
   if (isLoopbackIp(address)) return;
+  withNftables(() => removeRedirect(address));
   using route = new RouteSocket();
   const loopback = route.link("lo");
   if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback.index, address: hostCidr(address) });
@@ -161,7 +203,8 @@ function explain(error: unknown, address: string, port: number): string {
   const where = joinHostPort(address, port);
   if (isErrno(error, "EPERM")) return `cannot put the DNS address ${address} on this machine: it needs root`;
   const code = (error as { code?: string }).code;
-  if (code === "EADDRINUSE") return `another program answers DNS on ${where}; stop it, or give --dns-address another`;
+  if (code === "EADDRINUSE")
+    return `another program answers DNS on ${where}; let it listen only on its own addresses, as "bind-interfaces" makes dnsmasq do`;
   if (code === "EACCES") return `cannot listen on ${where}: ports below 1024 need root`;
   return `cannot serve DNS on ${where}: ${error instanceof Error ? error.message : String(error)}`;
 }

@@ -38,8 +38,8 @@ export interface IngressOptions extends RoutingInformers {
   /** Ingresses are served on these ports. Gateways can use them, too. */
   readonly ports: readonly number[];
   readonly userOfPort: (port: number) => string | undefined;
-  /** The proxy reports the further ports that Gateways need, and again when they change. */
-  readonly onPorts: (ports: ReadonlyMap<number, GatewayPort>) => void;
+  /** The proxy reports the ports that Gateways need, and whether there are Ingresses, and again when they change. */
+  readonly onPorts: (ports: ReadonlyMap<number, GatewayPort>, hasIngresses: boolean) => void;
   readonly upstream: Upstream;
   /** The proxy reports the certificates that the routes need, by the port of the node, and again when they change. */
   readonly onCertificates: (certificates: ReadonlyMap<number, readonly RouteCertificate[]>) => void;
@@ -171,7 +171,7 @@ export class IngressProxy {
     this.#tables = new Map(all.map(({ port, routes }) => [port, new RouteTable(routes)]));
     this.metrics.keep(new Set(all.flatMap(({ routes }) => routes.map(({ owner }) => owner))));
     onCertificates(new Map(all.map(({ port, certificates }) => [port, certificates])));
-    onPorts(new Map([...ofGateways].filter(([port]) => !ports.includes(port))));
+    onPorts(ofGateways, this.#source.served.length > 0);
     const tookMs = world.clock.monotonicMs() - startMs;
     this.#nextPlanAtMs = all.every(({ routes }) => routes.length < manyRoutes)
       ? 0

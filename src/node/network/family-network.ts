@@ -20,7 +20,8 @@ import {
 } from "#lib/netlink/index.ts";
 import { gatewayOf } from "./ranges.ts";
 import { addHostPorts, type NetworkRules, removeHostPorts, tableBatch } from "./rules.ts";
-import { allowForwarding, disallowForwarding, type ForwardingOptions } from "./forwarding.ts";
+import { HostFirewalls } from "./firewall/host-firewalls.ts";
+import type { OwnPort, PodTraffic } from "./firewall/plan.ts";
 import type { Reservation } from "./pool.ts";
 import { enableForwarding, restoreForwarding } from "./router-settings.ts";
 
@@ -28,6 +29,7 @@ export interface FamilyOptions extends Omit<NetworkRules, "table"> {
   readonly log: Logger;
   /** Holds the former values of kernel settings. */
   readonly directory: string;
+  readonly ownPorts: readonly OwnPort[];
 }
 
 export class FamilyNetwork {
@@ -35,7 +37,8 @@ export class FamilyNetwork {
   /** `gateway` is the node's address for its pods. */
   readonly gateway: string;
   readonly #options: FamilyOptions;
-  readonly #forwarding: ForwardingOptions;
+  readonly #firewalls: HostFirewalls;
+  #traffic: PodTraffic;
   /** `#tableNames` are the names of the nf_tables table. A replacement is created under the other name. */
   readonly #tableNames: readonly [string, string];
   #rules: NetworkRules;
@@ -54,7 +57,8 @@ export class FamilyNetwork {
     this.family = podCidr.family;
     this.gateway = gatewayOf(podCidr);
     this.#options = options;
-    this.#forwarding = { family: this.family, devicePrefix, log };
+    this.#firewalls = new HostFirewalls(log);
+    this.#traffic = { devicePrefix, podCidr, clusterCidr, ports: options.ownPorts, peers: [] };
     this.#tableNames = [`kubun-pods-${devicePrefix}-a`, `kubun-pods-${devicePrefix}-b`];
     this.#rules = { ...options, table: this.#tableNames[0] };
   }
@@ -67,9 +71,26 @@ export class FamilyNetwork {
         : "start its kernel without ipv6.disable=1";
       throw new Error(`the cluster uses IPv6, which is switched off on this machine; ${remedy}`);
     }
-    enableForwarding(this.family, this.#options.directory);
-    route.addAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });
+    this.#makeRouter(route, loopback);
     this.setRules(reservations);
+  }
+
+  /** Restores what other programs have changed. Resolves with the firewalls that could not be changed. */
+  repairHost(route: RouteSocket, loopback: number): Promise<readonly string[]> {
+    this.#makeRouter(route, loopback);
+    return this.#firewalls.admit(this.#traffic);
+  }
+
+  /** The next `repairHost` admits the packets of these nodes. */
+  setDirectPeers(peers: readonly string[]): void {
+    if (peers.join() !== this.#traffic.peers.join()) this.#traffic = { ...this.#traffic, peers };
+  }
+
+  #makeRouter(route: RouteSocket, loopback: number): void {
+    enableForwarding(this.family, this.#options.directory);
+    const address = hostCidr(this.gateway);
+    if (!route.addresses(this.family).some((each) => each.address === address))
+      route.addAddress({ interfaceIndex: loopback, address });
   }
 
   get hasRules(): boolean {
@@ -84,7 +105,6 @@ export class FamilyNetwork {
     this.#rules = { ...this.#rules, table: old === first ? second : first };
     this.#nft.commit(tableBatch(this.#rules, reservations));
     if (old !== undefined) this.#deleteTables([old]);
-    allowForwarding(this.#nft, this.#forwarding);
   }
 
   addHostPorts(reservation: Reservation): void {
@@ -115,11 +135,11 @@ export class FamilyNetwork {
   }
 
   /** Works without `start`. */
-  destroy(route: RouteSocket, loopback: number | undefined): void {
+  async destroy(route: RouteSocket, loopback: number | undefined): Promise<void> {
     if (!kernelHas(this.family)) return;
     this.deletePeerRoutes(route, new Set());
     this.#deleteTables(this.#tables());
-    disallowForwarding(this.#nft, this.#forwarding);
+    await this.#firewalls.withdraw(this.#traffic);
     if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });
     restoreForwarding(this.family, this.#options.directory);
   }

@@ -1,1 +1,3 @@
 export type { AttachRequest, PeerNode, PodNetwork } from "./types.ts";
+export { countFailures, type Failure, lastingFailures, neighboursOf } from "./probe-plan.ts";
+export { echoAddressOf } from "./ranges.ts";

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { closeSync, existsSync, openSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
-import type { Logger } from "#lib/base/index.ts";
+import { cidrOf } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { codeOf, connectMachines, TestNamespace } from "#test/netns/netns.ts";
@@ -26,9 +26,9 @@ let node: TestNamespace;
 let network: NodePodNetwork;
 let cleanUp: Disposable[];
 
-function newNetwork(options: { readonly podCidr?: string; readonly directory?: string; readonly log?: Logger } = {}) {
+function newNetwork(options: { readonly podCidr?: string; readonly directory?: string } = {}) {
   return createPodNetwork({
-    world: options.log === undefined ? world : { ...world, log: options.log },
+    world,
     directory: options.directory ?? directory,
     podCidr: options.podCidr ?? podCidr,
     clusterCidr,
@@ -321,9 +321,9 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
       ips.push((await pod(`s${index}`)).ip);
       await network.detach(`s${index}`);
     }
-    const cycle = ["10.42.0.2", "10.42.0.3", "10.42.0.4", "10.42.0.5", "10.42.0.6"];
-    expect(ips).toEqual([...cycle, ...cycle, ...cycle.slice(0, 2)]);
-    for (let index = 0; index < 5; index++) await pod(`t${index}`);
+    const cycle = ["10.42.0.2", "10.42.0.3", "10.42.0.4", "10.42.0.5"];
+    expect(ips).toEqual([...cycle, ...cycle, ...cycle]);
+    for (let index = 0; index < 4; index++) await pod(`t${index}`);
     await expect(pod("one too many")).rejects.toThrow("no free pod address in 10.42.0.0/29");
   });
 
@@ -385,40 +385,40 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(readSysctl("net/ipv4/ip_forward")).toBe("0");
   });
 
-  test("passes a firewall that drops forwarded packets, as Docker's does, and leaves it as it was", async () => {
-    using tables = new NftSocket();
+  test("passes a firewall that comes later, after the administrator's own rules, and leaves it as it was", async () => {
     const a = await pod("a");
     const b = await pod("b");
+    const c = await pod("c");
+    using tables = new NftSocket("inet");
+    const toC = [...nft.isFamily("IPv4", 8), ...nft.inNetwork("destination", "==", cidrOf(`${c.ip}/32`))];
     tables.commit(
-      new NftBatch()
-        .addTable("filter")
-        .addChain("filter", "DOCKER-USER")
-        .addChain("filter", "FORWARD", { type: "filter", hook: "forward", priority: 0, policy: "drop" })
-        .addRule("filter", "FORWARD", [nft.verdict({ type: "jump", chain: "DOCKER-USER" })]),
+      new NftBatch("IPv4", "inet")
+        .addTable("mine")
+        .addChain("mine", "forward", { type: "filter", hook: "forward", priority: 0 })
+        .addRule("mine", "forward", [...toC, nft.verdict({ type: "drop" })])
+        .addRule("mine", "forward", [nft.counter(), nft.verdict({ type: "drop" })]),
     );
+    const before = { chains: tables.chains(), rules: tables.rules("mine") };
     expect(codeOf(() => a.namespace.connect(b.ip, 80, { timeoutMs: 50 }))).toBe("EINPROGRESS");
+    expect(await network.repairHost()).toEqual([]);
+    expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
+    expect(codeOf(() => a.namespace.connect(c.ip, 80, { timeoutMs: 50 }))).toBe("EINPROGRESS");
+    const admitted = tables.rules("mine");
     const again = newNetwork();
     await again.start();
-    expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
-    await newNetwork().start();
-    expect(tables.rules("filter", "DOCKER-USER")).toHaveLength(2);
+    expect(tables.rules("mine")).toEqual(admitted);
     await again.destroy();
-    expect(tables.rules("filter", "DOCKER-USER")).toEqual([]);
-    expect(tables.rules("filter", "FORWARD")).toHaveLength(1);
+    expect({ chains: tables.chains(), rules: tables.rules("mine") }).toEqual(before);
   });
 
-  test("says so when a firewall of another kind drops forwarded packets", async () => {
-    using tables = new NftSocket();
-    tables.commit(
-      new NftBatch()
-        .addTable("somebody")
-        .addChain("somebody", "forward", { type: "filter", hook: "forward", priority: 0, policy: "drop" }),
-    );
-    const warnings: string[] = [];
-    const log: Logger = { ...world.log, warn: (message) => void warnings.push(message), with: () => log };
-    await newNetwork({ log }).start();
-    expect(warnings).toHaveLength(1);
-    expect(warnings[0]).toContain("nf_tables chain somebody/forward drops forwarded packets");
+  test("has a probe that goes the way of pods, and forwards again after another program has turned that off", async () => {
+    using probe = network.createProbe();
+    await probe.prepare();
+    expect(await probe.reachesEcho(network.echoAddress, "full")).toBe(true);
+    writeSysctl("net/ipv4/ip_forward", "0");
+    expect(await probe.reachesEcho(network.echoAddress, "small")).toBe(false);
+    await network.repairHost();
+    expect(await probe.reachesEcho(network.echoAddress, "small")).toBe(true);
   });
 
   test("refuses CIDRs that cannot work", () => {

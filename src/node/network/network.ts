@@ -14,10 +14,12 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isErrno, RouteSocket } from "#lib/netlink/index.ts";
 import { type Listener, parseListeners } from "./listeners.ts";
-import { digestOf } from "./ranges.ts";
+import { digestOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
 import { hostPortConflict, isReserved, isTaken, type Reserved } from "./rules.ts";
 import type { AttachRequest, PeerNode, PodNetwork } from "./types.ts";
 import { FamilyNetwork } from "./family-network.ts";
+import type { OwnPort } from "./firewall/plan.ts";
+import { PodProbe } from "./probe.ts";
 import { type OverlayOptions, setOverlay } from "./overlay.ts";
 import { AddressPool, type Reservation } from "./pool.ts";
 import { wirePod } from "./wiring.ts";
@@ -38,6 +40,8 @@ export interface PodNetworkOptions {
   readonly mtu?: number;
   /** `reserved` holds what host ports cannot take: TCP ports of the node, and addresses of Services. */
   readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
+  /** The firewalls of the machine are made to let pods reach these ports of the node. */
+  readonly ownPorts?: readonly OwnPort[];
 }
 
 export interface NodePodNetwork extends PodNetwork {
@@ -50,6 +54,16 @@ export interface NodePodNetwork extends PodNetwork {
    * through VXLAN to all others. Throws when some routes could not be set; all others are in force.
    */
   setPeers(peers: readonly PeerNode[]): void;
+  /** Says whether the way to the node with this address is a tunnel. */
+  isTunnelled(address: string): boolean;
+  /**
+   * Restores the kernel's settings, and admits pod traffic through each firewall. Resolves with one sentence for each
+   * firewall that could not be changed.
+   */
+  repairHost(): Promise<readonly string[]>;
+  /** The probe uses the last two addresses of the first range. The caller disposes of it. */
+  createProbe(): PodProbe;
+  readonly echoAddress: string;
 }
 
 const loopbackDevice = "lo";
@@ -66,6 +80,7 @@ export function createPodNetwork(options: PodNetworkOptions): NodePodNetwork {
 
 class RoutedPodNetwork implements NodePodNetwork {
   readonly gateways: readonly string[];
+  readonly echoAddress: string;
   readonly #options: PodNetworkOptions;
   readonly #pool: AddressPool;
   readonly #families: readonly FamilyNetwork[];
@@ -75,9 +90,10 @@ class RoutedPodNetwork implements NodePodNetwork {
   readonly #reapGroup: number;
   #cancelReap: Cancel | undefined;
   #mtu = 0;
+  #tunnelled: ReadonlySet<string> = new Set();
 
   constructor(options: PodNetworkOptions) {
-    const { world, directory } = options;
+    const { world, directory, ownPorts = [] } = options;
     const hash = createHash("sha256").update(resolve(directory)).digest();
     const devicePrefix = `kub${hash.toString("hex").slice(0, 5)}`;
     const reserved = options.reserved && { ...options.reserved, serviceCidrs: cidrsOf(options.reserved.serviceCidr) };
@@ -85,9 +101,10 @@ class RoutedPodNetwork implements NodePodNetwork {
     const clusterCidrs = cidrsOf(options.clusterCidr);
     this.#families = podCidrs.map((podCidr) => {
       const clusterCidr = clusterCidrs.find(({ family }) => family === podCidr.family) ?? clusterCidrs[0]!;
-      return new FamilyNetwork({ log: world.log, directory, devicePrefix, podCidr, clusterCidr, reserved });
+      return new FamilyNetwork({ log: world.log, directory, devicePrefix, podCidr, clusterCidr, reserved, ownPorts });
     });
     this.gateways = this.#families.map(({ gateway }) => gateway);
+    this.echoAddress = echoAddressOf(podCidrs[0]!);
     this.#options = options;
     this.#devicePrefix = devicePrefix;
     this.#reserved = reserved;
@@ -101,6 +118,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     try {
       this.#route = new RouteSocket();
       this.#prepare(this.#route);
+      await this.repairHost();
     } catch (error) {
       this.#close();
       const reason = isErrno(error, "EPERM", "EACCES") ? "it needs root (CAP_NET_ADMIN)" : (error as Error).message;
@@ -167,6 +185,32 @@ class RoutedPodNetwork implements NodePodNetwork {
       .map(({ sandboxId }) => sandboxId);
   }
 
+  async repairHost(): Promise<readonly string[]> {
+    const route = this.#started();
+    const { index } = route.link(loopbackDevice)!;
+    const problems: string[] = [];
+    for (const family of this.#families) problems.push(...(await family.repairHost(route, index)));
+    return problems;
+  }
+
+  createProbe(): PodProbe {
+    const { world, podCidr } = this.#options;
+    const addresses = { prober: proberAddressOf(cidrsOf(podCidr)[0]!), echo: this.echoAddress };
+    const wire = (role: keyof typeof addresses, netnsPath: string): number | undefined => {
+      // A pod of an earlier version can have the address.
+      if ([...this.#pool.list()].some((pod) => pod.addresses[0] === addresses[role])) return undefined;
+      const device = `${this.#devicePrefix}-${role}`;
+      const wiring = { device, addresses: [{ address: addresses[role], gateway: this.gateways[0]! }], mtu: this.#mtu };
+      wirePod(this.#started(), netnsPath, wiring);
+      return this.#mtu;
+    };
+    return new PodProbe({ clock: world.clock, wire, echoAddress: this.echoAddress });
+  }
+
+  isTunnelled(address: string): boolean {
+    return this.#tunnelled.has(address);
+  }
+
   setPeers(peers: readonly PeerNode[]): void {
     const route = this.#started();
     const wanted = new Map(peers.map((peer) => [formatCidr(cidrOf(peer.podCidr)), peer]));
@@ -185,6 +229,9 @@ class RoutedPodNetwork implements NodePodNetwork {
         problems.push(error);
       }
     }
+    this.#tunnelled = new Set(remote.map(({ address }) => address));
+    const direct = new Set(peers.map(({ address }) => address)).difference(this.#tunnelled);
+    for (const family of this.#families) family.setDirectPeers([...direct].sort());
     try {
       setOverlay(route, this.#overlay(), remote);
     } catch (error) {
@@ -203,7 +250,7 @@ class RoutedPodNetwork implements NodePodNetwork {
       this.#cancelReap = undefined;
       route.deleteLinkGroup(this.#reapGroup);
       setOverlay(route, this.#overlay(), []);
-      for (const family of this.#families) family.destroy(route, route.link(loopbackDevice)?.index);
+      for (const family of this.#families) await family.destroy(route, route.link(loopbackDevice)?.index);
       this.#pool.load();
       this.#pool.clear();
       rmSync(this.#options.directory, { recursive: true, force: true });

@@ -40,8 +40,8 @@ export class AddressPool {
     this.#directory = directory;
     this.#ranges = ranges;
     const size = ranges.map(cidrSize).reduce((least, each) => (each < least ? each : least), sizeMax);
-    // The last address of an IPv4 network is for broadcasts.
-    this.#count = Number(size) - firstOffset - 1;
+    // The last two addresses are those of the probe.
+    this.#count = Number(size) - firstOffset - 2;
   }
 
   /**

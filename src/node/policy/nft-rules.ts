@@ -11,6 +11,7 @@
  * connection pass, and a connection that is allowed no longer stops in both directions. Packets without a tracked
  * connection are judged by their own addresses, and fit no rule.
  */
+import { dnsServerPort } from "#api/index.ts";
 import { bytesOfIp, concatBytes, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { type Element, type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
 import { type Direction, directions, type SetDefinition } from "./allowances.ts";
@@ -26,7 +27,7 @@ import { protocolNumbers } from "./protocol.ts";
 import type { Ranges } from "./ranges.ts";
 
 const names = { self: "self", nameServers: "name-servers", refuse: "refuse", untracked: "untracked" } as const;
-const dnsPort = 53;
+const dnsPorts = [53, dnsServerPort];
 /** `first` is the first register of every lookup. */
 const first = 8;
 
@@ -141,17 +142,16 @@ export class PolicyRules {
 
   #exempt(batch: NftBatch, dnsAddress: string): void {
     const { table } = this;
-    const servers = (["UDP", "TCP"] as const).map((protocol) =>
-      memberElement({ address: dnsAddress, port: { protocol, number: dnsPort } }),
+    const servers = (["UDP", "TCP"] as const).flatMap((protocol) =>
+      dnsPorts.map((number) => memberElement({ address: dnsAddress, port: { protocol, number } })),
     );
     batch.addSet(table, names.nameServers, { key: this.#keys.namedPorts });
     batch.addElements(table, names.nameServers, servers);
     const toServer = [...this.#load("server"), ...loadPort(this.#next)];
-    batch.addRule(table, "input", [
-      ...toServer,
-      nft.lookup({ set: names.nameServers, key: first }),
-      nft.verdict({ type: "accept" }),
-    ]);
+    const isForServer = [...toServer, nft.lookup({ set: names.nameServers, key: first })];
+    for (const hasProtocol of protocolsWithPorts) {
+      batch.addRule(table, "input", [...hasProtocol, ...isForServer, nft.verdict({ type: "accept" })]);
+    }
   }
 
   #addSet(batch: NftBatch, { name, definition, members }: PlannedSet): void {
@@ -179,11 +179,13 @@ export class PolicyRules {
     const peer = direction === "ingress" ? "client" : "server";
     batch.addChain(table, name);
     for (const { peers, ports } of rules) {
-      batch.addRule(table, name, [
-        ...(peers ? this.#isIn(peers, peer) : []),
-        ...(ports ? this.#isIn(ports, "server") : []),
-        nft.verdict({ type: "return" }),
-      ]);
+      for (const hasProtocol of ports ? protocolsWithPorts : [[]])
+        batch.addRule(table, name, [
+          ...hasProtocol,
+          ...(peers ? this.#isIn(peers, peer) : []),
+          ...(ports ? this.#isIn(ports, "server") : []),
+          nft.verdict({ type: "return" }),
+        ]);
     }
     batch.addRule(table, name, [nft.verdict({ type: "goto", chain: names.refuse })]);
   }
@@ -211,6 +213,12 @@ export class PolicyRules {
 /** Returns the chain of the pod whose address is in the first registers. */
 const toChain = (direction: Direction): Expression =>
   nft.lookup({ set: direction, key: first, into: nft.registers.verdict });
+
+/** The program `nft` reads the port of a connection only in a rule that names its protocol: TCP, UDP or SCTP. */
+const protocolsWithPorts: readonly Expression[][] = Object.values(protocolNumbers).map((number) => [
+  nft.loadConnection("protocol", first),
+  nft.compare(first, "==", Uint8Array.of(number)),
+]);
 
 /** Loads the protocol and port of the server. */
 const loadPort = (into: number): Expression[] => [

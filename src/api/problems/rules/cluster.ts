@@ -1,6 +1,7 @@
 /** Problems of the store, the nodes, their pools and certificates, scheduled snapshots, and extension servers. */
 import { awaitedAs } from "../../meta/awaited-nodes.ts";
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
+import { componentConditionOf, componentConditionPrefix } from "../../meta/node-health.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
 import type { ClusterState, LocalState } from "../state.ts";
 
@@ -25,23 +26,34 @@ export function* storeProblems({ members = [] }: ClusterState): Iterable<Finding
   }
 }
 
-export function* componentProblems({ localNode }: LocalState): Iterable<Finding> {
+export function* componentProblems({ nodes = [], localNode }: ClusterState & LocalState): Iterable<Finding> {
+  const unhealthy = (node: string, type: string, detail: string | undefined, since: string | undefined): Finding => {
+    const component = type.slice(componentConditionPrefix.length);
+    const parameters = { component: component.replaceAll("-", " ") };
+    const object = nodeNamed(node);
+    return { code: "ComponentUnhealthy", severity: "critical", object, part: component, parameters, detail, since };
+  };
+  const hasLocalAnswer = (name: string | undefined) => name === localNode?.name && localNode!.components.length > 0;
+  for (const { metadata, status } of nodes) {
+    // The conditions of a silent node are old, and those of this node are older than what its agent has just said.
+    if (findCondition(status?.conditions, "Ready")?.status === "Unknown" || hasLocalAnswer(metadata.name)) continue;
+    for (const { type, status: value, message, lastTransitionTime } of status?.conditions ?? []) {
+      if (type.startsWith(componentConditionPrefix) && value === "False")
+        yield unhealthy(metadata.name!, type, message, lastTransitionTime);
+    }
+  }
   if (localNode === undefined) return;
   if (localNode.disconnection !== undefined) {
     const object = nodeNamed(localNode.name);
     yield { code: "ServersUnreachable", severity: "critical", object, detail: localNode.disconnection };
   }
-  for (const { name: component, problem: detail } of localNode.components) {
-    if (detail === undefined) continue;
-    const object = nodeNamed(localNode.name);
-    yield {
-      code: "ComponentUnhealthy",
-      severity: "critical",
-      object,
-      part: component,
-      parameters: { component },
-      detail,
-    };
+  const conditions = nodes.find(({ metadata }) => metadata.name === localNode.name)?.status?.conditions;
+  for (const { name: component, problem } of localNode.components) {
+    if (problem === undefined) continue;
+    const type = componentConditionOf(component);
+    const reported = findCondition(conditions, type);
+    const since = reported?.status === "False" ? reported.lastTransitionTime : undefined;
+    yield { ...unhealthy(localNode.name, type, problem, since), parameters: { component } };
   }
 }
 

@@ -20,10 +20,11 @@ import type { ComponentRunner } from "../../components/runner.ts";
 import { bindAddress } from "../../config/addresses.ts";
 import { portUser } from "../../config/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
+import { checkPort } from "../../preflight/check-port.ts";
 import { connectToApi } from "../api-access.ts";
 import { serveIngressMetrics } from "../ingress-metrics.ts";
 import type { IngressSetup, SubprocessMethods } from "../protocol.ts";
-import { OpenPorts } from "./gateway-ports.ts";
+import { OpenPorts } from "./open-ports.ts";
 
 const ingressSetup = defineSlot<IngressSetup>("the setup of the HTTP proxy");
 
@@ -42,7 +43,7 @@ const httpProxy = defineComponent({
   runsIn: "ingress",
   needs: { setup: ingressSetup },
   start: ({ world, config, paths, setup }) => startHttpProxy(setup, { world, config, paths }),
-  health: (gatewayPorts) => gatewayPorts.problem,
+  health: (ports) => ports.problem,
 });
 
 async function startHttpProxy(
@@ -79,7 +80,23 @@ async function startHttpProxy(
       limits,
       tls: isSecure ? { ...tls, find: (name) => certificates.find(name, localPort) } : undefined,
     });
-  const ports = new OpenPorts(world, { open, close: (server) => server.close(closeMsMax) });
+  const webPorts = [
+    [config.httpPort, { port: config.httpPort, isSecure: false }],
+    [config.httpsPort, { port: config.httpsPort, isSecure: true }],
+  ] as const;
+  const flags = { [config.httpPort]: "--http-port", [config.httpsPort]: "--https-port" };
+  const ports = new OpenPorts(world, {
+    open(port, wanted) {
+      checkPort({
+        address: bindAddress(config),
+        port,
+        flag: flags[port] ?? "the listener of the Gateway",
+        needs: "the HTTP proxy",
+      });
+      return open(port, wanted);
+    },
+    close: (server) => server.close(closeMsMax),
+  });
   const ingress = new IngressProxy({
     world,
     upstream,
@@ -93,20 +110,19 @@ async function startHttpProxy(
     userOfPort: (port) => portUser(config, port),
     measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
     onCertificates: (wanted) => certificates.follow(wanted),
-    onPorts: (wanted) => ports.follow(wanted),
+    onPorts(ofGateways, hasIngresses) {
+      const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));
+      ports.follow(new Map([...ofGateways, ...wanted]));
+    },
     onRecord: accessLog && ((record) => accessLog.add(record)),
   });
   // Without the definitions of the Gateway API, there is nothing to wait for.
   await Promise.race([gateways.synced(), sleep(world.clock, gatewaysMsMax)]);
   await ingress.start();
-  const servers = [
-    open(config.httpPort, { port: config.httpPort, isSecure: false }),
-    open(config.httpsPort, { port: config.httpsPort, isSecure: true }),
-  ];
   const metrics = serveIngressMetrics(paths.ingressSocket, () => ingress.metrics.format(limits.usage));
   return started(ports, async () => {
     ingress.stop();
-    await Promise.all([...servers.map((server) => server.close(closeMsMax)), ports.close(), metrics.stop()]);
+    await Promise.all([ports.close(), metrics.stop()]);
     reporter.stop();
     certificates.stop();
     informers.stop();

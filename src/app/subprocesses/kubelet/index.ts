@@ -5,13 +5,22 @@ import type { KubeletMethods } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
 import { kubelet } from "./kubelet.ts";
 import { allNodes, networkPolicies, peerRoutes } from "./network.ts";
+import { hostRepair, podNetworkProbe } from "./pod-network-health.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup, ownPodCidr } from "./setup.ts";
 
 /** This list runs first, and needs no API server. */
 export const runtimeComponents: ComponentList = [containerRuntime];
 
-export const kubeletComponents: ComponentList = [allNodes, peerRoutes, networkPolicies, sharedImages, kubelet];
+export const kubeletComponents: ComponentList = [
+  allNodes,
+  peerRoutes,
+  networkPolicies,
+  sharedImages,
+  kubelet,
+  hostRepair,
+  podNetworkProbe,
+];
 
 export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
   let prepared: Promise<void> | undefined;

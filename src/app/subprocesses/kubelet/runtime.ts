@@ -5,7 +5,7 @@ import type { Runtime } from "#node/runtime/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
 import { defineComponent, started } from "../../components/component.ts";
 import { agentCommand } from "../../config/agent-command.ts";
-import { clusterPorts } from "../../config/cluster-ports.ts";
+import { clusterPorts, portsForPods } from "../../config/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { containerdSocket, type DataPaths } from "../../config/paths.ts";
 import { ownPodCidr } from "./setup.ts";
@@ -80,5 +80,6 @@ export function createNetwork({ world, config, paths, podCidr }: NodeRuntimeOpti
     podCidr,
     clusterCidr: config.podCidr,
     reserved: { ports: clusterPorts(config), serviceCidr: config.serviceCidr },
+    ownPorts: portsForPods(config),
   });
 }

@@ -1,10 +1,10 @@
-/** The ports of Gateways: opened and closed as the routes say. */
+/** The ports of Ingresses and Gateways are open only while something is routed, and each one opens whatever the others do. */
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import type { HttpServer } from "#lib/http/io.ts";
 import type { GatewayPort } from "#node/ingress/index.ts";
 
 /** While another program has a port, the proxy tries again at this interval. */
-const retryMs = 10_000;
+const retryMs = 3_000;
 
 export class OpenPorts {
   readonly #world: Pick<World, "clock" | "log">;
@@ -23,7 +23,7 @@ export class OpenPorts {
     this.#close = close;
   }
 
-  /** `problem` names a port that could not be opened. */
+  /** `problem` names the ports that could not be opened. */
   get problem(): string | undefined {
     return this.#problem;
   }
@@ -36,16 +36,18 @@ export class OpenPorts {
       this.#servers.delete(port);
       void this.#close(server);
     }
-    this.#problem = undefined;
+    const problems: string[] = [];
     for (const [port, each] of wanted) {
       if (this.#servers.has(port)) continue;
       try {
         this.#servers.set(port, { wanted: each, server: this.#open(port, each) });
       } catch (error) {
-        this.#world.log.warn("a port of a Gateway cannot be opened; trying again", { port, error });
-        this.#problem = `port ${port} of a Gateway cannot be opened (${errorMessage(error)}); free it, or change the listener`;
+        problems.push(errorMessage(error));
       }
     }
+    const problem = problems.join("\n") || undefined;
+    if (problem !== undefined && problem !== this.#problem) this.#world.log.warn(problem);
+    this.#problem = problem;
     this.#cancelRetry =
       this.#problem === undefined ? undefined : this.#world.clock.after(retryMs, () => this.follow(wanted));
   }

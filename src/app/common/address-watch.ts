@@ -1,0 +1,40 @@
+/** Starts the node again when the machine has another address, as after a new lease from DHCP. Pods keep running. */
+import { networkInterfaces } from "node:os";
+import { repeat } from "#lib/base/index.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { addressesOfMachine, withPreferredAddresses } from "../config/preferred-addresses.ts";
+import { endNode, nodeIdentity } from "./node.ts";
+
+const checkMs = 3_000;
+
+export const addressWatch = defineComponent({
+  name: "address",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, endNode },
+  onError: "restart",
+  start({ world, config, identity, endNode }) {
+    const inUse = config.preferredAddresses?.[0];
+    const card = cardOf(inUse);
+    const state = { lost: undefined as string | undefined };
+    const check = (): void => {
+      // A card without a cable keeps its address, and so does the node.
+      const isPresent = inUse !== undefined && addressesOfMachine().includes(inUse);
+      state.lost = isPresent ? undefined : inUse;
+      if (isPresent) return;
+      const { servers } = identity.cluster;
+      const next = withPreferredAddresses(config, servers).preferredAddresses?.[0];
+      // While one card waits for its lease, the address of another may be one that the other nodes cannot reach.
+      const isAlone = servers.every(({ name }) => name === config.nodeName);
+      if (next === inUse || (inUse !== undefined && !isAlone && (next === undefined || cardOf(next) !== card))) return;
+      world.log.warn("the address of this machine has changed", { before: inUse ?? "none", now: next ?? "none" });
+      endNode("readdressed");
+    };
+    return started(state, repeat(world.clock, checkMs, check));
+  },
+  health: ({ lost }) =>
+    lost &&
+    `the machine has lost its address ${lost}; bring it back, or start the agent again with a right --advertise or none`,
+});
+
+const cardOf = (address: string | undefined): string | undefined =>
+  Object.entries(networkInterfaces()).find(([, all]) => all?.some((each) => each.address === address))?.[0];

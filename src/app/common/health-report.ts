@@ -1,0 +1,60 @@
+/** Writes the health of this node's components into its Node, so that every `agent status` and the dashboard show it. */
+import { createEventRecorder, resourceReferences } from "#api/client/index.ts";
+import { planComponentConditions } from "#api/index.ts";
+import { errorMessage, repeat } from "#lib/base/index.ts";
+import { defineComponent, stoppedBy } from "../components/component.ts";
+import { ownRunner } from "../components/runner.ts";
+import { hasKubelet } from "../config/features.ts";
+import { isOnTrial } from "../trial/trial-protocol.ts";
+import { nodeClient } from "./node.ts";
+import { subprocesses } from "./subprocesses.ts";
+
+const roundMs = 4_000;
+/** Another client may have changed the Node, so it is read again after this time also if nothing has changed here. */
+const rereadMs = 5 * 60_000;
+
+export const healthReport = defineComponent({
+  name: "health report",
+  runsIn: "agent",
+  // The program that comes back after a failed trial may not know the conditions, and would leave them there.
+  isEnabled: (config) => hasKubelet(config) && !isOnTrial,
+  needs: { runner: ownRunner, subprocesses, client: nodeClient },
+  onError: "restart",
+  start({ world, config: { nodeName: name }, runner, subprocesses, client }) {
+    const events = createEventRecorder({ world, client, component: "kubun", host: name });
+    let unhealthyBefore: ReadonlySet<string> = new Set();
+    let reported = { text: "", atMs: 0 };
+    const report = async (): Promise<void> => {
+      const all = (await Promise.all([runner.status(), subprocesses.components()])).flat();
+      // A component that restarts has a problem for a moment, which is worth no write.
+      const lasting = all.map(({ name, problem }) => ({
+        name,
+        problem: unhealthyBefore.has(name) ? problem : undefined,
+      }));
+      unhealthyBefore = new Set(all.filter(({ problem }) => problem !== undefined).map((each) => each.name));
+      const text = JSON.stringify(planComponentConditions([], lasting, 0));
+      if (text === reported.text && world.clock.monotonicMs() - reported.atMs < rereadMs) return;
+      const node = await client.get(resourceReferences.nodes, { name });
+      const conditions = planComponentConditions(node.status?.conditions ?? [], lasting, world.clock.now());
+      if (conditions.length > 0) {
+        const options = { type: "strategic", subresource: "status" } as const;
+        await client.patch(resourceReferences.nodes, { name }, { status: { conditions } }, options);
+      }
+      for (const each of conditions) {
+        if ("status" in each && each.status === "False")
+          events.event(
+            { ...node, apiVersion: "v1", kind: "Node" },
+            { type: "Warning", reason: "ComponentUnhealthy", message: each.message! },
+          );
+      }
+      reported = { text, atMs: world.clock.monotonicMs() };
+    };
+    const cancel = repeat(world.clock, roundMs, () =>
+      report().catch((error: unknown) => world.log.debug(`the health was not reported: ${errorMessage(error)}`)),
+    );
+    return stoppedBy(() => {
+      cancel();
+      events.stop();
+    });
+  },
+});

@@ -1,0 +1,38 @@
+import { joinHostPort } from "#lib/base/index.ts";
+import { describeOwner, findListener } from "./port-owner.ts";
+
+export class PreflightError extends Error {
+  override readonly name = "PreflightError";
+}
+
+export interface PortCheck {
+  readonly address: string;
+  readonly port: number;
+  readonly flag: string;
+  readonly needs: string;
+}
+
+/** Throws PreflightError: the obstacle, a semicolon, and what to do. */
+export function checkPort({ address, port, flag, needs }: PortCheck): void {
+  try {
+    Bun.listen({ hostname: address, port, socket: { data() {} } }).stop(true);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    const what = `${needs} cannot listen on ${joinHostPort(address, port)}`;
+    switch (code) {
+      case "EADDRINUSE":
+        throw new PreflightError(
+          `${what}: the port is taken${describeOwner(findListener(port))}; stop that, or choose another with ${flag}`,
+          { cause: error },
+        );
+      case "EADDRNOTAVAIL":
+        throw new PreflightError(`${what}: this machine has no such address; correct --bind or --advertise`, {
+          cause: error,
+        });
+      case "EACCES":
+        throw new PreflightError(`${what}: ports below 1024 need root; choose another with ${flag}`, { cause: error });
+      default:
+        throw new PreflightError(`${what}: ${message}`, { cause: error });
+    }
+  }
+}

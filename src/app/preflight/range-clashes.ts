@@ -1,0 +1,27 @@
+/** A cluster whose ranges overlap the network of its machine would cut the machine off. */
+import { networkInterfaces } from "node:os";
+import { cidrHas, cidrsOf, formatCidr } from "#lib/base/index.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+
+export interface RangeClash {
+  readonly device: string;
+  readonly message: string;
+  /** `flag` sets the range. */
+  readonly flag: string;
+}
+
+export function findRangeClashes({ podCidr, serviceCidr }: NodeConfig): readonly RangeClash[] {
+  const own = Object.entries(networkInterfaces()).flatMap(([device, all = []]) =>
+    all.map(({ address }) => ({ device, address })),
+  );
+  return Object.entries({ "--pod-cidr": podCidr, "--service-cidr": serviceCidr }).flatMap(([flag, text]) =>
+    cidrsOf(text).flatMap((range) =>
+      own
+        .filter(({ address }) => cidrHas(range, address))
+        .map(({ device, address }) => {
+          const message = `${device} has the address ${address}, which is in the cluster's range ${formatCidr(range)}`;
+          return { device, message, flag };
+        }),
+    ),
+  );
+}

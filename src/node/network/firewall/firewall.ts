@@ -1,0 +1,41 @@
+/** What all kinds of firewall have in common. */
+import { createHash } from "node:crypto";
+import type { IpFamily } from "#lib/base/index.ts";
+import { type Admission, markOf, type PodTraffic } from "./plan.ts";
+
+export interface Firewall {
+  /** Messages call the firewall by this name. */
+  readonly name: string;
+  /**
+   * Makes the firewall admit the traffic, and resolves with true if it had to change something. Does nothing if the machine
+   * has no such firewall. Rejects with what the firewall has answered.
+   */
+  admit(traffic: PodTraffic): Promise<boolean>;
+  /** Takes back all that `admit` has done, also in an earlier process. */
+  withdraw(traffic: PodTraffic): Promise<void>;
+}
+
+/** Returns the comment of the jump to kubun's chain. It changes with the rules of that chain. */
+export function commentOf({ devicePrefix }: PodTraffic, admissions: readonly Admission[]): string {
+  const text = JSON.stringify(admissions, (_, value: unknown) => (typeof value === "bigint" ? `${value}` : value));
+  return `${markOf(devicePrefix)} ${createHash("sha256").update(text).digest("hex").slice(0, 8)}`;
+}
+
+export const ofFamily = <T>(family: IpFamily, ipv4: T, ipv6: T): T => (family === "IPv4" ? ipv4 : ipv6);
+
+/** The programs of firewalls lie in folders that the PATH of a shell often lacks. */
+export const findProgram = (name: string): string | undefined =>
+  Bun.which(name, { PATH: `${process.env["PATH"]}:/usr/sbin:/sbin:/usr/bin` }) ?? undefined;
+
+const programMsMax = 30_000;
+
+/** Resolves with the output. Rejects with the complaint of the program, unless its exit code is in `codes`. */
+export async function runProgram(
+  command: readonly string[],
+  { input = "", codes = [0] }: { readonly input?: string; readonly codes?: readonly number[] } = {},
+): Promise<string> {
+  const child = Bun.spawn([...command], { stdin: Buffer.from(input), stderr: "pipe", timeout: programMsMax });
+  const [output, complaint, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
+  if (!codes.includes(code)) throw new Error(`${command[0]} says: ${complaint.trim() || `exit code ${code}`}`);
+  return output;
+}

@@ -1,0 +1,115 @@
+/**
+ * The table `filter` of iptables, which Docker and ufw use, too. kubun changes it through the program, because iptables
+ * refuses to list a table with a rule that it has not written itself.
+ */
+import { formatCidr } from "#lib/base/index.ts";
+import { commentOf, findProgram, type Firewall, ofFamily, runProgram } from "./firewall.ts";
+import {
+  type Admission,
+  admissionsOf,
+  type FirewallChain,
+  type FirewallRule,
+  hooks,
+  planRepair,
+  type PodTraffic,
+} from "./plan.ts";
+
+export class Iptables implements Firewall {
+  readonly name: string;
+  readonly #variant: "nft" | "legacy";
+
+  constructor(variant: "nft" | "legacy") {
+    this.name = `iptables-${variant}`;
+    this.#variant = variant;
+  }
+
+  /** Returns undefined if the program is not installed. */
+  programFor({ podCidr: { family } }: PodTraffic): string | undefined {
+    return findProgram(`${ofFamily(family, "iptables", "ip6tables")}-${this.#variant}`);
+  }
+
+  admit(traffic: PodTraffic): Promise<boolean> {
+    return this.#repair(traffic, true);
+  }
+
+  async withdraw(traffic: PodTraffic): Promise<void> {
+    await this.#repair(traffic, false);
+  }
+
+  async #repair(traffic: PodTraffic, isWanted: boolean): Promise<boolean> {
+    const program = this.programFor(traffic);
+    if (program === undefined) throw new Error("its rules are in force, but its program is not installed");
+    const commands = planCommands(parseChains(await runProgram([program, "-w", "5", "-S"])), traffic, isWanted);
+    if (commands.length === 0) return false;
+    const input = ["*filter", ...commands, "COMMIT", ""].join("\n");
+    await runProgram([`${program}-restore`, "--noflush", "-w", "5"], { input });
+    return true;
+  }
+}
+
+interface ListedChain extends FirewallChain {
+  /** `text` is the line of `iptables -S`, without `-A`. */
+  readonly rules: (FirewallRule & { readonly text: string })[];
+}
+
+const commentPattern = / -m comment --comment (?:"((?:[^"\\]|\\.)*)"|(\S+))/;
+
+/** Parses the output of `iptables -S`. */
+export function parseChains(listing: string): ReadonlyMap<string, ListedChain> {
+  const chains = new Map<string, ListedChain>();
+  for (const line of listing.split("\n")) {
+    const [verb, name = "", policy] = line.split(" ");
+    if (verb === "-P" || verb === "-N") chains.set(name, { policy: policy === "DROP" ? "drop" : "accept", rules: [] });
+    if (verb !== "-A") continue;
+    const [, quoted, bare] = commentPattern.exec(line) ?? [];
+    // Some firewalls end with one refusal for TCP and one for UDP.
+    const [, target] = /^-A \S+(?: -p (?:tcp|udp))? -[jg] (\S+)/.exec(line.replace(commentPattern, "")) ?? [];
+    const isRefusal = target === "DROP" || target === "REJECT";
+    const always = isRefusal ? "refuse" : chains.has(target ?? "") ? { jump: target! } : undefined;
+    chains.get(name)?.rules.push({ text: line.slice("-A ".length), comment: quoted ?? bare ?? "", always });
+  }
+  return chains;
+}
+
+/** Returns the lines for `iptables-restore --noflush`, which carries all of them out at once. */
+export function planCommands(
+  chains: ReadonlyMap<string, ListedChain>,
+  traffic: PodTraffic,
+  isWanted: boolean,
+): readonly string[] {
+  const { devicePrefix } = traffic;
+  const find = (name: string): ListedChain => chains.get(name) ?? { policy: "accept", rules: [] };
+  const deletions = (name: string, stale: readonly number[]) => stale.map((at) => `-D ${find(name).rules[at]!.text}`);
+  const all = admissionsOf(traffic);
+  const commands = hooks.flatMap((hook) => {
+    const name = hook.toUpperCase();
+    const own = `${devicePrefix}-${hook}`;
+    const admissions = all[hook];
+    const comment = isWanted ? commentOf(traffic, admissions) : undefined;
+    const isTargetIntact = chains.get(own)?.rules.length === admissions.length;
+    const repair = planRepair(find(name), { devicePrefix, comment, isTargetIntact, find });
+    const removal = chains.has(own) ? [`-F ${own}`, `-X ${own}`] : [];
+    if (repair === undefined) return find(name).rules.some((rule) => rule.comment === comment) ? [] : removal;
+    if (repair.insertAt === undefined) return [...deletions(name, repair.stale), ...removal];
+    return [
+      ...deletions(name, repair.stale),
+      chains.has(own) ? `-F ${own}` : `-N ${own}`,
+      ...admissions.map((admission) => `-A ${own} ${wordsOf(admission).join(" ")} -j ACCEPT`),
+      `-I ${name} ${repair.insertAt + 1} -m comment --comment "${comment}" -j ${own}`,
+    ];
+  });
+  // Earlier versions have put their rules into this chain.
+  const former = planRepair(find("DOCKER-USER"), { devicePrefix, comment: undefined, isTargetIntact: false, find });
+  return [...commands, ...deletions("DOCKER-USER", former?.stale ?? [])];
+}
+
+const connectionStates = { established: "RELATED,ESTABLISHED", translated: "DNAT" } as const;
+
+const wordsOf = ({ devicePrefix, source, destination, connection, port }: Admission): readonly string[] =>
+  [
+    devicePrefix && `-i ${devicePrefix}+`,
+    source && `-s ${formatCidr(source)}`,
+    destination && `-d ${formatCidr(destination)}`,
+    connection && `-m conntrack --ctstate ${connectionStates[connection]}`,
+    port && `-p ${port.protocol} --dport ${port.number}`,
+  ].flatMap((word) => word || []);

@@ -1,0 +1,95 @@
+/**
+ * A table of nf_tables that an administrator has written. An accept in one table cannot overrule a drop in another, so
+ * kubun's chain goes into that table.
+ */
+import type { IpFamily } from "#lib/base/index.ts";
+import {
+  type Expression,
+  hookNumbers,
+  nft,
+  NftBatch,
+  type NftChain,
+  type NftRule,
+  NftSocket,
+  type TableFamily,
+} from "#lib/netlink/index.ts";
+import { commentOf, type Firewall, ofFamily } from "./firewall.ts";
+import { type Admission, admissionsOf, hooks, markOf, planRepair, type PodTraffic } from "./plan.ts";
+
+export class NftTable implements Firewall {
+  readonly name: string;
+  readonly #family: TableFamily;
+  readonly #table: string;
+
+  constructor(family: TableFamily, table: string) {
+    this.name = `the table ${{ IPv4: "ip", IPv6: "ip6", inet: "inet" }[family]} ${table} of nftables`;
+    this.#family = family;
+    this.#table = table;
+  }
+
+  async admit(traffic: PodTraffic): Promise<boolean> {
+    return this.#repair(traffic, true);
+  }
+
+  async withdraw(traffic: PodTraffic): Promise<void> {
+    this.#repair(traffic, false);
+  }
+
+  #repair(traffic: PodTraffic, isWanted: boolean): boolean {
+    const table = this.#table;
+    const { family } = traffic.podCidr;
+    using socket = new NftSocket(this.#family);
+    const chains = socket.chains().filter((chain) => chain.table === table);
+    const rulesOf = (name: string) => socket.rules(table, name);
+    const batch = new NftBatch(family, this.#family);
+    // Both IP families have jumps in the chains of an `inet` table, and each must leave those of the other alone.
+    const devicePrefix = `${traffic.devicePrefix}-${ofFamily(family, "ip4", "ip6")}`;
+    const isOfOtherFamily = ({ comment }: NftRule) =>
+      comment.startsWith(`${markOf(traffic.devicePrefix)}-`) && !comment.startsWith(markOf(devicePrefix));
+    const find = (name: string) => ({ policy: "accept", rules: rulesOf(name) }) as const;
+    for (const hook of hooks) {
+      const own = `${devicePrefix}-${hook}`;
+      const admissions = admissionsOf(traffic)[hook];
+      const comment = isWanted ? commentOf({ ...traffic, devicePrefix }, admissions) : undefined;
+      const hasOwn = chains.some(({ name }) => name === own);
+      const isTargetIntact = hasOwn && rulesOf(own).length === admissions.length;
+      const bases = chains.filter((chain) => chain.hook === hookNumbers[hook]).map(inspect);
+      function inspect({ name, policy }: NftChain) {
+        const rules = rulesOf(name).filter((rule) => !isOfOtherFamily(rule));
+        return { name, rules, repair: planRepair({ policy, rules }, { devicePrefix, comment, isTargetIntact, find }) };
+      }
+      if (bases.some(({ repair }) => repair?.insertAt !== undefined)) {
+        batch.addChain(table, own).flushChain(table, own);
+        for (const admission of admissions) batch.addRule(table, own, this.#ruleOf(admission, family));
+      }
+      for (const { name, rules, repair: { stale = [], insertAt } = {} } of bases) {
+        for (const index of stale) batch.deleteRule(table, name, rules[index]!.handle);
+        if (insertAt === undefined) continue;
+        const before = rules.filter((_, index) => !stale.includes(index))[insertAt]?.handle;
+        batch.addRule(table, name, [nft.verdict({ type: "jump", chain: own })], { before, comment });
+      }
+      const isUsed = bases.some(({ rules, repair }) =>
+        repair ? repair.insertAt !== undefined : rules.some((rule) => rule.comment === comment),
+      );
+      if (hasOwn && !isUsed) batch.deleteChain(table, own);
+    }
+    const isChanged = !batch.isEmpty;
+    socket.commit(batch);
+    return isChanged;
+  }
+
+  #ruleOf({ devicePrefix, source, destination, connection, port }: Admission, family: IpFamily): Expression[] {
+    const { first } = nft.registers;
+    const { established, related } = nft.ctState;
+    const conditions = [
+      this.#family === "inet" && nft.isFamily(family, first),
+      devicePrefix && [nft.loadMeta("iifname", first), nft.nameMatches(first, devicePrefix, { exact: false })],
+      source && nft.inNetwork("source", "==", source),
+      destination && nft.inNetwork("destination", "==", destination),
+      connection === "established" && nft.connectionIs("state", established | related, first),
+      connection === "translated" && nft.connectionIs("status", nft.ctStatus.dnat, first),
+      port && nft.isForPort(port.protocol, port.number, first),
+    ];
+    return [...conditions.flatMap((each) => each || []), nft.verdict({ type: "accept" })];
+  }
+}

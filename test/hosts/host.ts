@@ -1,0 +1,121 @@
+/** A machine as users have it, with a node and the standard application. */
+import { mustRun } from "#scripts/run.ts";
+import type { SegmentMachine } from "#lab/chaos/segment.ts";
+import type { Status } from "#cli/commands/status.ts";
+import { busyboxImage, importBusybox } from "../e2e/images.ts";
+import { Cluster, run } from "../support/cluster.ts";
+
+const securityContext = { runAsUser: 1000, fsGroup: 1000 };
+const podOf = (name: string, command: string, more: object = {}, volumes: readonly object[] = []) => ({
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name, labels: { app: name } },
+  spec: {
+    securityContext,
+    terminationGracePeriodSeconds: 0,
+    containers: [{ name, image: busyboxImage, command: ["sh", "-c", command], ...more }],
+    volumes,
+  },
+});
+
+/** The application has DNS, a Service, an Ingress, a volume, and a user who is not root. */
+const application = [
+  {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "web" },
+    spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "10Mi" } } },
+  },
+  podOf(
+    "web",
+    "echo hello > /data/index.html; exec httpd -f -p 8080 -h /data",
+    { volumeMounts: [{ name: "data", mountPath: "/data" }] },
+    [{ name: "data", persistentVolumeClaim: { claimName: "web" } }],
+  ),
+  podOf("client", "exec sleep 100000"),
+  {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "web" },
+    spec: { type: "NodePort", selector: { app: "web" }, ports: [{ port: 80, targetPort: 8080, nodePort: 30080 }] },
+  },
+  {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "Ingress",
+    metadata: { name: "web" },
+    spec: { defaultBackend: { service: { name: "web", port: { number: 80 } } } },
+  },
+];
+
+export class Host implements AsyncDisposable {
+  readonly machine: SegmentMachine;
+  /** A profile that changes the address of the machine says so here. */
+  address: string;
+  /** The agent and all commands get these variables. */
+  variables: readonly string[] = [];
+  readonly node: Cluster;
+  readonly #stack = new AsyncDisposableStack();
+
+  constructor(machine: SegmentMachine) {
+    this.machine = machine;
+    this.address = machine.address;
+    const wrap = (command: readonly string[]) => machine.inside(["env", ...this.variables, ...command]);
+    this.node = new Cluster(["--node-name", machine.name, "--log-level", "info"], { bind: "0.0.0.0", wrap });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await using _programs = this.#stack;
+    await this.node[Symbol.asyncDispose]();
+  }
+
+  /** Runs a script as the administrator of the machine, and resolves with its output. */
+  sh(script: string): Promise<string> {
+    return mustRun(this.machine.inside(["sh", "-ec", script]));
+  }
+
+  /** Starts a program of the machine, which ends with the host. Returns the function that stops it earlier. */
+  serve(script: string): () => Promise<void> {
+    const child = Bun.spawn([...this.machine.inside(["sh", "-c", `exec ${script}`])], { stdout: "ignore" });
+    const stop = async () => void (child.kill(), await child.exited);
+    this.#stack.defer(stop);
+    return stop;
+  }
+
+  async deploy(): Promise<void> {
+    await importBusybox(this.node);
+    const stdin = JSON.stringify({ apiVersion: "v1", kind: "List", items: application });
+    await this.node.must(["apply", "-f", "-"], { stdin });
+  }
+
+  inPod(script: string): Promise<string> {
+    return this.node.must(["exec", "client", "--", "timeout", "10", "sh", "-ec", script]);
+  }
+
+  /** Rejects with the first thing that does not work. `outside` is a server beyond the machine. */
+  async tryApplication(outside: string): Promise<void> {
+    const get = (url: string) => [
+      "curl",
+      "--fail",
+      "--silent",
+      "--show-error",
+      "--noproxy",
+      "*",
+      "--max-time",
+      "3",
+      url,
+    ];
+    const answers = [
+      await this.inPod(`wget -qO- http://web; wget -qO- ${outside}; nc -w 3 kubernetes 443 </dev/null`),
+      await mustRun(this.machine.inside(get(`http://${this.address}/`))),
+      await mustRun(get(`http://${this.address}:30080/`)),
+    ].join("");
+    if (answers !== "hello\noutside\nhello\nhello\n") throw new Error(`the application answers ${answers}`);
+    await this.node.must(["logs", "web"]);
+  }
+
+  async status(): Promise<Status> {
+    const { program, dataDirectory } = this.node;
+    const command = ["env", ...this.variables, program, "status", "--data-dir", dataDirectory, "-o", "json"];
+    return JSON.parse((await run(this.machine.inside(command))).stdout) as Status;
+  }
+}
