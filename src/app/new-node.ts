@@ -3,7 +3,7 @@ import { existsSync, readFileSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
 import { joinCluster, UnansweredJoin } from "#cluster/membership/index.ts";
-import { formats, type IpFamily, isLoopbackIp, joinHostPort, parseIp, type World } from "#lib/base/index.ts";
+import { formats, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
 import { systemRandom, writePrivate } from "#lib/base/io.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
 import type { JoinAnswer, JoinRequest } from "#store/cluster/index.ts";
@@ -69,7 +69,7 @@ function checkServerAddresses(config: NodeConfig, servers: JoinAnswer["servers"]
   const own = addressesOfMachine();
   const { address: peer } = config.join!.peer;
   // Several nodes can run on one machine.
-  if (parseIp(peer) === undefined || isLoopbackIp(peer) || own.includes(peer)) return;
+  if (!isIp(peer) || isLoopbackIp(peer) || own.includes(peer)) return;
   const twin = servers.find(({ name, address }) => name !== config.nodeName && own.includes(address));
   if (twin === undefined) return;
   throw new ConfigError(

@@ -34,7 +34,6 @@ export const overlayPort = 8_472;
 /** The overhead consists of the outer IP header (20 or 40), UDP (8), VXLAN (8) and inner Ethernet (14). */
 const overheadBytes = { IPv4: 50, IPv6: 70 } as const;
 const networkId = 1;
-const udp = 17;
 
 /** Only `peers` can send packets into the network. Without peers, device and rules are removed. */
 export function setOverlay(route: RouteSocket, options: OverlayOptions, peers: readonly PeerNode[]): void {
@@ -104,9 +103,4 @@ function setRules(family: IpFamily, table: string, peers: readonly PeerNode[]): 
   socket.commit(batch);
 }
 
-const toOverlay: readonly Expression[] = [
-  nft.loadMeta("l4proto", 8),
-  nft.compare(8, "==", Uint8Array.of(udp)),
-  nft.loadDestinationPort(8),
-  nft.compare(8, "==", Uint8Array.of(overlayPort >> 8, overlayPort & 255)),
-];
+const toOverlay: readonly Expression[] = nft.isForPort("udp", overlayPort, 8);
