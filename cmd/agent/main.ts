@@ -22,6 +22,8 @@ function start(): Promise<unknown> {
       return import("#lib/restic/entry.ts").then((module) => module.execChild(rest));
     case "part":
       return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(rest));
+    case "chaos-pod":
+      return import("#lab/chaos/entry.ts").then((module) => module.runPod(rest));
     default:
       return import("#cli/index.ts").then((module) => module.main(process.argv.slice(2)));
   }

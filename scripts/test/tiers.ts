@@ -26,7 +26,8 @@ type Row = readonly [glob: string, tier: Tier, environment: Environment, ...down
 /** The first row that matches a file applies. The last row matches every file. Files start in the order of the rows. */
 export const table: readonly Row[] = [
   // End-to-end tests.
-  ["test/e2e/{slow-nodes,chaos}", "full", "alone"],
+  ["test/e2e/slow-nodes", "full", "alone"],
+  ["test/e2e/chaos", "full", "alone", "programs of hosts"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/nft-listing", "full", "root", "programs of hosts"],
   ["test/hosts/*", "full", "binary", "programs of hosts"],

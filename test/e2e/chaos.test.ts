@@ -1,6 +1,7 @@
 /** A short chaos run on the binary; longer ones: `npm run chaos -- --for 10m`. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import type { ChaosReport } from "#lab/chaos/index.ts";
 import { agentPath, obstacle, run } from "./harness.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -11,19 +12,51 @@ const seed = Number(process.env["CHAOS_SEED"] ?? firstSeed + 1);
 /** This seed is fixed. With some others, one stop of 40 s fills the short run, which then proves nothing about that part. */
 const partsSeed = process.env["CHAOS_SEED"] ?? "2";
 
+const shortFaults = [
+  "kill",
+  "pause",
+  "damage a log",
+  "isolate",
+  "deafen",
+  "silence",
+  "rolling restart",
+  "lose a disk",
+  "fill a disk",
+];
+
+async function chaosRun(faults: readonly string[], flags: readonly string[]): Promise<ChaosReport> {
+  const command = [agentPath, "chaos", "run", ...faults.flatMap((name) => ["--only", name]), ...flags, "-o", "json"];
+  const { code, stdout, stderr } = await run(command, { timeoutMs: 400_000 });
+  if (stdout === "") throw new Error(stderr);
+  const report = JSON.parse(stdout) as ChaosReport;
+  expect({ code, violations: report.violations }).toEqual({ code: 0, violations: [] });
+  return report;
+}
+
 describe.skipIf(cannotRun(obstacle))("chaos", () => {
   const folder = testFolder();
   const history = join(folder, "run.history");
 
   test(`three agents for ${seconds} s, seed ${seed}: no rule is broken`, async () => {
-    const command = [agentPath, "chaos", "run", "--for", `${seconds}s`, "--seed", `${seed}`, "--history", history];
-    const { code, stdout, stderr } = await run([...command, "-o", "json"], { timeoutMs: 400_000 });
-    if (stdout === "") throw new Error(stderr);
-    const report = JSON.parse(stdout);
-    expect({ code, violations: report.violations }).toEqual({ code: 0, violations: [] });
+    const report = await chaosRun(shortFaults, ["--for", `${seconds}s`, "--seed", `${seed}`, "--history", history]);
     expect(report.store.acknowledgedWrites).toBeGreaterThan(100);
     expect(report.api.acknowledged).toBeGreaterThan(20);
-    expect(Object.keys(report.faults).length).toBeGreaterThan(1);
+    expect(report.faults.length).toBeGreaterThan(1);
+  }, 420_000);
+
+  test("faults of hosts break the application, and the status says so", async () => {
+    const { faults, requests } = await chaosRun(["refuse pods", "power loss"], ["--for", "1s", "--seed", `${seed}`]);
+    const seen = {
+      node: expect.stringMatching(/^m\d$/),
+      reported: expect.objectContaining({ problem: expect.any(String) }),
+    };
+    expect(faults.toSorted((a, b) => a.name.localeCompare(b.name))).toMatchObject([
+      { name: "power loss", ...seen },
+      { name: "refuse pods", ...seen },
+    ]);
+    expect(faults.find(({ name }) => name === "refuse pods")!.brokenMs).toBeGreaterThan(30_000);
+    expect(Object.keys(requests)).toEqual(["DNS", "Service", "volume", "Ingress", "node port"]);
+    for (const { sent, failed } of Object.values(requests)) expect(sent).toBeGreaterThan(failed);
   }, 420_000);
 
   test("the saved history can be checked again", async () => {

@@ -1,13 +1,19 @@
 /** `agent chaos …`: runs clusters of this binary under faults, and checks the history of requests. */
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { askAgent } from "#app/index.ts";
 import {
   type ChaosReport,
   checkHistory,
+  type FaultReport,
   faults,
+  formatClock,
+  formatSeconds,
   type PartFaultsReport,
   runChaos,
   runPartFaults,
+  type StatusLine,
 } from "#lab/chaos/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
@@ -16,39 +22,77 @@ import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
 import { ownCommand } from "../own-command.ts";
 import type { Io } from "../terminal/io.ts";
+import { collectStatus, type Status } from "./status.ts";
 
 export interface ChaosCommandOptions {
   readonly nodes?: string;
   readonly for?: string;
   readonly seed?: string;
   readonly history?: string;
+  readonly logs?: string;
+  /** A run starts this command again on each of its machines, with the data directory of the node there. */
+  readonly statusOf?: string;
   readonly only: readonly string[];
   readonly inside?: boolean;
   readonly output?: "table" | "json" | "yaml";
 }
 
+const runMsMax = 24 * 3_600_000;
+const statusEveryMs = 3_000;
+const problemLengthMax = 400;
+
 /** Resolves with the exit code. */
 export async function runChaosCommand(io: Io, options: ChaosCommandOptions): Promise<number> {
   requireRoot();
+  if (options.statusOf !== undefined) return printStatusLines(io, options.statusOf);
   const nodes = parseWholeNumber("--nodes", options.nodes ?? "3", { min: 1, max: 9 });
   const seed = parseSeed(options.seed);
   const names = faults.map(({ name }) => name);
   const unknown = options.only.find((name) => !names.includes(name));
   if (unknown !== undefined)
     throw new UsageError(`there is no fault ${JSON.stringify(unknown)}; use ${names.join(", ")}`);
+  const forMs = parseDuration(options.for ?? "5m");
+  if (forMs > runMsMax) throw new UsageError("a run keeps its history in memory; give --for 24h or less");
   if (!options.inside) return startInside(seed);
   const report = await runChaos({
     nodes,
     seed,
     only: options.only,
-    forMs: parseDuration(options.for ?? "1m"),
+    forMs,
     command: ownCommand(),
+    statusCommand: (dataDirectory) => [...ownCommand(), "chaos", "run", "--status-of", dataDirectory],
+    buildSelfImage,
+    signal: io.signal,
+    ...(options.logs ? { logDirectory: options.logs } : {}),
     ...(options.history ? { historyFile: options.history } : {}),
     onProgress: (words) => io.error(`${words}\n`),
   });
   io.out(isDataFormat(options.output) ? formatData(report, options.output) : formatReport(report));
   return report.violations.length === 0 ? 0 : 1;
 }
+
+/** Asks what `agent status` asks, until the run ends this process. One process for all answers costs far less. */
+async function printStatusLines(io: Io, dataDir: string): Promise<never> {
+  for (; ; await Bun.sleep(statusEveryMs)) {
+    // Each answer has a signal of its own, on which its requests leave their listeners.
+    const status = await collectStatus({ ...io, signal: new AbortController().signal }, { dataDir });
+    io.out(`${JSON.stringify(statusLineOf(status))}\n`);
+  }
+}
+
+function statusLineOf({ healthy, node, cluster, problem, problems: [first] }: Status): StatusLine {
+  const replica = node?.replica;
+  const named = first && [`${first.object.kind} ${first.object.name}: ${first.what}`, first.detail ?? ""].join(" ");
+  const words = named ?? node?.problem ?? problem ?? `the API server is not ready ${cluster?.failing.join(" ")}`;
+  return {
+    problem: healthy ? undefined : words.replaceAll(/\s+/g, " ").trim().slice(0, problemLengthMax),
+    leader: replica?.members.find(({ id }) => id === replica.leader)?.name,
+    voters: replica?.voters.length ?? 0,
+    readyNodes: cluster?.nodes.filter(({ ready }) => ready).length ?? 0,
+  };
+}
+
+const buildSelfImage = (dataDirectory: string) => askAgent({ dataDirectory }, "buildSelfImage");
 
 export interface PartFaultsCommandOptions {
   readonly for?: string;
@@ -71,7 +115,7 @@ export async function runPartFaultsCommand(io: Io, options: PartFaultsCommandOpt
     control: {
       processes: async (dataDirectory) => (await askAgent({ dataDirectory }, "status")).agent.parts,
       injectError: (dataDirectory, part) => askAgent({ dataDirectory }, "injectError", { part }),
-      buildSelfImage: (dataDirectory) => askAgent({ dataDirectory }, "buildSelfImage"),
+      buildSelfImage,
     },
     onProgress: (words) => io.error(`${words}\n`),
   });
@@ -94,30 +138,66 @@ function parseSeed(text = String(Math.floor(Math.random() * 1_000_000))): number
   return parseWholeNumber("--seed", text);
 }
 
-/** Runs this command again in its own network namespace, which the kernel removes when the process ends. */
+/**
+ * Runs this command again in its own namespaces for the network, mounts and processes. The kernel removes them with all
+ * that is in them when the command ends. The shell is their first process, which collects the orphans.
+ */
 async function startInside(seed: number): Promise<number> {
   const words = [...process.argv.slice(2), "--inside", "--seed", String(seed)];
-  const child = Bun.spawn(["unshare", "--net", "--mount", "--", ...ownCommand(), ...words], {
+  const unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--"];
+  const init = ["sh", "-c", 'trap : INT; "$@"; exit $?', "sh"];
+  const directory = mkdtempSync(join(tmpdir(), "kubun-"));
+  const child = Bun.spawn([...unshare, ...init, ...ownCommand(), ...words], {
+    env: { ...process.env, TMPDIR: directory },
     stdin: "inherit",
     stdout: "inherit",
     stderr: "inherit",
   });
-  return child.exited;
+  // This process outlives the run, so that it can remove its files.
+  process.on("SIGINT", () => undefined);
+  for (const signal of ["SIGTERM", "SIGHUP"] as const) process.on(signal, () => child.kill("SIGKILL"));
+  const code = await child.exited;
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  return code;
 }
 
 function formatReport(report: ChaosReport): string {
-  const { seed, nodes, seconds, store, api, healedMs, leaderChanges, violations } = report;
+  const { seed, nodes, seconds, store, api, leaderChanges, leftOut, checks, violations } = report;
+  const requests = Object.entries(report.requests).map(([kind, { sent, failed }]) => `${kind} ${failed} of ${sent}`);
+  const meanings = new Map(report.faults.map(({ name, what }) => [name, what]));
+  const head = ["AT", "FAULT", "NODE", "LASTED", "FAILED REQUESTS", "PODS BACK AFTER", "IN THE STATUS AFTER"];
   return [
-    `seed ${seed}, ${nodes} nodes, ${seconds} s`,
-    `faults        ${formatCounts(report.faults)}; ${leaderChanges} changes of leader`,
+    `seed ${seed}, ${nodes} nodes, ${seconds} s, ${report.faults.length} faults, ${leaderChanges} changes of leader\n`,
+    formatTable(head, report.faults.map(formatFault)),
+    formatTable(["FAULT", "WHAT HAPPENS"], [...meanings]),
+    ...leftOut.map(({ name, why }) => `left out      "${name}", because ${why}`),
+    `failed        ${requests.join(", ")}`,
     `store         ${store.operations} operations, ${store.acknowledgedWrites} writes acknowledged, ${store.refused} rejected, ` +
       `${store.unknown} without an answer; longest gap ${store.longestGapMs} ms`,
     `watches       ${store.watches}, over ${store.revisions} revisions`,
-    `API           ${api.acknowledged} objects acknowledged, ${api.errors} errors; longest gap ${api.longestGapMs} ms`,
-    `recovered     ${healedMs} ms after the last fault`,
+    `API           ${api.acknowledged} objects acknowledged, ${api.errors} errors; longest gap ${api.longestGapMs} ms\n`,
+    formatTable(
+      ["CHECK", "RESULT", "WHAT MUST HOLD"],
+      checks.map((each) => [each.name, each.violations.length === 0 ? "passed" : "FAILED", each.what]),
+    ),
     formatViolations(violations),
     "",
   ].join("\n");
+}
+
+function formatFault(fault: FaultReport): string[] {
+  const { fromMs, toMs, name, node = "all", failedRequests, brokenMs, podsBackAfterMs, reported } = fault;
+  const optional = (ms: number | undefined): string => (ms === undefined ? "-" : formatSeconds(ms));
+  const failed = failedRequests === 0 ? "0" : `${failedRequests} in ${formatSeconds(brokenMs)}`;
+  return [
+    formatClock(fromMs),
+    name,
+    node,
+    formatSeconds(toMs - fromMs),
+    failed,
+    optional(podsBackAfterMs),
+    optional(reported?.afterMs),
+  ];
 }
 
 function formatPartFaults({ seed, seconds, faults: injected, clients, violations }: PartFaultsReport): string {

@@ -120,18 +120,26 @@ function defineChaos(program: AgentCommand, io: Io): void {
     .define(
       "run",
       "run a cluster under faults and check it",
-      "Start a cluster of this binary in its own network namespaces. Kill, pause, partition, restart and replace its agents " +
-        "under load, and check every answer that clients got. Needs root and cleans up.",
+      "Start a cluster of this binary in its own namespaces, with an application and traffic. Kill, pause, partition and " +
+        "replace its nodes, and change the firewalls, routes and addresses of their machines. The run fails if the application " +
+        'is broken for 30 s while "agent status" says "No problems", if the status reports a problem while nothing is wrong, ' +
+        "or if a client gets a wrong answer. Ctrl-C ends the faults early. Needs root and cleans up.",
     )
     .option("--nodes <number>", "agents (default: 3)")
-    .option("--for <time>", "duration of the faults (default: 1m)")
+    .option("--for <time>", "duration of the faults, up to 24h (default: 5m)")
     .option("--seed <number>", "seed of the fault schedule (default: random)")
     .repeatable("--only <fault>", "inject only this kind of fault; repeatable (default: all)")
     .option("--history <file>", "save the history of requests and answers")
+    .option("--logs <directory>", "keep the logs of the agents, and the timeline")
     .outputs("table", "json", "yaml");
   run
     .addOption(run.createOption("--inside").hideHelp())
-    .examples("sudo agent chaos run --for 10m", "sudo agent chaos run --nodes 5 --seed 7 --history run.history")
+    .addOption(run.createOption("--status-of <directory>").hideHelp())
+    .examples(
+      "sudo agent chaos run --for 1h",
+      'sudo agent chaos run --only "power loss"',
+      "sudo agent chaos run --nodes 5 --seed 7 --history run.history",
+    )
     .runs(async (_words, options) => (await load()).runChaosCommand(io, options));
   const parts = chaos
     .define(

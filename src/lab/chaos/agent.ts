@@ -1,8 +1,20 @@
 /** One agent of the cluster under test: a process of this binary in its own network namespace. */
-import { mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { sleep, type World } from "#lib/base/index.ts";
+import { mountPointsBelow, unmountTree } from "#lib/linux/io.ts";
 import { createEtcdStorage, type EtcdStorage } from "#store/etcd/index.ts";
+import { killProcessesOf } from "./machine-processes.ts";
 import type { Machine, SegmentMachine } from "./segment.ts";
 
 export interface AgentOptions<Place extends Machine> {
@@ -11,19 +23,26 @@ export interface AgentOptions<Place extends Machine> {
   /** `command` is the command that starts this program. */
   readonly command: readonly string[];
   readonly directory: string;
-  /**
-   * `flags` has further flags. By default, the store and the control plane are tested, without containers and their
-   * network.
-   */
-  readonly flags?: readonly string[];
+  /** `flags` has further flags. */
+  readonly flags: readonly string[];
   /** The default is `agent.log` beside the data directory. */
   readonly logFile?: string;
+  /** A detached agent does not get the Ctrl-C of the terminal. */
+  readonly isDetached?: boolean;
 }
 
-const withoutPods = ["--bind", "0.0.0.0", "--runtime", "simulated", "--disable", "proxy,dns", "--replace-after", "20s"];
+/** `agent image self` makes this image. */
+export const selfImage = "kubun.local/agent:latest";
+/** This is the default of `--dns-address`. */
+export const dnsAddress = "10.43.0.10";
 
+/** The programs of administrators are not always in the PATH. */
+const searchPath = `${process.env["PATH"]}:/usr/sbin:/sbin`;
+export const hasProgram = (name: string): boolean => Bun.which(name, { PATH: searchPath }) !== null;
+
+const logBytesMax = 64 * 1024 * 1024;
 const readyWithinMs = 60_000;
-const pollMs = 20;
+const pollMs = 50;
 /** The disk is filled in steps of this size. */
 const fillerStepBytes = 1024 * 1024;
 
@@ -33,7 +52,7 @@ export class Agent<Place extends Machine = SegmentMachine> {
   readonly #root: string;
   #process: Bun.Subprocess | undefined;
   #disks = 0;
-  isStopped = false;
+  hasPower = true;
 
   constructor(options: AgentOptions<Place>) {
     this.machine = options.machine;
@@ -49,6 +68,14 @@ export class Agent<Place extends Machine = SegmentMachine> {
   /** After `loseDisk`, the data directory is another, empty folder. */
   get dataDirectory(): string {
     return join(this.#root, `disk-${this.#disks}`);
+  }
+
+  get #storeDirectory(): string {
+    return join(this.dataDirectory, "member");
+  }
+
+  get #logFile(): string {
+    return this.#options.logFile ?? join(this.#root, "agent.log");
   }
 
   get isUp(): boolean {
@@ -69,28 +96,22 @@ export class Agent<Place extends Machine = SegmentMachine> {
   }
 
   #flags({ name, address }: Machine): readonly string[] {
-    return [
-      "--data-dir",
-      this.dataDirectory,
-      "--node-name",
-      name,
-      "--etcd-listen",
-      address,
-      ...(this.#options.flags ?? withoutPods),
-    ];
+    // Of two values of one flag, the later one counts.
+    return ["--data-dir", this.dataDirectory, "--node-name", name, "--etcd-listen", address, ...this.#options.flags];
   }
 
   async #spawn(command: readonly string[]): Promise<void> {
-    const log = this.#options.logFile ?? join(this.#root, "agent.log");
+    const log = this.#logFile;
     const file = openSync(log, "a");
-    const from = readFileSync(log).length;
-    const child = Bun.spawn([...this.machine.inside(command)], { stdin: "ignore", stdout: file, stderr: file });
+    const from = statSync(log).size;
+    const options = { stdout: file, stderr: file, detached: this.#options.isDetached ?? false };
+    const child = Bun.spawn([...this.machine.inside(command)], { stdin: "ignore", ...options });
+    closeSync(file);
     this.#process = child;
-    this.isStopped = false;
     const { clock } = this.#options.world;
     const untilMs = clock.monotonicMs() + readyWithinMs;
     for (;;) {
-      const said = readFileSync(log, "utf8").slice(from);
+      const said = await Bun.file(log).slice(from).text();
       // The agent has no other sign of a finished start than this line.
       if (said.includes("is ready after")) return;
       if (child.exitCode !== null) throw new Error(`${this.name} ended with code ${child.exitCode}: ${said}`);
@@ -103,19 +124,51 @@ export class Agent<Place extends Machine = SegmentMachine> {
   async signal(signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): Promise<void> {
     if (!this.isUp) return;
     this.#process!.kill(signal);
-    this.isStopped = signal === "SIGSTOP";
     if (signal === "SIGKILL" || signal === "SIGTERM") await this.#process!.exited;
   }
 
-  /** Replaces the data directory by an empty one. */
-  loseDisk(): void {
+  /** Empties the log if it has grown too large. */
+  trimLog(): void {
+    if (statSync(this.#logFile).size > logBytesMax) truncateSync(this.#logFile);
+  }
+
+  /** Ends all processes of the machine, also its containers, and removes their mounts, devices and rules. */
+  async powerOff(this: Agent): Promise<void> {
+    this.hasPower = false;
+    this.machine.setConnected(false);
+    await killProcessesOf(this.#options.world, this.machine);
+    await this.#process?.exited;
+    for (const path of await mountPointsBelow(this.dataDirectory)) {
+      if (path !== this.#storeDirectory) await unmountTree(path);
+    }
+    this.machine.reset();
+  }
+
+  /** The agent does not start by itself. */
+  powerOn(this: Agent): void {
+    this.machine.setConnected(true);
+    this.hasPower = true;
+  }
+
+  /** Replaces the data directory by an empty one. The machine must be without power. */
+  async loseDisk(): Promise<void> {
+    await unmountTree(this.#storeDirectory);
+    // The control groups of the containers are outside of all namespaces.
+    await this.#execute([
+      ...this.#options.command,
+      "reset",
+      "--yes",
+      "--delete-volumes",
+      "--data-dir",
+      this.dataDirectory,
+    ]);
     rmSync(this.dataDirectory, { recursive: true, force: true });
     this.#disks++;
   }
 
   /** Flips a bit in the last record of the store's log, as a disk does that has confirmed an unfinished write. */
   damageLastRecord(): void {
-    const directory = join(this.dataDirectory, "member");
+    const directory = this.#storeDirectory;
     const segments = readdirSync(directory).filter((name) => name.endsWith(".log"));
     const path = join(directory, segments.sort().at(-1)!);
     const bytes = readFileSync(path);
@@ -126,28 +179,17 @@ export class Agent<Place extends Machine = SegmentMachine> {
     writeFileSync(path, bytes);
   }
 
-  /** Mounts a small file system for the data, before the first start. Returns false when that fails. */
-  limitDisk(megabytes: number): boolean {
-    mkdirSync(this.dataDirectory, { recursive: true });
-    const { exitCode } = Bun.spawnSync([
-      "mount",
-      "-t",
-      "tmpfs",
-      "-o",
-      `size=${megabytes}m,mode=700`,
-      "tmpfs",
-      this.dataDirectory,
-    ]);
-    return exitCode === 0;
+  /** Mounts a small file system for the store, before the first start. */
+  limitDisk(megabytes: number): void {
+    mkdirSync(this.#storeDirectory, { recursive: true, mode: 0o700 });
+    const options = `size=${megabytes}m,mode=700`;
+    const { success, stderr } = Bun.spawnSync(["mount", "-t", "tmpfs", "-o", options, "tmpfs", this.#storeDirectory]);
+    if (!success) throw new Error(`a tmpfs cannot be mounted: ${stderr.toString()}`);
   }
 
-  unlimitDisk(): void {
-    Bun.spawnSync(["umount", "-l", this.dataDirectory]);
-  }
-
-  /** Writes until the disk is full. */
+  /** Writes until the disk of `limitDisk` is full. */
   fillDisk(): void {
-    const path = join(this.dataDirectory, "filler");
+    const path = join(this.#storeDirectory, "filler");
     const file = Buffer.alloc(fillerStepBytes);
     try {
       for (;;) writeFileSync(path, file, { flag: "a" });
@@ -157,7 +199,7 @@ export class Agent<Place extends Machine = SegmentMachine> {
   }
 
   freeDisk(): void {
-    rmSync(join(this.dataDirectory, "filler"), { force: true });
+    rmSync(join(this.#storeDirectory, "filler"), { force: true });
   }
 
   get kubeconfig(): string {
@@ -169,9 +211,23 @@ export class Agent<Place extends Machine = SegmentMachine> {
   }
 
   /** Runs a command of the program on this machine, as its administrator. */
-  async run(words: readonly string[]): Promise<string> {
-    const { command } = this.#options;
-    const child = Bun.spawn([...this.machine.inside([...command, ...words, "--kubeconfig", this.kubeconfig])], {
+  run(words: readonly string[]): Promise<string> {
+    return this.#execute([...this.#options.command, ...words, "--kubeconfig", this.kubeconfig]);
+  }
+
+  /** Runs a shell script on this machine. */
+  sh(script: string): Promise<string> {
+    return this.#execute(["sh", "-ec", script]);
+  }
+
+  /** Returns a token with which any number of servers can join. */
+  async createToken(): Promise<string> {
+    return (await this.run(["token", "create", "--uses", "0"])).trim();
+  }
+
+  async #execute(command: readonly string[]): Promise<string> {
+    const child = Bun.spawn([...this.machine.inside(command)], {
+      env: { ...process.env, PATH: searchPath },
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",
@@ -181,7 +237,7 @@ export class Agent<Place extends Machine = SegmentMachine> {
       new Response(child.stderr).text(),
       child.exited,
     ]);
-    if (code !== 0) throw new Error(`${words.join(" ")}: ${stderr}`);
+    if (code !== 0) throw new Error(`${command.join(" ")}: ${stderr}`);
     return stdout;
   }
 
@@ -195,6 +251,6 @@ export class Agent<Place extends Machine = SegmentMachine> {
 /** The first agent begins a new cluster, and the others join it. */
 export async function startAll([first, ...others]: readonly Agent[]): Promise<void> {
   await first!.start();
-  const token = (await first!.run(["token", "create", "--uses", "0"])).trim();
+  const token = await first!.createToken();
   for (const agent of others) await agent.start({ peer: first!.machine.address, token });
 }

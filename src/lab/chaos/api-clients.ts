@@ -14,14 +14,16 @@ export class ApiClients {
   readonly #world: Pick<World, "clock">;
   readonly #agents: readonly Agent[];
   readonly #fetch: ApiRequest;
+  readonly #betweenMs: number;
   readonly #running: Promise<void>[] = [];
   #isOver = false;
   #lastMs: number;
   longestGapMs = 0;
   errors = 0;
 
-  /** Uses the administrator certificate of the first agent. */
-  constructor(world: Pick<World, "clock">, agents: readonly Agent[]) {
+  /** Uses the administrator certificate of the first agent. A client waits about `betweenMs` between two objects. */
+  constructor(world: Pick<World, "clock">, agents: readonly Agent[], betweenMs: number) {
+    this.#betweenMs = betweenMs;
     this.#world = world;
     this.#agents = agents;
     this.#fetch = requestsOf(agents[0]!);
@@ -59,7 +61,7 @@ export class ApiClients {
       const nowMs = this.#world.clock.monotonicMs();
       this.longestGapMs = Math.max(this.longestGapMs, nowMs - this.#lastMs);
       this.#lastMs = nowMs;
-      await this.#pause(20);
+      await this.#pause(random.between(0, 2 * this.#betweenMs));
     }
   }
 

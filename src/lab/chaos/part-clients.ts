@@ -1,7 +1,7 @@
 /** Clients of the parts of one node. Each repeats one kind of request and notes how long the answers take. */
 import { Resolver } from "node:dns/promises";
 import { sleep, type World } from "#lib/base/index.ts";
-import type { Agent } from "./agent.ts";
+import { type Agent, dnsAddress } from "./agent.ts";
 import { type ApiRequestInit, requestsOf } from "./api-request.ts";
 import type { Machine } from "./segment.ts";
 
@@ -26,7 +26,6 @@ export interface PartClient {
 
 const pauseMs = 100;
 const timeoutMs = 10_000;
-const dnsAddress = "10.43.0.10";
 const pods = "/api/v1/namespaces/default/pods";
 const configMaps = "/api/v1/namespaces/default/configmaps";
 const deployment = "/apis/apps/v1/namespaces/default/deployments/web";

@@ -9,7 +9,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import { RouteSocket } from "#lib/netlink/index.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
-import { Agent } from "./agent.ts";
+import { Agent, selfImage } from "./agent.ts";
 import { type Answer, type PartClient, partClients, type PartName, repeatRequests } from "./part-clients.ts";
 import type { Machine } from "./segment.ts";
 
@@ -64,7 +64,6 @@ interface FaultContext {
 /** The agent replaces a process that hangs for half a minute. */
 const stopMs = 40_000;
 const answersMin = 20;
-const selfImage = "kubun.local/agent:latest";
 
 async function signal(context: FaultContext, part: string, how: "SIGKILL" | "SIGSTOP"): Promise<number> {
   const processes = await context.control.processes(context.dataDirectory);

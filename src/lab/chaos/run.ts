@@ -1,41 +1,56 @@
 /**
- * One chaos run: a real cluster, clients that write all the time, and one fault after another. When the cluster has
- * recovered, everything is checked. A run with too few operations fails, because it proves nothing.
+ * One chaos run: a real cluster with an application, clients that use it and write to the store all the time, and one
+ * fault after another. After each fault, the cluster must recover. In the end, everything is checked.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { sleep } from "#lib/base/index.ts";
-import { StoreModel, SeededRandom } from "#lab/sim/index.ts";
-import { Agent, startAll } from "./agent.ts";
+import { errorMessage, sleep, untilAborted, within, type World } from "#lib/base/index.ts";
+import { SeededRandom, StoreModel } from "#lab/sim/index.ts";
+import { Agent, hasProgram, startAll } from "./agent.ts";
 import { ApiClients } from "./api-clients.ts";
-import { type FaultContext, faults } from "./faults.ts";
+import { Application } from "./application.ts";
+import type { Fault } from "./fault.ts";
+import { chooseFaults, type LeftOut, scheduleOf } from "./faults.ts";
 import { packHistory, violationsOf } from "./history-file.ts";
+import { Observer, type ObserverOptions } from "./observer.ts";
 import { Segment } from "./segment.ts";
 import { StoreClients } from "./store-clients.ts";
+import type { FaultSpan } from "./timeline.ts";
+import { type Effect, effectOf, formatClock, formatSeconds, graceMs, judgeStatus, silenceMsMax } from "./verdict.ts";
 
 export interface ChaosOptions {
   readonly nodes: number;
-  /** `forMs` says how long faults are inflicted. The run goes on until two kinds of them have happened. */
+  /** `forMs` says how long faults are inflicted. The run goes on until two of them have happened. */
   readonly forMs: number;
   readonly seed: number;
   /** `only` names the faults to inject. An empty list stands for all. */
   readonly only: readonly string[];
   /** `command` says how to start this program. */
   readonly command: readonly string[];
+  readonly statusCommand: ObserverOptions["statusCommand"];
+  /** Makes the image of this program on the node of a data directory. */
+  readonly buildSelfImage: (dataDirectory: string) => Promise<unknown>;
   /** If `historyFile` is absent, the history is not kept. */
   readonly historyFile?: string;
+  /** The logs of the agents and the timeline are kept in this folder, if there is one. */
+  readonly logDirectory?: string;
+  /** When `signal` aborts, the current fault is undone, and the checks begin. */
+  readonly signal: AbortSignal;
   readonly onProgress: (words: string) => void;
 }
 
 export interface ChaosReport {
   readonly seed: number;
   readonly nodes: number;
+  /** The times of the faults count from `startedAt`, which follows RFC 3339. */
+  readonly startedAt: string;
   readonly seconds: number;
-  /** `faults` says how often each fault was inflicted. */
-  readonly faults: Readonly<Record<string, number>>;
+  readonly faults: readonly FaultReport[];
+  readonly leftOut: readonly LeftOut[];
   readonly leaderChanges: number;
+  readonly requests: Application["requests"];
   readonly store: {
     readonly operations: number;
     readonly acknowledgedWrites: number;
@@ -46,205 +61,297 @@ export interface ChaosReport {
     readonly watches: number;
   };
   readonly api: { readonly acknowledged: number; readonly errors: number; readonly longestGapMs: number };
-  /** The time runs from the last fault until the cluster was healthy again. */
-  readonly healedMs: number;
-  /** `violations` is empty after a successful run. */
+  readonly checks: readonly Check[];
+  /** `violations` has those of all checks. It is empty after a successful run. */
+  readonly violations: readonly string[];
+}
+
+export type FaultReport = FaultSpan & Effect;
+
+interface Check {
+  readonly name: string;
+  /** `what` says what must hold. */
+  readonly what: string;
   readonly violations: readonly string[];
 }
 
 const storeClients = 6;
 const watchers = 2;
 const apiClients = 3;
+/** The clients pause so long that a run of any length has about this many operations and objects at most. */
+const historyMax = { operations: 20_000, objects: 2_000 };
 /** A run with fewer acknowledged writes fails. */
 const operationsMin = 100;
-const healWithinMs = 120_000;
+const startWithinMs = 300_000;
+const recoverWithinMs = 120_000;
+/** An alarm can only be false while nothing is wrong. Such a time comes before the first fault, and then regularly. */
+const quiet = { firstMs: 10_000, everyFaults: 8, laterMs: 30_000 };
+/** By default, a fault lasts long enough for a silent failure. */
+const faultMs = silenceMsMax + 15_000;
 const smallDiskMegabytes = 192;
-const replicas = 4;
 
+/** Rejects if no fault is possible, or if the cluster and its application do not start. */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
-  const { nodes, seed, command, only, onProgress } = options;
-  const chosen = faults.filter(({ name }) => only.length === 0 || only.includes(name));
+  const { nodes, command, only, logDirectory, statusCommand, onProgress } = options;
+  const { chosen, leftOut } = chooseFaults({ only, nodes, hasProgram });
+  const reasons = leftOut.map(({ name, why }) => `"${name}" is left out, because ${why}`);
+  if (chosen.length === 0) throw new Error(`no fault is possible: ${reasons.join("; ")}`);
+  for (const reason of reasons) onProgress(reason);
   const world = createSystemWorld({ level: "error" });
   const directory = mkdtempSync(join(tmpdir(), "kubun-chaos-"));
-  const random = new SeededRandom(seed);
+  if (logDirectory) mkdirSync(logDirectory, { recursive: true });
   using segment = new Segment(nodes);
-  const agents = segment.machines.map((machine) => new Agent({ world, machine, command, directory }));
-  const small = agents.at(-1)!.limitDisk(smallDiskMegabytes) ? agents.at(-1) : undefined;
+  const agents = segment.machines.map((machine) => {
+    const logFile = join(logDirectory ?? directory, `${machine.name}.log`);
+    // The address of a machine can change, so etcd's API listens on all of them.
+    const flags = ["--etcd-listen", "0.0.0.0", "--replace-after", "20s"];
+    return new Agent({ world, machine, command, directory, logFile, flags, isDetached: true });
+  });
   try {
+    agents.at(-1)!.limitDisk(smallDiskMegabytes);
     onProgress(`starting ${nodes} agents`);
     await startAll(agents);
-    const cluster = new ObservedCluster(agents);
-    await cluster.untilHealthy(healWithinMs);
-    await agents[0]!.run(["apply", "-f", writeManifest(directory)]);
-
-    const model = new StoreModel();
-    const store = new StoreClients(world, agents);
-    const api = new ApiClients(world, agents);
-    for (let i = 0; i < watchers; i++) store.follow(`watcher ${i}`, model, random.fork(`watcher ${i}`));
-    store.start(storeClients, random.fork("store"));
-    api.start(apiClients, random.fork("api"));
-
-    const startedMs = world.clock.monotonicMs();
-    const hits: Record<string, number> = {};
-    const context: FaultContext = {
-      world,
-      random: random.fork("faults"),
-      agents,
-      small,
-      leader: () => cluster.leader(),
-      token: async () => (await cluster.anyAgent().run(["token", "create", "--uses", "0"])).trim(),
-    };
-    const leftMs = () => Math.max(0, options.forMs - (world.clock.monotonicMs() - startedMs));
-    // One slow fault can fill a short run, which would then prove little.
-    while (leftMs() > 0 || Object.keys(hits).length < Math.min(2, chosen.length)) {
-      const fault = random.pick(chosen);
-      const leftSeconds = Math.ceil(leftMs() / 1000);
-      onProgress(`${fault.name}; ${store.acknowledgedWrites} writes acknowledged; ${leftSeconds} s to go`);
-      await fault.inflict(context);
-      hits[fault.name] = (hits[fault.name] ?? 0) + 1;
-      await sleep(world.clock, random.between(500, 3_000));
-    }
-    const seconds = Math.round((world.clock.monotonicMs() - startedMs) / 1000);
-
-    onProgress("waiting until the cluster has recovered");
-    const healingMs = world.clock.monotonicMs();
-    const violations: string[] = [];
-    await cluster
-      .untilHealthy(healWithinMs)
-      .catch((error: Error) => violations.push(`it does not heal: ${error.message}`));
-    const healedMs = Math.round(world.clock.monotonicMs() - healingMs);
-    await Promise.all([store.stop(), api.stop()]);
-
-    onProgress("checking");
-    violations.push(...violationsOf(store.operations, store.watches, model));
-    for (const agent of agents) {
-      const missing = await api.missing(agent).catch((error: Error) => [`everything: ${error.message}`]);
-      if (missing.length > 0)
-        violations.push(`${agent.name} lacks acknowledged objects: ${missing.slice(0, 5).join(", ")}`);
-    }
-    violations.push(...(await podViolations(agents[0]!)));
-    const { operations } = store;
-    if (store.acknowledgedWrites < operationsMin)
-      violations.push(`only ${store.acknowledgedWrites} writes: it proves nothing`);
-    if (options.historyFile) writeFileSync(options.historyFile, packHistory(operations, store.watches, model));
-    return {
-      seed,
-      nodes,
-      seconds,
-      faults: hits,
-      leaderChanges: cluster.leaderChanges,
-      healedMs,
-      violations,
-      store: {
-        operations: operations.length,
-        acknowledgedWrites: store.acknowledgedWrites,
-        refused: operations.filter(({ answer }) => answer.type === "refused").length,
-        unknown: operations.filter(({ answer }) => answer.type === "unknown").length,
-        longestGapMs: Math.round(store.longestGapMs),
-        revisions: model.last,
-        watches: store.watches.length,
-      },
-      api: { acknowledged: api.acknowledged.length, errors: api.errors, longestGapMs: Math.round(api.longestGapMs) },
-    };
+    onProgress("starting the application");
+    await options.buildSelfImage(agents[0]!.dataDirectory);
+    const application = new Application(agents, join(directory, "application"));
+    await application.deploy(agents.at(-1)!.name);
+    using observer = new Observer({ world, agents, application, statusCommand });
+    return { ...(await new Run({ ...options, world, agents, application, observer }).carryOut(chosen)), leftOut };
   } finally {
-    for (const agent of agents) await agent.signal("SIGKILL");
-    small?.unlimitDisk();
+    onProgress("cleaning up");
+    for (const agent of agents) await agent.powerOff();
+    for (const agent of agents) await agent.loseDisk();
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-interface MemberLine {
-  readonly name: string;
-  readonly role: string;
+interface RunOptions extends ChaosOptions {
+  readonly world: World;
+  readonly agents: readonly Agent[];
+  readonly application: Application;
+  readonly observer: Observer;
 }
 
-/** Shows the cluster as its agents report it. */
-class ObservedCluster {
-  readonly #agents: readonly Agent[];
-  #leader: string | undefined;
-  leaderChanges = 0;
+class Run {
+  readonly #options: RunOptions;
+  readonly #random: SeededRandom;
+  readonly #model = new StoreModel();
+  readonly #store: StoreClients;
+  readonly #api: ApiClients;
+  readonly #unrecovered: string[] = [];
 
-  constructor(agents: readonly Agent[]) {
-    this.#agents = agents;
+  constructor(options: RunOptions) {
+    const { world, agents, seed, forMs } = options;
+    this.#options = options;
+    this.#random = new SeededRandom(seed);
+    this.#store = new StoreClients(world, agents, Math.max(100, (forMs * storeClients) / historyMax.operations));
+    this.#api = new ApiClients(world, agents, Math.max(500, (forMs * apiClients) / historyMax.objects));
   }
 
-  anyAgent(): Agent {
-    return this.#agents.find((agent) => agent.isUp && !agent.isStopped) ?? this.#agents[0]!;
-  }
-
-  async leader(): Promise<Agent | undefined> {
+  async carryOut(chosen: readonly Fault[]): Promise<Omit<ChaosReport, "leftOut">> {
+    const { world, observer, forMs, signal } = this.#options;
+    const random = this.#random;
+    // The watches begin at the first revision, which the store keeps only for some minutes.
+    for (let i = 0; i < watchers; i++) this.#store.follow(`watcher ${i}`, this.#model, random.fork(`watcher ${i}`));
     try {
-      const members = JSON.parse(await this.anyAgent().run(["member", "list", "-o", "json"])) as readonly MemberLine[];
-      const name = members.find(({ role }) => role === "leader")?.name;
-      if (name !== undefined && name !== this.#leader) {
-        if (this.#leader !== undefined) this.leaderChanges++;
-        this.#leader = name;
-      }
-      return this.#agents.find((agent) => agent.name === name);
-    } catch {
-      return undefined;
-    }
-  }
-
-  /** Resolves when every agent answers, all nodes are ready, and the number of voters is right. */
-  async untilHealthy(withinMs: number): Promise<void> {
-    const untilMs = performance.now() + withinMs;
-    for (let last = "no agent was asked"; ;) {
-      try {
-        await this.leader();
-        for (const agent of this.#agents) {
-          const members = JSON.parse(await agent.run(["member", "list", "-o", "json"])) as readonly MemberLine[];
-          const voters = members.filter(({ role }) => role === "leader" || role === "voter").length;
-          if (voters !== wanted(this.#agents.length)) throw new Error(`${agent.name} sees ${voters} voters`);
-          const nodes = await agent.run(["get", "nodes"]);
-          if (nodes.includes("NotReady") || nodes.split(" Ready").length - 1 !== this.#agents.length) {
-            throw new Error(`not all nodes are ready:\n${nodes}`);
-          }
+      const defect = (await this.#recovery(startWithinMs)) ?? observer.alarm();
+      if (defect !== undefined) throw new Error(`the application does not start: ${defect}`);
+      observer.begin();
+      const startedAt = new Date(world.clock.now()).toISOString();
+      this.#store.start(storeClients, random.fork("store"));
+      this.#api.start(apiClients, random.fork("api"));
+      await this.#wait(quiet.firstMs);
+      let count = 0;
+      for (const fault of scheduleOf(chosen, random.fork("schedule"))) {
+        // Each fault has random numbers of its own, so that its course does not change those of later ones.
+        if (signal.aborted || !(await this.#suffer(fault, random.fork(`fault ${count++}`)))) break;
+        if (count % quiet.everyFaults === 0 && observer.nowMs() < forMs) {
+          this.#say("no fault for a while: the status must report no problem");
+          await this.#wait(graceMs + quiet.laterMs);
         }
-        return;
-      } catch (error) {
-        last = (error as Error).message;
+        // One slow fault can fill a short run, which would then prove little.
+        if (observer.nowMs() >= forMs && count >= 2) break;
       }
-      if (performance.now() > untilMs) throw new Error(last);
-      await new Promise((resolve) => setTimeout(resolve, 200));
+      return await this.#report(startedAt);
+    } finally {
+      this.#store.abandon();
+      void this.#api.stop();
     }
   }
-}
 
-function wanted(servers: number): number {
-  const most = Math.min(servers, 5);
-  return most % 2 === 0 ? most - 1 : most;
-}
+  /** Inflicts a fault, and waits for the recovery. Resolves with false if the cluster is of no further use. */
+  async #suffer(fault: Fault, random: SeededRandom): Promise<boolean> {
+    const { world, agents, observer } = this.#options;
+    const victim = this.#victimOf(fault, random);
+    const node = fault.hits === "all" ? undefined : victim.name;
+    const title = `"${fault.name}" on ${node ?? "all nodes"}`;
+    this.#say(`${title}: ${fault.what}`);
+    observer.victim = node === undefined ? undefined : victim;
+    const fromMs = observer.nowMs();
+    let defect: string | undefined;
+    try {
+      await fault.inflict({
+        world,
+        random,
+        victim,
+        others: agents.filter((agent) => agent !== victim),
+        podAddresses: observer.pods.filter((pod) => pod.node === victim.name).map(({ address }) => address),
+        last: (leastMs = faultMs, mostMs = leastMs) => this.#wait(random.between(leastMs, mostMs)),
+      });
+    } catch (error) {
+      defect = errorMessage(error);
+    }
+    const span = this.#record({ name: fault.name, what: fault.what, ...(node && { node }), fromMs });
+    defect ??= await this.#recovery(recoverWithinMs);
+    observer.victim = undefined;
+    this.#say(`  ${describeEffect(effectOf(span, observer.timeline))}`);
+    for (const agent of agents) agent.trimLog();
+    if (defect === undefined) return true;
+    this.#unrecovered.push(`no recovery from ${title} at ${formatClock(fromMs)}: ${defect}`);
+    this.#say(`  no recovery: ${defect}`);
+    return this.#rebootAll();
+  }
 
-interface PodLine {
-  readonly metadata: { readonly name: string; readonly uid: string; readonly deletionTimestamp?: string };
-  readonly spec: { readonly nodeName?: string };
-  readonly status: { readonly phase: string };
-}
+  /** The leader is chosen more often than the others, because its faults have the largest effect. */
+  #victimOf({ hits }: Fault, random: SeededRandom): Agent {
+    const { agents, observer } = this.#options;
+    if (hits === "last") return agents.at(-1)!;
+    const any = random.pick(hits === "others" ? agents.slice(0, -1) : agents);
+    return (random.chance(0.4) && hits === undefined ? observer.leader : undefined) ?? any;
+  }
 
-/** Waits until the Deployment has exactly its replicas, all of them running. */
-async function podViolations(agent: Agent): Promise<readonly string[]> {
-  const untilMs = performance.now() + healWithinMs;
-  for (;;) {
-    const { items } = JSON.parse(await agent.run(["get", "pods", "-l", "app=chaos", "-o", "json"])) as {
-      readonly items: readonly PodLine[];
+  /** Gives the remaining faults a cluster that works. Resolves with false if that fails. */
+  async #rebootAll(): Promise<boolean> {
+    const { agents, observer } = this.#options;
+    const reboot = { name: "reboot", what: "all machines start again, because the cluster has not recovered" };
+    this.#say(reboot.what);
+    const fromMs = observer.nowMs();
+    for (const agent of agents) await agent.powerOff();
+    for (const agent of agents) agent.powerOn();
+    const starts = await Promise.allSettled(agents.map((agent) => agent.restart()));
+    this.#record({ ...reboot, fromMs });
+    const failed = starts.find((start) => start.status === "rejected");
+    const defect = failed ? errorMessage(failed.reason) : await this.#recovery(recoverWithinMs);
+    if (defect !== undefined) this.#unrecovered.push(`the run ends early, because a reboot did not help: ${defect}`);
+    return defect === undefined;
+  }
+
+  /** The fault ends now. */
+  #record(fault: Omit<FaultSpan, "toMs">): FaultSpan {
+    const { observer } = this.#options;
+    const span = { ...fault, toMs: observer.nowMs() };
+    observer.faults.push(span);
+    return span;
+  }
+
+  /**
+   * Waits until the cluster works and no node reports a problem. Resolves with what still does not work after `withinMs`.
+   * An alarm alone is no such defect: the verdict judges it.
+   */
+  async #recovery(withinMs: number): Promise<string | undefined> {
+    const { world, observer, agents } = this.#options;
+    const sinceMs = world.clock.monotonicMs();
+    for (let brokenMs = sinceMs; ; await sleep(world.clock, 250)) {
+      const ended = agents.find(({ isUp }) => !isUp);
+      if (ended !== undefined) return `the agent of ${ended.name} has ended`;
+      const nowMs = world.clock.monotonicMs();
+      const defect = observer.defect(sinceMs);
+      if (defect !== undefined && nowMs - sinceMs > withinMs) return defect;
+      if (defect !== undefined) brokenMs = nowMs;
+      else if (observer.alarm() === undefined || nowMs - brokenMs > graceMs + quiet.firstMs) return undefined;
+    }
+  }
+
+  async #report(startedAt: string): Promise<Omit<ChaosReport, "leftOut">> {
+    const { world, agents, application, observer, seed, nodes, historyFile, logDirectory } = this.#options;
+    this.#say("checking");
+    const timeline = structuredClone(observer.timeline);
+    const store = this.#store;
+    const api = this.#api;
+    const stopped = Promise.all([store.stop(), api.stop()]).then(() => []);
+    const late = ["the watches did not receive all acknowledged writes in time"];
+    const unwatched = await within(world.clock, recoverWithinMs, { result: stopped, late });
+    const { operations, watches, acknowledgedWrites } = store;
+    const { silentFailures, falseAlarms, quietMs } = judgeStatus(timeline);
+    const check = (name: string, what: string, violations: readonly string[]): Check => ({ name, what, violations });
+    const checks = [
+      check(
+        "no silent failure",
+        `no node says "No problems" for ${formatSeconds(silenceMsMax)} while requests fail`,
+        silentFailures,
+      ),
+      check(
+        "no false alarm",
+        `no node reports a problem in the ${formatSeconds(quietMs)} in which nothing was wrong`,
+        falseAlarms,
+      ),
+      check(
+        "recovery",
+        `requests, pods, nodes and voters are back within ${formatSeconds(recoverWithinMs)} after each fault`,
+        this.#unrecovered,
+      ),
+      check(
+        "volume",
+        "the volume keeps each acknowledged write",
+        application.hasLostWrites ? ["the volume has lost writes"] : [],
+      ),
+      check("store", "reads and writes are linearizable, and watches miss and repeat nothing", [
+        ...unwatched,
+        ...violationsOf(operations, watches, this.#model),
+        ...(acknowledgedWrites < operationsMin ? [`only ${acknowledgedWrites} writes: the run proves nothing`] : []),
+      ]),
+      check(
+        "API",
+        "each server has each acknowledged object",
+        (await Promise.all(agents.map((agent) => this.#lacks(agent)))).flat(),
+      ),
+    ];
+    if (historyFile) writeFileSync(historyFile, packHistory(operations, watches, this.#model));
+    if (logDirectory) writeFileSync(join(logDirectory, "timeline.json"), JSON.stringify({ startedAt, ...timeline }));
+    return {
+      seed,
+      nodes,
+      startedAt,
+      seconds: Math.round(timeline.endMs / 1000),
+      faults: timeline.faults.map((fault) => ({ ...fault, ...effectOf(fault, timeline) })),
+      leaderChanges: observer.leaderChanges,
+      requests: structuredClone(application.requests),
+      store: {
+        operations: operations.length,
+        acknowledgedWrites,
+        refused: operations.filter(({ answer }) => answer.type === "refused").length,
+        unknown: operations.filter(({ answer }) => answer.type === "unknown").length,
+        longestGapMs: Math.round(store.longestGapMs),
+        revisions: this.#model.last,
+        watches: watches.length,
+      },
+      api: { acknowledged: api.acknowledged.length, errors: api.errors, longestGapMs: Math.round(api.longestGapMs) },
+      checks,
+      violations: checks.flatMap(({ violations }) => violations),
     };
-    const living = items.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-    const running = living.filter(({ status, spec }) => status.phase === "Running" && spec.nodeName);
-    if (living.length === replicas && running.length === replicas) return [];
-    if (performance.now() > untilMs) return [`${running.length} of ${living.length} pods run, not ${replicas}`];
-    await new Promise((resolve) => setTimeout(resolve, 200));
+  }
+
+  async #lacks(agent: Agent): Promise<readonly string[]> {
+    const missing = await this.#api.missing(agent).catch((error: Error) => [`everything: ${error.message}`]);
+    return missing.length === 0 ? [] : [`${agent.name} lacks acknowledged objects: ${missing.slice(0, 5).join(", ")}`];
+  }
+
+  /** The wait ends early when the run is interrupted. */
+  #wait(ms: number): Promise<void> {
+    const { world, signal } = this.#options;
+    return untilAborted(sleep(world.clock, ms), signal).catch(() => undefined);
+  }
+
+  #say(words: string): void {
+    const { observer, forMs, onProgress } = this.#options;
+    onProgress(`${formatClock(observer.nowMs())} of ${formatClock(forMs)}  ${words}`);
   }
 }
 
-function writeManifest(directory: string): string {
-  const path = join(directory, "workload.json");
-  const labels = { app: "chaos" };
-  const spec = {
-    replicas,
-    selector: { matchLabels: labels },
-    template: { metadata: { labels }, spec: { containers: [{ name: "main", image: "example.com/chaos" }] } },
-  };
-  writeFileSync(path, JSON.stringify({ apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "chaos" }, spec }));
-  return path;
+function describeEffect({ failedRequests, brokenMs, podsBackAfterMs, reported }: Effect): string {
+  return [
+    failedRequests === 0 ? "no request failed" : `${failedRequests} requests failed within ${formatSeconds(brokenMs)}`,
+    ...(podsBackAfterMs === undefined ? [] : [`the pods were back after ${formatSeconds(podsBackAfterMs)}`]),
+    ...(reported ? [`after ${formatSeconds(reported.afterMs)}, ${reported.node} said: ${reported.problem}`] : []),
+  ].join("; ");
 }

@@ -22,14 +22,20 @@ export interface SegmentMachine extends Machine {
   run<T>(body: () => T): T;
   /** Disconnects or connects the machine. */
   setConnected(isConnected: boolean): void;
-  /** Drops all IPv4 packets from these machines. */
-  setDeaf(to: readonly SegmentMachine[]): void;
+  /** Drops the IPv4 packets from these machines: all of them, or those to one port of TCP. */
+  setDeaf(to: readonly SegmentMachine[], port?: number): void;
+  /** Moves the machine between its first addresses and a second set, as a DHCP client would. */
+  changeAddress(): void;
+  /** Gives the machine a new network namespace, without the devices and rules of the old one. It is disconnected then. */
+  reset(): void;
 }
 
 const bridge = "kubun-chaos";
 const table = "kubun-chaos";
 const networks = { near: 78, far: 79 } as const;
 const gatewayNumber = 254;
+/** The second address of a machine is higher by this number. */
+const secondAddressOffset = 100;
 const addressOf = (family: IpFamily, network: number, number: number): string =>
   family === "IPv4" ? `192.168.${network}.${number}` : `2001:db8:${network}::${number}`;
 const withPrefix = (address: string): string => `${address}/${familyOf(address) === "IPv4" ? 24 : 64}`;
@@ -47,7 +53,8 @@ interface SegmentOptions {
 export class Segment implements Disposable {
   readonly machines: readonly SegmentMachine[];
   readonly #families: readonly IpFamily[];
-  readonly #namespaces: number[] = [];
+  /** The key is the number of the machine. */
+  readonly #namespaces = new Map<number, number>();
 
   /**
    * Needs root, and a network namespace that no other program uses. The machine with the number `behindRouter` has a network of its
@@ -61,8 +68,10 @@ export class Segment implements Disposable {
     const { index } = route.link(bridge)!;
     route.setUp(index);
     this.#addGateways(route, index, networks.near);
+    // A bridge would take the lowest address of its ports, which changes when a machine is reset.
+    route.setLink(index, { mac: Uint8Array.of(2, 0x78, 0, 0, 0, gatewayNumber) });
     this.machines = Array.from({ length: count }, (_, i) =>
-      this.#add(route, i + 1 === behindRouter ? undefined : index, i + 1),
+      this.#add(i + 1 === behindRouter ? undefined : index, i + 1),
     );
     if (behindRouter === undefined) return;
     writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
@@ -82,56 +91,94 @@ export class Segment implements Disposable {
       const link = route.link(name);
       if (link !== undefined) route.deleteLink(link.index);
     }
-    for (const fd of this.#namespaces) closeSync(fd);
+    for (const fd of this.#namespaces.values()) closeSync(fd);
   }
 
   /** Without a `bridgeIndex`, the machine is behind the router. */
-  #add(route: RouteSocket, bridgeIndex: number | undefined, number: number): SegmentMachine {
-    const home = openSync("/proc/thread-self/ns/net", "r");
-    const fd = inNetworkNamespace(home, () => {
+  #add(bridgeIndex: number | undefined, number: number): SegmentMachine {
+    const network = bridgeIndex === undefined ? networks.far : networks.near;
+    const families = this.#families;
+    const device = deviceOf(number);
+    let host = number;
+    const addresses = (): readonly string[] => families.map((family) => addressOf(family, network, host));
+    const namespace = (): number => this.#namespaces.get(number)!;
+    const onCard = (change: (route: RouteSocket, interfaceIndex: number) => void): void =>
+      inNetworkNamespace(namespace(), () => {
+        using route = new RouteSocket();
+        change(route, route.link("eth0")!.index);
+      });
+    const configure = (route: RouteSocket, interfaceIndex: number): void => {
+      route.setUp(route.link("lo")!.index);
+      route.setUp(interfaceIndex);
+      for (const address of addresses()) {
+        const family = familyOf(address);
+        route.addAddress({ interfaceIndex, address: withPrefix(address) });
+        route.setRoute({ destination: `${anyAddress[family]}/0`, gateway: addressOf(family, network, gatewayNumber) });
+      }
+    };
+    const machine: SegmentMachine = {
+      number,
+      name: `m${number}`,
+      get address() {
+        return addresses()[0]!;
+      },
+      get addresses() {
+        return addresses();
+      },
+      inside: (command) => ["nsenter", `--net=/proc/${process.pid}/fd/${namespace()}`, "--", ...command],
+      run: (body) => inNetworkNamespace(namespace(), body),
+      setConnected(isConnected) {
+        using route = new RouteSocket();
+        const { index } = route.link(device)!;
+        if (isConnected) route.setUp(index);
+        else route.setDown(index);
+      },
+      setDeaf: (to, port) =>
+        inNetworkNamespace(namespace(), () =>
+          drop(
+            to.map((other) => other.address),
+            port,
+          ),
+        ),
+      changeAddress: () =>
+        onCard((route, interfaceIndex) => {
+          for (const address of addresses()) route.deleteAddress({ interfaceIndex, address: withPrefix(address) });
+          host = host === number ? number + secondAddressOffset : number;
+          configure(route, interfaceIndex);
+        }),
+      reset: () => {
+        this.#wire(bridgeIndex, number);
+        onCard(configure);
+      },
+    };
+    machine.reset();
+    machine.setConnected(true);
+    return machine;
+  }
+
+  /** Replaces the namespace of a machine and its wire. */
+  #wire(bridgeIndex: number | undefined, number: number): void {
+    using route = new RouteSocket();
+    const device = deviceOf(number);
+    const former = this.#namespaces.get(number);
+    if (former !== undefined) {
+      route.deleteLink(route.link(device)!.index);
+      closeSync(former);
+    }
+    const fd = inNetworkNamespace("/proc/thread-self/ns/net", () => {
       unshareNetworkNamespace();
       return openSync("/proc/thread-self/ns/net", "r");
     });
-    closeSync(home);
-    this.#namespaces.push(fd);
-    const network = bridgeIndex === undefined ? networks.far : networks.near;
-    const device = deviceOf(number);
-    const addresses = this.#families.map((family) => addressOf(family, network, number));
+    this.#namespaces.set(number, fd);
     const mac = (end: number): Uint8Array => Uint8Array.of(2, 0x78, 0, 0, end, number);
     route.addVeth({ name: device, mac: mac(0), mtu: 1500, peer: { name: "eth0", mac: mac(1), netnsFd: fd } });
     const { index } = route.link(device)!;
-    if (bridgeIndex === undefined) this.#addGateways(route, index, network);
+    if (bridgeIndex === undefined) this.#addGateways(route, index, networks.far);
     else route.setLink(index, { master: bridgeIndex });
-    route.setUp(index);
-    inNetworkNamespace(fd, () => {
-      using own = new RouteSocket();
-      own.setUp(own.link("lo")!.index);
-      const eth = own.link("eth0")!.index;
-      own.setUp(eth);
-      for (const address of addresses) {
-        const family = familyOf(address);
-        own.addAddress({ interfaceIndex: eth, address: withPrefix(address) });
-        own.setRoute({ destination: `${anyAddress[family]}/0`, gateway: addressOf(family, network, gatewayNumber) });
-      }
-    });
-    return {
-      number,
-      name: `m${number}`,
-      address: addresses[0]!,
-      addresses,
-      inside: (command) => ["nsenter", `--net=/proc/${process.pid}/fd/${fd}`, "--", ...command],
-      run: (body) => inNetworkNamespace(fd, body),
-      setConnected(isConnected) {
-        using socket = new RouteSocket();
-        if (isConnected) socket.setUp(index);
-        else socket.setDown(index);
-      },
-      setDeaf: (to) => inNetworkNamespace(fd, () => drop(to.map((other) => other.address))),
-    };
   }
 }
 
-function drop(sources: readonly string[]): void {
+function drop(sources: readonly string[], port: number | undefined): void {
   using socket = new NftSocket();
   const batch = new NftBatch().addTable(table).deleteTable(table);
   if (sources.length > 0) {
@@ -140,6 +187,7 @@ function drop(sources: readonly string[]): void {
       batch.addRule(table, "in", [
         nft.loadAddress("IPv4", "source", 8),
         nft.compare(8, "==", ipBytes(source)),
+        ...(port === undefined ? [] : nft.isForPort("tcp", port, 8)),
         nft.verdict({ type: "drop" }),
       ]);
     }

@@ -12,6 +12,7 @@ const keys = 8;
 /** The timeout applies to each request. */
 const timeoutMs = 8_000;
 const pauseMs = 200;
+const burstLength = 3;
 /** After these errors, the write has certainly not happened. */
 const refusals: ReadonlySet<string> = new Set(["NotLeader", "ProposalDropped", "NoSpace", "TooLarge"]);
 
@@ -20,6 +21,7 @@ export class StoreClients {
   readonly watches: WatchRecord[] = [];
   readonly #world: Pick<World, "clock">;
   readonly #agents: readonly Agent[];
+  readonly #betweenMs: number;
   readonly #workers: Promise<void>[] = [];
   readonly #followers: Promise<void>[] = [];
   /** `#newest` is the newest revision in all responses, set by `stop`. */
@@ -31,7 +33,9 @@ export class StoreClients {
   /** Longest time between two acknowledged writes of all clients. */
   longestGapMs = 0;
 
-  constructor(world: Pick<World, "clock">, agents: readonly Agent[]) {
+  /** A client waits about `betweenMs` for each request. */
+  constructor(world: Pick<World, "clock">, agents: readonly Agent[], betweenMs: number) {
+    this.#betweenMs = betweenMs;
     this.#world = world;
     this.#agents = agents;
     this.#lastAcknowledgedMs = world.clock.monotonicMs();
@@ -59,13 +63,23 @@ export class StoreClients {
     await Promise.all(this.#followers);
   }
 
+  /** Ends the clients and the watches without waiting for anything. */
+  abandon(): void {
+    this.#isOver = true;
+    this.#isClosing = true;
+    this.#newest = 0;
+  }
+
   get acknowledgedWrites(): number {
     return this.operations.filter(({ answer }) => answer.type === "txn").length;
   }
 
   async #work(name: string, random: SeededRandom): Promise<void> {
     let connection: { readonly agent: Agent; readonly storage: EtcdStorage } | undefined;
-    while (!this.#isOver) {
+    for (let count = 0; !this.#isOver; count++) {
+      // The clients begin their bursts at the same time, because only requests that overlap can reveal a wrong order.
+      const periodMs = burstLength * this.#betweenMs;
+      if (count % burstLength === 0) await this.#pause(periodMs - (this.#world.clock.monotonicMs() % periodMs));
       if (connection === undefined || random.chance(0.02)) {
         await connection?.storage.close();
         connection = await this.#connect(random.pick(this.#agents));
@@ -190,7 +204,8 @@ export class StoreClients {
       };
       let cancelCheck = clock.after(500, check);
       const handle = storage.watch(request, {
-        onEvents: (events, revision) => {
+        onEvents: (whole, revision) => {
+          const events = whole.map(condense);
           for (const [at, group] of byRevision(events)) {
             model.applied(name, at, group, clock.monotonicMs());
           }
@@ -215,6 +230,13 @@ export class StoreClients {
   #pause(ms: number): Promise<void> {
     return sleep(this.#world.clock, ms);
   }
+}
+
+/** Replaces the values of the cluster's own keys by their hashes, which are enough to compare the servers. */
+function condense(event: StorageEvent): StorageEvent {
+  if (event.kv.key.startsWith(ownPrefix)) return event;
+  const value = new Uint8Array(BigUint64Array.of(Bun.hash.wyhash(event.kv.value)).buffer);
+  return { ...event, kv: { ...event.kv, value } };
 }
 
 function byRevision(events: readonly StorageEvent[]): ReadonlyMap<number, readonly StorageEvent[]> {

@@ -1,0 +1,206 @@
+/**
+ * The application of a run, and its traffic. `web` is a Deployment behind a Service and an Ingress, `data` has a volume,
+ * and each node has a `client`. No pod runs as root. The image is this program, so no registry is needed.
+ */
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { errorMessage } from "#lib/base/index.ts";
+import { type Agent, selfImage } from "./agent.ts";
+import { type ApiRequest, requestsOf } from "./api-request.ts";
+import {
+  echo,
+  type Outcome,
+  outcomeOf,
+  type PodOutcomes,
+  podPort,
+  requestMsMax,
+  serviceAddresses,
+  volumePath,
+} from "./requests.ts";
+
+export type RequestKind = keyof PodOutcomes | "Ingress" | "node port";
+
+export interface RequestCounts {
+  sent: number;
+  failed: number;
+}
+
+export interface ReadyPod {
+  readonly app: string;
+  readonly node: string;
+  readonly address: string;
+}
+
+export interface Pods {
+  readonly ready: readonly ReadyPod[];
+  /** The Deployment `web` has fewer ready pods than replicas. */
+  readonly lacksReplicas: boolean;
+  /** Each workload has exactly its pods, and all are ready. */
+  readonly isComplete: boolean;
+}
+
+interface PodLine {
+  readonly metadata: { readonly labels: { readonly app: string }; readonly deletionTimestamp?: string };
+  readonly spec: { readonly nodeName: string };
+  readonly status: { readonly podIP: string; readonly conditions?: readonly { type: string; status: string }[] };
+}
+
+const replicas = 3;
+const nodePort = 30080;
+
+export class Application {
+  readonly requests: Partial<Record<RequestKind, RequestCounts>> = {};
+  /** The volume has answered with a number of writes that it had passed before. */
+  hasLostWrites = false;
+  readonly #agents: readonly Agent[];
+  readonly #directory: string;
+  readonly #request: ApiRequest;
+  #writes = 0;
+
+  /** The agents must run. The application keeps its files in `directory`, which must not exist yet. */
+  constructor(agents: readonly Agent[], directory: string) {
+    this.#agents = agents;
+    this.#directory = directory;
+    this.#request = requestsOf(agents[0]!);
+  }
+
+  /** The cluster must have the image of this program. The volume is created on `volumeNode`. */
+  async deploy(volumeNode: string): Promise<void> {
+    mkdirSync(this.#directory);
+    // The clients create their sockets here, and are not root.
+    chmodSync(this.#directory, 0o1777);
+    const path = join(this.#directory, "application.json");
+    const items = objectsOf({ sockets: this.#directory, volumeNode });
+    writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+    await this.#agents[0]!.run(["apply", "-f", path]);
+  }
+
+  /** Makes one request of each kind at each machine that has power. Resolves with a text for each one that failed. */
+  async tryRound(): Promise<readonly string[]> {
+    const machines = this.#agents.filter(({ hasPower }) => hasPower);
+    return (await Promise.all(machines.map((agent) => this.#tryAt(agent)))).flat();
+  }
+
+  /** Rejects if the server at `address` does not answer. */
+  async pods(address: string): Promise<Pods> {
+    const response = await this.#request(address, "/api/v1/namespaces/default/pods", { method: "GET" });
+    if (!response.ok) throw new Error(`the list of pods: HTTP ${response.status}`);
+    const { items } = (await response.json()) as { readonly items: readonly PodLine[] };
+    const living = items.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+    const ready = living
+      .filter(({ status }) => status.conditions?.some((each) => each.type === "Ready" && each.status === "True"))
+      .map(({ metadata, spec, status }) => ({ app: metadata.labels.app, node: spec.nodeName, address: status.podIP }));
+    const count = (app: string): number => ready.filter((pod) => pod.app === app).length;
+    const hasAll = count("web") === replicas && count("data") === 1 && count("client") === this.#agents.length;
+    return { ready, lacksReplicas: count("web") < replicas, isComplete: hasAll && ready.length === living.length };
+  }
+
+  async #tryAt({ name, machine }: Agent): Promise<readonly string[]> {
+    const writesBefore = this.#writes;
+    const [inside, ingress, port] = await Promise.all([
+      this.#askClient(name),
+      outcomeOf(echo(machine.address)),
+      outcomeOf(echo(`${machine.address}:${nodePort}`)),
+    ]);
+    const { writes } = inside.volume;
+    if (writes !== undefined && writes <= writesBefore) this.hasLostWrites = true;
+    this.#writes = Math.max(this.#writes, writes ?? 0);
+    const outcomes: Record<RequestKind, Outcome> = { ...inside, Ingress: ingress, "node port": port };
+    return Object.entries(outcomes).flatMap(([kind, { error }]) => {
+      const counts = (this.requests[kind as RequestKind] ??= { sent: 0, failed: 0 });
+      counts.sent++;
+      if (error === undefined) return [];
+      counts.failed++;
+      return [`${kind} ${kind in inside ? "from the pod on" : "from outside at"} ${name}: ${error}`];
+    });
+  }
+
+  async #askClient(node: string): Promise<PodOutcomes> {
+    try {
+      const init = { unix: join(this.#directory, node), signal: AbortSignal.timeout(requestMsMax + 2_000) };
+      return (await (await fetch("http://client/", { ...init, proxy: false })).json()) as PodOutcomes;
+    } catch (error) {
+      const outcome = { error: `the pod does not answer: ${errorMessage(error)}` };
+      return { DNS: outcome, Service: outcome, volume: outcome };
+    }
+  }
+}
+
+function objectsOf({
+  sockets,
+  volumeNode,
+}: {
+  readonly sockets: string;
+  readonly volumeNode: string;
+}): readonly object[] {
+  const hostname = "kubernetes.io/hostname";
+  const readinessProbe = { httpGet: { path: "/", port: podPort }, periodSeconds: 2, timeoutSeconds: 2 };
+  const ports = [{ port: 80, targetPort: podPort }];
+  const spread = { maxSkew: 1, topologyKey: hostname, whenUnsatisfiable: "ScheduleAnyway" };
+  return [
+    object("v1", "Service", "web", {
+      type: "NodePort",
+      clusterIP: serviceAddresses.web,
+      selector: { app: "web" },
+      ports: [{ ...ports[0], nodePort }],
+    }),
+    object("v1", "Service", "data", { clusterIP: serviceAddresses.data, selector: { app: "data" }, ports }),
+    object("networking.k8s.io/v1", "Ingress", "web", {
+      defaultBackend: { service: { name: "web", port: { number: 80 } } },
+    }),
+    object("v1", "PersistentVolumeClaim", "data", {
+      accessModes: ["ReadWriteOnce"],
+      resources: { requests: { storage: "10Mi" } },
+    }),
+    object("apps/v1", "Deployment", "web", {
+      replicas,
+      ...podsOf("web", {
+        container: { readinessProbe },
+        pod: { topologySpreadConstraints: [{ ...spread, labelSelector: { matchLabels: { app: "web" } } }] },
+      }),
+    }),
+    object(
+      "apps/v1",
+      "Deployment",
+      "data",
+      podsOf("data", {
+        container: { readinessProbe, volumeMounts: [{ name: "data", mountPath: volumePath }] },
+        pod: {
+          nodeSelector: { [hostname]: volumeNode },
+          volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }],
+        },
+      }),
+    ),
+    object(
+      "apps/v1",
+      "DaemonSet",
+      "client",
+      podsOf("client", {
+        container: {
+          args: ["chaos-pod", "/sockets/$(NODE)"],
+          env: [{ name: "NODE", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } }],
+          volumeMounts: [{ name: "sockets", mountPath: "/sockets" }],
+        },
+        pod: { volumes: [{ name: "sockets", hostPath: { path: sockets } }] },
+      }),
+    ),
+  ];
+}
+
+const object = (apiVersion: string, kind: string, name: string, spec: object) => ({
+  apiVersion,
+  kind,
+  metadata: { name },
+  spec,
+});
+
+function podsOf(app: string, { container, pod }: { readonly container: object; readonly pod: object }): object {
+  const containers = [
+    { name: app, image: selfImage, imagePullPolicy: "IfNotPresent", args: ["chaos-pod"], ...container },
+  ];
+  const securityContext = { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 };
+  return {
+    selector: { matchLabels: { app } },
+    template: { metadata: { labels: { app } }, spec: { securityContext, containers, ...pod } },
+  };
+}

@@ -1,0 +1,25 @@
+import { expect, test } from "bun:test";
+import { SeededRandom } from "#lab/sim/index.ts";
+import { chooseFaults, faults, scheduleOf } from "./faults.ts";
+
+const namesOf = (seed: number) =>
+  scheduleOf(faults, new SeededRandom(seed))
+    .take(faults.length)
+    .map(({ name }) => name)
+    .toArray();
+
+test("a seed decides the order, and no fault comes twice before all have come", () => {
+  expect(namesOf(1)).toEqual(namesOf(1));
+  expect(namesOf(1)).not.toEqual(namesOf(2));
+  expect(new Set(namesOf(1)).size).toBe(faults.length);
+});
+
+test("a fault is left out with its reason if a program or a node is missing", () => {
+  const only = ["kill", "isolate", "flush rules", "docker"];
+  const { chosen, leftOut } = chooseFaults({ only, nodes: 1, hasProgram: (name) => name === "iptables" });
+  expect(chosen.map(({ name }) => name)).toEqual(["kill", "docker"]);
+  expect(leftOut).toEqual([
+    { name: "isolate", why: "it needs 2 nodes" },
+    { name: "flush rules", why: "this machine lacks the program nft" },
+  ]);
+});

@@ -1,0 +1,199 @@
+/**
+ * What administrators and their programs do to a machine. A new fault is one row. Each changes only the network namespace
+ * of its victim.
+ */
+import { assert, hostCidr } from "#lib/base/index.ts";
+import { RouteSocket, RTPROT_KUBUN, writeSysctl } from "#lib/netlink/index.ts";
+import { dnsAddress } from "./agent.ts";
+import type { Fault, FaultContext } from "./fault.ts";
+
+const podCidr = "10.42.0.0/16";
+/** The administrator opens the ports that docs/hosts.md names, and that of etcd's API for the clients of the run. */
+const openPorts = "80,443,2379,2380,6443,10250";
+
+const closedTable = `nft '
+  table inet filter {
+    chain input {
+      type filter hook input priority 0; policy drop;
+      ct state established,related accept; iif lo accept; iifname eth0 tcp dport { ${openPorts} } accept;
+    }
+    chain forward { type filter hook forward priority 0; policy drop; }
+  }'`;
+const deleteTable = "nft delete table inet filter";
+
+const closedChains = (program: string): string => `
+  ${program} -A INPUT -i lo -j ACCEPT
+  ${program} -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+  ${program} -A INPUT -i eth0 -p tcp -m multiport --dports ${openPorts} -j ACCEPT
+  ${program} -A INPUT -j REJECT
+  ${program} -A FORWARD -j REJECT`;
+const flushChains = (program: string): string => `${program} -P FORWARD ACCEPT; ${program} -F; ${program} -X`;
+
+/** Runs the scripts some seconds apart. The rules then last until the script `undo` removes them. */
+const firewall =
+  ([first, ...reloads]: readonly string[], undo: string): Fault["inflict"] =>
+  async ({ victim, last }) => {
+    await victim.sh(first!);
+    for (const script of reloads) {
+      await last(6_000, 10_000);
+      await victim.sh(script);
+    }
+    await last();
+    await victim.sh(undo);
+  };
+
+export const hostFaults: readonly Fault[] = [
+  {
+    name: "nftables",
+    what: "a firewall of nftables comes, which drops by default",
+    needs: "nft",
+    inflict: firewall([closedTable], deleteTable),
+  },
+  {
+    name: "reload nftables",
+    what: "a firewall of nftables comes, and is loaded again from a file that flushes all rules",
+    needs: "nft",
+    inflict: firewall([closedTable, `nft flush ruleset; ${closedTable}`], deleteTable),
+  },
+  {
+    name: "reload iptables",
+    what: "a firewall of iptables comes, which rejects by default, and is flushed and loaded again",
+    needs: "iptables",
+    inflict: firewall([closedChains("iptables"), `iptables -F; ${closedChains("iptables")}`], flushChains("iptables")),
+  },
+  {
+    name: "iptables-legacy",
+    what: "a firewall of iptables-legacy comes, which rejects by default",
+    needs: "iptables-legacy",
+    inflict: firewall([closedChains("iptables-legacy")], flushChains("iptables-legacy")),
+  },
+  {
+    name: "docker",
+    what: "the rules of Docker come, which drop forwarded packets",
+    needs: "iptables",
+    inflict: firewall(
+      ["iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER; iptables -P FORWARD DROP"],
+      flushChains("iptables"),
+    ),
+  },
+  {
+    name: "refuse pods",
+    what: "a rule of the firewall refuses to forward the packets of pods",
+    needs: "iptables",
+    inflict: firewall([`iptables -I FORWARD -s ${podCidr} -j DROP`], flushChains("iptables")),
+  },
+  {
+    name: "refuse pods at the host",
+    what: "a rule of the firewall refuses the packets of pods to the machine itself",
+    needs: "iptables",
+    inflict: firewall([`iptables -I INPUT -s ${podCidr} -j DROP`], flushChains("iptables")),
+  },
+  {
+    name: "flush rules",
+    what: "all rules of nftables are flushed",
+    needs: "nft",
+    inflict: ({ victim }) => victim.sh("nft flush ruleset"),
+  },
+  {
+    name: "stop forwarding",
+    what: "the kernel's forwarding is switched off",
+    inflict: ({ victim }) => victim.machine.run(() => writeSysctl("net/ipv4/ip_forward", "0")),
+  },
+  {
+    name: "delete a pod's route",
+    what: "the route to a pod is deleted",
+    inflict: (context) => remove(context, (route) => route.deleteRoute({ destination: anyPodOf(context) })),
+  },
+  {
+    name: "delete a node's route",
+    what: "the route to the pods of another node is deleted",
+    nodesMin: 2,
+    inflict: (context) =>
+      remove(context, (route) => {
+        const routes = route
+          .routes("IPv4")
+          .filter(
+            ({ protocol, gateway, destination }) => protocol === RTPROT_KUBUN && gateway && destination !== "0.0.0.0/0",
+          );
+        return route.deleteRoute({ destination: context.random.pick(routes).destination });
+      }),
+  },
+  {
+    name: "delete a pod's device",
+    what: "the network device of a pod is deleted",
+    inflict: (context) =>
+      remove(context, (route) => {
+        const pod = anyPodOf(context);
+        const found = route.routes("IPv4").find(({ destination }) => destination === pod);
+        return found !== undefined && route.deleteLink(found.interfaceIndex);
+      }),
+  },
+  {
+    name: "delete the DNS address",
+    what: "the address of the cluster's DNS is taken from the machine",
+    inflict: (context) =>
+      remove(context, (route) =>
+        route.deleteAddress({ interfaceIndex: route.link("lo")!.index, address: hostCidr(dnsAddress), scope: "host" }),
+      ),
+  },
+  {
+    name: "lower the MTU",
+    what: "the MTU of the network card falls to 1280",
+    async inflict(context) {
+      const setMtu = (mtu: number) => withRoutes(context, (route) => route.setLink(route.link("eth0")!.index, { mtu }));
+      setMtu(1280);
+      await context.last();
+      setMtu(1500);
+    },
+  },
+  {
+    name: "new address",
+    what: "the machine gets another address, as from DHCP",
+    inflict: ({ victim }) => victim.machine.changeAddress(),
+  },
+  {
+    name: "take port 80",
+    what: "another program takes port 80 while the agent restarts",
+    async inflict({ victim, last }) {
+      await victim.signal("SIGTERM");
+      const socket = { open: (connection: Bun.Socket) => connection.terminate(), data() {} };
+      using _program = victim.machine.run(() => Bun.listen({ hostname: "0.0.0.0", port: 80, socket }));
+      await victim.restart();
+      await last();
+    },
+  },
+  {
+    name: "pull the cable",
+    what: "the machine is without its network",
+    nodesMin: 2,
+    async inflict({ victim, last }) {
+      victim.machine.setConnected(false);
+      await last();
+      victim.machine.setConnected(true);
+    },
+  },
+  {
+    name: "power loss",
+    what: "the machine loses its power: all its processes, devices and rules are gone",
+    async inflict({ victim, last }) {
+      await victim.powerOff();
+      await last();
+      victim.powerOn();
+      await victim.restart();
+    },
+  },
+];
+
+const anyPodOf = ({ random, podAddresses }: FaultContext): string => hostCidr(random.pick(podAddresses));
+
+function withRoutes<T>({ victim }: FaultContext, body: (route: RouteSocket) => T): T {
+  return victim.machine.run(() => {
+    using route = new RouteSocket();
+    return body(route);
+  });
+}
+
+/** A fault that has removed nothing would pass every check. */
+function remove(context: FaultContext, removes: (route: RouteSocket) => boolean): void {
+  assert(withRoutes(context, removes), "there was nothing to delete");
+}

@@ -1,0 +1,125 @@
+/** The faults of agents, their disks, and the network between them. A new one is one row. */
+import { sleep } from "#lib/base/index.ts";
+import type { Fault, FaultContext } from "./fault.ts";
+
+const storePort = 2380;
+
+export const nodeFaults: readonly Fault[] = [
+  {
+    name: "kill",
+    what: "the agent is killed, and starts again at once",
+    inflict: (context) => kill(context, 0, 3_000),
+  },
+  { name: "crash", what: "the agent is killed, and stays away", inflict: (context) => kill(context) },
+  {
+    name: "pause",
+    what: "the agent is stopped with SIGSTOP for a moment",
+    inflict: (context) => pause(context, 1_000, 6_000),
+  },
+  { name: "hang", what: "the agent is stopped with SIGSTOP for long", inflict: (context) => pause(context) },
+  {
+    name: "damage a log",
+    what: "the agent is killed, and the last record of its store is damaged",
+    nodesMin: 3,
+    async inflict({ victim }) {
+      await victim.signal("SIGKILL");
+      victim.damageLastRecord();
+      await victim.restart();
+    },
+  },
+  {
+    name: "isolate",
+    what: "no packet passes between the node and the others",
+    nodesMin: 2,
+    inflict: (context) => isolate(context, "both"),
+  },
+  {
+    name: "deafen",
+    what: "the node gets no packets from the others",
+    nodesMin: 2,
+    inflict: (context) => isolate(context, "in"),
+  },
+  {
+    name: "silence",
+    what: "the others get no packets from the node",
+    nodesMin: 2,
+    inflict: (context) => isolate(context, "out"),
+  },
+  {
+    name: "cut off the store",
+    what: "the server and the others cannot reach each other on the port of the store",
+    nodesMin: 3,
+    async inflict({ victim, others, last }) {
+      victim.machine.setDeaf(
+        others.map(({ machine }) => machine),
+        storePort,
+      );
+      for (const { machine } of others) machine.setDeaf([victim.machine], storePort);
+      await last();
+      for (const { machine } of [victim, ...others]) machine.setDeaf([]);
+    },
+  },
+  {
+    name: "rolling restart",
+    what: "the agents are stopped and started, one after another",
+    hits: "all",
+    async inflict({ victim, others }) {
+      for (const agent of [victim, ...others]) {
+        await agent.signal("SIGTERM");
+        await agent.restart();
+      }
+    },
+  },
+  {
+    name: "lose a disk",
+    what: "the machine loses its disk, and joins again under its name",
+    nodesMin: 3,
+    hits: "others",
+    async inflict({ victim, others: [other], world }) {
+      const token = await other!.createToken();
+      await victim.powerOff();
+      await victim.loseDisk();
+      victim.powerOn();
+      for (let tries = 1; ; tries++) {
+        // The name is free again when the cluster has noticed that the node is not ready.
+        await sleep(world.clock, 2_000);
+        try {
+          return await victim.start({ peer: other!.machine.address, token });
+        } catch (error) {
+          if (tries === 20) throw error;
+        }
+      }
+    },
+  },
+  {
+    name: "fill a disk",
+    what: "the disk of the store is full",
+    hits: "last",
+    async inflict({ victim, last }) {
+      victim.fillDisk();
+      await last(2_000, 5_000);
+      victim.freeDisk();
+      // An agent ends when it cannot write its log.
+      if (!victim.isUp) await victim.restart();
+    },
+  },
+];
+
+async function kill({ victim, last }: FaultContext, fromMs?: number, toMs?: number): Promise<void> {
+  await victim.signal("SIGKILL");
+  await last(fromMs, toMs);
+  await victim.restart();
+}
+
+async function pause({ victim, last }: FaultContext, fromMs?: number, toMs?: number): Promise<void> {
+  await victim.signal("SIGSTOP");
+  await last(fromMs, toMs);
+  await victim.signal("SIGCONT");
+}
+
+async function isolate({ victim, others, last }: FaultContext, direction: "both" | "in" | "out"): Promise<void> {
+  if (direction !== "out") victim.machine.setDeaf(others.map(({ machine }) => machine));
+  if (direction !== "in") for (const { machine } of others) machine.setDeaf([victim.machine]);
+  await last(2_000, 6_000);
+  for (const { machine } of [victim, ...others]) machine.setDeaf([]);
+}

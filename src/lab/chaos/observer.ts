@@ -1,0 +1,172 @@
+/** Uses the application and asks `agent status` on every node, all the time, and records the timeline. */
+import { linesOf, repeat, sleep, type World } from "#lib/base/index.ts";
+import type { Agent } from "./agent.ts";
+import type { Application, Pods } from "./application.ts";
+import { addStatus, type FailedRound, type FaultSpan, type StatusSpan, type Timeline } from "./timeline.ts";
+import { outageGapMs } from "./verdict.ts";
+
+/** A StatusLine is the part of one answer of `agent status` that a run needs. */
+export interface StatusLine {
+  /** `problem` is absent if the answer is "No problems". */
+  readonly problem?: string | undefined;
+  readonly leader?: string | undefined;
+  readonly voters: number;
+  readonly readyNodes: number;
+}
+
+export interface ObserverOptions {
+  readonly world: Pick<World, "clock">;
+  readonly agents: readonly Agent[];
+  readonly application: Application;
+  /** Returns a command that prints a StatusLine as a line of JSON every few seconds. */
+  readonly statusCommand: (dataDirectory: string) => readonly string[];
+}
+
+interface Seen<T> {
+  readonly atMs: number;
+  readonly value: T;
+}
+
+const roundMs = 1_000;
+const podsMs = 2_000;
+const lineLengthMax = 10_000;
+
+export class Observer implements Disposable {
+  readonly faults: FaultSpan[] = [];
+  leaderChanges = 0;
+  /** The list of pods is asked of another agent than this one. */
+  victim: Agent | undefined;
+  readonly #options: ObserverOptions;
+  readonly #stack = new DisposableStack();
+  readonly #failedRounds: FailedRound[] = [];
+  readonly #statuses: StatusSpan[] = [];
+  readonly #podsMissingMs: number[] = [];
+  readonly #lastStatuses = new Map<Agent, Seen<StatusLine>>();
+  readonly #openRounds = new Set<{ readonly atMs: number }>();
+  readonly #statusProcesses = new Map<Agent, Bun.Subprocess>();
+  #lastFailure: Seen<string> = { atMs: -Infinity, value: "" };
+  #lastPods: Seen<Pods> | undefined;
+  #leader: string | undefined;
+  /** Nothing is recorded before `begin`. */
+  #originMs: number | undefined;
+
+  constructor(options: ObserverOptions) {
+    this.#options = options;
+    const { clock } = options.world;
+    this.#stack.defer(repeat(clock, roundMs, () => void this.#tryRound()));
+    this.#stack.defer(repeat(clock, podsMs, () => this.#readPods()));
+    for (const agent of options.agents) void this.#followStatus(agent);
+  }
+
+  [Symbol.dispose](): void {
+    this.#stack.dispose();
+    for (const child of this.#statusProcesses.values()) child.kill("SIGKILL");
+  }
+
+  begin(): void {
+    this.#originMs = this.#clockMs();
+  }
+
+  /** Returns the time of the timeline. */
+  nowMs(): number {
+    return this.#timeOf(this.#clockMs())!;
+  }
+
+  get timeline(): Timeline {
+    const seen = { failedRounds: this.#failedRounds, statuses: this.#statuses, podsMissingMs: this.#podsMissingMs };
+    return { endMs: this.nowMs(), faults: this.faults, ...seen };
+  }
+
+  get leader(): Agent | undefined {
+    return this.#options.agents.find(({ name }) => name === this.#leader);
+  }
+
+  get pods(): Pods["ready"] {
+    return this.#lastPods?.value.ready ?? [];
+  }
+
+  /**
+   * Returns why the cluster is not known to work, or undefined if it does. Only what was seen after `sinceMs`, a time of
+   * the monotonic clock, counts.
+   */
+  defect(sinceMs: number): string | undefined {
+    const { agents } = this.#options;
+    const knownMs = Math.min(this.#clockMs(), ...Array.from(this.#openRounds, ({ atMs }) => atMs));
+    if (knownMs - this.#lastFailure.atMs <= outageGapMs + roundMs) return this.#lastFailure.value;
+    if (knownMs - sinceMs <= outageGapMs) return "the requests have not ended yet";
+    if (!this.#lastPods?.value.isComplete || this.#lastPods.atMs < sinceMs) return "not all pods are ready";
+    for (const agent of agents) {
+      const last = this.#lastStatuses.get(agent);
+      if (last === undefined || last.atMs < sinceMs) return `the status on ${agent.name} does not answer`;
+      const { voters, readyNodes, problem = "no problems" } = last.value;
+      if (voters !== votersOf(agents.length) || readyNodes !== agents.length) {
+        return `${agent.name} sees ${voters} voters and ${readyNodes} ready nodes, and says: ${problem}`;
+      }
+    }
+    return undefined;
+  }
+
+  /** Returns a problem that a node has reported in its last answer. */
+  alarm(): string | undefined {
+    return Array.from(this.#lastStatuses.values(), ({ value }) => value.problem).find((each) => each !== undefined);
+  }
+
+  #clockMs(): number {
+    return this.#options.world.clock.monotonicMs();
+  }
+
+  #timeOf(clockMs: number): number | undefined {
+    return this.#originMs === undefined || clockMs < this.#originMs ? undefined : Math.round(clockMs - this.#originMs);
+  }
+
+  /** Rounds overlap, so that a request that waits for its timeout hides nothing. */
+  async #tryRound(): Promise<void> {
+    const round = { atMs: this.#clockMs() };
+    this.#openRounds.add(round);
+    const errors = await this.#options.application.tryRound();
+    this.#openRounds.delete(round);
+    const [error] = errors;
+    if (error === undefined) return;
+    if (round.atMs > this.#lastFailure.atMs) this.#lastFailure = { atMs: round.atMs, value: error };
+    const atMs = this.#timeOf(round.atMs);
+    if (atMs !== undefined) this.#failedRounds.push({ atMs, failed: errors.length, error });
+  }
+
+  async #readPods(): Promise<void> {
+    const { agents, application } = this.#options;
+    const { machine } = agents.find((agent) => agent !== this.victim && agent.isUp) ?? agents[0]!;
+    const askedMs = this.#clockMs();
+    // Without an answer, the pods stay unknown, and `defect` says so.
+    const pods = await application.pods(machine.address).catch(() => undefined);
+    if (pods === undefined) return;
+    this.#lastPods = { atMs: askedMs, value: pods };
+    if (pods.lacksReplicas && this.#originMs !== undefined) this.#podsMissingMs.push(this.nowMs());
+  }
+
+  /** The command runs on the node's machine, as an administrator would run it. It ends with the power of that machine. */
+  async #followStatus(agent: Agent): Promise<void> {
+    const { world, statusCommand } = this.#options;
+    for (; !this.#stack.disposed; await sleep(world.clock, roundMs)) {
+      if (!agent.hasPower) continue;
+      const command = agent.machine.inside(statusCommand(agent.dataDirectory));
+      const child = Bun.spawn([...command], { stdin: "ignore", stderr: "inherit", detached: true });
+      this.#statusProcesses.set(agent, child);
+      for await (const line of linesOf(child.stdout, lineLengthMax)) this.#note(agent, JSON.parse(line) as StatusLine);
+    }
+  }
+
+  #note(agent: Agent, status: StatusLine): void {
+    this.#lastStatuses.set(agent, { atMs: this.#clockMs(), value: status });
+    if (this.#originMs !== undefined)
+      addStatus(this.#statuses, { node: agent.name, atMs: this.nowMs(), problem: status.problem });
+    // A server that is cut off may still name the former leader.
+    if (status.leader === undefined || status.leader === this.#leader || agent === this.victim) return;
+    if (this.#leader !== undefined) this.leaderChanges++;
+    this.#leader = status.leader;
+  }
+}
+
+function votersOf(servers: number): number {
+  const most = Math.min(servers, 5);
+  return most % 2 === 0 ? most - 1 : most;
+}

@@ -1,0 +1,38 @@
+/** The requests of the application. Its pods and the clients outside both use them, so this file loads little. */
+import { errorMessage } from "#lib/base/index.ts";
+
+/** The addresses are fixed, so that a request to a Service does not depend on DNS. */
+export const serviceAddresses = { web: "10.43.200.1", data: "10.43.200.2" } as const;
+export const podPort = 8080;
+export const volumePath = "/data";
+export const requestMsMax = 4_000;
+/** The body takes several packets of full size, in both directions. */
+const body = "kubun ".repeat(1000);
+
+export interface Outcome {
+  /** `error` is absent after a success. */
+  readonly error?: string;
+  /** A write to the volume is answered with the number of all writes. */
+  readonly writes?: number;
+}
+
+/** The client pod of a node makes these requests. */
+export type PodOutcomes = Readonly<Record<"DNS" | "Service" | "volume", Outcome>>;
+
+export const outcomeOf = (request: Promise<Outcome>): Promise<Outcome> =>
+  request.catch((error: unknown) => ({ error: errorMessage(error) }));
+
+/** `host` may have a port. */
+export async function echo(host: string): Promise<Outcome> {
+  return (await post(`http://${host}/echo`)) === body ? {} : { error: "the answer is damaged" };
+}
+
+/** Each request has a connection of its own, because an open one would pass by new rules. */
+export async function post(url: string): Promise<string> {
+  const signal = AbortSignal.timeout(requestMsMax);
+  const init = { method: "POST", body, headers: { connection: "close" }, keepalive: false, signal };
+  const response = await fetch(url, { ...init, proxy: false });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`HTTP ${response.status}`);
+  return text;
+}
