@@ -301,6 +301,12 @@ test("pods of a workload with the same cause are one problem, which is critical 
   expect(find({ pods: [...pods, healthy("ok")] })).toMatchObject([{ severity: "warning" }]);
 });
 
+test("a container that has ended with its machine is not crashing, however often that has booted", () => {
+  const codesAfter = (reason: string) =>
+    find({ pods: [pod("a", { ...running, ...ended(255, reason) }, { ready: true })] }).map(({ code }) => code);
+  expect([codesAfter("Unknown"), codesAfter("Error")]).toEqual([[], ["PodCrashing"]]);
+});
+
 test("a crash loop lasts since its first back-off, although the pod was ready at each restart", () => {
   const looping = pod("a", crashing);
   looping.status.conditions = [condition("Ready", "False", { lastTransitionTime: ago(5) })];
