@@ -14,7 +14,8 @@ export const problemTexts = {
   },
   MemberLostWrites: {
     what: "The disk of {name} has lost {entries} writes that it had confirmed.",
-    remedy: "Check the disk, and turn off write caches that do not survive a loss of power.",
+    remedy:
+      "Check the disk, and turn off write caches that do not survive a loss of power. This report ends when the agents of all servers have restarted, one after another.",
   },
   ComponentUnhealthy: {
     what: 'The component "{component}" of the node {name} does not work.',

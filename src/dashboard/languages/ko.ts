@@ -16,7 +16,8 @@ const problemTexts: ProblemTexts = {
   },
   MemberLostWrites: {
     what: "{name}의 디스크에서 이미 완료된 쓰기 {entries}건이 유실되었습니다.",
-    remedy: "디스크를 점검하고, 정전 시 보존되지 않는 쓰기 캐시를 끄세요.",
+    remedy:
+      "디스크를 점검하고, 정전 시 보존되지 않는 쓰기 캐시를 끄세요. 모든 서버의 에이전트를 하나씩 다시 시작하면 이 알림이 사라집니다.",
   },
   ComponentUnhealthy: {
     what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',

@@ -228,6 +228,7 @@ export class Agent<Place extends Machine = SegmentMachine> {
   async #execute(command: readonly string[]): Promise<string> {
     const child = Bun.spawn([...this.machine.inside(command)], {
       env: { ...process.env, PATH: searchPath },
+      detached: this.#options.isDetached ?? false,
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",

@@ -19,12 +19,16 @@ export const nodeFaults: readonly Fault[] = [
   { name: "hang", what: "the agent is stopped with SIGSTOP for long", inflict: (context) => pause(context) },
   {
     name: "damage a log",
-    what: "the agent is killed, and the last record of its store is damaged",
+    what: "the agent is killed, and the last record of its store is damaged; later, all agents restart",
     nodesMin: 3,
-    async inflict({ victim }) {
+    async inflict(context) {
+      const { victim, last } = context;
       await victim.signal("SIGKILL");
       victim.damageLastRecord();
       await victim.restart();
+      await last(8_000, 10_000);
+      // The status rightly reports a disk that has lost writes, and names this remedy.
+      await restartAll(context);
     },
   },
   {
@@ -63,12 +67,7 @@ export const nodeFaults: readonly Fault[] = [
     name: "rolling restart",
     what: "the agents are stopped and started, one after another",
     hits: "all",
-    async inflict({ victim, others }) {
-      for (const agent of [victim, ...others]) {
-        await agent.signal("SIGTERM");
-        await agent.restart();
-      }
-    },
+    inflict: restartAll,
   },
   {
     name: "lose a disk",
@@ -104,6 +103,13 @@ export const nodeFaults: readonly Fault[] = [
     },
   },
 ];
+
+async function restartAll({ victim, others }: FaultContext): Promise<void> {
+  for (const agent of [victim, ...others]) {
+    await agent.signal("SIGTERM");
+    await agent.restart();
+  }
+}
 
 async function kill({ victim, last }: FaultContext, fromMs?: number, toMs?: number): Promise<void> {
   await victim.signal("SIGKILL");
