@@ -38,7 +38,8 @@ export interface Announcer {
 }
 
 interface Address {
-  readonly service: string;
+  /** If several Services share the address, this node follows one of them. */
+  service: string;
   readonly deviceKey: string;
   readonly stopListening: () => void;
   /** `announcer` is the node that announces the address. */
@@ -94,7 +95,10 @@ class NodeAnnouncer implements Announcer {
     const announcers = announcersOf(service);
     const wanted = announcers.includes(nodeName) ? ips : [];
     for (const [present, address] of this.#addresses) {
-      if (address.service === key && !wanted.includes(present)) this.#end(present);
+      if (address.service !== key || wanted.includes(present)) continue;
+      const heir = ips.includes(present) ? undefined : this.#otherServiceAt(present, key);
+      if (heir === undefined) this.#end(present);
+      else address.service = keyOf(heir);
     }
     const [announcer = ""] = announcers;
     for (const ip of wanted) {
@@ -109,6 +113,13 @@ class NodeAnnouncer implements Announcer {
         this.#repeatedly(repeatMs, this.#tryAgain);
       }
     }
+  }
+
+  #otherServiceAt(ip: string, key: string): Service | undefined {
+    const { services, nodeName } = this.#options;
+    return [...services.list()].find(
+      (each) => keyOf(each) !== key && announcersOf(each).includes(nodeName) && ipsOf(each).includes(ip),
+    );
   }
 
   #begin(service: string, ip: string, announcer: string): Address {

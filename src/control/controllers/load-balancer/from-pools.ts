@@ -1,10 +1,11 @@
-/** Services with an address of their own in each of their IP families, from the address pools. Pure. */
+/** Services with an address in each of their IP families, from the address pools. Pure. */
 import { canonicalIp, familyOf, ipFamilies, type IpFamily } from "#lib/base/index.ts";
 import { announcersOf, familiesOf, keyOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { chooseAnnouncers } from "./announcers.ts";
 import { type Balance, type BalancerFacts, type Balances, ingressOf, nodesFor, noNodes } from "./facts.ts";
 import { type AddressGrant, grantAddresses } from "./pools.ts";
+import { groupByAddress, obstacleToSharing, sharingKeyOf } from "./sharing.ts";
 
 /** MetalLB's annotation has a present and a former name. It may list an address for each IP family. */
 const addressAnnotations = ["metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs"];
@@ -20,12 +21,20 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
   const served = services.filter((service) => outcomeOf(service).ingress.length > 0);
   const namesOf = (nodes: readonly Node[]): ReadonlySet<string> => new Set(nodes.map(({ metadata }) => metadata.name!));
   const all = namesOf(facts.eligible);
-  const announcers = chooseAnnouncers(
-    served.map((service) => {
-      const nodes = nodesFor(service, facts);
-      const candidates = nodes === facts.eligible ? all : namesOf(nodes);
-      return { service: keyOf(service), present: announcersOf(service), candidates };
+  // Two nodes that announce one address would take it from each other.
+  const groups = groupByAddress(served, (service) => outcomeOf(service).ingress.map(({ ip }) => ip!));
+  const ofGroups = chooseAnnouncers(
+    groups.map((group) => {
+      const [candidates = all, ...others] = group
+        .map((service) => nodesFor(service, facts))
+        .flatMap((nodes) => (nodes === facts.eligible ? [] : [namesOf(nodes)]));
+      const common = others.reduce((a, b) => a.intersection(b), candidates);
+      const present = group.map(announcersOf).find((each) => each.length > 0) ?? [];
+      return { service: keyOf(group[0]!), present, candidates: common.size > 0 ? common : candidates };
     }),
+  );
+  const announcers = new Map(
+    groups.flatMap((group) => group.map((each) => [keyOf(each), ofGroups.get(keyOf(group[0]!))])),
   );
   return services.map((service): readonly [string, Balance] => {
     const key = keyOf(service);
@@ -51,9 +60,12 @@ function grantsOf(
       createdAt: service.metadata.creationTimestamp ?? "",
       requested: requestedAddresses(service).find(isOfFamily),
       held: ingressOf(service).find(({ ip }) => isOfFamily(ip))?.ip,
+      sharingKey: sharingKeyOf(service),
     }));
+  const byKey = new Map(services.map((service) => [keyOf(service), service]));
+  const obstacleOf = (service: string, holder: string) => obstacleToSharing(byKey.get(service)!, byKey.get(holder)!);
   const ranges = (facts.pools?.ranges ?? []).filter((range) => range.family === family);
-  return grantAddresses(claims, ranges, (address) => ofNodes.has(address));
+  return grantAddresses(claims, ranges, (address) => ofNodes.has(address), obstacleOf);
 }
 
 /** Returns the addresses that the Service must have. Those of families that it lacks are ignored. */

@@ -6,7 +6,7 @@
  */
 import { familyOf } from "#lib/base/index.ts";
 import { familiesOf, keyOf } from "#api/index.ts";
-import type { PortStatus, Service, ServicePort } from "#api/types/core.v1.ts";
+import type { PortStatus, Service } from "#api/types/core.v1.ts";
 import {
   type Balance,
   type BalancerFacts,
@@ -17,7 +17,7 @@ import {
   type ReservedPorts,
 } from "./facts.ts";
 import { addressesOf } from "./node-addresses.ts";
-import { grantPorts, type PortClaim, type PortGrant } from "./ports.ts";
+import { grantPorts, type PortClaim, type PortGrant, textOf } from "./ports.ts";
 
 /** A Service that takes this port would lock administrators out of all nodes. */
 const sshPort = 22;
@@ -60,7 +60,6 @@ function claimOf(service: Service): PortClaim {
   };
 }
 
-const textOf = ({ port, protocol = "TCP" }: Pick<ServicePort, "port" | "protocol">): string => `${port}/${protocol}`;
 /** Only keys of Services contain a slash. */
 const ownerText = (owner: string): string => (owner.includes("/") ? `the Service ${owner}` : owner);
 

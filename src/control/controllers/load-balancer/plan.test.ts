@@ -168,3 +168,49 @@ describe("status", () => {
     }
   });
 });
+
+describe("a shared address", () => {
+  const pools = { ranges: [parseRange("192.0.2.1-192.0.2.9")!], since: "" };
+  const selector = { app: "dns" };
+  const keyed = (service: Service, key = "dns", domain = "metallb.io"): Service => ({
+    ...service,
+    metadata: { ...service.metadata, annotations: { [`${domain}/allow-shared-ip`]: key } },
+  });
+  const at = { loadBalancerIP: "192.0.2.5", selector };
+  const tcp = (spec: Partial<ServiceSpec> = {}) => keyed(balancer("a", [53], { ...at, ...spec }));
+  const udp = (spec: Partial<ServiceSpec> = {}) =>
+    balancer("bb", [], { ...at, ports: [{ port: 53, protocol: "UDP" }], ...spec });
+  const local = { externalTrafficPolicy: "Local" } as const;
+  const plan = (...services: Service[]) => balance(services, threeNodes, ["n3"], { pools });
+
+  test.each([
+    ["the former spelling", tcp(), keyed(udp(), "dns", "metallb.universe.tf"), ["n1", "n2"]],
+    ["other pods", tcp(), keyed(udp({ selector: { app: "other" } })), ["n1", "n2"]],
+    ["no address of its own choice", tcp(), keyed(udp({ loadBalancerIP: "" })), ["n1", "n2"]],
+    ["the policy Local and the same pods", tcp(), keyed(udp(local)), ["n3"]],
+  ])("goes to a Service with %s, and has one announcer", (_name, first, second, announcers) => {
+    const shared = { ingress: [{ ip: "192.0.2.5", ipMode: "VIP" }], announcers };
+    expect(plan(first, second)).toEqual([shared, shared]);
+  });
+
+  test.each([
+    [udp(), "the same value in the annotation"],
+    [keyed(udp(), "other"), "the same value in the annotation"],
+    [keyed(udp({ ports: [{ port: 53 }] })), "both have the port 53/TCP"],
+    [keyed(udp({ ...local, selector: { app: "other" } })), "must select the same pods"],
+  ])("is refused with the reason (%#)", (second, reason) => {
+    expect(plan(tcp(), second)[1]).toEqual({ ingress: [], problem: expect.stringContaining(reason) });
+  });
+
+  test("stays with its announcers, and with the older Service when the other one stops sharing", () => {
+    const planned = (service: Service, announcers: string[]) =>
+      planStatus(service, { ingress: [{ ip: "192.0.2.5" }], announcers }, startMs)!.next;
+    const first = planned(tcp(), ["n3", "n2"]);
+    expect(plan(keyed(udp()), first).map(({ announcers }) => announcers)).toEqual([
+      ["n3", "n2"],
+      ["n3", "n2"],
+    ]);
+    const second = planned(udp({ loadBalancerIP: "" }), ["n3", "n2"]);
+    expect(plan(second, first).map(({ ingress }) => ingress[0]?.ip)).toEqual(["192.0.2.1", "192.0.2.5"]);
+  });
+});

@@ -2,7 +2,7 @@
  * The addresses of all Services of type LoadBalancer. Pure.
  *
  *   without address pools   those of the nodes, with the ports of the Service open on each node
- *   with address pools      one for each Service, which one node announces to the network
+ *   with address pools      one for each Service or for several that share it, which one node announces to the network
  */
 import type { Service } from "#api/types/core.v1.ts";
 import { type Balance, type BalancerFacts, ingressOf } from "./facts.ts";

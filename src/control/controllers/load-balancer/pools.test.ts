@@ -35,7 +35,12 @@ function grant(...lines: readonly string[]): string[] {
     const [, service = "", createdAt = "", requested, held] = /^(\w+) (\d)(?: =(\S+))?(?: \((.*)\))?$/.exec(line)!;
     return { service, createdAt, requested, held };
   });
-  const grants = grantAddresses(claims, [parseRange("192.0.2.1-192.0.2.4")!], (address) => address === "192.0.2.2");
+  const grants = grantAddresses(
+    claims,
+    [parseRange("192.0.2.1-192.0.2.4")!],
+    (address) => address === "192.0.2.2",
+    () => "no key",
+  );
   return claims.map(({ service }) => {
     const found = grants.get(service)!;
     return "address" in found ? `${service} ${found.address}` : `${service}: ${found.problem}`;
@@ -52,7 +57,7 @@ test.each([
     ["a 1 (192.0.2.1)", "b 2 =192.0.2.1", "c 3 =192.0.2.9"],
     [
       "a 192.0.2.1",
-      "b: the address 192.0.2.1 belongs to the Service a",
+      "b: the address 192.0.2.1 belongs to the Service a: no key",
       "c: the address 192.0.2.9 is in no address pool",
     ],
   ],

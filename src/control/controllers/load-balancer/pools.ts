@@ -60,46 +60,58 @@ export interface AddressClaim {
   readonly requested: string | undefined;
   /** `held` is the address that it has. */
   readonly held: string | undefined;
+  /** Only Services with the same `sharingKey` can have the same address. */
+  readonly sharingKey?: string | undefined;
 }
 
 export type AddressGrant = { readonly address: string } | { readonly problem: string };
 
 /**
  * A Service keeps its address while that belongs to a pool. Free addresses go to the oldest Services. `isUsed` tells of
- * addresses that a machine has.
+ * addresses that a machine has. `obstacleOf` says why a Service cannot share the address of another one; where it can,
+ * it takes no free address.
  */
 export function grantAddresses(
   claims: readonly AddressClaim[],
   ranges: readonly AddressRange[],
   isUsed: (address: string) => boolean,
+  obstacleOf: (service: string, holder: string) => string | undefined,
 ): ReadonlyMap<string, AddressGrant> {
   const byAge = claims.toSorted((a, b) => compare(a.createdAt, b.createdAt) || compare(a.service, b.service));
   const isInPool = (text: string) => {
     const address = parseIp(text);
     return address !== undefined && ranges.some((range) => contains(range, address)) && !isUsed(text);
   };
-  const owners = new Map<string, string>();
-  for (const { service, requested, held } of byAge) {
-    if (held === undefined || owners.has(held) || !isInPool(held)) continue;
-    if (requested === undefined || requested === held) owners.set(held, service);
+  const holders = new Map<string, readonly string[]>();
+  const addressesByKey = new Map<string | undefined, Set<string>>();
+  const grants = new Map<string, AddressGrant>();
+  const grant = ({ service, sharingKey }: AddressClaim, address: string): void => {
+    holders.set(address, [...(holders.get(address) ?? []), service]);
+    if (sharingKey !== undefined)
+      addressesByKey.set(sharingKey, (addressesByKey.get(sharingKey) ?? new Set()).add(address));
+    grants.set(service, { address });
+  };
+  const problemOf = ({ service }: AddressClaim, address: string): string | undefined => {
+    if (!isInPool(address)) return `the address ${address} is in no address pool`;
+    for (const holder of holders.get(address) ?? []) {
+      const obstacle = obstacleOf(service, holder);
+      if (obstacle !== undefined) return `the address ${address} belongs to the Service ${holder}: ${obstacle}`;
+    }
+    return undefined;
+  };
+  for (const claim of byAge) {
+    const { held, requested = held } = claim;
+    if (held !== undefined && requested === held && problemOf(claim, held) === undefined) grant(claim, held);
   }
-  const isFree = (address: string) => !owners.has(address) && !isUsed(address);
-  const free = freeAddresses(ranges, isFree);
-  return new Map(
-    byAge.map(({ service, requested, held }): [string, AddressGrant] => {
-      if (held !== undefined && owners.get(held) === service) return [service, { address: held }];
-      if (requested !== undefined && !isInPool(requested)) {
-        return [service, { problem: `the address ${requested} is in no address pool` }];
-      }
-      if (requested !== undefined && owners.has(requested)) {
-        return [service, { problem: `the address ${requested} belongs to the Service ${owners.get(requested)}` }];
-      }
-      const address = requested ?? free.next().value;
-      if (address === undefined) return [service, { problem: "no address of the address pools is free" }];
-      owners.set(address, service);
-      return [service, { address }];
-    }),
-  );
+  const free = freeAddresses(ranges, (address) => !holders.has(address) && !isUsed(address));
+  for (const claim of byAge.filter(({ service }) => !grants.has(service))) {
+    const shared = [...(addressesByKey.get(claim.sharingKey) ?? [])];
+    const address = claim.requested ?? shared.find((each) => !problemOf(claim, each)) ?? free.next().value;
+    const problem = address === undefined ? "no address of the address pools is free" : problemOf(claim, address);
+    if (problem === undefined) grant(claim, address!);
+    else grants.set(claim.service, { problem });
+  }
+  return grants;
 }
 
 /** Looks at each address once, however many Services there are. */

@@ -1,4 +1,5 @@
 /** Which Service has a port of the nodes, when several want it. Pure. */
+import type { ServicePort } from "#api/types/core.v1.ts";
 
 export interface PortClaim {
   /** `service` is the `namespace/name` of the Service. */
@@ -49,5 +50,8 @@ export function grantPorts(
     }),
   );
 }
+
+export const textOf = ({ port, protocol = "TCP" }: Pick<ServicePort, "port" | "protocol">): string =>
+  `${port}/${protocol}`;
 
 const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

@@ -1,0 +1,48 @@
+/**
+ * Which Services may have the same address. The rules are MetalLB's (https://metallb.io/usage/#ip-address-sharing), because
+ * charts such as that of Pi-hole are written for them. Pure.
+ */
+import { keyOf, labelPairs } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import { textOf } from "./ports.ts";
+
+const sharingAnnotations = ["metallb.io/allow-shared-ip", "metallb.universe.tf/allow-shared-ip"];
+
+/** Returns undefined if the Service shares its address with no other. */
+export const sharingKeyOf = ({ metadata }: Service): string | undefined =>
+  sharingAnnotations.map((name) => metadata.annotations?.[name]).find(Boolean);
+
+/** Says why `service` cannot have the address of `holder`, or returns undefined if it can. */
+export function obstacleToSharing(service: Service, holder: Service): string | undefined {
+  const key = sharingKeyOf(service);
+  if (key === undefined || key !== sharingKeyOf(holder))
+    return `to share it, both need the same value in the annotation ${sharingAnnotations[0]}`;
+  const taken = new Set(holder.spec?.ports?.map(textOf));
+  const clash = service.spec?.ports?.map(textOf).find((port) => taken.has(port));
+  if (clash !== undefined) return `both have the port ${clash}`;
+  // One node announces the address, and must have pods of both.
+  const isLocal = [service, holder].some(({ spec }) => spec?.externalTrafficPolicy === "Local");
+  return isLocal && podsOf(service) !== podsOf(holder)
+    ? "with externalTrafficPolicy Local, both must select the same pods"
+    : undefined;
+}
+
+/** A Service without a selector has endpoints of its own. */
+function podsOf(service: Service): string {
+  const pairs = labelPairs(service.spec?.selector).toSorted();
+  return pairs.length === 0 ? keyOf(service) : `${service.metadata.namespace} ${pairs.join()}`;
+}
+
+/** Returns the Services in groups that have no address in common. With two IP families, a Service can join two groups. */
+export function groupByAddress(
+  services: readonly Service[],
+  addressesOf: (service: Service) => readonly string[],
+): readonly (readonly Service[])[] {
+  const groups = new Map<string, readonly Service[]>();
+  for (const service of services) {
+    const joined = new Set(addressesOf(service).map((address) => groups.get(address) ?? []));
+    const group = [...[...joined].flat(), service];
+    for (const address of group.flatMap(addressesOf)) groups.set(address, group);
+  }
+  return [...new Set(groups.values())];
+}
