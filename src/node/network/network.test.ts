@@ -275,8 +275,25 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     await expect(pod("b", [tcp(8080, 22)])).rejects.toThrow("host port 22/TCP is in use by a program of the node");
     await expect(pod("c", [tcp(8080, 22, nodeAddress)])).rejects.toThrow("host port 22/TCP is in use");
     using _resolver = node.udp("127.0.0.1", 53);
-    await expect(pod("d", [{ ...tcp(53, 53), protocol: "UDP" }])).rejects.toThrow("host port 53/UDP is in use");
-    await pod("e", [{ ...tcp(53, 53, nodeAddress), protocol: "UDP" }]);
+    const udp = { ...tcp(53, 53, "127.0.0.1"), protocol: "UDP" } as const;
+    await expect(pod("d", [udp])).rejects.toThrow("host port 53/UDP is in use");
+    await pod("e", [{ ...udp, hostIp: nodeAddress }]);
+  });
+
+  test("a host port of all addresses leaves loopback to a program there, also to a later stub resolver", async () => {
+    using _before = node.listen("127.0.0.1", 5353);
+    const a = await pod("a", [tcp(80, 5353), tcp(80, 53)]);
+    using _after = node.listen("127.0.0.53", 53);
+    // The pod does not listen yet, so connections that succeed go to the programs.
+    node.connect("127.0.0.1", 5353)[Symbol.dispose]();
+    node.connect("127.0.0.53", 53)[Symbol.dispose]();
+    using _server = a.namespace.listen("0.0.0.0", 80);
+    for (const [address, port] of [
+      [network.gateways[0]!, 5353],
+      [network.gateways[0]!, 53],
+      ["127.0.1.1", 53],
+    ] as const)
+      node.connect(address, port)[Symbol.dispose]();
   });
 
   test("the node has no IPv6 on the devices of pods, whose router advertisements it would follow", async () => {

@@ -15,7 +15,7 @@ import { join, resolve } from "node:path";
 import { isErrno, RouteSocket } from "#lib/netlink/index.ts";
 import { type Listener, parseListeners } from "./listeners.ts";
 import { digestOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
-import { hostPortConflict, isReserved, isTaken, type Reserved } from "./rules.ts";
+import { besidePrograms, hostPortConflict, isReserved, type Reserved } from "./rules.ts";
 import type { AttachRequest, PeerNode, PodNetwork } from "./types.ts";
 import { FamilyNetwork } from "./family-network.ts";
 import type { OwnPort } from "./firewall/plan.ts";
@@ -129,10 +129,8 @@ class RoutedPodNetwork implements NodePodNetwork {
   async attach(request: AttachRequest): Promise<{ readonly ips: readonly string[] }> {
     const route = this.#started();
     const existing = this.#pool.get(request.sandboxId);
-    if (existing === undefined) {
-      this.#checkHostPorts(request.portMappings);
-    }
-    const reservation = this.#pool.reserve(request);
+    const reservation =
+      existing ?? this.#pool.reserve({ ...request, portMappings: this.#admitHostPorts(request.portMappings) });
     try {
       const addresses = reservation.addresses.map((address) => ({ address, gateway: this.#gatewayFor(address)! }));
       wirePod(route, request.netnsPath, { device: this.#device(reservation), addresses, mtu: this.#mtu });
@@ -144,17 +142,17 @@ class RoutedPodNetwork implements NodePodNetwork {
     return { ips: reservation.addresses };
   }
 
-  #checkHostPorts(wanted: AttachRequest["portMappings"]): void {
+  #admitHostPorts(wanted: AttachRequest["portMappings"]): Reservation["portMappings"] {
     const reserved = this.#reserved;
     const conflict = hostPortConflict(wanted, this.#pool.list());
     if (conflict !== undefined) throw new Error(`host port ${conflict.hostPort}/${conflict.protocol} is in use`);
-    for (const mapping of wanted) {
+    return wanted.map((mapping) => {
       const port = `host port ${mapping.hostPort}/${mapping.protocol}`;
       if (isReserved(mapping, reserved)) throw new Error(`${port} belongs to the node`);
-      if (isTaken(mapping, listenersOf(mapping.protocol), reserved)) {
-        throw new Error(`${port} is in use by a program of the node`);
-      }
-    }
+      const admitted = besidePrograms(mapping, listenersOf(mapping.protocol), reserved);
+      if (admitted === undefined) throw new Error(`${port} is in use by a program of the node`);
+      return admitted;
+    });
   }
 
   deviceOf(sandboxId: string): string | undefined {

@@ -17,7 +17,10 @@ export interface Reservation {
   readonly sandboxId: string;
   /** There is one address for each range of the node. */
   readonly addresses: readonly string[];
-  readonly portMappings: AttachRequest["portMappings"];
+  readonly portMappings: readonly (AttachRequest["portMappings"][number] & {
+    /** A program of the node had the port on a loopback address when the pod started, and keeps it there. */
+    readonly skipsLoopback?: true;
+  })[];
 }
 
 /** The network's own address and the gateway come before this one. */
@@ -75,7 +78,7 @@ export class AddressPool {
   }
 
   /** A sandbox that has an address keeps it. */
-  reserve(request: Pick<AttachRequest, "sandboxId" | "portMappings">): Reservation {
+  reserve(request: Pick<Reservation, "sandboxId" | "portMappings">): Reservation {
     const existing = this.#bySandbox.get(request.sandboxId);
     if (existing !== undefined) return existing;
     const index = this.#nextFree();

@@ -4,11 +4,13 @@ import {
   canonicalIp,
   type Cidr,
   cidrHas,
+  cidrOf,
   concatBytes,
   familyOf,
   ipBytes,
   ipFamilies,
   type IpFamily,
+  isLoopbackIp,
   loopbackNetworks,
 } from "#lib/base/index.ts";
 import { nft, NftBatch, type Element, type Expression } from "#lib/netlink/index.ts";
@@ -36,6 +38,10 @@ export interface Reserved {
 }
 
 const sets = { hostPorts: "host-ports", hairpin: "hairpin" } as const;
+/** This key of the map of host ports stands for all loopback addresses of IPv4. */
+const anyLoopback = "127.0.0.0";
+/** systemd-resolved listens on 127.0.0.53 and 127.0.0.54, and may start later than a pod. */
+const stubResolvers = cidrOf("127.0.0.52/30");
 const protocols = { TCP: 6, UDP: 17 } as const;
 
 /** Builds a new table. */
@@ -75,7 +81,7 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
   return batch;
 }
 
-/** Returns one rule for host ports of a certain address, and one for those of all addresses. */
+/** Returns one rule for host ports of a certain address, and the rules for those of all addresses. */
 function hostPortRules({ podCidr: { family }, reserved }: NetworkRules): readonly Expression[][] {
   const excluded = (reserved?.serviceCidrs ?? []).filter((range) => range.family === family);
   // The kernel sends no packet from ::1 to another device, so a connection would hang instead of being refused.
@@ -93,7 +99,21 @@ function hostPortRules({ podCidr: { family }, reserved }: NetworkRules): readonl
     nft.lookup({ set: sets.hostPorts, key: 8, into: 8 }),
     nft.destinationNat(family, { address: 8, port: next }),
   ];
-  const addresses = [[nft.loadAddress(family, "destination", 8)], nft.loadAnyAddress(family, 8)];
+  const destination = nft.loadAddress(family, "destination", 8);
+  const loopback = loopbackNetworks.IPv4;
+  const addresses =
+    family === "IPv6"
+      ? [[destination], nft.loadAnyAddress(family, 8)]
+      : [
+          [destination],
+          [...nft.inNetwork("destination", "!=", loopback), ...nft.loadAnyAddress(family, 8)],
+          [
+            ...nft.inNetwork("destination", "==", loopback),
+            ...nft.inNetwork("destination", "!=", stubResolvers),
+            destination,
+            nft.truncateAddress(family, 8, loopback.prefixLength),
+          ],
+        ];
   return addresses.map((address) => [...toNode, ...address, ...toPod]);
 }
 
@@ -130,17 +150,24 @@ export function hostPortConflict(
   return undefined;
 }
 
-/** Returns whether a program of the node would lose connections to this pod. */
-export function isTaken(
-  { hostPort, hostIp }: PortMapping,
+/**
+ * Returns the mapping in a form that takes no connections from programs of the node, or undefined if there is none. A port
+ * of all addresses leaves the loopback addresses to a program there, such as the resolver that every Ubuntu has.
+ */
+export function besidePrograms(
+  mapping: PortMapping,
   listeners: readonly Listener[],
   reserved: Reserved | undefined,
-): boolean {
-  return listeners.some(({ address, port }) => {
+): PortMapping | undefined {
+  const { hostPort, hostIp } = mapping;
+  const affected = listeners.filter(({ address, port }) => {
     if (port !== hostPort) return false;
     if (reserved?.serviceCidrs.some((range) => cidrHas(range, address))) return false;
     return overlap(hostIp, address === anyAddress.IPv6 ? "" : address);
   });
+  if (affected.length === 0) return mapping;
+  const canYield = !isLoopbackIp(hostIp) && affected.every(({ address }) => isLoopbackIp(address));
+  return canYield ? { ...mapping, skipsLoopback: true } : undefined;
 }
 
 /**
@@ -149,6 +176,8 @@ export function isTaken(
  */
 function hostAddress(hostIp: string, family: IpFamily): string | undefined {
   if (hostIp === "") return anyAddress[family];
+  // No pod may use this key to take the port from a program on another loopback address.
+  if (hostIp === anyLoopback) return undefined;
   return familyOf(hostIp) === family ? canonicalIp(hostIp) : undefined;
 }
 
@@ -167,10 +196,11 @@ function hostPortElements(reservation: Reservation, family: IpFamily, reserved: 
   return reservation.portMappings.flatMap((mapping) => {
     const address = hostAddress(mapping.hostIp, family);
     if (pod === undefined || address === undefined || isReserved(mapping, reserved)) return [];
-    return {
-      key: Uint8Array.of(...ipBytes(address), protocols[mapping.protocol], 0, 0, 0, ...portPart(mapping.hostPort)),
+    const hasLoopback = address === anyAddress.IPv4 && !mapping.skipsLoopback;
+    return (hasLoopback ? [address, anyLoopback] : [address]).map((each) => ({
+      key: Uint8Array.of(...ipBytes(each), protocols[mapping.protocol], 0, 0, 0, ...portPart(mapping.hostPort)),
       data: Uint8Array.of(...ipBytes(pod), ...portPart(mapping.containerPort)),
-    };
+    }));
   });
 }
 
