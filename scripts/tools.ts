@@ -27,6 +27,7 @@ const tools = {
   registry: { packages: ["docker-registry"], binary: "usr/bin/docker-registry" },
   busybox: { packages: ["busybox-static"], binary: "bin/busybox" },
   go: { packages: ["golang-1.26-go", "golang-1.26-src"], suite: "sid", binary: "usr/lib/go-1.26/bin/go" },
+  resolved: { packages: ["systemd-resolved", "libsystemd-shared"], binary: "lib/systemd/systemd-resolved" },
   faketime: { packages: ["libfaketime"], binary: `usr/lib/${debianArchitecture}/faketime/libfaketimeMT.so.1` },
   containerd: { packages: ["containerd", "runc"], binary: "usr/bin/containerd" },
   chromium: {

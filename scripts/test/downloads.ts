@@ -45,6 +45,8 @@ const programsOfHosts: Source = {
   },
   async ensure() {
     for (const [program, name] of Object.entries(hostPrograms)) await ensureInstalled(program, name);
+    // The installed package would take over /etc/resolv.conf.
+    await ensureTool("resolved");
   },
 };
 

@@ -104,6 +104,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
     yieldToEventLoop: () => eventLoop.yield(),
     defaultTolerationSeconds: options.defaultTolerationSeconds ?? {},
     externalIpRanges: options.externalIpRanges,
+    clusterDns: options.clusterDns,
   });
   const admission = new AdmissionChain(allPlugins(pluginContext));
   const fieldOwners = new FieldOwners(versions, options.fieldTracking ?? "all");

@@ -1,5 +1,5 @@
 /** What an API server is built from. */
-import type { ResourceDefinition } from "#api/index.ts";
+import type { ClusterDns, ResourceDefinition } from "#api/index.ts";
 import type { Cidr, World } from "#lib/base/index.ts";
 import type { History, Storage } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
@@ -68,6 +68,8 @@ export interface ApiServerOptions {
    * The `externalIPs` of Services must be in these ranges. By default all addresses are allowed, as they are upstream.
    */
   readonly externalIpRanges?: readonly Cidr[];
+  /** A DNSConfig is checked against `clusterDns`. The default is the domain `cluster.local`. */
+  readonly clusterDns?: ClusterDns;
   /**
    * `frontProxy` is the client certificate towards extension servers. Without it they cannot trust the headers that
    * name the user.

@@ -3,6 +3,7 @@ import { expect } from "bun:test";
 import { gatewayAddress } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Host } from "./host.ts";
+import { nameServerProfiles } from "./name-servers.ts";
 
 type Step = string | ((host: Host) => Promise<unknown>);
 
@@ -93,6 +94,7 @@ export const profiles: Readonly<Record<string, Profile>> = {
     },
     changes: ["echo 0 > /proc/sys/net/ipv4/ip_forward"],
   },
+  ...nameServerProfiles,
   "a web server that takes port 80 while nothing is routed": {
     changes: [
       {

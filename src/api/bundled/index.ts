@@ -2,6 +2,7 @@ import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
 import { addressPoolDefinition } from "./address-pool.ts";
 import { backupDefinition, backupScheduleDefinition } from "./backup.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
+import { dnsConfigDefinition } from "./dns-config.ts";
 import { localVolumeInventoryDefinition } from "./local-volume-inventory.ts";
 import { nodePoolDefinition } from "./node-pool.ts";
 import { restoreDefinition } from "./restore.ts";
@@ -15,6 +16,14 @@ export { type AddressPool, addressPools } from "./address-pool.ts";
 export { backups, backupSchedules } from "./backup.ts";
 export type * from "./backup.ts";
 export { type ClusterImage, clusterImages, workerImagePrefix } from "./cluster-image.ts";
+export {
+  checkDnsConfig,
+  type ClusterDns,
+  type DNSConfig,
+  dnsConfigName,
+  dnsConfigs,
+  type DNSConfigSpec,
+} from "./dns-config.ts";
 export {
   inventoryFoldersMax,
   type LocalFolder,
@@ -38,6 +47,7 @@ export const bundledDefinitions: readonly CustomResourceDefinition[] = [
   backupDefinition,
   backupScheduleDefinition,
   clusterImageDefinition,
+  dnsConfigDefinition,
   localVolumeInventoryDefinition,
   nodePoolDefinition,
   restoreDefinition,

@@ -12,6 +12,7 @@ import { podCertificateChecks } from "./plugins/pod-certificate-checks.ts";
 import { defaultTolerationSeconds } from "./plugins/default-toleration-seconds.ts";
 import { denyServiceExternalIPs } from "./plugins/deny-service-external-ips.ts";
 import { deviceRequests } from "./plugins/device-requests.ts";
+import { dnsConfigValidation } from "./plugins/dns-config.ts";
 import { eventRateLimit } from "./plugins/event-rate-limit.ts";
 import { externalIpRanges } from "./plugins/external-ip-ranges.ts";
 import { imagePolicyWebhook } from "./plugins/image-policy-webhook.ts";
@@ -73,6 +74,7 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     deviceRequests(context),
     claimStatusAuthors(context),
     trafficReportAuthors,
+    dnsConfigValidation(context.clusterDns),
     mutatingPolicies(context),
     mutatingWebhooks(context),
     validatingPolicies(context),

@@ -1,5 +1,5 @@
 /** Joins what admission plugins may read: the watch cache, the store, authorization and webhooks. */
-import type { KubeObject, ResourceDefinition } from "#api/index.ts";
+import type { ClusterDns, KubeObject, ResourceDefinition } from "#api/index.ts";
 import type { Cidr, DeepReadonly, World } from "#lib/base/index.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { RbacIndex } from "../authz/rbac-index.ts";
@@ -25,6 +25,7 @@ export interface PluginContextOptions {
   readonly staticFolders: PluginContext["staticFolders"];
   readonly defaultTolerationSeconds: PluginContext["defaultTolerationSeconds"];
   readonly externalIpRanges: readonly Cidr[] | undefined;
+  readonly clusterDns?: ClusterDns | undefined;
 }
 
 const namespaces = { group: "", resource: "namespaces" };
@@ -78,6 +79,7 @@ export function createPluginContext(options: PluginContextOptions): PluginContex
     uuid: () => world.random.uuid(),
     defaultTolerationSeconds: options.defaultTolerationSeconds,
     externalIpRanges: options.externalIpRanges,
+    clusterDns: options.clusterDns,
     staticFolders: options.staticFolders,
     log: world.log,
     webhooks,

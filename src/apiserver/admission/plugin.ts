@@ -1,7 +1,7 @@
 /**
  * What an admission plugin is, which request it gets, and what it may read. Plugins import this file, not `index.ts`.
  */
-import type { KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
+import type { ClusterDns, KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { Cidr, Clock, DeepReadonly, Logger } from "#lib/base/index.ts";
 import type { ReviewServer } from "../access-settings.ts";
@@ -124,6 +124,7 @@ export interface PluginContext {
   yieldToEventLoop(): Promise<void>;
   readonly defaultTolerationSeconds: DefaultTolerationSeconds;
   readonly externalIpRanges: readonly Cidr[] | undefined;
+  readonly clusterDns?: ClusterDns | undefined;
   readonly staticFolders: { follow(folder: StaticFolder): Promise<void> };
   readonly log: Logger;
   readonly webhooks: WebhookClient;

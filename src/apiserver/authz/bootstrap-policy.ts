@@ -288,7 +288,11 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   ...Object.fromEntries(
     signerNames.map((name) => [`system:certificates.k8s.io:${name}-approver`, approve(name)] as const),
   ),
-  "kubun:dns": [rule("list watch", core, "services"), rule("list watch", "discovery.k8s.io", "endpointslices")],
+  "kubun:dns": [
+    rule("list watch", core, "services"),
+    rule("list watch", "discovery.k8s.io", "endpointslices"),
+    rule("list watch", "kubun.dev", "dnsconfigs"),
+  ],
   "kubun:ingress": [
     rule("list watch", "networking.k8s.io", "ingresses ingressclasses"),
     rule("list watch", gatewayGroup, `gatewayclasses ${gatewayKinds}`),

@@ -83,6 +83,7 @@ export const apiServer = defineComponent({
       serviceCidr: config.serviceCidr,
       nodePortRange: config.nodePorts,
       externalIpRanges: config.externalIpRanges,
+      clusterDns: { domain: config.clusterDomain, address: config.dnsAddress },
       advertise: { addresses: [addresses.advertise], port: config.apiPort },
       isOneOfSeveral: true,
       extension: (api) =>

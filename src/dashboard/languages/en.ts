@@ -348,6 +348,12 @@ export const english = {
     Failed: "Failed",
     Deleting: "Being deleted",
   },
+  dnsEntries: "Entries of the cluster's DNS",
+  dnsEntryTypes: { forward: "Forwarding zone", hosts: "Host entry", rewrites: "Rewrite" },
+  dnsTarget: "Leads to",
+  noDnsEntries:
+    "Pods find Services, nodes, and all that the name servers of their machine know. A DNSConfig adds more:",
+  sharedWith: "Shares its address with",
   backUpNow: "Back up now",
   backUpQuestion: (location: string) => `Make a backup to ${location} now?`,
   backUpText: "Pods that write to a local volume may be frozen for a moment.",

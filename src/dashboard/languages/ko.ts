@@ -634,6 +634,12 @@ export const korean: Texts = {
     Failed: "실패",
     Deleting: "삭제 중",
   },
+  dnsEntries: "클러스터 DNS 항목",
+  dnsEntryTypes: { forward: "전달 영역", hosts: "호스트 항목", rewrites: "재작성" },
+  dnsTarget: "대상",
+  noDnsEntries:
+    "파드는 서비스, 노드, 그리고 머신의 네임 서버가 아는 모든 이름을 찾습니다. DNSConfig로 항목을 추가할 수 있습니다:",
+  sharedWith: "주소를 공유하는 서비스",
   backUpNow: "지금 백업",
   backUpQuestion: (location: string) => `지금 ${location}에 백업할까요?`,
   backUpText: "로컬 볼륨에 쓰는 파드가 잠시 멈출 수 있습니다.",

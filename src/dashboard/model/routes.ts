@@ -5,6 +5,7 @@ export const base = "/ui/";
 export const pageNames = [
   "workloads",
   "network",
+  "dns",
   "volumes",
   "backups",
   "members",

@@ -21,6 +21,7 @@ export { freezeShared, shared, type DeepReadonly } from "./readonly.ts";
 export { type ListenAddress, reopenListener } from "./reopen-listener.ts";
 export { repeat } from "./repeat.ts";
 export { firstIndexes, repeatsIn } from "./repeats.ts";
+export { canonicalDomain, parseResolvConf } from "./resolv-conf.ts";
 export { Semaphore } from "./semaphore.ts";
 export { sleep, untilAborted, within } from "./sleep.ts";
 export { Table } from "./table.ts";

@@ -73,7 +73,7 @@ export function reversedAddress(name: string): string | undefined {
   return isComplete ? formatIpBytes(Uint8Array.fromHex(parts.join(""))) : undefined;
 }
 
-function addressRecord(name: string, address: string, { ttl }: Zone): DnsRecord {
+export function addressRecord(name: string, address: string, { ttl }: Zone): DnsRecord {
   return { name, ttl, type: familyOf(address) === "IPv4" ? "A" : "AAAA", address };
 }
 

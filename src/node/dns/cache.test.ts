@@ -1,7 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import packet, { type Packet } from "dns-packet";
 import { AnswerCache } from "./cache.ts";
-import { nameServers } from "./resolv-conf.ts";
 
 function answer(packetOptions: Partial<Packet>): Uint8Array {
   const questions = [{ type: "A" as const, name: "x.example" }];
@@ -79,11 +78,4 @@ describe("answers of other servers", () => {
     cache.get("k", 0)?.fill(0);
     expect(ttlsAt(cache, 0)).toEqual([30]);
   });
-});
-
-test("the host's name servers", () => {
-  const text =
-    "# by hand\nsearch example.com\nnameserver 10.43.0.10\nnameserver 192.0.2.53 # first\nnameserver fd00::53\n;nameserver 1.1.1.1\nnameserver junk\noptions ndots:5\nnameserver 192.0.2.54\nnameserver 192.0.2.55\nnameserver 192.0.2.53";
-  expect(nameServers(text, new Set(["10.43.0.10"]))).toEqual(["192.0.2.53", "fd00::53", "192.0.2.54"]);
-  expect(nameServers("", new Set())).toEqual([]);
 });

@@ -25,6 +25,10 @@ export class AnswerCache {
     return this.#entries.size;
   }
 
+  clear(): void {
+    this.#entries.clear();
+  }
+
   /** Returns a copy with the remaining lifetimes, or undefined. The caller sets the message's id. */
   get(key: string, nowMs: number): Uint8Array | undefined {
     const entry = this.#entries.get(key);

@@ -1,12 +1,17 @@
 /** The whole server over real sockets on loopback, with a name server of the test's own behind it. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import packet, { type Answer, type DecodedPacket, type Packet } from "dns-packet";
-import type { Service } from "#api/types/core.v1.ts";
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { DNSConfig, DNSConfigSpec } from "#api/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { service, slice } from "#test/netns/objects.ts";
-import { createDns, type Dns } from "./dns.ts";
+import { until } from "#test/support/eventually.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { createDns, type Dns, type DnsOptions } from "./dns.ts";
 
 const world = createSystemWorld({ level: "error" });
 const address = "127.0.0.1";
@@ -18,9 +23,12 @@ class NameServer {
   #udp: Bun.udp.Socket<"buffer"> | undefined;
   #tcp: Bun.TCPSocketListener | undefined;
 
-  async start(): Promise<number> {
+  hostname = address;
+
+  async start(port = 0): Promise<number> {
     const udp = await Bun.udpSocket({
-      hostname: address,
+      hostname: this.hostname,
+      port,
       socket: {
         data: async (socket, message, port, from) => {
           socket.send(await this.#answer(message, "udp"), port, from);
@@ -40,7 +48,7 @@ class NameServer {
 
   #listenTcp(port: number): Bun.TCPSocketListener {
     return Bun.listen({
-      hostname: address,
+      hostname: this.hostname,
       port,
       socket: {
         data: async (socket, bytes) => {
@@ -79,7 +87,7 @@ let endpointSlices: MemoryInformer<EndpointSlice>;
 let dns: Dns;
 let cleanUp: (() => void)[];
 
-async function start(options: { readonly upstreamServers?: readonly string[] } = {}): Promise<void> {
+async function start(options: Partial<DnsOptions> = {}): Promise<number> {
   const upstreamPort = await upstream.start();
   dns = createDns({
     world,
@@ -89,10 +97,12 @@ async function start(options: { readonly upstreamServers?: readonly string[] } =
     port: 0,
     networks: ["10.42.0.0/16", "10.43.0.0/16"],
     upstreamServers: [address],
+    resolvConf: "/dev/null",
     upstreamPort,
     ...options,
   });
   await dns.start();
+  return upstreamPort;
 }
 
 async function askUdp(question: Packet): Promise<DecodedPacket> {
@@ -135,7 +145,7 @@ async function askTcp(questions: readonly Packet[]): Promise<DecodedPacket[]> {
   return outcome.promise;
 }
 
-const question = (name: string, type: "A" | "AAAA" | "SRV" | "CNAME" = "A"): Packet => ({
+const question = (name: string, type: "A" | "AAAA" | "SRV" | "CNAME" | "PTR" = "A"): Packet => ({
   questions: [{ name, type }],
 });
 const addresses = (answer: DecodedPacket): unknown[] =>
@@ -146,6 +156,35 @@ const codeOf = (answer: DecodedPacket): string | undefined => (answer as { rcode
 async function forwardedOnce(): Promise<void> {
   while (upstream.asked.length === 0) await new Promise((resolve) => setImmediate(resolve));
 }
+
+/** Returns the records, each with its name, or the code of an error. */
+async function lookUp(...asked: Parameters<typeof question>): Promise<string> {
+  const answer = await askUdp(question(...asked));
+  const records = (answer.answers ?? []).map(({ name }, index) => `${name} ${String(addresses(answer)[index])}`);
+  return codeOf(answer) === "NOERROR" ? records.join() : codeOf(answer)!;
+}
+
+/** Starts a further server that answers everything with `data`, and resolves with its port. */
+async function serverOf(data: string, { hostname = address, port = 0 } = {}): Promise<number> {
+  const other = Object.assign(new NameServer(), { hostname });
+  other.behaviour = (name) => ({ answers: [a(name, data)] });
+  cleanUp.push(() => other.stop());
+  return other.start(port);
+}
+
+function fileWith(text: string): string {
+  const path = join(testFolder(), "resolv.conf");
+  writeFileSync(path, text);
+  return path;
+}
+
+const configOf = (spec: DNSConfigSpec): DNSConfig => ({ metadata: { name: "default" }, spec });
+const configsWith = (spec: DNSConfigSpec) => new MemoryInformer<DNSConfig>().put(configOf(spec));
+const nodeAt = (name: string, at: string): Node => ({
+  metadata: { name },
+  status: { addresses: [{ type: "InternalIP", address: at }] },
+});
+const flagsOf = { SERVFAIL: 2, NXDOMAIN: 3, REFUSED: 5 };
 
 describe("DNS server", () => {
   beforeEach(() => {
@@ -269,6 +308,153 @@ describe("DNS server", () => {
     await start();
     upstream.stop();
     expect(codeOf(await askUdp(question("example.com")))).toBe("SERVFAIL");
+  });
+
+  test("host entries, rewrites and zones, of which the most specific one holds", async () => {
+    const zonePort = await serverOf("192.0.2.99");
+    const configs = configsWith({
+      forward: [{ zone: "corp.home.example", servers: [`${address}:${zonePort}`] }],
+      hosts: [
+        { name: "NAS.home.example.", addresses: ["192.0.2.1", "2001:db8::1"] },
+        { name: "*.home.example", addresses: ["192.0.2.2"] },
+      ],
+      rewrites: [
+        { from: "auth.home.example", to: "web.default.svc.cluster.local" },
+        { from: "*.apps.home.example", to: "*.default.svc.cluster.local" },
+        { from: "a.example", to: "b.example" },
+        { from: "b.example", to: "a.example" },
+      ],
+    });
+    services.put(service("sso", "", [], { type: "ExternalName", externalName: "auth.home.example", clusterIPs: [] }));
+    await start({ configs });
+    upstream.behaviour = (name) => ({
+      answers: [
+        { type: "CNAME", name, data: "cdn.example", ttl: 5 },
+        a("cdn.example", `192.0.2.${name.charCodeAt(0)}`),
+      ],
+    });
+    const expected = {
+      "nas.home.example": "192.0.2.1",
+      "x.y.home.example": "192.0.2.2",
+      "db.corp.home.example": "192.0.2.99",
+      "auth.home.example": "10.43.0.80",
+      "web.apps.home.example": "10.43.0.80",
+      "sso.apps.home.example": "10.43.0.80",
+      "a.example": "192.0.2.98",
+      "b.example": "192.0.2.97",
+    };
+    for (const [name, data] of Object.entries(expected)) expect(await lookUp(name)).toBe(`${name} ${data}`);
+    expect(await lookUp("nas.home.example", "AAAA")).toBe("nas.home.example 2001:db8::1");
+    expect(await lookUp("auth.home.example", "AAAA")).toBe("");
+    expect(await lookUp("none.apps.home.example")).toBe("NXDOMAIN");
+    expect(await lookUp("1.2.0.192.in-addr.arpa", "PTR")).toEndWith(" nas.home.example");
+    expect(upstream.asked).toEqual(["udp b.example", "udp a.example"]);
+  });
+
+  test("a change drops the cached answers, also one that is under way", async () => {
+    const configs = configsWith({ hosts: [{ name: "nas.example", addresses: ["192.0.2.1"] }] });
+    await start({ configs });
+    const release = Promise.withResolvers<void>();
+    upstream.behaviour = (name) => release.promise.then(() => ({ answers: [a(name, "192.0.2.7")] }));
+    expect(await lookUp("nas.example")).toEndWith("192.0.2.1");
+    const early = lookUp("db.example");
+    await forwardedOnce();
+    configs.put(configOf({ forward: [{ zone: "example", servers: [`${address}:${await serverOf("192.0.2.99")}`] }] }));
+    release.resolve();
+    expect(await early).toEndWith("192.0.2.7");
+    for (const name of ["nas.example", "db.example"]) expect(await lookUp(name)).toEndWith("192.0.2.99");
+    configs.delete(configOf({}));
+    expect(await lookUp("db.example")).toEndWith("192.0.2.7");
+  });
+
+  test("an entry that an earlier API server has let pass is a problem, and the others work", async () => {
+    const hosts = ["nas.example", "web.default.svc.cluster.local"].map((name) => ({ name, addresses: ["192.0.2.1"] }));
+    await start({ configs: configsWith({ hosts }) });
+    expect(await lookUp("nas.example")).toEndWith("192.0.2.1");
+    expect(await lookUp("web.default.svc.cluster.local")).toEndWith("10.43.0.80");
+    expect(dns.problem()).toContain("spec.hosts[1].name");
+  });
+
+  test("nodes have names, and take none that other servers know", async () => {
+    const nodes = new MemoryInformer<Node>().put(nodeAt("m1", "192.0.2.1"));
+    nodes.put(...["bank.example", "m2.example", "m3.example"].map((name) => nodeAt(name, "192.0.2.2")));
+    await start({ nodes });
+    const known: Record<string, string> = { "bank.example": "192.0.2.7", "m3.example": "127.0.1.1" };
+    upstream.behaviour = (name) => (known[name] ? { answers: [a(name, known[name])] } : { flags: flagsOf.NXDOMAIN });
+    expect(await lookUp("m1")).toBe("m1 192.0.2.1");
+    expect(await lookUp("1.2.0.192.in-addr.arpa", "PTR")).toEndWith(" m1");
+    expect(await lookUp("bank.example")).toEndWith("192.0.2.7");
+    for (const name of ["m2.example", "m3.example"]) expect(await lookUp(name)).toBe(`${name} 192.0.2.2`);
+    nodes.put(nodeAt("m1", "192.0.2.11"));
+    expect(await lookUp("m1")).toBe("m1 192.0.2.11");
+    nodes.delete(nodeAt("m1", ""));
+    expect(await lookUp("m1")).toBe("NXDOMAIN");
+  });
+
+  test("the search domain of the host neither hides names nor lets a wildcard take all of them", async () => {
+    const configs = configsWith({
+      hosts: ["*.lan", "nas.example"].map((name) => ({ name, addresses: ["192.0.2.2"] })),
+    });
+    const nodes = new MemoryInformer<Node>().put(nodeAt("m1", "192.0.2.1"));
+    await start({ configs, nodes, resolvConf: fileWith("search lan") });
+    upstream.behaviour = () => ({ flags: flagsOf.SERVFAIL });
+    expect(await lookUp("web.default.svc.cluster.local.lan")).toBe("NXDOMAIN");
+    expect(await lookUp("printer.lan")).toEndWith("192.0.2.2");
+    expect(upstream.asked).toEqual([]);
+    for (const name of ["nas.example.lan", "m1.lan"]) expect(await lookUp(name)).toBe("NXDOMAIN");
+    expect(await lookUp("example.com.lan")).toBe("SERVFAIL");
+  });
+
+  test("only questions for outside names make dead servers a problem", async () => {
+    const timers: (() => void)[] = [];
+    const after: typeof world.clock.after = (ms, callback) =>
+      ms === 3_000 ? (timers.push(callback), () => undefined) : world.clock.after(ms, callback);
+    await start({ world: { ...world, clock: { ...world.clock, after } }, resolvConf: fileWith("search lan") });
+    upstream.behaviour = () => ({ flags: flagsOf.REFUSED });
+    for (const name of ["db", "db.lan", "db.default", "db.shop.svc.lan", "9.2.0.192.in-addr.arpa"]) await lookUp(name);
+    expect(timers).toEqual([]);
+    await lookUp("example.com.lan");
+    await until(() => (timers.shift()?.(), dns.problem() !== undefined));
+  });
+
+  test("a server that refuses or is gone is followed by the next one", async () => {
+    const good = `${address}:${await serverOf("192.0.2.99")}`;
+    const configs = new MemoryInformer<DNSConfig>();
+    const port = await start({ configs });
+    configs.put(configOf({ forward: [{ zone: ".", servers: [`${address}:${port}`, good] }] }));
+    upstream.behaviour = () => ({ flags: flagsOf.REFUSED });
+    expect([await lookUp("a.example"), upstream.asked]).toEqual(["a.example 192.0.2.99", ["udp a.example"]]);
+    upstream.stop();
+    expect(await lookUp("b.example")).toEndWith("192.0.2.99");
+  });
+
+  test("resolv.conf is followed when it appears, is renamed, is a link, and names this server", async () => {
+    const folder = testFolder();
+    const resolvConf = join(folder, "etc", "resolv.conf");
+    let monotonicMs = 0;
+    const clock = { ...world.clock, monotonicMs: () => (monotonicMs += 1_000) };
+    const upstreamPort = await upstream.start();
+    upstream.behaviour = (name) => ({ answers: [a(name, "192.0.2.1")] });
+    for (const n of [2, 3]) await serverOf(`192.0.2.${n}`, { hostname: `127.0.0.${n}`, port: upstreamPort });
+    dns = createDns({
+      world: { ...world, clock },
+      services,
+      endpointSlices,
+      address,
+      port: 0,
+      resolvConf,
+      upstreamPort,
+    });
+    await dns.start();
+    expect(await lookUp("example.com")).toEndWith("192.0.2.1");
+    mkdirSync(join(folder, "etc"));
+    renameSync(fileWith(`nameserver ${address}\nnameserver 127.0.0.2`), resolvConf);
+    expect(await lookUp("example.com")).toEndWith("192.0.2.2");
+    rmSync(resolvConf);
+    symlinkSync(fileWith("nameserver 127.0.0.3"), resolvConf);
+    expect(await lookUp("example.com")).toEndWith("192.0.2.3");
+    writeFileSync(resolvConf, `nameserver ${address}`);
+    expect(await lookUp("example.com")).toBe("SERVFAIL");
   });
 
   test("does not deny names before it knows them", async () => {

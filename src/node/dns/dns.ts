@@ -1,7 +1,7 @@
 /** The cluster's DNS server on one node: listeners around `DnsServer`, and the address that pods ask. */
 import type { Informer } from "#api/client/index.ts";
-import { dnsServerPort } from "#api/index.ts";
-import type { Service } from "#api/types/core.v1.ts";
+import { checkDnsConfig, type DNSConfig, dnsConfigName, dnsServerPort, formatFieldError } from "#api/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import {
   type Cancel,
@@ -11,22 +11,28 @@ import {
   isLoopbackIp,
   joinHostPort,
   type Logger,
+  parseResolvConf,
   repeat,
   type World,
 } from "#lib/base/index.ts";
 import { isErrno, NetlinkError, RouteSocket } from "#lib/netlink/index.ts";
+import { CustomNames } from "./custom-names.ts";
+import { Forwarders } from "./forwarders.ts";
 import { ensureRedirect, removeRedirect } from "./redirect.ts";
 import { DnsServer, type DnsServerStats } from "./server.ts";
 import { createLiveZone, type LiveZone } from "./zone.ts";
 import { DnsTcpListener } from "./tcp-listener.ts";
 import { DnsUdpListener } from "./udp-listener.ts";
-import { HostUpstream } from "./upstream.ts";
+import { readResolvConf, RemoteServers } from "./upstream.ts";
 
 export interface DnsOptions {
   readonly world: World;
   /** The informer is shared with other components, and is running. */
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
+  readonly nodes?: Informer<Node> | undefined;
+  /** Outside names do not wait for `configs`, so they also work while the API does not. */
+  readonly configs?: Informer<DNSConfig>;
   /** `address` is the cluster IP in the resolv.conf of pods. Every node answers it itself. */
   readonly address: string;
   /** Without a port, clients ask port 53. With 0, the server takes any port that is free for both UDP and TCP. */
@@ -35,10 +41,12 @@ export interface DnsOptions {
   readonly domain?: string;
   /** `networks` has the Service and pod CIDRs. Reverse lookups of addresses in them are never forwarded. */
   readonly networks?: readonly string[];
-  /** The default is the name servers in the host's /etc/resolv.conf. */
-  readonly upstreamServers?: readonly string[];
-  /** The default is 53. */
+  /** The default is /etc/resolv.conf. */
+  readonly resolvConf?: string;
+  /** The servers of `resolvConf` are asked on this port. The default is 53. */
   readonly upstreamPort?: number;
+  /** These servers replace those of `resolvConf`. */
+  readonly upstreamServers?: readonly string[];
 }
 
 export interface Dns {
@@ -51,12 +59,17 @@ export interface Dns {
   stop(): Promise<void>;
   /** Stops and removes the address from the machine. */
   destroy(): Promise<void>;
+  /** Says which entries or servers do not work, and what to do. Returns undefined if all is well. */
+  problem(): string | undefined;
   /** The port is known once the server has started. */
   readonly port: number;
   readonly stats: DnsServerStats;
 }
 
-const resolvConf = "/etc/resolv.conf";
+/** The file is read whole, because its time of change misses a rename and a new target of a link. */
+const rereadMs = 1_000;
+/** Resolvers use no more servers than these. */
+const hostServersMax = 3;
 const portAttemptsMax = 20;
 /** Firewalls flush all rules when they are reloaded. */
 const repairMs = 1_000;
@@ -69,14 +82,19 @@ class NodeDns implements Dns {
   readonly #options: DnsOptions;
   readonly #log: Logger;
   readonly #zone: LiveZone;
-  readonly #upstream: HostUpstream;
+  readonly #forwarders: Forwarders;
   readonly #server: DnsServer;
+  readonly #unsubscribe: (() => void) | undefined;
+  #config: ReturnType<typeof checkDnsConfig> = { usable: { forward: [], hosts: [], rewrites: [] }, errors: [] };
+  #resolvConf: { readonly text: string | undefined; readonly readMs: number } = { text: undefined, readMs: -Infinity };
+  /** `#names` is undefined after a change, until it is needed. */
+  #names: CustomNames | undefined;
   #udp: DnsUdpListener | undefined;
   #cancelRepair: Cancel | undefined;
   #tcp: DnsTcpListener | undefined;
 
   constructor(options: DnsOptions) {
-    const { address, domain = "cluster.local", networks = [], upstreamServers, upstreamPort } = options;
+    const { address, domain = "cluster.local", networks = [] } = options;
     const log = options.world.log.with({ component: "dns" });
     const world = { ...options.world, log };
     this.#options = options;
@@ -85,18 +103,59 @@ class NodeDns implements Dns {
       clock: world.clock,
       services: options.services,
       endpointSlices: options.endpointSlices,
+      nodes: options.nodes,
       domain,
       address,
       networks: networks.map(cidrOf),
     });
-    this.#upstream = new HostUpstream({
-      world,
-      resolvConf,
-      skip: new Set([address]),
-      ...(upstreamServers === undefined ? {} : { servers: upstreamServers }),
-      ...(upstreamPort === undefined ? {} : { port: upstreamPort }),
+    this.#forwarders = new Forwarders({ world, open: (servers) => new RemoteServers(world, servers) });
+    this.#server = new DnsServer({ world, zone: this.#zone, upstream: this.#forwarders, names: () => this.#current() });
+    this.#unsubscribe = options.configs?.subscribe(({ type, object }) => {
+      if (object.metadata.name !== dnsConfigName) return;
+      this.#config = checkDnsConfig(type === "deleted" ? {} : object.spec, { domain, address });
+      this.#forwarders.setZones(this.#config.usable.forward);
+      this.#changed();
     });
-    this.#server = new DnsServer({ world, zone: this.#zone, upstream: this.#upstream });
+  }
+
+  problem(): string | undefined {
+    this.#followResolvConf();
+    const [error] = this.#config.errors;
+    const ignored =
+      error && `An entry of the DNSConfig is ignored: ${formatFieldError(error)}. Run "agent edit dnsconfig default".`;
+    return [...(ignored ? [ignored] : []), ...this.#forwarders.problems()].join(" ") || undefined;
+  }
+
+  #current(): CustomNames {
+    this.#followResolvConf();
+    const zone = this.#zone;
+    return (this.#names ??= new CustomNames({
+      zone,
+      nodes: zone.nodes,
+      config: this.#config.usable,
+      searches: parseResolvConf(this.#resolvConf.text ?? "").searches,
+    }));
+  }
+
+  #followResolvConf(): void {
+    const { world, address, resolvConf = "/etc/resolv.conf", upstreamServers, upstreamPort } = this.#options;
+    const readMs = world.clock.monotonicMs();
+    const before = this.#resolvConf;
+    if (readMs - before.readMs < rereadMs) return;
+    const text = readResolvConf(resolvConf);
+    this.#resolvConf = { text, readMs };
+    if (text === before.text) return;
+    const { servers } = parseResolvConf(text);
+    // Without any server in the file, resolvers ask the machine itself. Questions to this server would come back.
+    const others = servers.length === 0 ? ["127.0.0.1"] : servers.filter((each) => each !== address);
+    const chosen = upstreamServers ?? others.slice(0, hostServersMax);
+    this.#forwarders.setHostServers(chosen.map((each) => (upstreamPort ? joinHostPort(each, upstreamPort) : each)));
+    this.#changed();
+  }
+
+  #changed(): void {
+    this.#names = undefined;
+    this.#server.forget();
   }
 
   get port(): number {
@@ -135,7 +194,8 @@ class NodeDns implements Dns {
   async stop(): Promise<void> {
     this.#cancelRepair?.();
     this.#closeListeners();
-    this.#upstream.close();
+    this.#unsubscribe?.();
+    this.#forwarders.close();
     this.#zone.close();
   }
 

@@ -1,11 +1,12 @@
 /**
- * Answers DNS messages: cluster names at once, other names through the host's name servers. It has no sockets:
+ * Answers DNS messages: cluster names at once, other names through other servers. It has no sockets:
  * listeners pass messages and a function to reply.
  */
 import { cidrHas, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { resolveName, reversedAddress } from "./answers.ts";
+import { type NameAndType, reversedAddress } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
+import { absent, type CustomNames, type CustomResolution, renamed } from "./custom-names.ts";
 import {
   AnswerEncoder,
   classIn,
@@ -14,6 +15,8 @@ import {
   encodeError,
   encodeQuery,
   headerBytes,
+  isFailure,
+  isTruncated,
   locateRecords,
   messageBytesMax,
   plainDatagramBytes,
@@ -21,11 +24,11 @@ import {
   responseCodeOf,
   responseCodes,
   truncated,
+  u16,
   u32,
   type Answer,
   type DnsRecord,
   type Query,
-  type ResponseCode,
 } from "./wire.ts";
 import type { LiveZone } from "./zone.ts";
 
@@ -34,13 +37,17 @@ export type Transport = "udp" | "tcp";
 /** Asks other servers. Rejects when none answers in time, at once when there are none. */
 export interface Upstream {
   /** The answer's id is arbitrary. The message is not kept. */
-  query(message: Uint8Array, transport: Transport): Promise<Uint8Array>;
+  query(name: string, message: Uint8Array, transport: Transport): Promise<Uint8Array>;
+  /** A pod has asked for an outside name in vain. */
+  noteFailure(name: string): void;
 }
 
 export interface DnsServerOptions {
   readonly world: World;
   readonly zone: LiveZone;
   readonly upstream: Upstream;
+  /** Returns the present names. The caller of the server calls `forget` when they change. */
+  readonly names: () => CustomNames;
 }
 
 /** The bytes are valid only until `reply` returns. */
@@ -62,6 +69,7 @@ const forwardsPerSourceMax = 200;
 const aliasesMax = 8;
 const notIn: Answer = { code: "REFUSED", authoritative: false, answers: [] };
 const notImplemented: Answer = { code: "NOTIMP", authoritative: false, answers: [] };
+const empty: Answer = { code: "NOERROR", authoritative: true, answers: [] };
 const failed: Answer = { code: "SERVFAIL", authoritative: false, answers: [] };
 
 export class DnsServer {
@@ -71,13 +79,20 @@ export class DnsServer {
   readonly #cache = new AnswerCache();
   readonly #repeats = new Repeats();
   /** Equal questions that are under way share one answer. */
-  readonly #asked = new Map<string, Promise<Uint8Array>>();
+  readonly #asked = new Map<string, Promise<Uint8Array | undefined>>();
   readonly #perSource = new Map<string, number>();
   #forwards = 0;
   #turn = 0;
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
+  }
+
+  /** Drops all cached answers. Those that are still under way are not cached either. */
+  forget(): void {
+    this.#cache.clear();
+    this.#repeats.clear();
+    this.#asked.clear();
   }
 
   /** `message` may be reused by the caller after this returns. `source` is the client's address. */
@@ -105,29 +120,21 @@ export class DnsServer {
     if (query.opcode !== 0) return answer(notImplemented);
     if (query.class !== classIn) return answer(notIn);
     if (!this.#options.zone.hasSynced && this.#isOurs(query.name)) return answer(failed);
-    const resolution = resolveName(query, this.#options.zone);
-    switch (resolution.type) {
-      case "answer": {
-        answer(this.#inTurn(resolution), resolution.answers.length < 2 ? key : undefined);
-        return;
-      }
-      case "alias":
-      case "forward": {
-        const known = resolution.type === "forward" ? this.#fromCache(query) : undefined;
-        if (known !== undefined) {
-          reply(fitted(known, query, message, transport));
-          return;
-        }
-        const copy = message.slice();
-        const refusal = this.#encode(query, copy, failed, transport);
-        void this.#bounded(source, refusal, () =>
-          resolution.type === "forward"
-            ? this.#forward(query, copy, transport)
-            : this.#alias(query, copy, transport, resolution.record, resolution.target),
-        ).then(reply);
-        return;
-      }
+    const resolution = this.#options.names().resolve(query);
+    if (resolution.type === "answer") {
+      // A rewrite may lead to a Service that has not arrived yet.
+      if (resolution.code === "NXDOMAIN" && !this.#options.zone.hasSynced) return answer(failed);
+      return answer(this.#inTurn(resolution), resolution.answers.length < 2 ? key : undefined);
     }
+    const known = resolution.type === "forward" ? this.#fromCache(query) : undefined;
+    if (known !== undefined) return reply(fitted(known, query, message, transport));
+    const copy = message.slice();
+    const refusal = this.#encode(query, copy, failed, transport);
+    void this.#bounded(source, refusal, async () =>
+      resolution.type === "forward"
+        ? this.#pass(query, copy, transport)
+        : this.#encode(query, copy, await this.#complete(query, resolution), transport),
+    ).then(reply);
   }
 
   #isOurs(name: string): boolean {
@@ -145,7 +152,7 @@ export class DnsServer {
     return first === 0 ? answer : { ...answer, answers: [...answers.slice(first), ...answers.slice(0, first)] };
   }
 
-  /** Answers SERVFAIL when too many questions are under way, or when no name server answers. */
+  /** Answers SERVFAIL when too many questions are under way, or when the answer cannot be encoded. */
   async #bounded(source: string, refusal: Uint8Array, body: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const ofSource = this.#perSource.get(source) ?? 0;
     if (this.#forwards >= forwardsMax || ofSource >= forwardsPerSourceMax) {
@@ -157,7 +164,7 @@ export class DnsServer {
     try {
       return await body();
     } catch (error) {
-      this.#options.world.log.debug("no answer from upstream", { error });
+      this.#options.world.log.debug("a question was not answered", { error });
       return refusal;
     } finally {
       this.#forwards--;
@@ -173,57 +180,83 @@ export class DnsServer {
     return answer;
   }
 
-  async #forward(query: Query, message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+  async #pass(query: Query, message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+    const answer = await this.#forward(query, message, transport);
+    if (answer !== undefined && !isFailure(answer)) return answer;
+    if (this.#options.names().isSearchStep(query.name)) return this.#encode(query, message, absent, transport);
+    this.#noteFailure(query, answer);
+    return answer ?? this.#encode(query, message, failed, transport);
+  }
+
+  /** Servers that work well refuse other types than A for the names of their own files. */
+  #noteFailure(question: NameAndType, answer: Uint8Array | undefined): void {
+    const { names, upstream } = this.#options;
+    const isTelling = answer === undefined || question.type === recordTypes.A;
+    if (isTelling && names().isOutsideName(question.name)) upstream.noteFailure(question.name);
+  }
+
+  /** Resolves with undefined if no server answers. */
+  async #forward(query: Query, message: Uint8Array, transport: Transport): Promise<Uint8Array | undefined> {
+    const { world, upstream } = this.#options;
     const key = cacheKey(query);
     const askKey = `${transport}/${key}`;
     let asked = this.#asked.get(askKey);
     if (asked === undefined) {
       this.stats.forwarded++;
-      asked = this.#options.upstream.query(message, transport).finally(() => this.#asked.delete(askKey));
+      asked = upstream
+        .query(query.name, message, transport)
+        .catch((error: unknown) => void world.log.debug("no answer from upstream", { error }));
       this.#asked.set(askKey, asked);
     }
-    const answer = (await asked).slice();
-    this.#cache.set(key, answer, this.#options.world.clock.monotonicMs());
-    return fitted(answer, query, message, transport);
+    const answer = (await asked)?.slice();
+    if (this.#asked.get(askKey) === asked) {
+      this.#asked.delete(askKey);
+      if (answer !== undefined) this.#cache.set(key, answer, world.clock.monotonicMs());
+    }
+    return answer && fitted(answer, query, message, transport);
   }
 
-  /** Resolves the target of an ExternalName, which may be a cluster name again. */
-  async #alias(
-    query: Query,
-    message: Uint8Array,
-    transport: Transport,
-    record: DnsRecord,
-    target: string,
-  ): Promise<Uint8Array> {
-    const answers: DnsRecord[] = [record];
-    let code: ResponseCode = "NOERROR";
-    let name = target;
-    while (query.type !== recordTypes.CNAME && query.type !== recordTypes.ANY) {
-      const resolution = resolveName({ name, type: query.type }, this.#options.zone);
-      if (resolution.type === "alias" && answers.length < aliasesMax) {
-        answers.push(resolution.record);
-        name = resolution.target;
-        continue;
+  /** Follows ExternalNames and rewrites, which may lead to a cluster name again. */
+  async #complete(question: NameAndType, resolution: CustomResolution, depth = 0): Promise<Answer> {
+    const { type } = question;
+    if (depth > aliasesMax) return failed;
+    const follow = (name: string, isRewritten: boolean) =>
+      this.#complete({ name, type }, this.#options.names().resolve({ name, type }, isRewritten), depth + 1);
+    switch (resolution.type) {
+      case "answer":
+        return resolution;
+      case "alias": {
+        const isFinal = type === recordTypes.CNAME || type === recordTypes.ANY;
+        const { code, answers } = isFinal ? empty : await follow(resolution.target, false);
+        return code === "SERVFAIL" ? failed : { code, authoritative: true, answers: [resolution.record, ...answers] };
       }
-      if (resolution.type === "alias") return this.#encode(query, message, failed, transport);
-      if (resolution.type === "answer") {
-        answers.push(...resolution.answers);
-        code = resolution.code;
-        break;
+      case "rewrite": {
+        const { code, answers } = await follow(resolution.target, true);
+        return { code, authoritative: true, answers: renamed(answers, question) };
       }
-      const outside = encodeQuery({ id: 0, name, type: query.type });
-      const outsideQuery = decodeQuery(outside);
-      if (outsideQuery === undefined || outsideQuery === "FORMERR")
-        return this.#encode(query, message, failed, transport);
-      const found = this.#fromCache(outsideQuery) ?? (await this.#forward(outsideQuery, outside, "tcp"));
-      code = responseCodeOf(found) === responseCodes.NXDOMAIN ? "NXDOMAIN" : "NOERROR";
-      if (code === "NOERROR" && responseCodeOf(found) !== responseCodes.NOERROR) {
-        return this.#encode(query, message, failed, transport);
+      case "fallback": {
+        const found = await this.#lookUp(question);
+        const isResolved = found !== undefined && responseCodeOf(found) === responseCodes.NOERROR;
+        const answers = isResolved ? answersOf(found) : [];
+        // The resolver of a node has the node's own name from /etc/hosts, often with 127.0.1.1.
+        return isResolved && !answers.some(isLoopbackRecord) ? { ...empty, answers } : resolution.answer;
       }
-      answers.push(...answersOf(found));
-      break;
+      case "forward": {
+        const found = await this.#lookUp(question);
+        if (found === undefined || isFailure(found)) this.#noteFailure(question, found);
+        const code = found && responseCodeOf(found);
+        if (code !== responseCodes.NOERROR && code !== responseCodes.NXDOMAIN) return failed;
+        return { ...(code === responseCodes.NOERROR ? empty : absent), answers: answersOf(found!) };
+      }
     }
-    return this.#encode(query, message, { code, authoritative: true, answers }, transport);
+  }
+
+  async #lookUp({ name, type }: NameAndType): Promise<Uint8Array | undefined> {
+    const message = encodeQuery({ id: 0, name, type });
+    const query = decodeQuery(message);
+    if (query === undefined || query === "FORMERR") return undefined;
+    const found = this.#fromCache(query) ?? (await this.#forward(query, message, "udp"));
+    return found && isTruncated(found) ? this.#forward(query, message, "tcp") : found;
   }
 
   #encode(query: Query, message: Uint8Array, answer: Answer, transport: Transport): Uint8Array {
@@ -272,6 +305,10 @@ class Repeats {
     return latin1.decode(message.subarray(2));
   }
 
+  clear(): void {
+    this.#answers.clear();
+  }
+
   get(key: string): Uint8Array | undefined {
     return this.#answers.get(key);
   }
@@ -296,11 +333,19 @@ function answersOf(message: Uint8Array): DnsRecord[] {
     if (place.section !== "answer" || name === undefined) return [];
     const ttl = u32(message, place.ttlOffset);
     const { type: number } = place;
-    if (number === recordTypes.CNAME) {
+    if (number === recordTypes.CNAME || number === recordTypes.PTR) {
       const target = decodeName(message, place.dataStart);
-      return target === undefined ? [] : [{ name, ttl, type: "CNAME", target }];
+      return target === undefined ? [] : [{ name, ttl, type: number === recordTypes.PTR ? "PTR" : "CNAME", target }];
+    }
+    if (number === recordTypes.SRV) {
+      const [priority = 0, weight = 0, port = 0] = [0, 2, 4].map((offset) => u16(message, place.dataStart + offset));
+      const target = decodeName(message, place.dataStart + 6);
+      return target === undefined ? [] : [{ name, ttl, type: "SRV", priority, weight, port, target }];
     }
     if (number !== recordTypes.A && number !== recordTypes.AAAA && number !== recordTypes.TXT) return [];
     return [{ name, ttl, type: "raw", number, data: message.slice(place.dataStart, place.dataEnd) }];
   });
 }
+
+const isLoopbackRecord = (record: DnsRecord): boolean =>
+  record.type === "raw" && record.number === recordTypes.A && record.data[0] === 127;

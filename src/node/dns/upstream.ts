@@ -1,93 +1,106 @@
-/** Asks the host's name servers, over UDP or TCP. */
-import { readFileSync, statSync } from "node:fs";
-import { anyAddress, concatBytes, familyOf, joinHostPort, type World } from "#lib/base/index.ts";
-import { nameServers } from "./resolv-conf.ts";
-import type { Transport, Upstream } from "./server.ts";
-import { decodeQuestion, u16 } from "./wire.ts";
+/** Asks other name servers, over UDP or TCP, and reads which ones the host has. */
+import { readFileSync } from "node:fs";
+import { anyAddress, concatBytes, familyOf, joinHostPort, splitHostPort, type World } from "#lib/base/index.ts";
+import type { NameServers } from "./forwarders.ts";
+import type { Transport } from "./server.ts";
+import { decodeQuestion, isFailure, u16 } from "./wire.ts";
 
-export interface HostUpstreamOptions {
-  readonly world: World;
-  /** `resolvConf` is the path of `/etc/resolv.conf`, which is read again when it changes. */
-  readonly resolvConf: string;
-  /** `skip` has the addresses of this DNS server itself: questions to them would come back. */
-  readonly skip: ReadonlySet<string>;
-  /** The default is the name servers in `resolvConf`. */
-  readonly servers?: readonly string[];
-  readonly port?: number;
+/** A file that is missing or cannot be read counts as empty, as it does for the resolver of the host. */
+export function readResolvConf(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
 }
 
 /** A name server may have to ask distant servers itself. The resolvers of pods give up after five seconds. */
 const timeoutMs = 2000;
-const attemptsMax = 2;
+const attemptsMin = 2;
 /** Each socket has its own source port, which a forged answer must guess in addition to the id. */
 const socketsPerServer = 8;
-const checkFileMs = 5000;
+/** A silent server is asked last for this long. It then has its place again, since it may know names that the others lack. */
+const demotionMs = 10_000;
 
-export class HostUpstream implements Upstream {
-  readonly #options: HostUpstreamOptions;
-  /** The key consists of server and number. */
-  readonly #sockets = new Map<string, Promise<UdpAsker>>();
-  #servers: readonly string[] = [];
-  #checkedMs = -Infinity;
-  #fileMs = -1;
+class RemoteServer {
+  readonly host: string;
+  readonly port: number;
+  sockets: (Promise<UdpAsker> | undefined)[] = [];
+  demotedUntilMs = -Infinity;
 
-  constructor(options: HostUpstreamOptions) {
-    this.#options = options;
+  constructor(address: string) {
+    const { host, port = "53" } = splitHostPort(address);
+    this.host = host;
+    this.port = Number(port);
   }
 
+  /** Questions that are under way still get their answers. */
+  dropSockets(): void {
+    for (const socket of this.sockets) void socket?.then((asker) => asker.retire()).catch(() => undefined);
+    this.sockets = [];
+  }
+}
+
+export class RemoteServers implements NameServers {
+  readonly #world: World;
+  readonly #servers: readonly RemoteServer[];
+  #isClosed = false;
+
+  /** A server is an address, or an address with a port. */
+  constructor(world: World, servers: readonly string[]) {
+    this.#world = world;
+    this.#servers = servers.map((each) => new RemoteServer(each));
+  }
+
+  /** A server that is silent, refuses or fails is followed by the next one. */
   async query(message: Uint8Array, transport: Transport): Promise<Uint8Array> {
-    const servers = this.#currentServers();
-    if (servers.length === 0) throw new Error("this host has no name servers");
-    let failure: unknown;
-    for (let attempt = 0; attempt < Math.max(attemptsMax, servers.length); attempt++) {
-      const server = servers[attempt % servers.length] ?? "";
+    const nowMs = this.#world.clock.monotonicMs();
+    const rank = ({ demotedUntilMs }: RemoteServer) => Number(demotedUntilMs > nowMs);
+    const servers = this.#servers.toSorted((a, b) => rank(a) - rank(b));
+    let failure: unknown = new Error("there is no name server");
+    let refusal: Uint8Array | undefined;
+    for (let attempt = 0; attempt < Math.max(refusal ? 0 : attemptsMin, servers.length); attempt++) {
+      const server = servers[attempt % servers.length];
+      if (server === undefined || this.#isClosed) break;
       try {
-        return transport === "tcp" ? await this.#askTcp(server, message) : await this.#askUdp(server, message);
+        const answer = transport === "tcp" ? await this.#askTcp(server, message) : await this.#askUdp(server, message);
+        if (!isFailure(answer)) return answer;
+        refusal = answer;
       } catch (error) {
         failure = error;
+        this.#demote(server);
       }
     }
-    throw failure;
+    if (refusal === undefined) throw failure;
+    return refusal;
   }
 
   close(): void {
-    for (const socket of this.#sockets.values()) {
-      void socket.then((asker) => asker.close()).catch(() => undefined);
-    }
-    this.#sockets.clear();
+    this.#isClosed = true;
+    for (const server of this.#servers) server.dropSockets();
   }
 
-  #currentServers(): readonly string[] {
-    const { servers, world, resolvConf, skip } = this.#options;
-    if (servers !== undefined) return servers;
-    const nowMs = world.clock.monotonicMs();
-    if (nowMs - this.#checkedMs < checkFileMs) return this.#servers;
-    this.#checkedMs = nowMs;
-    try {
-      const { mtimeMs } = statSync(resolvConf);
-      if (mtimeMs !== this.#fileMs) this.#servers = nameServers(readFileSync(resolvConf, "utf8"), skip);
-      this.#fileMs = mtimeMs;
-    } catch (error) {
-      world.log.warn("cannot read the host's name servers", { file: resolvConf, error });
-      this.#servers = [];
-    }
-    return this.#servers;
+  #demote(server: RemoteServer): void {
+    const nowMs = this.#world.clock.monotonicMs();
+    if (server.demotedUntilMs > nowMs) return;
+    server.demotedUntilMs = nowMs + demotionMs;
+    // A connected socket keeps its source address, which the machine may have lost.
+    server.dropSockets();
   }
 
-  async #askUdp(server: string, message: Uint8Array): Promise<Uint8Array> {
-    const { world, port = 53 } = this.#options;
-    const key = `${server}/${Math.floor(world.random.float() * socketsPerServer)}`;
-    let asker = this.#sockets.get(key);
+  async #askUdp({ host, port, sockets }: RemoteServer, message: Uint8Array): Promise<Uint8Array> {
+    const index = Math.floor(this.#world.random.float() * socketsPerServer);
+    let asker = sockets[index];
     if (asker === undefined) {
-      asker = UdpAsker.open(world, server, port);
-      this.#sockets.set(key, asker);
-      asker.catch(() => this.#sockets.delete(key));
+      asker = UdpAsker.open(this.#world, host, port);
+      sockets[index] = asker;
+      asker.catch(() => (sockets[index] = undefined));
     }
     return (await asker).ask(message);
   }
 
-  async #askTcp(server: string, message: Uint8Array): Promise<Uint8Array> {
-    const { world, port = 53 } = this.#options;
+  async #askTcp({ host: server, port }: RemoteServer, message: Uint8Array): Promise<Uint8Array> {
+    const world = this.#world;
     const answer = Promise.withResolvers<Uint8Array>();
     const cancel = world.clock.after(timeoutMs, () => answer.reject(new Error(`${server} did not answer over TCP`)));
     let received: Uint8Array = new Uint8Array(0);
@@ -134,6 +147,7 @@ class UdpAsker {
   readonly #server: string;
   readonly #pending = new Map<number, Pending>();
   #socket: Bun.udp.ConnectedSocket<"uint8array"> | undefined;
+  #isRetired = false;
 
   private constructor(world: World, server: string) {
     this.#world = world;
@@ -170,12 +184,14 @@ class UdpAsker {
     } finally {
       cancel();
       this.#pending.delete(id);
+      if (this.#isRetired) this.retire();
     }
   }
 
-  close(): void {
-    this.#socket?.close();
-    this.#fail(new Error("closed"));
+  /** Closes the socket as soon as no question is under way. */
+  retire(): void {
+    this.#isRetired = true;
+    if (this.#pending.size === 0) this.#socket?.close();
   }
 
   #freeId(): number {

@@ -418,6 +418,12 @@ export function truncated(message: Uint8Array, questionEnd: number): Uint8Array 
 export const isTruncated = (message: Uint8Array): boolean => (byte(message, 2) & 2) !== 0;
 export const responseCodeOf = (message: Uint8Array): number => byte(message, 3) & 15;
 
+/** Returns whether the server has not resolved the name. NXDOMAIN is a result. */
+export function isFailure(message: Uint8Array): boolean {
+  const code = responseCodeOf(message);
+  return code === responseCodes.SERVFAIL || code === responseCodes.REFUSED;
+}
+
 export function u16(message: Uint8Array, at: number): number {
   return (byte(message, at) << 8) | byte(message, at + 1);
 }

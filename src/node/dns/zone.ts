@@ -1,14 +1,17 @@
 /** The cluster's zone, read from informers. */
-import { canonicalIp, type Cidr, type Clock } from "#lib/base/index.ts";
-import type { Service } from "#api/types/core.v1.ts";
+import { canonicalIp, type Cidr, type Clock, ipFamilies } from "#lib/base/index.ts";
+import { nodeAddressOf } from "#api/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import { clusterIps, serviceNameLabel, type Zone } from "./answers.ts";
+import type { NodeNames } from "./custom-names.ts";
 
 export interface LiveZoneOptions {
   readonly clock: Clock;
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
+  readonly nodes?: Informer<Node> | undefined;
   readonly domain: string;
   readonly address: string;
   readonly networks: readonly Cidr[];
@@ -17,9 +20,12 @@ export interface LiveZoneOptions {
 /** The TTL is short, so that clients notice new endpoints of a headless Service during a roll-out. */
 const ttlSeconds = 5;
 
+const none: readonly string[] = [];
+
 export interface LiveZone extends Zone {
   /** Until this is true, names must not be denied, because their Services may not have arrived yet. */
   readonly hasSynced: boolean;
+  readonly nodes: NodeNames;
   close(): void;
 }
 
@@ -42,7 +48,17 @@ export function createLiveZone(options: LiveZoneOptions): LiveZone {
     if (left === 0) perNamespace.delete(namespace);
     else perNamespace.set(namespace, left);
   }
+  const nodeAddresses = new Map<string, readonly string[]>();
   const unsubscribe = [
+    options.nodes?.subscribe(({ type, object }) => {
+      const name = object.metadata.name!;
+      const addresses = type === "deleted" ? none : internalAddresses(object);
+      // Each node writes its status regularly, which must not empty the cache.
+      if (addresses.join() === (nodeAddresses.get(name) ?? none).join()) return;
+      if (addresses.length === 0) nodeAddresses.delete(name);
+      else nodeAddresses.set(name, addresses);
+      bump();
+    }),
     endpointSlices.subscribe(bump),
     services.subscribe((change) => {
       bump();
@@ -66,8 +82,15 @@ export function createLiveZone(options: LiveZoneOptions): LiveZone {
     hasNamespace: (namespace) => perNamespace.has(namespace),
     servicesAt: (address) => services.byIndex("clusterIP", address),
     slicesAt: (address) => endpointSlices.byIndex("address", address),
+    nodes: {
+      addressesOf: (name) => nodeAddresses.get(name) ?? none,
+      nameAt: (address) => nodeAddresses.entries().find(([, addresses]) => addresses.includes(address))?.[0],
+    },
     close() {
-      for (const each of unsubscribe) each();
+      for (const each of unsubscribe) each?.();
     },
   };
 }
+
+const internalAddresses = (node: Node): readonly string[] =>
+  ipFamilies.flatMap((family) => nodeAddressOf(node, "InternalIP", family) ?? []);

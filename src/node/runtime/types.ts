@@ -31,6 +31,8 @@ export interface Runtime {
    * than its sandbox. Does nothing without `podCgroups`. Rejects with `UpdateFailed` when the kernel refuses.
    */
   updateSandboxResources(sandboxId: string, resources: CgroupResources): Promise<void>;
+  /** Changes the resolv.conf of running containers, if `dns` differs. Without this method, a sandbox keeps its first one. */
+  updateSandboxDns?(sandboxId: string, dns: DnsConfig): Promise<void>;
   /**
    * Returns the time in milliseconds for `extendFence`. This clock cannot be set, and it goes on while the machine
    * sleeps.

@@ -23,6 +23,7 @@ const additional: Readonly<Record<string, string>> = {
   ServiceExternalIPRanges: "without the flag --external-ips, a Service could take over the traffic of others",
   IngressHosts: "it guards the hosts of the built-in ingress controller, which upstream lacks",
   TrafficReportAuthors: "it guards ServiceTraffic, a kind that upstream lacks",
+  DNSConfigValidation: "it checks DNSConfig, a kind that upstream lacks",
   RBACEscalation: "upstream checks it in the storage of roles and bindings",
 };
 

@@ -50,6 +50,7 @@ describe.skipIf(cannotRun(obstacle, noTool("chromium")))("the dashboard", () => 
     network: "Choose a cell",
     volumes: "Local volumes",
     backups: "Backups",
+    dns: "DNS",
     members: "Leader",
     kinds: "APIService",
     deploy: "Host name",

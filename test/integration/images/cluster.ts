@@ -5,13 +5,13 @@ import { createClient, createInformer, resourceReferences } from "#api/client/in
 import { clusterImages, formatTime } from "#api/index.ts";
 import { findProblems } from "#api/problems/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { planStatus } from "#control/controllers/customresourcedefinition/plan.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { ClusterImages } from "#node/images/index.ts";
 import { download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
 import { until } from "../../support/eventually.ts";
 import { createService, scratch, tarOf } from "../../support/registry.ts";
+import { establish } from "../apiserver/establish.ts";
 import { admin, startServer } from "../apiserver/harness.ts";
 
 export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
@@ -97,10 +97,7 @@ export async function startCluster(names: readonly string[]) {
     return findProblems(state, { nowMs: Date.now() + 600_000 }).filter(({ object }) => object.kind === "ClusterImage");
   }
 
-  // The controller of definitions does not run here.
-  const definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/clusterimages.kubun.dev";
-  const { body } = await api.call("GET", definition);
-  await api.call("PUT", `${definition}/status`, { ...body, status: planStatus(body, [], formatTime(Date.now())) });
+  await establish(api, "clusterimages.kubun.dev");
   nodeInformer.start();
   for (const name of names) {
     const status = {

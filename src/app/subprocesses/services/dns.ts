@@ -1,9 +1,11 @@
 /** The cluster's DNS server on this node. */
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { dnsConfigs } from "#api/index.ts";
 import { createDns } from "#node/dns/index.ts";
-import { defineComponent, defineSlot, stoppedBy } from "../../components/component.ts";
+import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { hasDns } from "../../config/features.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
+import { sharedNodes } from "./proxy.ts";
 
 export const dnsAccess = defineSlot<ApiAccess>("the credentials of DNS");
 
@@ -11,9 +13,9 @@ export const clusterDns = defineComponent({
   name: "DNS",
   runsIn: "services",
   isEnabled: hasDns,
-  needs: { api: dnsAccess },
+  needs: { api: dnsAccess, nodes: sharedNodes },
   onError: "restart",
-  async start({ world, config, print, api }) {
+  async start({ world, config, print, api, nodes }) {
     const { dnsAddress: address, clusterDomain: domain } = config;
     await using stack = new AsyncDisposableStack();
     const informers = createInformerSet({ client: connectToApi(api, "dns"), world });
@@ -22,13 +24,16 @@ export const clusterDns = defineComponent({
       world,
       services: informers.informer(resourceReferences.services),
       endpointSlices: informers.informer(resourceReferences.endpointSlices),
+      nodes,
+      configs: informers.informer(dnsConfigs),
       address,
       domain,
       networks: [config.podCidr, config.serviceCidr].flatMap((ranges) => ranges.split(",")),
     });
-    await dns.start();
     stack.defer(() => dns.stop());
+    await dns.start();
     print("dns", `${address} for ${domain}`);
-    return stoppedBy(stack.move());
+    return started(dns, stack.move());
   },
+  health: (dns) => dns.problem(),
 });

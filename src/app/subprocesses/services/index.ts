@@ -3,9 +3,9 @@ import type { ComponentList } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
 import type { SubprocessMethods } from "../protocol.ts";
 import { clusterDns, dnsAccess } from "./dns.ts";
-import { proxyAccess, serviceProxy } from "./proxy.ts";
+import { proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";
 
-export const servicesComponents: ComponentList = [[serviceProxy, clusterDns]];
+export const servicesComponents: ComponentList = [sharedNodes, [serviceProxy, clusterDns]];
 
 export const servicesMethods = (runner: ComponentRunner): SubprocessMethods["services"] => ({
   async start({ proxy, dns }) {

@@ -6,19 +6,30 @@ import { startAnnouncer } from "#node/announcer/index.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
-import { defineComponent, defineSlot, stoppedBy } from "../../components/component.ts";
+import { defineComponent, defineSlot, started, stoppedBy } from "../../components/component.ts";
 import { clusterPorts } from "../../config/cluster-ports.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
 
 export const proxyAccess = defineSlot<ApiAccess>("the credentials of the Service proxy");
 
+/** The proxy and DNS share one watch, because every node writes its Node regularly. */
+export const sharedNodes = defineComponent({
+  name: "Nodes of the proxy and DNS",
+  runsIn: "services",
+  needs: { api: proxyAccess },
+  start({ world, api }) {
+    const informers = createInformerSet({ client: connectToApi(api, "kube-proxy"), world });
+    return started(informers.informer(resourceReferences.nodes), () => informers.stop());
+  },
+});
+
 export const serviceProxy = defineComponent({
   name: "proxy",
   runsIn: "services",
   isEnabled: ({ disabled }) => !disabled.has("proxy"),
-  needs: { api: proxyAccess },
+  needs: { api: proxyAccess, nodes: sharedNodes },
   onError: "restart",
-  async start({ world, config, paths, print, api }, { signal }) {
+  async start({ world, config, paths, print, api, nodes }, { signal }) {
     const { nodeName } = config;
     const dataplanes = await createDataplanes({
       world,
@@ -33,7 +44,6 @@ export const serviceProxy = defineComponent({
     const informers = createInformerSet({ client, world });
     stack.defer(() => informers.stop());
     const services = informers.informer(resourceReferences.services);
-    const nodes = informers.informer(resourceReferences.nodes);
     const reporter = new TrafficReporter({ world, client, name: `${nodeName}/proxy` });
     stack.defer(() => reporter.stop());
     const meters = new Map(

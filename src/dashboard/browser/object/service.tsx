@@ -6,7 +6,7 @@ import { routesOf } from "../../model/topology.ts";
 import { Card, chips, Facts, ObjectLink } from "../components/basics.tsx";
 import { Icon } from "../components/icon.tsx";
 import { PodTable } from "../components/object-tables.tsx";
-import { type Selection, useObjects } from "../state/lists.ts";
+import { pathOf, type Selection, useList, useObjects } from "../state/lists.ts";
 import { useMeasurements } from "../state/measurements.ts";
 import { t } from "../state/preferences.ts";
 import { OwnProblems } from "./shared.tsx";
@@ -23,12 +23,21 @@ function selectionOf({ metadata: { namespace }, spec }: Service): Selection | un
 const outerAddresses = ({ status }: Service | Ingress) =>
   status?.loadBalancer?.ingress?.map(({ ip, hostname }) => ip ?? hostname).join(", ");
 
+/** The addresses of nodes list their ports, and all Services have them. */
+const poolAddresses = ({ status }: Service): readonly string[] =>
+  (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ports }) => (ip && !ports ? [ip] : []));
+
 function ServiceSummary({ object: service }: ViewProps<Service>) {
   const {
     metadata: { name, namespace },
     spec = {},
   } = service;
   const selection = selectionOf(service);
+  const own = poolAddresses(service);
+  const all = useList<Service>(own.length > 0 ? pathOf(known.services, { namespace: "" }) : undefined);
+  const sharers = all.items
+    .filter((each) => each.metadata.uid !== service.metadata.uid && poolAddresses(each).some((ip) => own.includes(ip)))
+    .map(({ metadata }, at) => [at > 0 && ", ", <ObjectLink to={{ kind: "Service", ...metadata }} />]);
   const ports = (spec.ports ?? []).map(
     ({ port, targetPort, protocol, nodePort }) =>
       `${nodePort ? `${nodePort} → ` : ""}${port} → ${targetPort}/${protocol}`,
@@ -43,6 +52,7 @@ function ServiceSummary({ object: service }: ViewProps<Service>) {
             [t.dnsName, `${name}.${namespace}.svc`],
             [t.address, spec.externalName ?? spec.clusterIPs?.join(", ")],
             [t.outerAddress, outerAddresses(service)],
+            [t.sharedWith, sharers.length > 0 ? sharers : undefined],
             [t.ports, chips(ports)],
             [t.selector, chips(labelPairs(spec.selector))],
           ]}

@@ -20,6 +20,7 @@ const pages: Readonly<Record<PageName, ComponentType>> = {
   overview: Overview,
   workloads: Workloads,
   network: Network,
+  dns: lazy(async () => (await import("./dns.tsx")).Dns),
   volumes: Volumes,
   backups: Backups,
   members: Members,

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
-import { dnsConfigOf } from "./dns.ts";
+import { dnsConfigOf, omittedSearches } from "./dns.ts";
 
 const names = { clusterDns: ["10.43.0.10"], clusterDomain: "cluster.local" };
 const machine = { servers: ["127.0.0.53"], searches: ["lan"], options: ["edns0"] };
@@ -19,4 +19,15 @@ test("a pod in the network of the machine uses the machine's servers, unless it 
   expect(serversOf({ hostNetwork: true })).toEqual(["127.0.0.53"]);
   expect(serversOf({ hostNetwork: true, dnsPolicy: "Default" })).toEqual(["127.0.0.53"]);
   expect(serversOf({ hostNetwork: true, dnsPolicy: "ClusterFirstWithHostNet" })).toEqual(["10.43.0.10"]);
+});
+
+test("the search domains of the machine take only the room that musl and the pod's own domains leave", () => {
+  const many = { ...machine, searches: Array.from({ length: 40 }, (_, index) => `site${index}.example.com`) };
+  const pod = (spec: Partial<PodSpec>) => ({ metadata: { name: "a", namespace: "b" }, spec }) as Pod;
+  const own = pod({ dnsConfig: { searches: ["own.example"] } });
+  const cluster = ["b.svc.cluster.local", "svc.cluster.local", "cluster.local"];
+  expect(dnsConfigOf(own, names, many).searches).toEqual([...cluster, ...many.searches.slice(0, 10), "own.example"]);
+  expect(omittedSearches(own, names, many)).toEqual(many.searches.slice(10));
+  expect(dnsConfigOf(pod({ dnsPolicy: "Default" }), names, many).searches).toEqual(many.searches.slice(0, 32));
+  expect(omittedSearches(own, names, machine)).toEqual([]);
 });

@@ -43,23 +43,47 @@ export function dnsConfigOf(pod: Pod, names: ClusterNames, machine: DnsConfig): 
   };
 }
 
-function baseDnsConfig(pod: Pod, { clusterDns, clusterDomain }: ClusterNames, machine: DnsConfig): DnsConfig {
-  const { dnsPolicy = "ClusterFirst", hostNetwork } = specOf(pod);
+function baseDnsConfig(pod: Pod, names: ClusterNames, machine: DnsConfig): DnsConfig {
+  const { dnsPolicy, hostNetwork } = specOf(pod);
   if (dnsPolicy === "None") return { servers: [], searches: [], options: [] };
-  const isCluster = dnsPolicy === "ClusterFirstWithHostNet" || (dnsPolicy === "ClusterFirst" && !hostNetwork);
-  if (hostNetwork && !isCluster) return machine;
-  if (!isCluster || clusterDns.length === 0) return withoutLoopback(machine, clusterDns);
-  const own = [`${pod.metadata.namespace}.svc.${clusterDomain}`, `svc.${clusterDomain}`, clusterDomain];
-  return { servers: clusterDns, searches: [...own, ...machine.searches], options: ["ndots:5"] };
+  const omitted = omittedSearches(pod, names, machine);
+  const searches = [...clusterSearches(pod, names), ...machine.searches.filter((each) => !omitted.includes(each))];
+  if (!usesMachineServers(pod, names)) return { servers: names.clusterDns, searches, options: ["ndots:5"] };
+  // A server such as that of systemd-resolved at 127.0.0.53 cannot be reached from the network of a pod. The DNS server
+  // of the cluster asks it instead.
+  const reachable = machine.servers.filter((server) => !/^(127\.|::1$|0\.0\.0\.0$|fe80:)/i.test(server));
+  const servers = hostNetwork ? machine.servers : reachable.length > 0 ? reachable : names.clusterDns;
+  return { servers, searches, options: machine.options };
 }
 
-/**
- * A server such as that of systemd-resolved at 127.0.0.53 cannot be reached from the network of a pod. The DNS server of the
- * cluster asks it instead.
- */
-function withoutLoopback(machine: DnsConfig, clusterDns: readonly string[]): DnsConfig {
-  const reachable = machine.servers.filter((server) => !/^(127\.|::1$)/.test(server));
-  return { ...machine, servers: reachable.length > 0 ? reachable : clusterDns };
+export function usesMachineServers(pod: Pod, { clusterDns }: ClusterNames): boolean {
+  const { dnsPolicy = "ClusterFirst", hostNetwork } = specOf(pod);
+  const isCluster = dnsPolicy === "ClusterFirstWithHostNet" || (dnsPolicy === "ClusterFirst" && !hostNetwork);
+  return dnsPolicy !== "None" && (!isCluster || clusterDns.length === 0);
+}
+
+function clusterSearches(pod: Pod, names: ClusterNames): readonly string[] {
+  const { clusterDomain } = names;
+  if (usesMachineServers(pod, names)) return [];
+  return [`${pod.metadata.namespace}.svc.${clusterDomain}`, `svc.${clusterDomain}`, clusterDomain];
+}
+
+/** musl ignores a longer line of resolv.conf, so that pods of Alpine would find no Service by its short name. */
+const searchLineMax = 254;
+
+/** Returns the search domains of the machine for which the pod has no room. Its own domains come before them. */
+export function omittedSearches(pod: Pod, names: ClusterNames, machine: DnsConfig): readonly string[] {
+  const { dnsPolicy, dnsConfig } = specOf(pod);
+  if (dnsPolicy === "None") return [];
+  const kept = new Set([...clusterSearches(pod, names), ...(dnsConfig?.searches ?? [])]);
+  const lineLength = () => ["search", ...kept].join(" ").length;
+  // A line that is too long for musl anyway has the limit of upstream.
+  const lengthMax = usesMachineServers(pod, names) || lineLength() > searchLineMax ? 2048 : searchLineMax;
+  return machine.searches.filter((domain) => {
+    const fits = kept.has(domain) || (kept.size < searchesMax && lineLength() + 1 + domain.length <= lengthMax);
+    if (fits) kept.add(domain);
+    return !fits;
+  });
 }
 
 const localHosts = `127.0.0.1\tlocalhost

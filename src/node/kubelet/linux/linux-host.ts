@@ -1,4 +1,5 @@
 /** KubeletHost on Linux: files, mounts, facts about the machine, and connections of probes. */
+import { parseResolvConf } from "#lib/base/index.ts";
 import { measureDiskUsage, mount, mountPointsBelow, removeTree, unmountTree } from "#lib/linux/io.ts";
 import { constants, existsSync, watch } from "node:fs";
 import {
@@ -238,17 +239,7 @@ async function prepareHostPath(path: string, type: string): Promise<void> {
 }
 
 async function resolvConf(): Promise<DnsConfig> {
-  const text = (await readFile("/etc/resolv.conf", "utf8").catch(undefinedIfMissing)) ?? "";
-  const servers: string[] = [];
-  let searches: string[] = [];
-  const options: string[] = [];
-  for (const line of text.split("\n")) {
-    const [word, ...values] = line.trim().split(/\s+/);
-    if (word === "nameserver" && values[0]) servers.push(values[0]);
-    if (word === "search" || word === "domain") searches = values.filter((each) => each !== ".");
-    if (word === "options") options.push(...values);
-  }
-  return { servers, searches, options };
+  return parseResolvConf((await readFile("/etc/resolv.conf", "utf8").catch(undefinedIfMissing)) ?? "");
 }
 
 async function readMachine(directory: string): Promise<Machine> {

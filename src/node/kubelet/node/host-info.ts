@@ -1,5 +1,5 @@
 /** What the kubelet reads once from its machine and its runtime, before it builds its parts. */
-import type { DnsConfig, RuntimeVersion } from "#node/runtime/index.ts";
+import type { RuntimeVersion } from "#node/runtime/index.ts";
 import type { KubeletBase } from "../base.ts";
 import type { Machine } from "../host.ts";
 import type { KubeletOptions } from "../options.ts";
@@ -8,7 +8,6 @@ import { hugePageCapacity } from "./huge-pages.ts";
 export interface HostInfo {
   readonly machine: Machine;
   readonly capacity: Readonly<Record<string, string>>;
-  readonly dns: DnsConfig;
   readonly runtimeVersion: RuntimeVersion;
   readonly podPidsLimit: number;
 }
@@ -21,13 +20,12 @@ export async function readHostInfo(
   settings: Pick<KubeletOptions, "capacity" | "maxPods" | "podPidsLimit">,
 ): Promise<HostInfo> {
   const machine = await host.machine();
-  const dns = await host.resolvConf();
   await runtime.start();
   const capacity = settings.capacity ?? capacityOf(machine, settings.maxPods ?? defaultMaxPods);
   await host.makeDirectory(directory, 0o700);
   const { supplies } = await runtime.nodeStats(directory);
   const podPidsLimit = settings.podPidsLimit ?? Math.floor((supplies["pid.available"]?.capacity ?? 0) / 2);
-  return { machine, dns, capacity, podPidsLimit, runtimeVersion: await runtime.version() };
+  return { machine, capacity, podPidsLimit, runtimeVersion: await runtime.version() };
 }
 
 const capacityOf = (

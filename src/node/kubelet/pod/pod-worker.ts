@@ -11,11 +11,11 @@
  */
 import { parseTime } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import type { Cancel, World } from "#lib/base/index.ts";
-import type { DnsConfig, Runtime, RuntimeVersion } from "#node/runtime/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import type { Runtime, RuntimeVersion } from "#node/runtime/index.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { ContainerStarter } from "../containers/container-start.ts";
-import type { ClusterNames } from "../containers/dns.ts";
+import { type ClusterNames, dnsConfigOf, omittedSearches, usesMachineServers } from "../containers/dns.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { PodLogs } from "../containers/pod-logs.ts";
 import { TerminationMessages } from "../containers/termination-message.ts";
@@ -61,7 +61,6 @@ export interface PodWorkerOptions {
   readonly names: ClusterNames;
   /** `restartDelayMsMax` is the longest delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
-  readonly machineDns: DnsConfig;
   /** Resolves with undefined for a pod without a RuntimeClass. Rejects when the class cannot be read. */
   readonly runtimeHandlerOf: (pod: Pod) => Promise<string | undefined>;
   /** fences.ts explains fences. */
@@ -108,6 +107,7 @@ type WorkerState =
 type PassState = "idle" | "running" | "again";
 
 const retryMs = 5_000;
+const resolversMs = 5_000;
 /** This grace period applies if the pod's object was deleted by force, or while the kubelet was down. */
 const graceSecondsWithoutObject = 1;
 
@@ -144,6 +144,7 @@ export class PodWorker {
   /** The runtime no longer knows how the containers ended, so the last status stays. */
   #isStatusFinal = false;
   #cancelTimer: Cancel = () => undefined;
+  readonly #cancelResolvers: Cancel | undefined;
   readonly #down = Promise.withResolvers<void>();
 
   constructor(options: PodWorkerOptions, pod: Pod, sizes?: SavedSizes) {
@@ -159,6 +160,8 @@ export class PodWorker {
     this.#messages = new TerminationMessages(options);
     const podIp = async () => this.#podIps(await options.runtimeCache.pod(this.#uid))[0] ?? "";
     this.#stops = new ContainerStops({ world, runtime, host, events, podIp });
+    if (runtime.updateSandboxDns && usesMachineServers(pod, options.names))
+      this.#cancelResolvers = repeat(world.clock, resolversMs, () => this.#followResolvers());
   }
 
   /** Returns the pod with the sizes that are allocated. */
@@ -248,6 +251,7 @@ export class PodWorker {
     this.#state = "stopped";
     this.#volumes.stop();
     this.#cancelTimer();
+    this.#cancelResolvers?.();
   }
 
   /** Makes a pass, after the one that is under way. */
@@ -451,8 +455,24 @@ export class PodWorker {
     if (container) await this.#options.logs.removeContainer(this.#pod, container);
   }
 
+  /** Only a pod that asks the servers of the machine itself needs this. The cluster's DNS follows them for all others. */
+  async #followResolvers(): Promise<void> {
+    const { world, runtime, runtimeCache, host, names } = this.#options;
+    if (!this.isActive || this.#isOver) return this.#cancelResolvers?.();
+    try {
+      const machine = await host.resolvConf();
+      // Programs empty the file before they write it.
+      if (machine.servers.length === 0) return;
+      for (const { id, state } of (await runtimeCache.pod(this.#uid)).sandboxes) {
+        if (state === "ready") await runtime.updateSandboxDns?.(id, dnsConfigOf(this.#pod, names, machine));
+      }
+    } catch (error) {
+      world.log.warn("the name servers of a pod were not updated", { pod: this.#pod.metadata.name, error });
+    }
+  }
+
   async #runSandbox(attempt: number, { sandboxes }: RuntimePod): Promise<void> {
-    const { world, runtime, events, names, logRoot, machineDns, pidsLimit } = this.#options;
+    const { world, runtime, host, events, names, logRoot, pidsLimit } = this.#options;
     const pod = this.#pod;
     if (sandboxes.length > 0) {
       events.pod(pod, "Normal", "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.");
@@ -460,6 +480,12 @@ export class PodWorker {
     try {
       const runtimeHandler = await this.#options.runtimeHandlerOf(pod);
       const limits = { pidsLimit };
+      const machineDns = await host.resolvConf();
+      const omitted = omittedSearches(pod, names, machineDns);
+      if (omitted.length > 0) {
+        const message = `The node has too many search domains, so the pod does not get these: ${omitted.join(" ")}`;
+        events.pod(pod, "Warning", "DNSConfigForming", message);
+      }
       const config = sandboxConfigOf({ pod, attempt, names, machineDns, logRoot, ...limits });
       await this.#options.extendFence(pod, await runtime.runSandbox({ ...config, runtimeHandler }));
       this.#sandboxRetryAtMs = 0;

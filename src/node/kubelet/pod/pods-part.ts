@@ -92,7 +92,6 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     podDirectory: podDirectoriesOf(directory),
 
     features: hostInfo.runtimeVersion,
-    machineDns: hostInfo.dns,
     pidsLimit: hostInfo.podPidsLimit,
     facts: node.facts,
     node: () => node.object,

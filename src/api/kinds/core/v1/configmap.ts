@@ -6,6 +6,12 @@ import { defineResource } from "../../resource-definition.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { base64Size, dataSizeMax, validateBase64, validateDataKeys, validateFrozen } from "./config-data.ts";
 
+/** k3s and AKS read `coredns-custom`, and kubeadm has the Corefile in `coredns`. */
+const corefiles: ReadonlySet<string | undefined> = new Set(["coredns", "coredns-custom"]);
+const noCorefile =
+  "the built-in DNS of kubun is not CoreDNS and ignores this ConfigMap; put forwarding zones, host entries and rewrites " +
+  'into a DNSConfig: see "kubectl explain dnsconfig.spec", or /docs/dns on any server';
+
 export const configMaps = defineResource<ConfigMap>({
   group: "",
   version: "v1",
@@ -16,6 +22,8 @@ export const configMaps = defineResource<ConfigMap>({
   roles: { read: "view", write: "edit" },
   validate,
   validateUpdate: validateFrozen,
+  warnings: ({ metadata }) =>
+    metadata.namespace === "kube-system" && corefiles.has(metadata.name) ? [noCorefile] : [],
   columns: [
     nameColumn,
     numberColumn("Data", "Number of entries", (configMap) => count(configMap.data) + count(configMap.binaryData)),

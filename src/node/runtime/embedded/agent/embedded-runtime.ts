@@ -24,6 +24,7 @@ import {
   type ContainerConfig,
   type ContainerDiskSpace,
   type ContainerStatus,
+  type DnsConfig,
   type ExecOptions,
   type LogOptions,
   type LogRecord,
@@ -241,6 +242,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   async updateSandboxResources(sandboxId: string, resources: CgroupResources): Promise<void> {
     this.#sandbox(sandboxId).updateResources(resources);
+  }
+
+  async updateSandboxDns(sandboxId: string, dns: DnsConfig): Promise<void> {
+    this.#sandboxes.get(sandboxId)?.updateDns(dns);
   }
 
   fenceClockMs(): number {

@@ -138,6 +138,15 @@ export class Sandbox {
     updatePodCgroup(cgroups, sandboxCgroup(cgroupRoot, this.record.config), resources);
   }
 
+  /** The file is written in place, because the containers have mounted it. */
+  updateDns(dns: DnsConfig): void {
+    const { id, config } = this.record;
+    if (Bun.deepEquals(dns, config.dns)) return;
+    writeResolvConf(join(sandboxPath(this.#host, id), "resolv.conf"), dns);
+    this.record = { ...this.record, config: { ...config, dns } };
+    writeJson(sandboxRecordPath(this.#host, id), this.record);
+  }
+
   updateContainerResources(containerId: string, resources: CgroupResources): void {
     const { cgroups, cgroupRoot } = this.#host;
     updateCgroup(cgroups, containerCgroup(cgroupRoot, this.record.config, containerId), resources);

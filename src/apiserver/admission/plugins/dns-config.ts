@@ -1,0 +1,28 @@
+/** DNSConfigValidation: refuses a DNSConfig that the nodes could not use. Its schema does not know the cluster's domain. */
+import {
+  checkDnsConfig,
+  type ClusterDns,
+  type DNSConfig,
+  dnsConfigName,
+  dnsConfigs,
+  invalid,
+  invalidValue,
+} from "#api/index.ts";
+import { type AdmissionPlugin, forResource } from "../plugin.ts";
+
+export const dnsConfigValidation = (
+  cluster: ClusterDns = { domain: "cluster.local", address: "" },
+): AdmissionPlugin => ({
+  name: "DNSConfigValidation",
+  isRequired: true,
+  operations: ["CREATE", "UPDATE"],
+  matches: forResource({ group: dnsConfigs.group, resource: dnsConfigs.plural }),
+  validate({ name, object }) {
+    const hint = `a cluster has one DNSConfig, whose name is "${dnsConfigName}"`;
+    const errors = [
+      ...(name === dnsConfigName ? [] : [invalidValue("metadata.name", name, hint)]),
+      ...checkDnsConfig((object as DNSConfig).spec, cluster).errors,
+    ];
+    if (errors.length > 0) throw invalid({ group: dnsConfigs.group, kind: dnsConfigs.kind, name }, errors);
+  },
+});

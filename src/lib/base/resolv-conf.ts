@@ -1,0 +1,30 @@
+/** Parses /etc/resolv.conf (resolv.conf(5)). */
+import { isIp } from "./ip.ts";
+
+export interface ResolvConf {
+  /** An IPv6 address can end with its device, as `fe80::1%eth0` does. */
+  readonly servers: readonly string[];
+  /** The domains are in lower case, without the final dot. */
+  readonly searches: readonly string[];
+  readonly options: readonly string[];
+}
+
+/** Lines that a resolver would not understand are left out. */
+export function parseResolvConf(text: string): ResolvConf {
+  const servers = new Set<string>();
+  let searches: string[] = [];
+  const options: string[] = [];
+  for (const line of text.split("\n")) {
+    const [keyword, ...values] = line
+      .replace(/[#;].*/, "")
+      .trim()
+      .split(/\s+/);
+    if (keyword === "nameserver" && isIp(values[0]?.split("%")[0] ?? "")) servers.add(values[0]!);
+    if (keyword === "search" || keyword === "domain") searches = values.map(canonicalDomain).filter(Boolean);
+    if (keyword === "options") options.push(...values);
+  }
+  return { servers: [...servers], searches, options };
+}
+
+/** Returns the name in lower case and without the final dot. The root is the empty string. */
+export const canonicalDomain = (name: string): string => name.toLowerCase().replace(/\.$/, "");

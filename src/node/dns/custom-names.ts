@@ -1,0 +1,167 @@
+/**
+ * The meaning of names outside of the cluster's domain: host entries, rewrites and forwarding zones of the DNSConfig, and
+ * the names of nodes. An exact entry comes first, then a node, then the wildcard or zone with the longest domain.
+ */
+import type { DNSConfigSpec } from "#api/index.ts";
+import {
+  addressRecord,
+  type NameAndType,
+  type Resolution,
+  resolveName,
+  reversedAddress,
+  type Zone,
+} from "./answers.ts";
+import { type Answer, type DnsRecord, recordTypes } from "./wire.ts";
+
+export interface NodeNames {
+  /** Returns nothing if the cluster has no such node. */
+  addressesOf(nodeName: string): readonly string[];
+  nameAt(address: string): string | undefined;
+}
+
+export type CustomResolution =
+  | Resolution
+  /** The answer has the records of `target` under the name that was asked. */
+  | { readonly type: "rewrite"; readonly target: string }
+  /** The name is forwarded, and `answer` holds if the other servers do not know it. */
+  | { readonly type: "fallback"; readonly answer: Answer };
+
+type Entry = { readonly addresses: readonly string[] } | { readonly to: string };
+
+export interface CustomNamesOptions {
+  readonly zone: Zone;
+  readonly nodes: NodeNames;
+  /** `config` has only usable entries (`checkDnsConfig`). */
+  readonly config: Required<DNSConfigSpec>;
+  /** `searches` has the search domains of the host, which pods append to most names before they ask for the name itself. */
+  readonly searches: readonly string[];
+}
+
+const forward: Resolution = { type: "forward" };
+export const absent: Answer = { code: "NXDOMAIN", authoritative: true, answers: [] };
+const nameLengthMax = 253;
+
+export class CustomNames {
+  readonly #options: CustomNamesOptions;
+  readonly #exact = new Map<string, Entry>();
+  /** The key is the domain after the star. */
+  readonly #wildcards = new Map<string, Entry>();
+  readonly #zones: ReadonlySet<string>;
+  readonly #hostsAt = new Map<string, string>();
+  readonly #clusterLabels: string;
+
+  constructor(options: CustomNamesOptions) {
+    const { forward: zones, hosts, rewrites } = options.config;
+    this.#options = options;
+    this.#clusterLabels = `.${options.zone.domain}.`;
+    this.#zones = new Set(zones.map(({ zone }) => zone));
+    const add = (name: string, entry: Entry) =>
+      name.startsWith("*.") ? this.#wildcards.set(name.slice(2), entry) : this.#exact.set(name, entry);
+    for (const host of hosts) add(host.name, host);
+    for (const rewrite of rewrites) add(rewrite.from, rewrite);
+    for (const { name, addresses } of hosts.toReversed()) {
+      if (!name.startsWith("*.")) for (const address of addresses) this.#hostsAt.set(address, name);
+    }
+  }
+
+  /** The target of a rewrite is not rewritten again, so no two entries can form a loop. */
+  resolve(question: NameAndType, isRewritten = false): CustomResolution {
+    const { zone, nodes } = this.#options;
+    const { name } = question;
+    const own = resolveName(question, zone);
+    if (own.type !== "forward") return own;
+    const exact = this.#exact.get(name);
+    if (exact !== undefined && !(isRewritten && "to" in exact)) return this.#apply(exact, "", question);
+    const ofNode = nodes.addressesOf(name);
+    if (ofNode.length > 0) {
+      const answer = this.#addresses(ofNode, question);
+      // A machine chooses its name when it joins, and must not take a name of the internet from all pods.
+      return name.includes(".") ? { type: "fallback", answer } : { type: "answer", ...answer };
+    }
+    if (name.includes(this.#clusterLabels) && this.#typedName(name)?.endsWith(`.${zone.domain}`))
+      return { type: "answer", ...absent };
+    return this.#reverse(question) ?? this.#wildcard(question, isRewritten) ?? forward;
+  }
+
+  /**
+   * Returns whether a pod asks for `name` only on its way through the search list to a name that needs no server of the
+   * host. Most resolvers give up the whole list at the first failure.
+   */
+  isSearchStep(name: string): boolean {
+    const typed = this.#typedName(name);
+    if (typed === undefined) return false;
+    const isInZone = [...this.#zones].some((zone) => `.${typed}`.endsWith(`.${zone}`));
+    return isInZone || this.resolve({ name: typed, type: recordTypes.A }).type !== "forward";
+  }
+
+  /** Returns false for reverse names, and for what a pod asks when it looks for a Service that does not exist. */
+  isOutsideName(name: string): boolean {
+    const labels = (this.#typedName(name) ?? name).split(".");
+    const last = labels.at(-1)!;
+    const isReverse = reversedAddress(name) !== undefined;
+    return labels.length > 1 && !isReverse && last !== "svc" && !this.#options.zone.hasNamespace(last);
+  }
+
+  /** Returns the name without the longest search domain of the host, or undefined if it ends with none. */
+  #typedName(name: string): string | undefined {
+    const fitting = this.#options.searches.filter((domain) => name.endsWith(`.${domain}`));
+    return fitting.length === 0 ? undefined : name.slice(0, -Math.max(...fitting.map(({ length }) => length)) - 1);
+  }
+
+  #wildcard(question: NameAndType, isRewritten: boolean): CustomResolution | undefined {
+    const { name } = question;
+    if (this.#wildcards.size === 0 || this.#zones.has(name)) return undefined;
+    for (let dot = name.indexOf("."); dot >= 0; dot = name.indexOf(".", dot + 1)) {
+      const domain = name.slice(dot + 1);
+      const entry = this.#wildcards.get(domain);
+      if (entry !== undefined && !(isRewritten && "to" in entry)) {
+        return this.#isSearched(name, dot) ? undefined : this.#apply(entry, name.slice(0, dot), question);
+      }
+      if (this.#zones.has(domain)) return undefined;
+    }
+    return undefined;
+  }
+
+  /**
+   * With `search lan`, pods ask for example.com.lan before example.com, so *.lan would take every name. `starLength` counts
+   * the characters that the star stands for.
+   */
+  #isSearched(name: string, starLength: number): boolean {
+    const typed = this.#typedName(name);
+    if (typed === undefined || typed.length > starLength) return false;
+    return typed.includes(".") || this.#exact.has(typed) || this.#options.nodes.addressesOf(typed).length > 0;
+  }
+
+  /** `labels` has what the star of a wildcard stands for. */
+  #apply(entry: Entry, labels: string, question: NameAndType): CustomResolution {
+    if ("addresses" in entry) return { type: "answer", ...this.#addresses(entry.addresses, question) };
+    const target = entry.to.startsWith("*") ? labels + entry.to.slice(1) : entry.to;
+    if (target.length > nameLengthMax) return { type: "answer", ...absent };
+    const resolution = this.resolve({ name: target, type: question.type }, true);
+    if (resolution.type !== "answer") return { type: "rewrite", target };
+    const { code, answers, additional = [] } = resolution;
+    return { type: "answer", code, authoritative: true, answers: renamed(answers, question), additional };
+  }
+
+  #addresses(addresses: readonly string[], question: NameAndType): Answer {
+    const records = addresses.map((address) => addressRecord(question.name, address, this.#options.zone));
+    return { code: "NOERROR", authoritative: true, answers: renamed(records, question) };
+  }
+
+  #reverse(question: NameAndType): Resolution | undefined {
+    const { name } = question;
+    const address = reversedAddress(name);
+    const target = address && (this.#hostsAt.get(address) ?? this.#options.nodes.nameAt(address));
+    if (!target) return undefined;
+    const answers = renamed([{ name, ttl: this.#options.zone.ttl, type: "PTR", target }], question);
+    return { type: "answer", code: "NOERROR", authoritative: true, answers };
+  }
+}
+
+/** Returns the records of the type that was asked, under the name that was asked. */
+export function renamed(records: readonly DnsRecord[], { name, type }: NameAndType): DnsRecord[] {
+  const numberOf = (record: DnsRecord) => (record.type === "raw" ? record.number : recordTypes[record.type]);
+  return records
+    .filter((record) => (type === recordTypes.ANY ? record.type !== "CNAME" : numberOf(record) === type))
+    .map((record) => ({ ...record, name }));
+}

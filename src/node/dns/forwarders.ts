@@ -1,0 +1,189 @@
+/**
+ * Chooses the servers for a name, and knows whether they work. A failed question proves little, because its name may be
+ * at fault. So a probe follows it, with a name that no cache has. The servers of a forwarding zone are also probed while
+ * pods ask nothing; those of the host are not, because a machine may be without internet on purpose.
+ */
+import type { DNSConfigSpec } from "#api/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { Transport, Upstream } from "./server.ts";
+import { encodeQuery, isFailure, recordTypes } from "./wire.ts";
+
+/** NameServers stand for the servers of one zone. */
+export interface NameServers {
+  /** Rejects when none answers in time. The answer's id is arbitrary. The message is not kept. */
+  query(message: Uint8Array, transport: Transport): Promise<Uint8Array>;
+  close(): void;
+}
+
+export interface ForwardersOptions {
+  readonly world: World;
+  /** A server is an address, or an address with a port. */
+  readonly open: (servers: readonly string[]) => NameServers;
+}
+
+const probePrefix = "kubun-probe-";
+/** Resolvers answer names in `.test` and `.invalid` themselves. This domain needs the internet (RFC 6761 §6.5). */
+const probedDomain = "example.com";
+const probeMs = { healthy: 30_000, suspect: 3_000 } as const;
+const failedProbesMin = 2;
+/** Pods count as asking for this long after a question has failed. */
+const demandMs = 60_000;
+
+export class Forwarders implements Upstream {
+  readonly #options: ForwardersOptions;
+  #ofHost: Forwarder;
+  #zones = new Map<string, Forwarder>();
+
+  constructor(options: ForwardersOptions) {
+    this.#options = options;
+    this.#ofHost = new Forwarder(options, undefined, []);
+  }
+
+  setHostServers(servers: readonly string[]): void {
+    if (this.#ofHost.has(servers)) return;
+    this.#ofHost.close();
+    this.#ofHost = new Forwarder(this.#options, undefined, servers);
+  }
+
+  /** A zone whose servers stay the same keeps its sockets and its problem. */
+  setZones(zones: NonNullable<DNSConfigSpec["forward"]>): void {
+    const before = this.#zones;
+    this.#zones = new Map(
+      zones.map(({ zone, servers }) => [
+        zone,
+        before.get(zone)?.has(servers) ? before.get(zone)! : new Forwarder(this.#options, zone, servers),
+      ]),
+    );
+    for (const [zone, forwarder] of before) if (this.#zones.get(zone) !== forwarder) forwarder.close();
+  }
+
+  query(name: string, message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+    return this.#forwarderOf(name).query(name, message, transport);
+  }
+
+  noteFailure(name: string): void {
+    if (!name.startsWith(probePrefix)) this.#forwarderOf(name).noteFailure();
+  }
+
+  /** Returns the causes with their remedies. A text stays the same for as long as its cause does. */
+  problems(): readonly string[] {
+    return [this.#ofHost, ...this.#zones.values()].flatMap((each) => each.problem() ?? []);
+  }
+
+  close(): void {
+    this.setZones([]);
+    this.#ofHost.close();
+  }
+
+  #forwarderOf(name: string): Forwarder {
+    if (this.#zones.size === 0) return this.#ofHost;
+    for (let rest = name; ; rest = rest.includes(".") ? rest.slice(rest.indexOf(".") + 1) : "") {
+      const found = this.#zones.get(rest);
+      if (found !== undefined || rest === "") return found ?? this.#ofHost;
+    }
+  }
+}
+
+type Fault = "silent" | "refusing" | "looping";
+
+class Forwarder {
+  readonly #world: World;
+  /** `#zone` is undefined for the servers of the host. */
+  readonly #zone: string | undefined;
+  readonly #addresses: readonly string[];
+  readonly #servers: NameServers;
+  #probe: { readonly name: string; hasReturned: boolean } | undefined;
+  #cancelProbe: Cancel | undefined;
+  #failedProbes = 0;
+  #fault: Fault = "silent";
+  #failedQuestionMs = -Infinity;
+  #isClosed = false;
+
+  constructor({ world, open }: ForwardersOptions, zone: string | undefined, addresses: readonly string[]) {
+    this.#world = world;
+    this.#zone = zone;
+    this.#addresses = addresses;
+    this.#servers = open(addresses);
+    if (zone !== undefined) this.#probeAfter(probeMs.suspect);
+  }
+
+  has(addresses: readonly string[]): boolean {
+    return addresses.join() === this.#addresses.join();
+  }
+
+  async query(name: string, message: Uint8Array, transport: Transport): Promise<Uint8Array> {
+    if (name === this.#probe?.name) {
+      this.#probe.hasReturned = true;
+      throw new Error("the question has come back");
+    }
+    const answer = await this.#servers.query(message, transport);
+    if (!isFailure(answer)) this.#noteSuccess();
+    return answer;
+  }
+
+  noteFailure(): void {
+    const wasSuspect = this.#isAsked;
+    this.#failedQuestionMs = this.#world.clock.monotonicMs();
+    const isPlanned = this.#cancelProbe !== undefined && (wasSuspect || this.#zone === undefined);
+    if (this.#probe === undefined && !isPlanned) this.#probeAfter(probeMs.suspect);
+  }
+
+  problem(): string | undefined {
+    if (this.#failedProbes < failedProbesMin || !this.#isSuspect) return undefined;
+    const zone = this.#zone;
+    const servers = this.#addresses.join(", ") || "none but the cluster's DNS itself";
+    const subject = `The name servers ${zone === undefined ? "in /etc/resolv.conf" : `of the zone "${zone || "."}"`} (${servers})`;
+    const fault = {
+      silent: "do not answer",
+      refusing: "answer only with errors",
+      looping: "send the questions back to the cluster's DNS",
+    }[this.#fault];
+    const repair = this.#fault === "looping" ? "Let them ask another server" : "Repair them or the way to them";
+    return zone === undefined
+      ? `${subject} ${fault}, so pods cannot look up outside names. ${repair}, or name others in that file or for the zone "." of a DNSConfig.`
+      : `${subject} ${fault}. ${repair}, or name others with "agent edit dnsconfig default".`;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelProbe?.();
+    this.#servers.close();
+  }
+
+  get #isAsked(): boolean {
+    return this.#world.clock.monotonicMs() - this.#failedQuestionMs < demandMs;
+  }
+
+  /** A server that knows only some names of a zone refuses the probe, and may serve pods well. */
+  get #isSuspect(): boolean {
+    return this.#isAsked || (this.#zone !== undefined && this.#failedProbes > 0 && this.#fault !== "refusing");
+  }
+
+  #noteSuccess(): void {
+    this.#failedProbes = 0;
+    this.#failedQuestionMs = -Infinity;
+  }
+
+  #probeAfter(delayMs: number): void {
+    this.#cancelProbe?.();
+    if (!this.#isClosed) this.#cancelProbe = this.#world.clock.after(delayMs, () => void this.#runProbe());
+  }
+
+  async #runProbe(): Promise<void> {
+    this.#cancelProbe = undefined;
+    if (this.#zone === undefined && !this.#isAsked) return this.#noteSuccess();
+    const name = `${probePrefix}${this.#world.random.bytes(6).toHex()}.${this.#zone || probedDomain}`;
+    const probe = { name, hasReturned: false };
+    this.#probe = probe;
+    const message = encodeQuery({ id: 0, name, type: recordTypes.A });
+    const answer = await this.#servers.query(message, "udp").catch(() => undefined);
+    this.#probe = undefined;
+    if (answer === undefined || isFailure(answer)) {
+      const fault = probe.hasReturned ? "looping" : answer === undefined ? "silent" : "refusing";
+      this.#failedProbes = this.#isSuspect ? this.#failedProbes + 1 : 1;
+      this.#fault = fault;
+    } else this.#noteSuccess();
+    if (this.#isSuspect) this.#probeAfter(probeMs.suspect);
+    else if (this.#zone !== undefined) this.#probeAfter(probeMs.healthy);
+  }
+}
