@@ -3,6 +3,7 @@ import { decodeParsed, isConditionTrue } from "#api/index.ts";
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { APIResource, APIResourceList } from "#api/types/meta.v1.ts";
 import { formatLabels, type Registry } from "#lib/metrics/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import type { RemoteResources, RemoteVersion } from "../discovery/documents.ts";
 import type { OutboundRequest } from "../outbound/http-transport.ts";
@@ -77,7 +78,7 @@ export class Aggregator {
       const answer = await this.#extensions.send(remote.service, passed);
       return new Response(answer.body, { status: answer.status, headers: responseHeaders(answer.headers) });
     } catch (error) {
-      return unavailable(`error trying to reach service: ${(error as Error).message}`);
+      return unavailable(`error trying to reach service: ${errorMessage(error)}`);
     }
   }
 

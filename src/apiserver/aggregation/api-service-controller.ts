@@ -7,7 +7,7 @@
  */
 import { formatTime, setCondition, type ResourceDefinition } from "#api/index.ts";
 import type { APIService, APIServiceCondition, ServiceReference } from "#api/types/apiregistration.v1.ts";
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
@@ -160,7 +160,7 @@ export class ApiServiceController {
       const { status } = await this.#options.extensions.get(service, path, responseTimeoutMs);
       return status >= 200 && status < 300 ? passed : failed(`bad status from ${url}: ${status}`);
     } catch (error) {
-      return failed(`Get ${JSON.stringify(url)}: ${(error as Error).message}`);
+      return failed(`Get ${JSON.stringify(url)}: ${errorMessage(error)}`);
     }
   }
 }

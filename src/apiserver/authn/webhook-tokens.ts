@@ -1,7 +1,7 @@
 /** Asks another server who the owner of a token is, by a TokenReview. */
 import { decodeParsed } from "#api/index.ts";
 import type { TokenReview } from "#api/types/authentication.v1.ts";
-import type { Clock } from "#lib/base/index.ts";
+import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { TokenWebhook } from "../access-settings.ts";
 import type { SendReview } from "../outbound/review-server.ts";
@@ -21,7 +21,7 @@ export function webhookTokens(
     const answer = await of
       .send(server, { ...type, metadata: {}, spec: { token, audiences } }, { timeoutMs })
       .catch((error: unknown) => {
-        throw new TokenError(`the webhook has not answered: ${(error as Error).message}`);
+        throw new TokenError(`the webhook has not answered: ${errorMessage(error)}`);
       });
     return resultOf(readReview(answer, type), audiences, of.audiences);
   };
@@ -47,7 +47,7 @@ function readReview(answer: unknown, type: { readonly apiVersion: string; readon
   try {
     return decodeParsed<TokenReview>(answer, "authentication/v1.TokenReview").object;
   } catch (error) {
-    throw new TokenError(`the answer of the webhook is no TokenReview: ${(error as Error).message}`);
+    throw new TokenError(`the answer of the webhook is no TokenReview: ${errorMessage(error)}`);
   }
 }
 

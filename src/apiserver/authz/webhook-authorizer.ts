@@ -3,7 +3,7 @@ import { decodeParsed } from "#api/index.ts";
 import { fromJson } from "#api/cel/index.ts";
 import { atOnce, compileMatchConditions, conditionsMatch, ExpressionError } from "#api/policies/index.ts";
 import type { SubjectAccessReview, SubjectAccessReviewStatus } from "#api/types/authorization.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { AccessWebhook } from "../access-settings.ts";
 import type { SendReview } from "../outbound/review-server.ts";
@@ -27,9 +27,8 @@ export function createWebhookAuthorizer(
   const answers = new LoadingCache<SubjectAccessReviewStatus>(world.clock, cacheOptions);
   let isFailing = false;
   const failed = (error: unknown): Decision => {
-    const why = `authorizer ${name}: ${(error as Error).message}`;
-    if (!isFailing)
-      world.log.warn("an authorization webhook fails", { webhook: name, error: (error as Error).message });
+    const why = `authorizer ${name}: ${errorMessage(error)}`;
+    if (!isFailing) world.log.warn("an authorization webhook fails", { webhook: name, error: errorMessage(error) });
     isFailing = true;
     return { ...noOpinion, error: why, ...(deniesOnFailure ? { denied: true } : {}) };
   };

@@ -1,5 +1,5 @@
 /** Calls webhooks: sends JSON, and expects JSON within a timeout. */
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
 import { describeStatus } from "./failure.ts";
 import { addressesOf, targetOf, type Backends, type ClientConfig } from "./target.ts";
@@ -56,6 +56,6 @@ export function parseAnswer({ status, text }: BufferedResponse): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new Error(`couldn't get version/kind; json parse error: ${(error as Error).message}`, { cause: error });
+    throw new Error(`couldn't get version/kind; json parse error: ${errorMessage(error)}`, { cause: error });
   }
 }

@@ -1,7 +1,7 @@
 /** Keys and certificates of a worker. The keys never leave its machine; servers sign certificates for them. */
 import { basename } from "node:path";
 import type { Client } from "#api/client/index.ts";
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, repeat, type World } from "#lib/base/index.ts";
 import {
   createKey,
   describeCertificate,
@@ -102,7 +102,7 @@ export async function renewWorkerCertificates(
     if (isValid()) return true;
     return report(world, "the clocks of this node and of the servers differ; its certificates are not valid here");
   } catch (error) {
-    return report(world, `the certificates of this node could not be renewed: ${(error as Error).message}`);
+    return report(world, `the certificates of this node could not be renewed: ${errorMessage(error)}`);
   }
 }
 

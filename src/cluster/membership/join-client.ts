@@ -1,6 +1,6 @@
 /** Joins a cluster: sends the token to one of its nodes, and receives certificates and the settings of the cluster. */
 import { followRotations, type JoiningKeys } from "#cluster/certificates/index.ts";
-import { type Clock, type IpFamily, joinHostPort, sleep, type World } from "#lib/base/index.ts";
+import { type Clock, errorMessage, type IpFamily, joinHostPort, sleep, type World } from "#lib/base/index.ts";
 import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
 import {
   clusterPaths,
@@ -149,7 +149,7 @@ async function ask(clock: Clock, url: string, init: Init): Promise<JoinAnswer> {
   try {
     return joinAnswerFormat.unpack(new Uint8Array(await response.arrayBuffer()));
   } catch (cause) {
-    throw new JoinError(`${url} cannot be understood: ${(cause as Error).message}; use the same version`, { cause });
+    throw new JoinError(`${url} cannot be understood: ${errorMessage(cause)}; use the same version`, { cause });
   }
 }
 
@@ -168,7 +168,7 @@ async function send(clock: Clock, url: string, path: string, init: Init): Promis
         continue;
       }
       const hint = "is it up, and is the port open?";
-      throw new JoinError(`${url} cannot be reached (${(error as Error).message}); ${hint}`, { cause: error });
+      throw new JoinError(`${url} cannot be reached (${errorMessage(error)}); ${hint}`, { cause: error });
     }
   }
 }

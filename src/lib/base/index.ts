@@ -5,7 +5,7 @@ export { concatBytes } from "./bytes.ts";
 export { Connections } from "./connections.ts";
 export { crc32 } from "./crc32.ts";
 export { parseDuration } from "./duration.ts";
-export { errorMessage } from "./error-message.ts";
+export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
 export { formatConflicts, formats, type FormatTable, refuseNewerFormat } from "./formats.ts";
 export * from "./ip.ts";
 export { cloneJson, equalJson, getKey, isJsonObject, jsonLength, type JsonObject, setKey } from "./json.ts";

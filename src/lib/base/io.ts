@@ -1,8 +1,10 @@
 /** The real World: system clock, random numbers, and a log on stderr. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import type { Clock, LogFields, Logger, Random, World } from "./world.ts";
+import { createTextLogger, type LogLevel } from "./text-logger.ts";
+import type { Clock, Random, World } from "./world.ts";
 
 export { writePrivate } from "./private-file.ts";
+export { createTextLogger, type LogLevel };
 export { proxyOptionFor } from "./proxy-option.ts";
 
 export const systemClock: Clock = {
@@ -24,39 +26,6 @@ export const systemRandom: Random = {
   bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   uuid: () => crypto.randomUUID(),
 };
-
-const levels = { debug: 0, info: 1, warn: 2, error: 3 } as const;
-export type LogLevel = keyof typeof levels;
-
-export interface TextLoggerOptions {
-  readonly level: LogLevel;
-  readonly write: (line: string) => void;
-  readonly clock: Clock;
-}
-
-/** Writes one line for each record: RFC 3339 time, level, message, then `key=value` pairs. */
-export function createTextLogger(options: TextLoggerOptions, bound: LogFields = {}): Logger {
-  const record = (level: LogLevel) => (message: string, fields?: LogFields) => {
-    if (levels[level] < levels[options.level]) return;
-    const pairs = Object.entries({ ...bound, ...fields }).map(([key, value]) => ` ${key}=${formatField(value)}`);
-    options.write(
-      `${new Date(options.clock.now()).toISOString()} ${level.toUpperCase().padEnd(5)} ${message}${pairs.join("")}\n`,
-    );
-  };
-  return {
-    debug: record("debug"),
-    info: record("info"),
-    warn: record("warn"),
-    error: record("error"),
-    with: (fields) => createTextLogger(options, { ...bound, ...fields }),
-  };
-}
-
-function formatField(value: unknown): string {
-  if (value instanceof Error) return JSON.stringify(value.stack ?? value.message);
-  if (typeof value === "string") return /^[\w./:@+-]+$/.test(value) ? value : JSON.stringify(value);
-  return JSON.stringify(value) ?? "undefined";
-}
 
 export function createSystemWorld(options: { readonly level: LogLevel }): World {
   const log = createTextLogger({

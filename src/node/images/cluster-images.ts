@@ -398,7 +398,7 @@ export class ClusterImages {
   #explain({ reference, id }: OwnImage, error: unknown): readonly string[] {
     const entry = this.#entryOf(reference);
     if (entry?.spec.id === id) return [];
-    const why = `${(error as Error).message}. ${isReason(error, "Forbidden") ? "Load it on a server" : "Load it again"}`;
+    const why = `${errorMessage(error)}. ${isReason(error, "Forbidden") ? "Load it on a server" : "Load it again"}`;
     if (this.#stateOf(reference) !== "missing") return [`${reference} is only on this node: ${why}`];
     return [`${reference} stays the image from node ${entry!.spec.nodeName}, also on this node: ${why}`];
   }

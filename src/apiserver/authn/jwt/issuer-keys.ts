@@ -4,7 +4,7 @@
  *
  * No request waits longer than `waitMsMax` for an issuer, and only requests with its tokens wait at all.
  */
-import { type Cancel, sleep, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, sleep, type World } from "#lib/base/index.ts";
 import type { Transport } from "../../outbound/http-transport.ts";
 import { sendBuffered } from "../../outbound/send-buffered.ts";
 import { atUrl } from "../../outbound/target.ts";
@@ -82,7 +82,7 @@ export class IssuerKeys {
       const { readKeySet } = await import("./signature.ts");
       this.#keys = readKeySet(await this.#get(await this.#keysUrl()));
     } catch (error) {
-      this.#problem = (error as Error).message;
+      this.#problem = errorMessage(error);
       log.warn("the keys of a JWT issuer cannot be fetched", { issuer: this.#issuer.url, error: this.#problem });
     }
     this.#fetchedMs = clock.monotonicMs();

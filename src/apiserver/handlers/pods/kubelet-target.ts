@@ -1,5 +1,5 @@
 /** The address of a node's kubelet, and the error if it cannot be reached. */
-import { joinHostPort } from "#lib/base/index.ts";
+import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { ApiError, notFound, serviceUnavailable } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletTarget } from "../../types.ts";
@@ -25,7 +25,7 @@ export async function reachKubelet<T>(target: KubeletTarget, dial: () => Promise
     return await dial();
   } catch (error) {
     if (error instanceof ApiError) throw error;
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw serviceUnavailable(
       `error dialing backend: node ${target.nodeName} at ${joinHostPort(target.address, target.port)}: ${why}`,
     );

@@ -2,7 +2,7 @@
  * `pods|services|nodes/x/proxy/…`: forwards requests to servers in the cluster, for clients that reach the API server
  * only (`kubectl proxy`, dashboards). Links in responses are rewritten, and browsers get pages in a sandbox.
  */
-import { joinHostPort } from "#lib/base/index.ts";
+import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { methodNotAllowed, type KubeObject, type Subresource } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { forwardedHeaders, responseHeaders } from "../../aggregation/headers.ts";
@@ -92,7 +92,7 @@ async function send(request: ResourceRequest, outbound: Outbound): Promise<Respo
     );
     return new Response(answer.body, { status: answer.status, headers: responseHeaders(answer.headers) });
   } catch (error) {
-    return unavailable(`error trying to reach service: ${(error as Error).message}`);
+    return unavailable(`error trying to reach service: ${errorMessage(error)}`);
   }
 }
 
@@ -106,7 +106,7 @@ async function upgrade(request: ResourceRequest, outbound: Outbound): Promise<Re
     context.tunnel = answer;
     return new Response(null, { status: 200 });
   } catch (error) {
-    return unavailable(`error trying to reach service: ${(error as Error).message}`);
+    return unavailable(`error trying to reach service: ${errorMessage(error)}`);
   }
 }
 

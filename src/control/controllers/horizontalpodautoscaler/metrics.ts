@@ -2,7 +2,7 @@
 import { formatSelector, parseTime, selectorFromLabelSelector } from "#api/index.ts";
 import type { MetricIdentifier, MetricSpec, ObjectMetricSource } from "#api/types/autoscaling.v2.ts";
 import type { PodMetrics } from "#api/types/metrics.v1beta1.ts";
-import { parseDuration, within } from "#lib/base/index.ts";
+import { errorMessage, parseDuration, within } from "#lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
 import { measuredService, type TrafficLog } from "../service-traffic/index.ts";
 import { failure, milliOf, type PodSample, type Reading } from "./proposal.ts";
@@ -28,7 +28,7 @@ const timeoutMs = 10_000;
 
 /** Never rejects: whatever a server of metrics does wrong is a failure of this one metric. */
 export async function readMetric(context: MetricContext, metric: MetricSpec, scope: MetricScope): Promise<Reading> {
-  const result = read(context, metric, scope).catch((error: unknown) => failure((error as Error).message));
+  const result = read(context, metric, scope).catch((error: unknown) => failure(errorMessage(error)));
   return within(context.world.clock, timeoutMs, { result, late: failure("the API of the metric does not answer") });
 }
 

@@ -1,5 +1,6 @@
 /** What errors mean for controllers. */
+import { errorMessage } from "#lib/base/index.ts";
 
 export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return errorMessage(error);
 }

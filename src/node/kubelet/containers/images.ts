@@ -1,6 +1,6 @@
 /** Makes the image of a container present, as its pull policy says, with back-off and events. */
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { untilAborted, type World } from "#lib/base/index.ts";
+import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import { formatGoDuration } from "../duration.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -143,7 +143,7 @@ export function createImageManager(options: {
       return status;
     } catch (error) {
       if (request.signal.aborted) throw error;
-      const text = error instanceof Error ? error.message : String(error);
+      const text = errorMessage(error);
       const nowMs = world.clock.now();
       if (error instanceof RuntimeError && error.type === "InvalidImageName") {
         events.container(pod, container, "Warning", "InspectFailed", text);

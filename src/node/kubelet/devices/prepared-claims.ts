@@ -6,7 +6,7 @@ import { isClaimToBeMade, isReservedFor, resourceClaimKeys, resourceClaimName } 
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
-import { KeyedLock, type World } from "#lib/base/index.ts";
+import { errorMessage, KeyedLock, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
 import { type DeviceInjection, injectDevices, nothingInjected, readCdiSpecs } from "./cdi.ts";
@@ -90,7 +90,7 @@ export class PreparedClaims {
           break;
         } catch (error) {
           this.#options.world.log.warn("a resource claim is not unprepared yet", { claim: name, error });
-          onFailure(`Failed to unprepare dynamic resources: ${error instanceof Error ? error.message : String(error)}`);
+          onFailure(`Failed to unprepare dynamic resources: ${errorMessage(error)}`);
           await this.#pause();
         }
       }

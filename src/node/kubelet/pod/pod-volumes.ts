@@ -77,7 +77,7 @@ export class PodVolumes {
 
   #reportFailure(pod: Pod, error: unknown): void {
     const { world, events } = this.#options;
-    const message = error instanceof Error ? error.message : String(error);
+    const message = errorMessage(error);
     const isDevices = error instanceof DevicesError;
     events.pod(pod, "Warning", isDevices ? "FailedPrepareDynamicResources" : "FailedMount", message);
     if (!isDevices && !(error instanceof VolumeError))

@@ -9,7 +9,7 @@ import type {
   SleepAction,
   TCPSocketAction,
 } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { HttpProbeRequest, KubeletHost } from "../host.ts";
 
@@ -59,7 +59,7 @@ export async function runHandler(
     if (handler.sleep) await runSleep(dependencies, handler.sleep.seconds, target.timeoutMs);
     return { ok: true, output: "" };
   } catch (error) {
-    return { ok: false, output: error instanceof Error ? error.message : String(error) };
+    return { ok: false, output: errorMessage(error) };
   }
 }
 

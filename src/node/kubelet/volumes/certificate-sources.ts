@@ -6,7 +6,7 @@ import { type Client, createInformer, resourceReferences, type RunningInformer }
 import { canonicalJson, keyOf, outcomeOf, parseTime } from "#api/index.ts";
 import type { ClusterTrustBundle, PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Pod, PodCertificateProjection } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { createKeyRequest } from "#lib/pki/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { specOf } from "../pod/pod-spec.ts";
@@ -144,7 +144,7 @@ export class CertificateSources {
       // The watch may have been faster than the response.
       this.#takeAnswer(pod, slot);
     } catch (error) {
-      slot.problem = error instanceof Error ? error.message : String(error);
+      slot.problem = errorMessage(error);
       slot.dueAtMs = world.clock.now() + (slot.credential ? retryMs : 0);
       if (slot.credential) events.pod(pod, "Warning", "CertificateOverdueForRefresh", slot.problem);
     }

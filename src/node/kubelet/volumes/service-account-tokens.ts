@@ -3,7 +3,7 @@ import { parseTime } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { TokenRequest, TokenRequestStatus } from "#api/types/authentication.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { tokenKey } from "./volume-content.ts";
 import { VolumeError } from "./volume-error.ts";
@@ -42,7 +42,7 @@ export class ServiceAccountTokens {
         let token = tokens.get(key);
         if (!token || token.renewAtMs <= this.#options.world.clock.now()) {
           token = await this.#request(pod, projection).catch((error: unknown) => {
-            const why = error instanceof Error ? error.message : String(error);
+            const why = errorMessage(error);
             throw new VolumeError(volume!, new Error(`failed to fetch token: ${why}`, { cause: error }));
           });
           tokens.set(key, token);
