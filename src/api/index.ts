@@ -100,4 +100,4 @@ export {
 } from "./openapi/index.ts";
 export { familiesOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
 export { dnsServerPort } from "./meta/dns-port.ts";
-export { componentConditionOf, planComponentConditions, probeComponent } from "./meta/node-health.ts";
+export { componentConditionOf, diskComponent, planComponentConditions, probeComponent } from "./meta/node-health.ts";

@@ -1,9 +1,11 @@
 /** Loads little. The components of a node are loaded when one is started. */
 import type { Backup } from "#store/backup/index.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
 import type { AdminAnswer, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
 import type { AdminMethods } from "./admin-socket/methods.ts";
 import type { Finding } from "./checks/finding.ts";
 import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
+import type { NewAddresses } from "./config/server-addresses.ts";
 import type { RunningNode, StartOptions } from "./node.ts";
 import type { RecoveryOptions, RecoveryReport } from "./offline/recover.ts";
 import type { ResetOptions, ResetOutcome } from "./offline/reset.ts";
@@ -40,6 +42,14 @@ export async function checkMachine(config: NodeConfig, peer?: string): Promise<r
 
 export async function probePort(target: { readonly address: string; readonly port: number }) {
   return (await import("./checks/try-connect.ts")).tryConnect(target);
+}
+
+export async function askReadyz(server: ServerAddress): Promise<number | undefined> {
+  return (await import("./checks/ask-readyz.ts")).askReadyz(server);
+}
+
+export async function updateServers(dataDirectory: string, addresses: NewAddresses): Promise<boolean> {
+  return (await import("./offline/update-servers.ts")).updateServers(dataDirectory, addresses);
 }
 
 export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode | undefined> {

@@ -17,6 +17,7 @@ import { apiSocket } from "./server/api-socket.ts";
 import { auditLog } from "./server/audit.ts";
 import { certificateRenewal } from "./server/certificate-renewal.ts";
 import { certificates, firstAddresses } from "./server/certificates.ts";
+import { disk } from "./server/disk.ts";
 import { encryption } from "./server/encryption.ts";
 import { etcdApi } from "./server/etcd-api.ts";
 import { history } from "./server/history.ts";
@@ -34,6 +35,7 @@ export const serverComponents: ComponentList = [
   [earlyPodNetwork, certificates],
   firstAddresses,
   store,
+  disk,
   quorum,
   history,
   encryption,

@@ -138,6 +138,12 @@ const awaited = (as: string) => ({ nodes: [{ metadata: { name: "n1", annotations
 
 const examples: Record<keyof typeof problemTexts, object> = {
   StoreWithoutLeader: { members: [voter("a"), voter("b"), voter("c")] },
+  ServerCutOff: {
+    members: [voter("a"), voter("b"), voter("c")],
+    localNode: { name: "a", components: [], readyServers: ["b"] },
+  },
+  OnlyVoterDown: { members: [voter("a"), { name: "b", role: "learner" }] },
+  DiskSlow: { nodes: [node(condition("Ready", "True"), condition("component.kubun.dev/disk", "False"))] },
   MemberDown: { members: [leader, voter("b"), voter("c", { isActive: false })] },
   MemberLostWrites: { members: [leader, voter("b", { lostEntries: 3 })] },
   ComponentUnhealthy: {

@@ -64,6 +64,8 @@ export interface LocalState {
     readonly components: readonly { readonly name: string; readonly problem?: string }[];
     /** `disconnection` says why a worker cannot use the API. */
     readonly disconnection?: string | undefined;
+    /** A server without a leader has asked the other servers, and these are ready. */
+    readonly readyServers?: readonly string[] | undefined;
   };
 }
 

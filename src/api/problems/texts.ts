@@ -4,9 +4,24 @@
  */
 export const problemTexts = {
   StoreWithoutLeader: {
-    what: "The store has no leader, so nothing can be changed. Running pods go on.",
+    what: "This server knows no leader of the store, so it can change nothing. Running pods go on.",
     remedy:
-      'Start the servers that are down: {needed} of the {voters} voters must run and reach each other. If they are lost for good, see "agent recover --help".',
+      'Run "agent status" on another server first, because this one may only be cut off. Otherwise start the servers that are down: {needed} of the {voters} voters must run and reach each other. If they have new addresses, see "agent member update --help". If they are lost for good, see "agent recover --help".',
+  },
+  ServerCutOff: {
+    what: "The server {name} is cut off from the store, which works on the other servers.",
+    remedy:
+      'Let the port of the store (--peer-port, 2380/tcp) pass between {name} and the other servers, in both directions. Meanwhile run "agent status" on {server}. Do not recover the cluster.',
+  },
+  OnlyVoterDown: {
+    what: "This server does not reach {voter}, the only voter of the store, so it can change nothing. Running pods go on.",
+    remedy:
+      'Start the agent on {voter}, and check the network to it. If it has a new address, see "agent member update --help". If it is lost for good, see "agent recover --help".',
+  },
+  DiskSlow: {
+    what: "The disk of the server {name} is too slow for the store. Changes can time out, and nodes can seem not ready.",
+    remedy:
+      'Stop or limit the program that keeps the disk busy ("iotop" shows it), or move the data directory to an SSD. The problem ends two minutes after the last stall.',
   },
   MemberDown: {
     what: "The server {name} does not answer the leader. The store survives {spare} more failures.",

@@ -24,7 +24,7 @@ import { readKeys } from "../config/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
 
 export interface AdministeredNode {
-  /** A node that is starting answers only the question for its status. */
+  /** A node that is starting answers only `status` and `useServers`. */
   readonly isStarting?: boolean;
   /** `images` is undefined unless the runtime is the embedded one. */
   readonly images: ImageCommands | undefined;
@@ -33,6 +33,8 @@ export interface AdministeredNode {
   readonly components: () => Promise<readonly ComponentStatus[]>;
   /** Returns false if no component of this name can restart in the agent's process. */
   readonly injectError: (component: string) => boolean;
+  /** The node looks for the servers at these addresses, also after a restart. */
+  readonly useServers?: (servers: readonly ServerAddress[]) => Promise<void>;
   readonly leave?: (request: LeaveRequest) => Promise<LeaveAnswer>;
   readonly moveVolumes?: (step: MoveStep) => Promise<readonly VolumeMove[]>;
   /** Renews all certificates of this node. */
@@ -111,10 +113,11 @@ export const adminMethods = {
   /** The kubelet passes on what the leader of a restored cluster has sent to it. */
   async offerServers({ offerServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {
     if (offerServers === undefined) throw new Error("only a worker follows a list of servers");
-    if (!Array.isArray(servers) || servers.length > serversMax || !servers.every(isServerAddress)) {
-      throw new Error("each server of the list must have a name, an address and a port");
-    }
-    return offerServers(servers);
+    return offerServers(asServerList(servers));
+  },
+
+  async useServers({ useServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {
+    await useServers!(asServerList(servers));
   },
 
   async rotateCertificates({ rotateCertificates }: AdministeredNode) {
@@ -149,6 +152,11 @@ export const adminMethods = {
 export type AdminMethods = typeof adminMethods;
 
 const serversMax = 100;
+
+function asServerList(servers: unknown): readonly ServerAddress[] {
+  if (Array.isArray(servers) && servers.length <= serversMax && servers.every(isServerAddress)) return servers;
+  throw new Error("each server of the list must have a name, an address and a port");
+}
 
 const isServerAddress = (value: Partial<ServerAddress> | null): value is ServerAddress =>
   typeof value?.name === "string" && typeof value.address === "string" && Number.isInteger(value.port);

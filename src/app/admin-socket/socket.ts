@@ -22,7 +22,7 @@ const handlerOf =
   (method: Method): RouteHandler<AdminRequest> =>
   async ({ node, request }) => {
     try {
-      if (node.isStarting && method !== adminMethods.status)
+      if (node.isStarting && method !== adminMethods.status && method !== adminMethods.useServers)
         throw new Error('the agent is still starting; "agent status" says what it waits for');
       const answer = await method(node, adminRequestFormat.unpack(new Uint8Array(await request.arrayBuffer())));
       return new Response(adminAnswerFormat.pack(answer));

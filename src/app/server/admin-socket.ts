@@ -46,6 +46,10 @@ export const adminSocket = defineComponent({
       ...commonAdministration({ config, runner, subprocesses, kubelet }),
       saveBackup: (path, options) => backups.save(path, options),
       backupSchedule: { status: () => readScheduleStatus(world, store.storage), target: backups.target },
+      async useServers(servers) {
+        identity.changeCluster({ servers });
+        await store.useServers(servers);
+      },
       encryption,
       storage: store.storage,
       member: store.member,

@@ -119,7 +119,7 @@ export const apiServer = defineComponent({
       components: componentStatuses(config, storage),
       async moreMetrics(): Promise<string> {
         const { nodes } = await readCertificateList(storage, { nowMs: world.clock.now(), serializable: true });
-        const own = await nodeMetrics(member, loopLag.histogram(), runner.restarts, nodes);
+        const own = await nodeMetrics(store, loopLag.histogram(), runner.restarts, nodes);
         const schedule = scheduleMetrics(await readScheduleStatus(world, storage));
         const client = localClient(server, { user: administrator, userAgent: "agent" });
         return own + encryption.metrics() + schedule + (await backupMetrics(world, client));

@@ -5,10 +5,11 @@ import { parseBootTimeMs, parseProcessUsage } from "#lib/base/index.ts";
 import { formatLabels, formatProcessMetrics, type HistogramData, Registry } from "#lib/metrics/index.ts";
 import type { NodeCertificates } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
+import type { NodeStore } from "./store.ts";
 
 /** Metrics that etcd has, too, have the same names. */
 export async function nodeMetrics(
-  member: Member | undefined,
+  { member, syncTimes }: NodeStore,
   apiLag: HistogramData,
   restarts: ReadonlyMap<string, number>,
   certificates: readonly NodeCertificates[],
@@ -22,6 +23,11 @@ export async function nodeMetrics(
   for (const [part, count] of restarts) restarted.set(count, formatLabels({ part }));
   collectCertificates(registry, certificates);
   if (member !== undefined) collectMember(registry, member);
+  const syncs = registry.histogram<HistogramData>(
+    "etcd_disk_wal_fsync_duration_seconds",
+    "Time of the syncs of the log",
+  );
+  if (syncTimes !== undefined) syncs.series.set("", syncTimes.histogram());
   return registry.format() + processMetrics();
 }
 

@@ -2,6 +2,7 @@
 import { catchUpWithAuthorities } from "#cluster/certificates/index.ts";
 import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { cidrsOf, type Logger, sleep, untilAborted } from "#lib/base/index.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
 import { type Storage, StorageError } from "#store/mvcc/index.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { nodeIdentity } from "../common/node.ts";
@@ -27,32 +28,44 @@ export const quorum = defineComponent({
     const { world, config, paths, print, runner, subprocesses, identity, certificates, addresses } = context;
     const { storage, member } = context.store;
     const others = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
-    const where = others.map(({ name, address }) => `${name} at ${address}`).join(", ");
+    const listed = (servers: readonly ServerAddress[]) =>
+      servers.length === 0 ? "" : `: ${servers.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
+    const lookAt = async (servers: readonly ServerAddress[]): Promise<void> => {
+      waitsFor(
+        `a majority of the servers${listed(servers)}. Start them, and open port ${config.peerPort}/tcp between them. ` +
+          'If they have new addresses, run "agent member update NAME=ADDRESS…" on each node',
+      );
+      await context.store.useServers(servers);
+    };
     await using stack = new AsyncDisposableStack();
     let isAnnounced = false;
     const announce = (): void => {
       if (isAnnounced) return;
       isAnnounced = true;
-      print("waiting", `for the other servers${where && `: ${where}`}`);
-      waitsFor(
-        `a majority of the servers${where && `: ${where}`}. Start them, and open port ${config.peerPort}/tcp between them`,
-      );
+      print("waiting", `for the other servers${listed(others)}`);
       const socket = serveAdminSocket(paths.root, {
         isStarting: true,
         images: undefined,
         subprocesses: () => subprocesses.list(),
         components: () => runner.status(),
         injectError: () => false,
+        async useServers(servers) {
+          identity.changeCluster({ servers });
+          await lookAt(servers);
+        },
         storage,
         member,
       });
       stack.defer(() => socket.close());
     };
+    await lookAt(others);
     // A first read can take seconds, and `agent status` must not take the agent for dead meanwhile.
     const cancel = others.length > 0 ? world.clock.after(announceMs, announce) : undefined;
     using _timer = { [Symbol.dispose]: () => cancel?.() };
     for (let waitedMs = 0; !(await untilAborted(isReadable(storage), signal)); waitedMs += pollMs) {
       announce();
+      // The replica applies its log meanwhile, and may only now have the records of the servers.
+      await context.store.useServers(identity.cluster.servers);
       if (waitedMs === suspicionMs) await releaseClusterPorts(config, world.log);
       if (waitedMs === suspicionMs) {
         world.log.warn(

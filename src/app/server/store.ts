@@ -3,11 +3,18 @@
  * runs the components of the leader.
  */
 import { rejoinAdvice } from "#cluster/membership/index.ts";
-import { errorMessage, type World } from "#lib/base/index.ts";
+import { errorMessage, joinHostPort, splitHostPort, type World } from "#lib/base/index.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
-import { type Election, type LeaderCallbacks, LeaseElection, TermElection } from "#store/cluster/index.ts";
+import {
+  type Election,
+  type LeaderCallbacks,
+  LeaseElection,
+  readNodes,
+  type ServerAddress,
+  TermElection,
+} from "#store/cluster/index.ts";
 import { createEtcdStorage } from "#store/etcd/index.ts";
-import { createFileDisk, type Member, openMember, startConsensusThread } from "#store/member/index.ts";
+import { createFileDisk, type Member, openMember, startConsensusThread, SyncTimes } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../common/node.ts";
 import { defineComponent, started } from "../components/component.ts";
@@ -23,6 +30,10 @@ export interface NodeStore {
   readonly storage: Storage;
   /** `member` is absent with an external etcd. */
   readonly member?: Member;
+  /** `syncTimes` is absent when `member` is. */
+  readonly syncTimes?: SyncTimes;
+  /** The member also looks for the other servers at these addresses, if they differ from those that the log has. */
+  useServers(servers: readonly ServerAddress[]): Promise<void>;
   /**
    * The removal of this member from the cluster ends the process, unless this was called before. The returned function
    * says whether it has happened.
@@ -68,7 +79,9 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
   const { clusterId, memberId, isFounder } = cluster;
   let removal: "unexpected" | "expected" | "done" = "unexpected";
   const election = new TermElection(world);
+  const syncTimes = new SyncTimes();
   const consensus = await startConsensusThread({
+    syncTimes: syncTimes.buffer,
     directory: paths.member,
     reserveBytes: diskReserveBytes,
     logLevel: config.logLevel,
@@ -108,6 +121,14 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
   return {
     storage: member.storage,
     member,
+    syncTimes,
+    async useServers(servers) {
+      const moved = (await readNodes(member.storage, true)).flatMap(({ name, memberId: id, peerAddress }) => {
+        const address = servers.find((each) => each.name === name)?.address;
+        return address ? [[id, joinHostPort(address, Number(splitHostPort(peerAddress).port))] as const] : [];
+      });
+      consensus.setAlternatives(new Map(moved));
+    },
     expectRemoval() {
       removal = "expected";
       return () => removal === "done";
@@ -137,6 +158,7 @@ async function openEtcd(world: World, nodeName: string, datastore: DatastoreConf
   });
   return {
     storage,
+    useServers: async () => undefined,
     expectRemoval: () => () => false,
     elect: (callbacks) => new LeaseElection({ world, storage, name: nodeName, callbacks }),
     reload: () => undefined,

@@ -25,6 +25,11 @@ export const adminSocket = defineComponent({
     endNode,
   },
   start({ world, config, paths, runner, subprocesses, kubelet, identity, client, certificates, serverList, endNode }) {
+    const startedList = () => {
+      const list = serverList.current();
+      if (list === undefined) throw new Error("the agent has not started yet; try again");
+      return list;
+    };
     const socket = serveAdminSocket(paths.root, {
       ...commonAdministration({ config, runner, subprocesses, kubelet }),
       checkConnection: () => checkConnection(world, client, config.nodeName),
@@ -34,11 +39,8 @@ export const adminSocket = defineComponent({
         endNode("renewed");
       },
       moveVolumes: (step) => moveVolumesAway(client, step),
-      async offerServers(servers) {
-        const list = serverList.current();
-        if (list === undefined) throw new Error("the agent has not started yet; try again");
-        return list.offer(servers);
-      },
+      offerServers: async (servers) => startedList().offer(servers),
+      useServers: async (servers) => startedList().use(servers),
       async leave(request) {
         const answer = await leaveCluster({ world, client, stopKubelet: kubelet.stop }, request);
         identity.changeCluster({ hasLeft: true });

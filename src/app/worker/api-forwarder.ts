@@ -3,8 +3,9 @@
  * server. Connections to a server that stops answering, or that is left for a better one, are closed; otherwise the client would wait for a long time.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { type Cancel, joinHostPort, repeat, type World } from "#lib/base/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
+import { askReadyz } from "../checks/ask-readyz.ts";
 
 export interface ApiForwarderOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -17,7 +18,6 @@ export interface ApiForwarderOptions {
 
 const connectTimeoutMs = 1_000;
 const checkMs = 2_000;
-const readyzMsMax = 3_000;
 /** After this many failed checks in a row, a server counts as unreachable, or as not ready. */
 const failuresMax = 2;
 
@@ -116,7 +116,7 @@ export class ApiForwarder {
    * only for one that is ready, because no server is during an election.
    */
   async #checkReadiness(): Promise<void> {
-    const { world, isReady = askReadyz } = this.#options;
+    const { world, isReady = answersReadyz } = this.#options;
     const current = this.#upstreams[this.#current];
     if (current === undefined || this.#upstreams.length === 1) return;
     this.#unreadyChecks = (await isReady(current.server)) ? 0 : this.#unreadyChecks + 1;
@@ -133,24 +133,8 @@ export class ApiForwarder {
   }
 }
 
-/**
- * A server that refuses anonymous requests counts as ready. The answer only chooses among the known servers, whose
- * certificates the clients check, so this request does not.
- */
-async function askReadyz({ address, port }: ServerAddress): Promise<boolean> {
-  const options = {
-    proxy: false,
-    tls: { rejectUnauthorized: false },
-    signal: AbortSignal.timeout(readyzMsMax),
-  } as const;
-  try {
-    const response = await fetch(`https://${joinHostPort(address, port)}/readyz`, options);
-    await response.bytes();
-    return response.status < 500;
-  } catch {
-    return false;
-  }
-}
+/** A server that refuses anonymous requests counts as ready. */
+const answersReadyz = async (server: ServerAddress): Promise<boolean> => ((await askReadyz(server)) ?? 500) < 500;
 
 function toUpstream(server: ServerAddress): Upstream {
   return { server, failures: 0, sockets: new Set() };

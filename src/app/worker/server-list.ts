@@ -49,7 +49,7 @@ export const serverList = defineComponent({
         endNode("promoted");
       },
     });
-    return started({ follower, offer }, () => follower.stop());
+    return started({ follower, offer, use }, () => follower.stop());
   },
   health: ({ follower }) => follower.problem,
 });

@@ -1,6 +1,9 @@
 /** `agent member …`: the nodes, and their roles in the store. */
+import { updateServers } from "#app/index.ts";
 import type { MemberInfo } from "#cluster/membership/index.ts";
+import { findDataDirectory } from "../connection/local-node.ts";
 import { type ConnectionOptions, requestJson } from "../connection/session.ts";
+import { UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
 import type { Io } from "../terminal/io.ts";
@@ -51,4 +54,22 @@ export async function changeMember(
 export async function removeMember(io: Io, name: string, options: MemberOptions): Promise<void> {
   await requestJson(io, options, "DELETE", `${members}/${encodeURIComponent(name)}`);
   io.out(`${name} was removed from the cluster; delete its Node with "agent delete node ${name}"\n`);
+}
+
+/** Each word is `NAME=ADDRESS`. The command needs no API server. */
+export async function updateMembers(
+  io: Io,
+  words: readonly string[],
+  options: { readonly dataDir?: string },
+): Promise<void> {
+  const pairs = words.map((word) => {
+    const [, name, address] = /^([^=]+)=(.+)$/.exec(word) ?? [];
+    if (name === undefined) throw new UsageError(`${word} must be a server with its new address, such as m2=10.0.0.12`);
+    return [name, address!] as const;
+  });
+  const isRunning = await updateServers(findDataDirectory(options), Object.fromEntries(pairs));
+  io.out(
+    `This node looks for the servers at their new addresses${isRunning ? "" : " from its next start on"}. ` +
+      'Run the same command on the other nodes, then "agent status".\n',
+  );
 }

@@ -41,6 +41,7 @@ test("the node and the API server answer", () => {
     version: "v1.36.0",
     ready: false,
     failing: ["[-]etcd failed"],
+    isStale: false,
     nodes: [line],
     unread: ["secrets"],
     pods,
@@ -87,5 +88,42 @@ test("neither the node nor the API server answers", () => {
 Data         /data
 API server   refused
 `,
+  );
+});
+
+test("a cluster that depends on one of its nodes is told so, and a server without a leader vouches for no node", () => {
+  const nodes = [{ name: "n1", ready: true, address: "10.0.0.1", version: "v1", runtime: "kubun://1" }];
+  const pods = { running: 0, total: 0, notReady: [] };
+  const known = {
+    server: "https://s",
+    version: "v1",
+    ready: true,
+    failing: [],
+    isStale: false,
+    nodes,
+    unread: [],
+    pods,
+  };
+  const shown = (more: object) => formatStatus({ healthy: true, cluster: { ...known, ...more }, problems: [] }, 0);
+  expect(shown({})).toEndWith("\nNo problems.\n");
+  expect(shown({ onlyVoter: "n1" })).toContain("\nNo problems.\nThe cluster is not highly available: while n1 is down");
+  expect(shown({ unread: ["pods"] })).toEndWith("\nNo problems in what could be read.\n");
+  expect(shown({ ready: false, isStale: true })).toContain("n1     Unknown");
+});
+
+test("the command that a component advises is neither wrapped nor joined to the next cause", () => {
+  const command = `firewall-cmd ${"--add-port=8472/udp ".repeat(8)}--permanent`;
+  const problem = {
+    id: "1",
+    code: "ComponentUnhealthy",
+    severity: "critical",
+    what: "",
+    remedy: "",
+    object: { kind: "Node", name: "n1" },
+    parameters: { component: "pod network" },
+    detail: `The port is closed. On n1, run: ${command}\nDNS does not answer.`,
+  } as const;
+  expect(formatStatus({ healthy: false, problems: [problem] }, 0)).toContain(
+    `  Why     The port is closed. On n1, run:\n            ${command}\n          DNS does not answer.\n`,
   );
 });

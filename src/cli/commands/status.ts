@@ -5,7 +5,15 @@
 import { formatHumanDuration, isConditionTrue, isReason, podSummary } from "#api/index.ts";
 import { type ClusterState, explainProblem, findProblems, type Problem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type AgentStatus, askAgent, dataPaths, type NodeFile, readNodeFile, type ReplicaStatus } from "#app/index.ts";
+import {
+  type AgentStatus,
+  askAgent,
+  askReadyz,
+  dataPaths,
+  type NodeFile,
+  readNodeFile,
+  type ReplicaStatus,
+} from "#app/index.ts";
 import { limit } from "../connection/follow.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
@@ -16,7 +24,7 @@ import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatProblem } from "../output/problems.ts";
 import { formatTable } from "../output/table.ts";
-import { asTyped } from "../output/text.ts";
+import { asTyped, paragraph } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 
@@ -43,6 +51,10 @@ export interface ClusterStatus {
   readonly ready: boolean;
   /** `failing` has the failed checks of /readyz. */
   readonly failing: readonly string[];
+  /** The server knows no leader, so nodes and pods are as it last knew them. */
+  readonly isStale: boolean;
+  /** `onlyVoter` is present if the cluster has several nodes, and the store depends on this one. */
+  readonly onlyVoter?: string;
   readonly nodes: readonly NodeLine[];
   /** `unread` has the lists that could not be read, so that their problems are unknown. */
   readonly unread: readonly string[];
@@ -104,7 +116,8 @@ export async function collectStatus(io: Io, options: StatusOptions): Promise<Sta
   ]);
   // The replica of this node knows the members also when the API does not answer.
   const members = state?.members ?? node?.replica?.members ?? [];
-  const localNode = node && { name: node.nodeName, components: node.agent?.components ?? [] };
+  const readyServers = node?.replica?.leader === "" ? await findReadyServers(file!) : undefined;
+  const localNode = node && { name: node.nodeName, components: node.agent?.components ?? [], readyServers };
   const found = findProblems({ ...state, members, localNode }, { nowMs: Date.now() });
   const problems = found.map((each) => ({ ...each, ...explainProblem(each) }));
   const healthy = cluster !== undefined && cluster.ready && problems.length === 0;
@@ -118,6 +131,12 @@ export async function collectStatus(io: Io, options: StatusOptions): Promise<Sta
       return { problem: timedOut ? "it did not answer in time" : describeError(error).replace(/^error: /, "") };
     }
   }
+}
+
+/** Returns the names of the other servers that are ready. */
+async function findReadyServers({ cluster: { servers } }: NodeFile): Promise<readonly string[]> {
+  const answers = await Promise.all(servers.map(askReadyz));
+  return servers.filter((_, index) => answers[index] === 200).map(({ name }) => name);
 }
 
 /** Only the node itself is judged. The problems of its pods belong to their workloads, which a worker may not read. */
@@ -171,11 +190,15 @@ async function clusterStatus(io: Io, options: ConnectionOptions) {
         (error: Error) => ({ ready: false, text: error.message }),
       );
   if (errors.has("pods") && readyz.ready) throw errors.get("pods");
+  const { members = [] } = state;
+  const voters = members.filter(({ role }) => role === "leader" || role === "voter");
   const cluster: ClusterStatus = {
     server,
     version: version.gitVersion,
     ready: readyz.ready,
     failing: readyz.text.split("\n").filter((line) => line.startsWith("[-]")),
+    isStale: isLeaderless,
+    ...(voters.length === 1 && members.length > 1 && { onlyVoter: voters[0]!.name }),
     nodes: (state.nodes ?? []).map(nodeLine),
     // Other distributions of Kubernetes lack the paths of kubun.
     unread: [...errors].flatMap(([key, error]) => (isReason(error, "NotFound") ? [] : [key])),
@@ -222,9 +245,15 @@ export function formatStatus({ cluster, healthy, node, problem, problems, worker
     ...(problem === undefined ? [] : [line("API server", problem)]),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
-    ...(cluster?.ready && problems.length === 0 ? ["\nNo problems.\n"] : []),
+    ...(cluster?.ready && problems.length === 0 ? [formatAllClear(cluster)] : []),
     ...(worker && healthy ? ["\nNo problems on this worker. A server shows those of the cluster.\n"] : []),
   ].join("");
+}
+
+function formatAllClear({ onlyVoter, unread }: ClusterStatus): string {
+  const verdict = unread.length > 0 ? "No problems in what could be read." : "No problems.";
+  const risk = `The cluster is not highly available: while ${onlyVoter} is down, nothing can be changed, and no pod is replaced. With three servers, any one may fail.`;
+  return `\n${verdict}\n${onlyVoter === undefined ? "" : paragraph("", risk)}`;
 }
 
 function formatNode(node: NodeStatus): string {
@@ -250,11 +279,12 @@ function formatReplica({ isRecovering, leader, members, revision, term, voters }
   if (isRecovering && leader === "") {
     return line("Store", "asks the other voters what it had confirmed, because its disk may have lost writes");
   }
+  if (leader === "" && voters.length === 1) return line("Store", "this server does not reach the only voter");
   if (leader === "") {
     const needed = Math.floor(voters.length / 2) + 1;
     return line(
       "Store",
-      `no leader, so nothing can be written; ${needed} of its ${count} must run and reach each other`,
+      `this server knows no leader, and cannot write; ${needed} of its ${count} must run and reach each other`,
     );
   }
   const name = members.find(({ id }) => id === leader)?.name ?? leader;
@@ -272,10 +302,10 @@ function formatWorker({ pods, reachesApi, servers }: WorkerStatus, components: A
   );
 }
 
-function formatCluster({ failing, nodes, pods, ready, server, version, unread }: ClusterStatus): string {
+function formatCluster({ failing, isStale, nodes, pods, ready, server, version, unread }: ClusterStatus): string {
   const rows = nodes.map((each) => [
     each.name,
-    each.ready ? "Ready" : "NotReady",
+    isStale ? "Unknown" : each.ready ? "Ready" : "NotReady",
     each.address,
     each.version,
     each.runtime,
@@ -283,7 +313,7 @@ function formatCluster({ failing, nodes, pods, ready, server, version, unread }:
   return (
     line("API server", `${server}, ${version}, ${ready ? "ready" : "NOT READY"}`) +
     failing.map((each) => line("", each)).join("") +
-    line("Pods", `${pods.running} of ${pods.total} running`) +
+    line("Pods", `${pods.running} of ${pods.total} running${isStale ? ", when this server last heard of them" : ""}`) +
     (unread.length > 0 ? line("Not read", unread.join(", ")) : "") +
     (rows.length > 0 ? `\n${formatTable(["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME"], rows)}` : "")
   );

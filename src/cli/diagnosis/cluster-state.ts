@@ -1,6 +1,6 @@
 /** Reads the objects from which `api/problems` derives problems. */
 import type { Client } from "#api/client/index.ts";
-import { type ClusterState, findProblems, type ProblemSource, problemSources } from "#api/problems/index.ts";
+import { type ClusterState, type ProblemSource, problemSources, type StoreMember } from "#api/problems/index.ts";
 import { resources } from "#api/index.ts";
 
 type Key = keyof ClusterState;
@@ -52,8 +52,8 @@ export async function readClusterState(client: Client, request: StateRequest): P
 }
 
 function lacksLeader(members: unknown): boolean {
-  const problems = findProblems({ members } as ClusterState, { nowMs: Date.now() });
-  return problems.some(({ code }) => code === "StoreWithoutLeader");
+  const roles = (members as readonly StoreMember[]).map(({ role }) => role);
+  return roles.includes("voter") && !roles.includes("leader");
 }
 
 const metadataList = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";

@@ -6,6 +6,8 @@ import { asTyped, oneLine, paragraph } from "./text.ts";
 /** Users choose the names of images, and a container can write 4 KiB into the message of its end. */
 const shortened = (text: string): string => (text.length > 400 ? `${text.slice(0, 400)}…` : text);
 
+const causesShownMax = 8;
+
 export function formatProblem(problem: Problem, nowMs: number): string {
   const { severity, object, pods, since, detail, command } = problem;
   const { what, remedy } = explainProblem(problem);
@@ -17,8 +19,24 @@ export function formatProblem(problem: Problem, nowMs: number): string {
   return (
     `${severity.toUpperCase().padEnd(9)} ${oneLine(shortened(title.join(", ")))}\n` +
     paragraph("  What    ", shortened(what)) +
-    (detail ? paragraph("  Why     ", shortened(detail)) : "") +
+    (detail ? formatDetail(problem, detail) : "") +
     paragraph("  To do   ", remedy) +
     (command ? `  Next    ${oneLine(asTyped(command))}\n` : "")
   );
+}
+
+/**
+ * The message of a component has one cause in each line, which may end with a command. That stays in one piece, so it can be
+ * copied.
+ */
+function formatDetail({ code }: Problem, detail: string): string {
+  const head = "  Why     ";
+  if (code !== "ComponentUnhealthy") return paragraph(head, shortened(detail));
+  const indent = " ".repeat(head.length);
+  const causes = detail.split("\n", causesShownMax).map((cause, index) => {
+    const [text = "", command] = cause.split(/(?<=, run:) /, 2);
+    const words = paragraph(index === 0 ? head : indent, shortened(text));
+    return command === undefined ? words : `${words}${indent}  ${oneLine(shortened(command))}\n`;
+  });
+  return causes.join("");
 }

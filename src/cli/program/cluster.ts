@@ -73,6 +73,16 @@ function defineMember(program: AgentCommand, io: Io): void {
     .examples("agent member demote rack2-a")
     .runs(async ([name = ""], options) => (await load()).changeMember(io, name, "learner", options));
   member
+    .define(
+      "update <name=address...>",
+      "tell this node the new addresses of the servers",
+      "Tell the node of this machine where the servers are, after most of them have got new addresses. Run it on each node. " +
+        "It works while the agent runs, waits or is stopped, and changes no data of the cluster.",
+    )
+    .option("--data-dir <dir>", "data directory of the node")
+    .examples("agent member update m1=10.0.1.11 m2=10.0.1.12 m3=10.0.1.13")
+    .runs(async (words, options) => (await load()).updateMembers(io, words, options));
+  member
     .define("remove <node>", "remove a node that is lost for good")
     .connected()
     .examples("agent member remove rack2-a")

@@ -6,9 +6,24 @@ const number = (count: number) => count.toLocaleString("ko");
 
 const problemTexts: ProblemTexts = {
   StoreWithoutLeader: {
-    what: "저장소에 리더가 없어 아무것도 변경할 수 없습니다. 실행 중인 파드는 계속 동작합니다.",
+    what: "이 서버는 저장소의 리더를 알지 못해 아무것도 변경할 수 없습니다. 실행 중인 파드는 계속 동작합니다.",
     remedy:
-      '중지된 서버를 시작하세요. 투표 멤버 {voters}개 중 {needed}개가 실행 중이고 서로 통신할 수 있어야 합니다. 복구할 수 없다면 "agent recover --help"를 참고하세요.',
+      '이 서버만 고립되었을 수 있으니 먼저 다른 서버에서 "agent status"를 실행하세요. 그렇지 않다면 중지된 서버를 시작하세요. 투표 멤버 {voters}개 중 {needed}개가 실행 중이고 서로 통신할 수 있어야 합니다. 주소가 바뀌었다면 "agent member update --help"를, 복구할 수 없다면 "agent recover --help"를 참고하세요.',
+  },
+  ServerCutOff: {
+    what: "{name} 서버가 저장소에서 고립되었습니다. 저장소는 다른 서버에서 정상 동작합니다.",
+    remedy:
+      '{name} 서버와 다른 서버 사이에 저장소 포트(--peer-port, 2380/tcp)를 양방향으로 허용하세요. 그동안은 {server}에서 "agent status"를 실행하세요. 클러스터를 복구(recover)하지 마세요.',
+  },
+  OnlyVoterDown: {
+    what: "이 서버는 유일한 투표 멤버인 {voter}에 연결할 수 없어 아무것도 변경할 수 없습니다. 실행 중인 파드는 계속 동작합니다.",
+    remedy:
+      '{voter}에서 에이전트를 시작하고 네트워크를 확인하세요. 주소가 바뀌었다면 "agent member update --help"를, 복구할 수 없다면 "agent recover --help"를 참고하세요.',
+  },
+  DiskSlow: {
+    what: "{name} 서버의 디스크가 저장소에 쓰기에 너무 느립니다. 변경이 시간 초과되거나 노드가 준비되지 않은 것으로 보일 수 있습니다.",
+    remedy:
+      '디스크를 점유하는 프로그램("iotop"으로 확인)을 중지하거나 제한하세요. 또는 데이터 디렉터리를 SSD로 옮기세요. 마지막 지연 후 2분이 지나면 문제가 사라집니다.',
   },
   MemberDown: {
     what: "{name} 서버가 리더에 응답하지 않습니다. 저장소는 장애를 {spare}건 더 견딜 수 있습니다.",

@@ -8,6 +8,7 @@ export type { Disk, DiskErrorType, DiskFile, DiskLock } from "./log/disk.ts";
 export { FaultyDisk } from "./log/faulty-disk.ts";
 export type { DiskOperation, Fault, FaultyDiskOptions } from "./log/faulty-disk.ts";
 export { createFileDisk } from "./log/file-disk.ts";
+export { SyncTimes } from "./log/sync-times.ts";
 export { DamageError, randomIdentity } from "./log/identity.ts";
 export type { Identity } from "./log/identity.ts";
 export { LocalConsensus } from "./consensus/local-consensus.ts";

@@ -77,7 +77,7 @@ async function behindBorder(disk: Disk, directory: string): Promise<ConsensusHos
     peers: undefined,
     onCrashPoint: () => {},
   });
-  void new ThreadServer({ port: theirs, host, clock: world.clock, lag: new LoopLag(world.clock), reload: () => {} });
+  void new ThreadServer({ port: theirs, host, clock: world.clock, lag: new LoopLag(world.clock), peers: undefined });
   return new ThreadClient(ours, () => {});
 }
 

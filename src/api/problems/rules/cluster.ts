@@ -1,19 +1,24 @@
 /** Problems of the store, the nodes, their pools and certificates, scheduled snapshots, and extension servers. */
 import { awaitedAs } from "../../meta/awaited-nodes.ts";
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
-import { componentConditionOf, componentConditionPrefix } from "../../meta/node-health.ts";
+import { componentConditionOf, componentConditionPrefix, diskComponent } from "../../meta/node-health.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
 import type { ClusterState, LocalState } from "../state.ts";
 
 const nodeNamed = (name: string) => ({ kind: "Node", name });
 
-export function* storeProblems({ members = [] }: ClusterState): Iterable<Finding> {
+export function* storeProblems({ members = [], localNode }: ClusterState & LocalState): Iterable<Finding> {
   const voters = members.filter(({ role }) => role === "leader" || role === "voter");
   const needed = Math.floor(voters.length / 2) + 1;
   const command = "agent member list";
   if (voters.length > 0 && !voters.some(({ role }) => role === "leader")) {
     const object = { kind: "Cluster", name: "store" };
-    yield { code: "StoreWithoutLeader", severity: "critical", object, parameters: { needed, voters: voters.length } };
+    const [server] = localNode?.readyServers ?? [];
+    const severity = "critical";
+    if (server) yield { code: "ServerCutOff", severity, object: nodeNamed(localNode!.name), parameters: { server } };
+    else if (voters.length === 1)
+      yield { code: "OnlyVoterDown", severity, object, parameters: { voter: voters[0]!.name } };
+    else yield { code: "StoreWithoutLeader", severity, object, parameters: { needed, voters: voters.length } };
   }
   const spare = Math.max(0, voters.filter(({ isActive }) => isActive !== false).length - needed);
   for (const { name, role, isActive, lostEntries: entries } of members) {
@@ -31,6 +36,7 @@ export function* componentProblems({ nodes = [], localNode }: ClusterState & Loc
     const component = type.slice(componentConditionPrefix.length);
     const parameters = { component: component.replaceAll("-", " ") };
     const object = nodeNamed(node);
+    if (component === diskComponent) return { code: "DiskSlow", severity: "warning", object, detail, since };
     return { code: "ComponentUnhealthy", severity: "critical", object, part: component, parameters, detail, since };
   };
   const hasLocalAnswer = (name: string | undefined) => name === localNode?.name && localNode!.components.length > 0;

@@ -3,6 +3,7 @@ import { trySystemCall } from "#lib/linux/io.ts";
 import * as fs from "node:fs";
 import { DiskError } from "./disk.ts";
 import type { Disk, DiskErrorType, DiskFile, DiskLock } from "./disk.ts";
+import type { SyncTimes } from "./sync-times.ts";
 
 /** Smaller writes are synchronous, because they only go to the page cache. Larger ones use the thread pool. */
 const directWriteMaxBytes = 256 * 1024;
@@ -16,10 +17,12 @@ export interface FileDiskOptions {
    * sync. The option suits a thread that has no other work meanwhile.
    */
   readonly syncsInline?: boolean;
+  /** Each sync of a file is counted in `syncTimes`. */
+  readonly syncTimes?: SyncTimes;
 }
 
-export function createFileDisk({ syncsInline = false }: FileDiskOptions = {}): Disk {
-  const pace = { syncsInline, lastSyncMs: 0 };
+export function createFileDisk({ syncsInline = false, syncTimes }: FileDiskOptions = {}): Disk {
+  const pace = { syncsInline, syncTimes, lastSyncMs: 0 };
   return {
     bootId: readBootId(),
     makeDirectory: (path) => attempt(() => void fs.mkdirSync(path, { recursive: true, mode: 0o700 })),
@@ -44,6 +47,7 @@ function readBootId(): string {
 
 interface Pace {
   readonly syncsInline: boolean;
+  readonly syncTimes: SyncTimes | undefined;
   lastSyncMs: number;
 }
 
@@ -91,13 +95,16 @@ class File implements DiskFile {
 
   async sync(): Promise<void> {
     const start = performance.now();
+    this.#pace.syncTimes?.begin(Date.now());
     try {
       if (this.#pace.syncsInline && this.#pace.lastSyncMs <= quickSyncMaxMs) fs.fdatasyncSync(this.#fd);
       else await this.#syncAside();
     } catch (error) {
       throw asDiskError(error, this.#path);
+    } finally {
+      this.#pace.lastSyncMs = performance.now() - start;
+      this.#pace.syncTimes?.end({ nowMs: Date.now(), tookMs: this.#pace.lastSyncMs });
     }
-    this.#pace.lastSyncMs = performance.now() - start;
   }
 
   #syncAside(): Promise<void> {

@@ -31,6 +31,11 @@ export interface TlsPeers extends PeerTransport {
   readonly port: number;
   /** The new settings are used for new connections; existing ones are not checked again. */
   reload(tls: PeerTls): void;
+  /**
+   * Gives members a second `host:port`, which is tried in turns with that of the configuration. When most members have moved,
+   * no quorum could change the configuration otherwise. A wrong address does no harm, because certificates name the members.
+   */
+  setAlternatives(addresses: ReadonlyMap<MemberId, string>): void;
 }
 
 /**
@@ -42,6 +47,7 @@ const queueMaxBytes = 16 * 1024 * 1024;
 const beatMs = 1_000;
 const retryMinMs = 50;
 const retryMaxMs = 1_000;
+const reasonsMax = 8;
 /** Other members may open this many connections; further ones are closed at once. */
 const incomingMax = 256;
 
@@ -53,11 +59,13 @@ export function createPeerTransport(options: TlsPeersOptions): TlsPeers {
 interface Peer {
   readonly member: MemberId;
   readonly address: string;
+  /** `dialled` is the address of `connection`: `address`, or its alternative. */
+  dialled: string;
   connection: PeerConnection;
   /** `failures` counts the failed attempts since the last success. */
   failures: number;
-  /** `reason` explains the last failure. It is undefined after a success. */
-  reason: string | undefined;
+  /** `reasons` explains the failures since the last success. The log has each of them once. */
+  readonly reasons: Set<string>;
   cancelRetry: Cancel | undefined;
 }
 
@@ -68,6 +76,7 @@ class Transport implements TlsPeers {
   #listener: TCPSocketListener<PeerConnection>;
   #handler: PeerHandler | undefined;
   readonly #peers = new Map<MemberId, Peer>();
+  #alternatives: ReadonlyMap<MemberId, string> = new Map();
   /** `#incoming` holds the newest open connection that each member opened. */
   readonly #incoming = new Map<MemberId, PeerConnection>();
   readonly #connections = new Set<PeerConnection>();
@@ -97,6 +106,10 @@ class Transport implements TlsPeers {
     this.#listener = reopenListener(this.#listener, { hostname, port: this.port }, (address) => this.#listen(address));
   }
 
+  setAlternatives(addresses: ReadonlyMap<MemberId, string>): void {
+    this.#alternatives = addresses;
+  }
+
   setPeers(addresses: ReadonlyMap<MemberId, string>): void {
     if (this.#isClosed) return;
     for (const peer of this.#peers.values()) {
@@ -114,7 +127,7 @@ class Transport implements TlsPeers {
   }
 
   sendSnapshot(to: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const address = this.#peers.get(to)?.address;
+    const address = this.#peers.get(to)?.dialled;
     if (address === undefined || this.#isClosed)
       return Promise.reject(new Error(`the address of member ${to} is not known`));
     const connection = this.#dial(to, address, "snapshot");
@@ -152,9 +165,10 @@ class Transport implements TlsPeers {
     return {
       member,
       address,
+      dialled: address,
       connection: this.#dial(member, address, "messages"),
       failures: 0,
-      reason: undefined,
+      reasons: new Set(),
       cancelRetry: undefined,
     };
   }
@@ -179,7 +193,9 @@ class Transport implements TlsPeers {
     const pauseMs =
       Math.min(retryMaxMs, retryMinMs * 2 ** peer.failures++) * (0.5 + this.#options.world.random.float() / 2);
     peer.cancelRetry = this.#options.world.clock.after(pauseMs, () => {
-      peer.connection = this.#dial(peer.member, peer.address, "messages");
+      const alternative = peer.dialled === peer.address ? this.#alternatives.get(peer.member) : undefined;
+      peer.dialled = alternative ?? peer.address;
+      peer.connection = this.#dial(peer.member, peer.dialled, "messages");
     });
   }
 
@@ -230,8 +246,8 @@ class Transport implements TlsPeers {
     const peer = this.#peers.get(member);
     if (peer?.connection === connection) {
       peer.failures = 0;
-      peer.reason = undefined;
-      this.#options.world.log.debug("connected to a member", { member, address: peer.address });
+      peer.reasons.clear();
+      this.#options.world.log.debug("connected to a member", { member, address: peer.dialled });
     } else if (connection.purpose === "messages") {
       const older = this.#incoming.get(member);
       this.#incoming.set(member, connection);
@@ -265,9 +281,10 @@ class Transport implements TlsPeers {
     if (this.#isClosed) return;
     const peer = [...this.#peers.values()].find((each) => each.connection === connection);
     if (peer !== undefined) {
-      const fields = { member: peer.member, address: peer.address, reason };
-      if (reason !== peer.reason) this.#options.world.log.info("a member cannot be reached", fields);
-      peer.reason = reason;
+      const fields = { member: peer.member, address: peer.dialled, reason };
+      if (!peer.reasons.has(reason)) this.#options.world.log.info("a member cannot be reached", fields);
+      if (peer.reasons.size === reasonsMax) peer.reasons.clear();
+      peer.reasons.add(reason);
       this.#retry(peer);
       this.#handler?.onUnreachable(peer.member);
     } else if (isLatest) {

@@ -3,6 +3,7 @@
  * heartbeat or a vote.
  */
 import { type LogLevel, startThread } from "#lib/base/io.ts";
+import type { MemberId } from "#store/raft/index.ts";
 import type { ConsensusHost } from "../consensus/consensus-host.ts";
 import type { PeerTls } from "../peers/peer-connection.ts";
 import { ThreadClient } from "./thread-client.ts";
@@ -17,6 +18,8 @@ export interface ThreadSetup {
   /** See MemberOptions. */
   readonly reserveBytes?: number;
   readonly logLevel: LogLevel;
+  /** `syncTimes` is the buffer of a `SyncTimes`, which then counts the syncs of the log. */
+  readonly syncTimes?: SharedArrayBuffer;
   /** `peers` is absent when the member stays alone. */
   readonly peers?: Omit<TlsPeersOptions, "world">;
 }
@@ -28,6 +31,8 @@ export interface ConsensusThread extends ConsensusHost {
   readonly peerPort: number;
   /** See TlsPeers. */
   reload(tls: PeerTls): void;
+  /** See TlsPeers. */
+  setAlternatives(addresses: ReadonlyMap<MemberId, string>): void;
 }
 
 /** Resolves when the thread listens. The member that gets the result ends the thread with `close` or `abandon`. */

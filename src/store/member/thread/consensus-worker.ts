@@ -3,6 +3,7 @@ import { LoopLag } from "#lib/metrics/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import type { ThreadSetup, ThreadSetupAnswer } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
+import { SyncTimes } from "../log/sync-times.ts";
 import { LocalConsensus } from "../consensus/local-consensus.ts";
 import { toPort } from "./thread-messages.ts";
 import type { Port, ThreadMessage } from "./thread-messages.ts";
@@ -21,7 +22,7 @@ self.onmessage = ({ data }: MessageEvent<ThreadSetup>) => {
   }
 };
 
-function begin({ directory, logLevel, peers: peerOptions, ...sizes }: ThreadSetup): number {
+function begin({ directory, logLevel, syncTimes, peers: peerOptions, ...sizes }: ThreadSetup): number {
   const world = createSystemWorld({ level: logLevel });
   const port: Port = {
     post: (message, transfer = []) => self.postMessage(message, [...transfer]),
@@ -30,11 +31,11 @@ function begin({ directory, logLevel, peers: peerOptions, ...sizes }: ThreadSetu
   const peers = peerOptions === undefined ? undefined : createPeerTransport({ world, ...peerOptions });
   const lag = new LoopLag(world.clock);
   lag.start();
-  const disk = createFileDisk({ syncsInline: true });
+  const disk = createFileDisk({ syncsInline: true, syncTimes: new SyncTimes(syncTimes) });
   const { segmentSizeBytes, reserveBytes } = sizes;
   const common = { world, disk, directory, peers, onCrashPoint: () => {} };
   const host = new LocalConsensus({ ...common, segmentSizeBytes, reserveBytes });
-  void new ThreadServer({ port, host, clock: world.clock, lag, reload: (tls) => peers?.reload(tls) });
+  void new ThreadServer({ port, host, clock: world.clock, lag, peers });
   self.onmessage = ({ data }: MessageEvent<ThreadMessage>) => port.onMessage(data);
   return peers?.port ?? 0;
 }

@@ -145,6 +145,10 @@ export class ThreadClient implements ConsensusHost {
     this.#post({ type: "reload", tls });
   }
 
+  setAlternatives(addresses: ReadonlyMap<MemberId, string>): void {
+    this.#post({ type: "setAlternatives", addresses });
+  }
+
   async loopLag(): Promise<HistogramData | undefined> {
     return (await this.#calls.call({ type: "lag" })) as HistogramData;
   }

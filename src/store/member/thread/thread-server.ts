@@ -6,7 +6,7 @@ import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { LoopLag } from "#lib/metrics/index.ts";
 import type { Configuration, FollowerStatus } from "#store/raft/index.ts";
 import type { ConsensusHost, ConsensusHostEvents } from "../consensus/consensus-host.ts";
-import type { PeerTls } from "../peers/peer-connection.ts";
+import type { TlsPeers } from "../peers/tls-peers.ts";
 import type { SavedSession } from "../consensus/sessions.ts";
 import { freeSlot } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";
@@ -19,7 +19,7 @@ export interface ThreadServerOptions {
   readonly host: ConsensusHost;
   readonly clock: Clock;
   readonly lag: LoopLag;
-  readonly reload: (tls: PeerTls) => void;
+  readonly peers: Pick<TlsPeers, "reload" | "setAlternatives"> | undefined;
 }
 
 /** `followersMs` is the interval at which the state of the followers is sent. */
@@ -69,7 +69,10 @@ export class ThreadServer {
         host.send(message.to, message.message);
         break;
       case "reload":
-        this.#options.reload(message.tls);
+        this.#options.peers?.reload(message.tls);
+        break;
+      case "setAlternatives":
+        this.#options.peers?.setAlternatives(message.addresses);
         break;
       default:
         throw new Error(`member: ${message.type} is not for this thread`);

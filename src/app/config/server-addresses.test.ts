@@ -1,0 +1,14 @@
+import { expect, test } from "bun:test";
+import { withNewAddresses } from "./server-addresses.ts";
+
+const servers = [2, 3].map((number) => ({ name: `m${number}`, address: `10.0.0.${number}`, port: 6443 }));
+const moved = (addresses: Record<string, string>) => withNewAddresses(servers, { ownName: "m1", addresses });
+
+test("the named servers get their addresses, and the others keep theirs", () => {
+  expect(moved({ m1: "10.1.0.1", m3: "10.1.0.3" })).toEqual([servers[0]!, { ...servers[1]!, address: "10.1.0.3" }]);
+});
+
+test("a wrong name or address is refused", () => {
+  expect(() => moved({ m4: "10.1.0.4" })).toThrow("this node knows no server called m4; it knows m2, m3");
+  expect(() => moved({ m2: "10.1.0.2:6443" })).toThrow("m2=10.1.0.2:6443 names no IP address");
+});

@@ -1,0 +1,27 @@
+/** Changes where a node looks for the servers of its cluster. Pure. */
+import { canonicalIp } from "#lib/base/index.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
+import { ConfigError } from "./config-error.ts";
+
+/** The keys are the names of servers, and the values their IP addresses. */
+export type NewAddresses = Readonly<Record<string, string>>;
+
+/**
+ * Returns the list with the new addresses. The node's own name is accepted and ignored, so the same command suits all nodes.
+ * Throws ConfigError for any other name that the list lacks, and for a text that is no IP address.
+ */
+export function withNewAddresses(
+  servers: readonly ServerAddress[],
+  { ownName, addresses }: { readonly ownName: string; readonly addresses: NewAddresses },
+): readonly ServerAddress[] {
+  const names = servers.map(({ name }) => name);
+  const given = new Map(Object.entries(addresses));
+  for (const [name, address] of given) {
+    if (name !== ownName && !names.includes(name)) {
+      const known = names.length === 0 ? "it knows no other server" : `it knows ${names.join(", ")}`;
+      throw new ConfigError(`this node knows no server called ${name}; ${known}`);
+    }
+    if (canonicalIp(address) === undefined) throw new ConfigError(`${name}=${address} names no IP address`);
+  }
+  return servers.map((server) => ({ ...server, address: canonicalIp(given.get(server.name) ?? "") ?? server.address }));
+}

@@ -1,0 +1,26 @@
+/** `agent member update`: tells a node the new addresses of the servers, whether its agent runs, waits, or is stopped. */
+import { askAgent } from "../admin-socket/client.ts";
+import { ConfigError } from "../config/config-error.ts";
+import { readNodeFile, writeNodeFile } from "../config/node-file.ts";
+import { dataPaths } from "../config/paths.ts";
+import { type NewAddresses, withNewAddresses } from "../config/server-addresses.ts";
+import { refuseSecondAgent } from "../preflight/preflight.ts";
+
+/** Resolves with whether an agent runs. Throws ConfigError if there is no node, or a name or an address is wrong. */
+export async function updateServers(dataDirectory: string, addresses: NewAddresses): Promise<boolean> {
+  const paths = dataPaths(dataDirectory);
+  const file = readNodeFile(paths.node);
+  if (file === undefined) throw new ConfigError(`${dataDirectory} holds no node; name its folder with --data-dir`);
+  const servers = withNewAddresses(file.cluster.servers, { ownName: file.nodeName, addresses });
+  const target = { dataDirectory, signal: AbortSignal.timeout(15_000) };
+  const isRunning = await askAgent(target, "status").then(
+    () => true,
+    () => false,
+  );
+  if (isRunning) await askAgent(target, "useServers", { servers });
+  else {
+    await refuseSecondAgent(paths);
+    writeNodeFile(paths.node, { ...file, cluster: { ...file.cluster, servers } });
+  }
+  return isRunning;
+}
