@@ -35,6 +35,7 @@ const tools = {
     withDependencies: true,
     binary: "usr/lib/chromium/chromium-headless-shell",
   },
+  nginx: { packages: ["nginx"], binary: "usr/sbin/nginx" },
   crun: { packages: ["crun", "libyajl2"], binary: "usr/bin/crun" },
 } as const satisfies Record<string, Tool>;
 

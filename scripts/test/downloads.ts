@@ -33,12 +33,16 @@ const hostPrograms = {
   "dbus-daemon": "dbus",
   firewalld: "firewalld",
   ip: "iproute2",
+  dhclient: "isc-dhcp-client",
+  dockerd: "docker.io",
+  strace: "strace",
 };
 
 const programsOfHosts: Source = {
   obstacle() {
-    // Under systemd, apt would start firewalld on the machine of the contributor.
-    if (existsSync("/run/systemd/system") && !Bun.which("firewalld")) return "firewalld is not installed";
+    // Under systemd, apt would start these on the machine of the contributor.
+    const missing = existsSync("/run/systemd/system") && ["firewalld", "dockerd"].find((each) => !Bun.which(each));
+    if (missing) return `${missing} is not installed`;
     return Object.entries(hostPrograms)
       .map(([program, name]) => installed(program, name).obstacle())
       .find(Boolean);
@@ -47,6 +51,7 @@ const programsOfHosts: Source = {
     for (const [program, name] of Object.entries(hostPrograms)) await ensureInstalled(program, name);
     // The installed package would take over /etc/resolv.conf.
     await ensureTool("resolved");
+    await ensureTool("nginx");
   },
 };
 

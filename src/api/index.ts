@@ -98,6 +98,6 @@ export {
   type OpenApiV2,
   type OpenApiV3,
 } from "./openapi/index.ts";
-export { familiesOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
+export { familiesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
 export { dnsServerPort } from "./meta/dns-port.ts";
 export { componentConditionOf, diskComponent, planComponentConditions, probeComponent } from "./meta/node-health.ts";

@@ -17,6 +17,7 @@ import { addressesOfMachine, withAddressTowardsPeer } from "./config/preferred-a
 import { kubernetesVersion } from "./config/version.ts";
 import { freeName } from "./offline/set-aside.ts";
 import { usesDataplane } from "./preflight/preflight.ts";
+import { findRangeClashes } from "./preflight/range-clashes.ts";
 
 export function foundCluster(config: NodeConfig): NodeFile {
   const { clusterId, memberId } = randomIdentity(systemRandom);
@@ -49,6 +50,7 @@ export async function joinAsNewNode(
   const { role, clusterId, memberId, settings, servers, files } = answer;
   if (role === "server") checkStore(config, memberId);
   checkServerAddresses(config, servers);
+  checkRanges({ ...config, ...settings });
   // Keys that were there before may be the only ones for the Secrets of a backup.
   const { encryptionKeys } = paths;
   if (existsSync(encryptionKeys) && readFileSync(encryptionKeys, "utf8") !== files[basename(encryptionKeys)]) {
@@ -75,6 +77,16 @@ function checkServerAddresses(config: NodeConfig, servers: JoinAnswer["servers"]
   throw new ConfigError(
     `the server ${twin.name} advertises ${twin.address}, which is also an address of this machine; ` +
       `start that server with --advertise and an address that this machine can reach, such as ${peer}, and join again`,
+  );
+}
+
+/** A node learns the ranges only when it is admitted. The addresses on `lo` and on kubun's devices are its own former ones. */
+function checkRanges(config: NodeConfig): void {
+  const clash = usesDataplane(config) && findRangeClashes(config).find(({ device }) => !/^(lo$|kub)/.test(device));
+  if (!clash) return;
+  throw new ConfigError(
+    `${clash.message}, so the node would cut this machine off; give the network of that device another range and join again, ` +
+      `or run "agent member remove ${config.nodeName}" on a server`,
   );
 }
 

@@ -22,6 +22,7 @@ import { releaseMemoryWhenIdle } from "./subprocesses/release-memory.ts";
 
 export interface RunningNode {
   readonly role: "server" | "worker";
+  readonly isFirstStart: boolean;
   readonly over: Promise<EndReason>;
   /** Stops all components. Containers, rules and devices stay. */
   stop(): Promise<void>;
@@ -78,7 +79,7 @@ export async function startNode(given: NodeConfig, { print, stopped }: StartOpti
     if (outcome !== undefined) throw outcome;
     if (role === "server") removeWorkerKeys(openPkiFolder(paths.pki));
     releaseMemoryWhenIdle();
-    return { role, over: over.promise, stop: () => stack.disposeAsync() };
+    return { role, isFirstStart: checked.isFirstStart, over: over.promise, stop: () => stack.disposeAsync() };
   } catch (error) {
     await stack.disposeAsync();
     if (checked.isFirstStart) await undo(given, checked, world);

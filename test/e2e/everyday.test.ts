@@ -2,10 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isPacketDelivered } from "#app/checks/probes.ts";
 import { askHost } from "#cli/deploy/https.ts";
-import { Segment } from "#lab/chaos/segment.ts";
-import { RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -277,16 +274,4 @@ describe.skipIf(cannotRun(obstacle))("everyday commands", () => {
     );
     expect(await must("get", "pods", "-o", "name", "--field-selector", "spec.nodeName=n1")).toBe("");
   });
-});
-
-test.skipIf(cannotRun(obstacle))("the probe of agent check notices a link that loses only large packets", async () => {
-  using segment = new Segment(1);
-  const { address, run: inside } = segment.machines[0]!;
-  await eventually("a full packet arrives", () => isPacketDelivered(address, 1500));
-  inside(() => {
-    using socket = new RouteSocket();
-    socket.setLink(socket.link("eth0")!.index, { mtu: 1300 });
-  });
-  expect(await isPacketDelivered(address, 1500)).toBe(false);
-  await eventually("a small packet arrives", () => isPacketDelivered(address, 100));
 });

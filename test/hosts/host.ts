@@ -1,7 +1,8 @@
 /** A machine as users have it, with a node and the standard application. */
-import { mustRun } from "#scripts/run.ts";
+import { mustRun, type RunResult } from "#scripts/run.ts";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import type { Status } from "#cli/commands/status.ts";
+import type { ClusterFinding } from "#cli/diagnosis/cluster-checks.ts";
 import { busyboxImage, importBusybox } from "../e2e/images.ts";
 import { Cluster, run } from "../support/cluster.ts";
 
@@ -47,20 +48,25 @@ const application = [
   },
 ];
 
+export type Stop = () => Promise<void>;
+
 export class Host implements AsyncDisposable {
   readonly machine: SegmentMachine;
   /** A profile that changes the address of the machine says so here. */
   address: string;
   /** The agent and all commands get these variables. */
   variables: readonly string[] = [];
+  /** The next start of the agent gets these flags. */
+  readonly flags: string[];
   readonly node: Cluster;
   readonly #stack = new AsyncDisposableStack();
 
-  constructor(machine: SegmentMachine) {
+  constructor(machine: SegmentMachine, flags: readonly string[] = []) {
     this.machine = machine;
     this.address = machine.address;
     const wrap = (command: readonly string[]) => machine.inside(["env", ...this.variables, ...command]);
-    this.node = new Cluster(["--node-name", machine.name, "--log-level", "info"], { bind: "0.0.0.0", wrap });
+    this.flags = ["--node-name", machine.name, "--log-level", "info", ...flags];
+    this.node = new Cluster(this.flags, { bind: "0.0.0.0", wrap });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -74,7 +80,7 @@ export class Host implements AsyncDisposable {
   }
 
   /** Starts a program of the machine, which ends with the host. Returns the function that stops it earlier. */
-  serve(script: string): () => Promise<void> {
+  serve(script: string): Stop {
     const child = Bun.spawn([...this.machine.inside(["sh", "-c", `exec ${script}`])], { stdout: "ignore" });
     const stop = async () => void (child.kill(), await child.exited);
     this.#stack.defer(stop);
@@ -111,11 +117,22 @@ export class Host implements AsyncDisposable {
     ].join("");
     if (answers !== "hello\noutside\nhello\nhello\n") throw new Error(`the application answers ${answers}`);
     await this.node.must(["logs", "web"]);
+    const authority = ["--cacert", `${this.node.dataDirectory}/pki/ca.crt`];
+    await mustRun(this.machine.inside([...get(`https://${this.address}:6443/version`), ...authority]));
+  }
+
+  /** Runs a command of the agent for the node of this machine. */
+  agent(...words: readonly string[]): Promise<RunResult> {
+    const { program, dataDirectory } = this.node;
+    return run(this.machine.inside(["env", ...this.variables, program, ...words, "--data-dir", dataDirectory]));
   }
 
   async status(): Promise<Status> {
-    const { program, dataDirectory } = this.node;
-    const command = ["env", ...this.variables, program, "status", "--data-dir", dataDirectory, "-o", "json"];
-    return JSON.parse((await run(this.machine.inside(command))).stdout) as Status;
+    return JSON.parse((await this.agent("status", "-o", "json")).stdout) as Status;
+  }
+
+  async check(...flags: readonly string[]): Promise<readonly ClusterFinding[]> {
+    const { stdout } = await this.agent("check", "-o", "json", ...flags);
+    return (JSON.parse(stdout) as { readonly findings: readonly ClusterFinding[] }).findings;
   }
 }

@@ -2,14 +2,17 @@
 import { expect } from "bun:test";
 import { gatewayAddress } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
-import type { Host } from "./host.ts";
+import type { Host, Stop } from "./host.ts";
 import { nameServerProfiles } from "./name-servers.ts";
+import { leaseAddress, startDocker, startFirewalld, startNginx } from "./programs.ts";
 
 type Step = string | ((host: Host) => Promise<unknown>);
 
 export interface Profile {
   /** The machine is like this before the agent starts. A string is a shell script. */
   readonly before?: Step;
+  /** This happens when the agent has started, before the application comes. */
+  readonly afterStart?: Step;
   /** Each of these happens while the application runs, which must then work again. */
   readonly changes?: readonly (Step | Fault)[];
   /** This script lists the rules of the firewall. They must be the same before the agent and after its removal. */
@@ -22,7 +25,8 @@ export interface Profile {
 export interface Fault {
   readonly cause: Step;
   readonly problem: RegExp;
-  readonly remedy: Step;
+  /** By default, the test runs the command that the problem prints. */
+  readonly remedy?: Step;
 }
 
 const handWrittenTable = `nft -f - <<END
@@ -39,7 +43,8 @@ const closedByIptables = (program: string) => `
   ${program} -A INPUT -j REJECT --reject-with icmp-host-prohibited
   ${program} -A FORWARD -j REJECT --reject-with icmp-host-prohibited`;
 
-let stopWebServer: () => Promise<void>;
+/** A cause keeps here how its remedy ends the program that it has started. */
+let stopProgram: Stop;
 
 export const profiles: Readonly<Record<string, Profile>> = {
   "ufw, which is reloaded": {
@@ -60,19 +65,24 @@ export const profiles: Readonly<Record<string, Profile>> = {
     closesPorts: true,
   },
   "firewalld, which is reloaded": {
-    async before(host) {
-      await host.sh("mkdir -p /run/dbus");
-      host.serve("dbus-daemon --system --nofork --nopidfile");
-      await eventually("D-Bus", () => host.sh("test -S /run/dbus/system_bus_socket"));
-      host.serve("firewalld --nofork --nopid");
-      await eventually("firewalld", () => host.sh("firewall-cmd --state"));
-    },
+    before: startFirewalld,
     changes: ["firewall-cmd --reload"],
     rules: "firewall-cmd --zone=trusted --list-all",
     closesPorts: true,
   },
-  "the rules of Docker, which come later": {
-    changes: ["iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER; iptables -P FORWARD DROP"],
+  "Docker, which is there first, is stopped, and comes back to a machine that forwards nothing": {
+    async before(host) {
+      await host.sh("echo 0 > /proc/sys/net/ipv4/ip_forward");
+      stopProgram = await startDocker(host);
+      expect(await host.sh("iptables -S")).toContain("-P FORWARD DROP");
+    },
+    changes: [
+      async (host) => {
+        await stopProgram();
+        await host.sh("iptables -F; iptables -X");
+        await startDocker(host);
+      },
+    ],
   },
   "rules of iptables that end with a rejection, and are flushed and loaded again": {
     before: closedByIptables("iptables"),
@@ -95,28 +105,81 @@ export const profiles: Readonly<Record<string, Profile>> = {
     changes: ["echo 0 > /proc/sys/net/ipv4/ip_forward"],
   },
   ...nameServerProfiles,
-  "a web server that takes port 80 while nothing is routed": {
+  "nginx, which takes port 80 while nothing is routed, and later gets it by a redirection": {
     changes: [
       {
         async cause(host) {
           const stdin = await host.node.must(["get", "ingress", "web", "-o", "json"]);
           await host.node.must(["delete", "ingress", "web"]);
           await eventually("a free port", () => host.sh("! grep -q ':0050 00000000:0000 0A' /proc/net/tcp"));
-          stopWebServer = host.serve(`${process.execPath} -e 'Bun.serve({ port: 80, fetch: () => new Response() })'`);
-          await eventually("the web server", () => host.sh("curl --silent --noproxy '*' http://127.0.0.1/"));
+          stopProgram = await startNginx(host, 80);
           await host.node.must(["create", "-f", "-"], { stdin: stdin.replace(/"resourceVersion": "\d+",/, "") });
           const https = () => host.sh("curl --silent --insecure --noproxy '*' https://127.0.0.1/");
           expect(await eventually("HTTPS", https)).toBe("hello\n");
         },
-        problem: /:80: the port is taken by bun.*--http-port/,
-        remedy: () => stopWebServer(),
+        problem: /:80: the port is taken by nginx.*--http-port/,
+        remedy: () => stopProgram(),
+      },
+      {
+        async cause(host) {
+          await startNginx(host, 8080);
+          await host.sh(
+            "iptables -t nat -A PREROUTING -p tcp -d 192.168.78.1 --dport 80 -j DNAT --to 192.168.78.1:8080",
+          );
+        },
+        problem: /Another program than the HTTP proxy answers at 192.168.78.1:80/,
+        remedy: "iptables -t nat -F PREROUTING",
       },
     ],
   },
   "a proxy in the environment, and no exceptions": {
     before: async (host) => (host.variables = ["HTTPS_PROXY=http://192.0.2.1:1", "NO_PROXY=", "no_proxy="]),
   },
-  "a first card that leads nowhere, and a new address from DHCP": {
+  "a DHCP client, which gets its first address after the start of the node, and later another one": {
+    before: "ip address flush dev eth0",
+    afterStart: (host) => leaseAddress(host, "192.168.78.61"),
+    changes: [(host) => leaseAddress(host, "192.168.78.62")],
+  },
+  "a network manager that removes routes, addresses and forwarding, lowers the MTU, and starts VPNs": {
+    changes: [
+      "ip route flush root 10.42.0.0/16; ip address delete 10.42.0.1/32 dev lo; echo 0 > /proc/sys/net/ipv4/conf/eth0/forwarding",
+      async (host) => {
+        await host.sh("ip link set eth0 mtu 1300");
+        await eventually("the MTU in the pod", async () => /mtu 1300/.test(await host.inPod("ip link show eth0")));
+      },
+      {
+        cause: `
+          ip link add vpn0 type veth peer name vpn1; ip link set vpn0 up; ip link set vpn1 up
+          ip route add 10.0.0.0/8 dev vpn0 table 52; ip rule add priority 5270 lookup 52`,
+        problem: /A routing rule of another program sends their packets to vpn0/,
+      },
+      {
+        cause: "ip address add 10.42.9.7/24 dev vpn0",
+        problem: /vpn0 has the address 10.42.9.7, which is in the cluster's range/,
+        remedy: "ip address delete 10.42.9.7/24 dev vpn0; ip address add 172.30.9.7/24 dev vpn0",
+      },
+    ],
+  },
+  "a disk that stalls": {
+    changes: [
+      {
+        async cause(host) {
+          const delay = "-e trace=fdatasync -e inject=fdatasync:delay_enter=2500ms:when=1+3";
+          stopProgram = host.serve(`strace -qq -f -o /dev/null ${delay} -p ${host.node.agent!.pid}`);
+        },
+        problem: /the disk of \S+ has stalled repeatedly, the last time for \d+ s/,
+        async remedy(host) {
+          await stopProgram();
+          const metrics = await host.node.must(["get", "--raw", "/metrics"]);
+          expect(metrics).toMatch(/^etcd_disk_wal_fsync_duration_seconds_count [1-9]/m);
+          // The node starts again, as after a move of its data directory.
+          await host.node.stop();
+          await host.node.start();
+        },
+      },
+    ],
+  },
+  "a first card that leads nowhere, and a new address on the second": {
     before: `
       ip link set eth0 down; ip link set eth0 name eth1
       ip link add eth0 type veth peer name nat; ip address add 10.0.2.15/24 dev eth0

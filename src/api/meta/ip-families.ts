@@ -10,6 +10,10 @@ export function familiesOf({ spec }: Service): readonly IpFamily[] {
   return named.length > 0 ? (named as IpFamily[]) : [familyOf(spec?.clusterIP ?? "")];
 }
 
+/** Returns the address at which other nodes reach this one, in the primary IP family. */
+export const internalAddressOf = ({ status }: Pick<Node, "status">): string | undefined =>
+  status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
+
 /** Returns the first address of this type and family, in its canonical form. */
 export function nodeAddressOf(
   { status }: Node,

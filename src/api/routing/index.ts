@@ -24,3 +24,4 @@ export type { RoutingPlan } from "./plan.ts";
 export type * from "./route.ts";
 export { type RoutingInformers, RoutingSource } from "./source.ts";
 export { type RoutedRequest, RouteTable, wildcardOf } from "./table.ts";
+export { probeHost } from "./probe-host.ts";

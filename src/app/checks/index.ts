@@ -1,6 +1,7 @@
 /** `agent check` on one machine: for the command itself, and for the kubelet, which answers it for its node. */
 import { request } from "node:https";
 import type { Node } from "#api/types/core.v1.ts";
+import { neighboursOf } from "#node/network/index.ts";
 import { askAgent } from "../admin-socket/client.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type NodeFile, readNodeFile } from "../config/node-file.ts";
@@ -9,7 +10,7 @@ import { peerAddress } from "../config/read-flag.ts";
 import { failed, type Finding, ok, runChecks, skipped, type Verdict } from "./finding.ts";
 import { clockDifferenceMsMax } from "./limits.ts";
 import { machineChecks } from "./machine.ts";
-import { checkEndpoints, type Endpoint, peerChecks } from "./peers.ts";
+import { checkEndpoints, type Endpoint, kubeletOf } from "./peers.ts";
 
 /**
  * Checks the machine before a start, or while a node runs. `peer` is the node through which this one will join, as
@@ -22,7 +23,7 @@ export async function checkMachine(given: NodeConfig, peer?: string): Promise<re
   const config = { ...given, ...file?.cluster.settings, ...(join && { join }) };
   const status = file && askAgent({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");
   const node = (await status?.then(() => "running" as const).catch(() => "stopped" as const)) ?? "new";
-  const servers = join ? [{ ...join.peer, node: join.peer.address, purpose: "API server" }] : apiServersOf(file);
+  const servers = join ? [{ ...join.peer, name: join.peer.address, purpose: "API server" }] : apiServersOf(file);
   const checks = {
     ...machineChecks,
     peers: () => checkEndpoints(servers),
@@ -33,7 +34,7 @@ export async function checkMachine(given: NodeConfig, peer?: string): Promise<re
 
 function apiServersOf(file: NodeFile | undefined): readonly Endpoint[] {
   const others = file?.cluster.servers.filter(({ name }) => name !== file.nodeName) ?? [];
-  return others.map(({ name, address, port }) => ({ node: name, address, port, purpose: "API server" }));
+  return others.map(({ name, address, port }) => ({ name, address, port, purpose: "API server" }));
 }
 
 /** Reads the header `Date`. Nothing is sent or trusted, so the certificate of the peer does not matter. */
@@ -71,26 +72,28 @@ const neighboursMax = 16;
  * `query` has the replication ports of servers as `NAME=PORT`. All addresses come from the cluster's own records, so a
  * caller cannot make the node probe other machines.
  */
-export async function checkRunningNode(
-  config: NodeConfig,
-  all: Iterable<Node>,
-  query: URLSearchParams,
-): Promise<NodeCheck> {
+export async function checkRunningNode(of: {
+  readonly config: NodeConfig;
+  readonly nodes: Iterable<Node>;
+  readonly query: URLSearchParams;
+  /** `probe` tries the ways of pods. It is undefined on a node without a pod network. */
+  readonly probe: { readonly check: () => Promise<readonly Finding[]> } | undefined;
+}): Promise<NodeCheck> {
+  const { config, query, probe } = of;
   const startedMs = Date.now();
   const file = readNodeFile(dataPaths(config.dataDirectory).node);
   const apiServers = apiServersOf(file);
   const replication = (file?.cluster.role === "server" ? apiServers : [])
-    .map((server) => ({ ...server, port: Number(query.get(server.node)), purpose: "replication" }))
+    .map((server) => ({ ...server, port: Number(query.get(server.name)), purpose: "replication" }))
     .filter(({ port }) => Number.isInteger(port) && port > 0 && port < 65_536);
-  const sorted = [...all].sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
-  const own = sorted.findIndex(({ metadata }) => metadata.name === config.nodeName);
-  const nodes = [...sorted.slice(own + 1), ...sorted.slice(0, Math.max(0, own))].slice(0, neighboursMax);
+  const kubelets = neighboursOf(config.nodeName, [...of.nodes].flatMap(kubeletOf), neighboursMax);
   const findings = await Promise.all([
     runChecks(machineChecks, {
       config: { ...config, role: file?.cluster.role === "worker" ? "worker" : "auto" },
       node: "running",
     }),
-    runChecks(peerChecks, { config, servers: [...apiServers, ...replication], nodes }),
+    runChecks({ peers: checkEndpoints }, [...apiServers, ...replication, ...kubelets]),
+    probe?.check() ?? [],
   ]);
   return { startedMs, endedMs: Date.now(), findings: findings.flat() };
 }

@@ -9,7 +9,9 @@ import { installAdvice } from "#lib/restic/index.ts";
 import { findRestic } from "#lib/restic/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
 import { detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
+import { findOpening } from "#node/network/io.ts";
 import { bindAddress, clusterFamilies } from "../config/addresses.ts";
+import { portsForOthers } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { containerdSocket } from "../config/paths.ts";
 import { checkPort, type PortCheck } from "../preflight/check-port.ts";
@@ -33,6 +35,7 @@ export const machineChecks: Readonly<Record<string, Check<Machine>>> = {
   fsync: ({ config }) => (config.role === "worker" || config.datastore ? [] : checkSync(config.dataDirectory)),
   clock: checkClock,
   ports: checkPorts,
+  firewall: checkFirewall,
   addresses: checkAddresses,
   dns: checkNames,
   restic: checkRestic,
@@ -120,6 +123,16 @@ function checkPorts({ config, node }: Machine): readonly Verdict[] {
   return orElse(taken, `${[...new Set([...own, ...web].map(({ port }) => port))].join(", ")} are free`);
 }
 
+/** kubun does not read which ports an administrator has opened, so only a new node gets a warning. */
+async function checkFirewall({ config, node }: Machine): Promise<Verdict | Verdict[]> {
+  if (config.runtime === "simulated" || process.getuid?.() !== 0) return [];
+  const opening = await findOpening({ family: clusterFamilies(config)[0]!, ports: portsForOthers(config) });
+  if (opening === undefined) return [];
+  const message = `${opening.firewalls} decides which ports other machines reach`;
+  const remedy = `To let them reach those of kubun, run: ${opening.command}`;
+  return node === "new" ? warning(message, remedy) : ok(`${message}. ${remedy}`);
+}
+
 /** A node that joins gets the ranges of its cluster. */
 function checkAddresses({ config, node }: Machine): readonly Verdict[] {
   if (node !== "new" || config.join || !usesDataplane(config)) return [];
@@ -130,16 +143,11 @@ function checkAddresses({ config, node }: Machine): readonly Verdict[] {
 }
 
 /** Tries twice, for a second each. Resolves with the addresses, or with the code of the error. */
-export async function lookUp(
-  name: string,
-  server?: string,
-  type: "A" | "AAAA" = "A",
-): Promise<readonly string[] | string> {
+async function lookUp(name: string): Promise<readonly string[] | string> {
   const resolver = new Resolver({ timeout: 1000, tries: 2 });
-  if (server !== undefined) resolver.setServers([server]);
   const limit = setTimeout(() => resolver.cancel(), 3000);
-  const answer = type === "A" ? resolver.resolve4(name) : resolver.resolve6(name);
-  return answer
+  return resolver
+    .resolve4(name)
     .catch(({ code, message }: NodeJS.ErrnoException) => (code === "ECANCELLED" ? "no answer" : (code ?? message)))
     .finally(() => clearTimeout(limit));
 }

@@ -16,7 +16,7 @@ export function commonAdministration(of: {
   return {
     images: remoteImageCommands(config, kubelet, subprocesses),
     subprocesses: () => subprocesses.list(),
-    components: async () => (await Promise.all([runner.status(), subprocesses.components()])).flat(),
+    components: () => subprocesses.componentsWith(runner),
     injectError: (name) => runner.injectError(name),
   };
 }

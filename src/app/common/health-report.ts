@@ -1,8 +1,8 @@
 /** Writes the health of this node's components into its Node, so that every `agent status` and the dashboard show it. */
 import { createEventRecorder, resourceReferences } from "#api/client/index.ts";
-import { planComponentConditions } from "#api/index.ts";
+import { isReason, planComponentConditions } from "#api/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
-import { defineComponent, stoppedBy } from "../components/component.ts";
+import { defineComponent, started } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { hasKubelet } from "../config/features.ts";
 import { isOnTrial } from "../trial/trial-protocol.ts";
@@ -25,7 +25,7 @@ export const healthReport = defineComponent({
     let unhealthyBefore: ReadonlySet<string> = new Set();
     let reported = { text: "", atMs: 0 };
     const report = async (): Promise<void> => {
-      const all = (await Promise.all([runner.status(), subprocesses.components()])).flat();
+      const all = await subprocesses.componentsWith(runner);
       // A component that restarts has a problem for a moment, which is worth no write.
       const lasting = all.map(({ name, problem }) => ({
         name,
@@ -49,12 +49,22 @@ export const healthReport = defineComponent({
       }
       reported = { text, atMs: world.clock.monotonicMs() };
     };
+    // Without the API, other problems say more. A refusal, as by an admission webhook, is known nowhere else.
+    const state = { refusal: undefined as string | undefined };
     const cancel = repeat(world.clock, roundMs, () =>
-      report().catch((error: unknown) => world.log.debug(`the health was not reported: ${errorMessage(error)}`)),
+      report().then(
+        () => void (state.refusal = undefined),
+        (error: unknown) => {
+          state.refusal = isReason(error, "Forbidden", "Invalid", "BadRequest") ? errorMessage(error) : undefined;
+          world.log[state.refusal ? "warn" : "debug"]("the health of this node was not reported", { error });
+        },
+      ),
     );
-    return stoppedBy(() => {
+    return started(state, () => {
       cancel();
       events.stop();
     });
   },
+  health: ({ refusal }) =>
+    refusal && `other nodes do not see the problems of this one, because the API refuses them: ${refusal}`,
 });

@@ -2,7 +2,7 @@
 import { type Clock, within } from "#lib/base/index.ts";
 import type { SubprocessStatus } from "../admin-socket/methods.ts";
 import { defineComponent, type Lifecycle, type Problem, started, type Started } from "../components/component.ts";
-import { type ComponentStatus, ownRunner } from "../components/runner.ts";
+import { type ComponentRunner, type ComponentStatus, ownRunner } from "../components/runner.ts";
 import { hasKubelet, hasServices } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { SubprocessMethods, SubprocessName } from "../subprocesses/protocol.ts";
@@ -54,12 +54,12 @@ export class Subprocesses {
     return [...this.#latest].map(([name, { pid }]) => ({ name, pid, restarts: this.#restarts.get(name) ?? 0 }));
   }
 
-  /** Reports the components of all subprocesses that answer. */
-  async components(): Promise<readonly ComponentStatus[]> {
+  /** Reports the components of the agent's own `runner`, and those of all subprocesses that answer. */
+  async componentsWith(runner: ComponentRunner): Promise<readonly ComponentStatus[]> {
     const answers = [...this.#latest.values()].map((subprocess) =>
       within(this.#clock, statusMsMax, { result: subprocess.call("status").catch(() => []), late: [] }),
     );
-    return (await Promise.all(answers)).flat();
+    return (await Promise.all([runner.status(), ...answers])).flat();
   }
 
   async stop(): Promise<void> {

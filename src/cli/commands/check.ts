@@ -6,13 +6,15 @@ import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { checkCluster, type ClusterFinding } from "../diagnosis/cluster-checks.ts";
 import { describeError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
-import { asTyped, oneLine, paragraph } from "../output/text.ts";
+import { asTyped, oneLine, paragraphWithCommand } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 
 /** Further members are flags of `agent up`. */
 export interface CheckOptions extends ConnectionOptions {
   readonly machine?: boolean;
+  /** Only warnings and failures are printed. */
+  readonly quiet?: boolean;
   readonly join?: string;
   readonly dataDir?: string;
   readonly config?: string;
@@ -23,7 +25,15 @@ export interface CheckOptions extends ConnectionOptions {
 export async function check(io: Io, options: CheckOptions): Promise<number> {
   const findings = await withProgress(io, "checking", () => collectFindings(io, options));
   const ok = findings.every(({ status }) => status !== "failed");
-  io.out(isDataFormat(options.output) ? formatData({ ok, findings }, options.output) : formatFindings(findings));
+  if (isDataFormat(options.output)) io.out(formatData({ ok, findings }, options.output));
+  else if (options.quiet)
+    io.out(
+      findings
+        .filter(({ remedy }) => remedy)
+        .map(formatFinding)
+        .join(""),
+    );
+  else io.out(formatFindings(findings));
   if (ok && io.interactive && findings.some((each) => each.check === "addresses")) {
     io.error(`\nNext:\n  ${asTyped("agent install")}    # or, in the foreground: ${asTyped("agent up")}\n`);
   }
@@ -55,6 +65,7 @@ function hasCluster({ kubeconfig, context, dataDir }: CheckOptions, dataDirector
 async function ofMachine(options: CheckOptions) {
   const {
     machine: _,
+    quiet: _quiet,
     join,
     output: _output,
     kubeconfig: _kubeconfig,
@@ -89,5 +100,5 @@ export function formatFindings(findings: readonly ClusterFinding[]): string {
 
 function formatFinding({ check: name, status, message, remedy }: ClusterFinding): string {
   const head = oneLine(`${(remedy ? status.toUpperCase() : status).padEnd(8)}${name.padEnd(13)}`).slice(0, 40);
-  return paragraph(head, message) + (remedy ? paragraph(" ".repeat(head.length), remedy) : "");
+  return paragraphWithCommand(head, message) + (remedy ? paragraphWithCommand(" ".repeat(head.length), remedy) : "");
 }

@@ -2,7 +2,7 @@
  * `agent status`: the health of this node and of the cluster. The data about the node comes from the data directory and
  * the admin socket, so it is there even if the API server is down. The exit code is 1 if there is a problem.
  */
-import { formatHumanDuration, isConditionTrue, isReason, podSummary } from "#api/index.ts";
+import { formatHumanDuration, internalAddressOf, isConditionTrue, isReason, podSummary } from "#api/index.ts";
 import { type ClusterState, explainProblem, findProblems, type Problem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
@@ -212,7 +212,7 @@ function nodeLine(node: Node): NodeLine {
   return {
     name: node.metadata.name ?? "",
     ready: isConditionTrue(status?.conditions, "Ready"),
-    address: status?.addresses?.find((each) => each.type === "InternalIP")?.address ?? "",
+    address: internalAddressOf(node) ?? "",
     version: status?.nodeInfo?.kubeletVersion ?? "",
     runtime: status?.nodeInfo?.containerRuntimeVersion ?? "",
   };

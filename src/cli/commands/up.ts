@@ -20,8 +20,10 @@ import {
 import { createSystemWorld } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { hideArgument, notifyService, processControl } from "#lib/linux/io.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 import { asTyped } from "../output/text.ts";
+import { ownCommand } from "../own-command.ts";
 import type { Io } from "../terminal/io.ts";
 
 /** Resolves with the exit code when the node has stopped. `peer` is the argument of `agent join`. */
@@ -92,10 +94,27 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
   io.out(
     `The ${what} is ready after ${Math.round(performance.now() - startedAt)} ms. Next:\n\n${next(node.role, config)}\n`,
   );
+  const checks = new AbortController();
+  if (node.isFirstStart && config.runtime !== "simulated") void reportMachine(io, config, checks.signal);
   const why = await Promise.race([node.over, stopped.then((signal) => ({ signal }))]);
   io.error(`${typeof why === "string" ? endMessages[why] : `${why.signal}: stopping; pods keep running`}\n`);
+  checks.abort();
   await node.stop();
   return typeof why === "string" ? why : "stopped";
+}
+
+/**
+ * Prints what the checks of `agent install` find. What would harm the machine has refused the start already. The others take
+ * seconds and need much code, so they come after the start, in a process of their own.
+ */
+async function reportMachine(io: Io, { dataDirectory }: NodeConfig, signal: AbortSignal): Promise<void> {
+  try {
+    const command = [...ownCommand(), "check", "--machine", "--data-dir", dataDirectory, "--quiet"];
+    const child = Bun.spawn(command, { stdin: "ignore", stderr: "ignore", signal });
+    io.error(await child.stdout.text());
+  } catch (error) {
+    io.error(`This machine was not checked (${errorMessage(error)}); run "agent check --machine".\n`);
+  }
 }
 
 function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiOnly }: NodeConfig): string {

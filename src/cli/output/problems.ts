@@ -1,7 +1,7 @@
 /** Problems as text: what is wrong, since when, and what to do. */
 import { formatAge } from "#api/index.ts";
 import { explainProblem, type Problem } from "#api/problems/index.ts";
-import { asTyped, oneLine, paragraph } from "./text.ts";
+import { asTyped, oneLine, paragraph, paragraphWithCommand } from "./text.ts";
 
 /** Users choose the names of images, and a container can write 4 KiB into the message of its end. */
 const shortened = (text: string): string => (text.length > 400 ? `${text.slice(0, 400)}…` : text);
@@ -25,18 +25,11 @@ export function formatProblem(problem: Problem, nowMs: number): string {
   );
 }
 
-/**
- * The message of a component has one cause in each line, which may end with a command. That stays in one piece, so it can be
- * copied.
- */
+/** The message of a component has one cause in each line. */
 function formatDetail({ code }: Problem, detail: string): string {
   const head = "  Why     ";
   if (code !== "ComponentUnhealthy") return paragraph(head, shortened(detail));
   const indent = " ".repeat(head.length);
-  const causes = detail.split("\n", causesShownMax).map((cause, index) => {
-    const [text = "", command] = cause.split(/(?<=, run:) /, 2);
-    const words = paragraph(index === 0 ? head : indent, shortened(text));
-    return command === undefined ? words : `${words}${indent}  ${oneLine(shortened(command))}\n`;
-  });
-  return causes.join("");
+  const causes = detail.slice(0, 2_000).split("\n", causesShownMax);
+  return causes.map((cause, index) => paragraphWithCommand(index === 0 ? head : indent, cause)).join("");
 }

@@ -17,6 +17,12 @@ export function paragraph(head: string, text: string): string {
   return `${head}${lines.join(`\n${" ".repeat(head.length)}`)}\n`;
 }
 
+/** Like `paragraph`, but a command that follows ", run: " gets a line of its own, unbroken, so that it can be copied. */
+export function paragraphWithCommand(head: string, text: string): string {
+  const [words = "", command] = text.split(/(?<=, run:) /, 2);
+  return paragraph(head, words) + (command === undefined ? "" : `${" ".repeat(head.length)}  ${oneLine(command)}\n`);
+}
+
 /**
  * Returns a command as this user must type it: with `sudo`, and with a path such as `dist/agent`, if the present one
  * has them.

@@ -158,6 +158,7 @@ function defineCheck(program: AgentCommand, io: Io): void {
     )
     .option("--machine", "only this machine, also if there is a cluster")
     .option("--join <peer[:port]>", "also the way to the node through which this one will join")
+    .option("-q, --quiet", "only warnings and failures")
     .outputs("table", "json", "yaml")
     .connected()
     .optionsGroup("As for agent up:")

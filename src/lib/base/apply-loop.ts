@@ -2,6 +2,7 @@
  * Brings something outside of this program in line with what is wanted: after each change, again after a failure, and
  * when another program has undone it.
  */
+import { errorMessageWithCauses } from "./error-message.ts";
 import type { Cancel, Logger, World } from "./world.ts";
 
 export interface ApplyLoopOptions {
@@ -31,6 +32,7 @@ export class ApplyLoop {
   #isStopped = false;
   #running: Promise<void> = Promise.resolve();
   #failures = 0;
+  #lastError = "";
   #notBeforeMs = 0;
   /** `#outstanding` is absent when everything is in force. */
   #outstanding: PromiseWithResolvers<void> | undefined = Promise.withResolvers();
@@ -38,6 +40,11 @@ export class ApplyLoop {
   constructor(options: ApplyLoopOptions) {
     this.#options = options;
     this.#after(options.verifyMs, () => void this.#verify());
+  }
+
+  /** `problem` says why the changes are not in force, once that has happened twice in a row. */
+  get problem(): string | undefined {
+    return this.#failures < 2 ? undefined : `${this.#options.what} cannot be applied: ${this.#lastError}`;
   }
 
   /** Something has changed. It is applied in a microtask, so one chunk of a watch stream is applied as one change. */
@@ -80,6 +87,7 @@ export class ApplyLoop {
     } catch (error) {
       this.#mustApplyAll = true;
       this.#notBeforeMs = clock.monotonicMs() + this.#nextRetryMs();
+      this.#lastError = errorMessageWithCauses(error);
       log.error(`cannot apply ${what}, trying again`, { error });
     }
     this.#isScheduled = false;

@@ -12,7 +12,8 @@ test("an error is written with its causes, and only the level debug adds its sta
   const error = new Error("cannot set the route", {
     cause: new AggregateError([new Error("ENETUNREACH")], "2 failed"),
   });
-  const [plain, verbose] = [logger(), logger("debug")];
+  const plain = logger();
+  const verbose = logger("debug");
   for (const { log } of [plain, verbose]) log.with({ node: "m1" }).warn("no routes", { error });
   expect(plain.lines).toEqual([
     '00:00:00.000Z WARN  no routes node=m1 error="cannot set the route: 2 failed: ENETUNREACH"',

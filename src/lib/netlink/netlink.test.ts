@@ -148,9 +148,10 @@ describe.skipIf(cannotRun(noRoot))("kernel", () => {
         .addChain("t", "c", { type: "filter", hook: "forward", priority: 5 })
         .addSet("t", "m", { key: ["address", "protocol", "port"], data: ["address", "port"] })
         .addElements("t", "m", [{ key, data }])
-        .addRule("t", "c", [nft.counter(), nft.verdict({ type: "accept" })], { comment: "last" })
-        .addRule("t", "c", [nft.counter()], { comment: "first", first: true }),
+        .addRule("t", "c", [nft.counter(), nft.verdict({ type: "accept" })], { comment: "last" }),
     );
+    const before = tables.rules("t", "c")[0]?.handle;
+    tables.commit(new NftBatch().addRule("t", "c", [nft.counter()], { comment: "first", before }));
     expect(tables.elements("t", "m")).toEqual([{ key, data }]);
     expect(tables.chains()).toMatchObject([{ table: "t", name: "c", hook: 2, policy: "accept" }]);
     const rules = tables.rules("t", "c");

@@ -198,18 +198,17 @@ export class NftBatch {
     });
   }
 
-  /** Adds a rule at the end of the chain, at its head, or before the rule with the handle `before`. */
+  /** Adds a rule at the end of the chain, or before the rule with the handle `before`. */
   addRule(
     table: string,
     chain: string,
     expressions: readonly Expression[],
     options: {
-      readonly first?: boolean;
       readonly before?: bigint | undefined;
       readonly comment?: string | undefined;
     } = {},
   ): this {
-    const flags = NLM_F.create | (options.first === true || options.before !== undefined ? 0 : NLM_F.append);
+    const flags = NLM_F.create | (options.before !== undefined ? 0 : NLM_F.append);
     return this.#message(`add rule to ${table}/${chain}`, NFT_MSG.newRule, flags, (writer) => {
       writer.attributeString(1, table);
       writer.attributeString(2, chain);

@@ -107,11 +107,12 @@ export class RouteSocket implements Disposable {
     this.#netlink[Symbol.dispose]();
   }
 
-  link(name: string): Link | undefined {
+  /** Finds a link by its name or its index. */
+  link(key: string | number): Link | undefined {
     try {
-      const answer = this.#netlink.get(`look up link ${name}`, RTM.getLink, (writer) => {
-        linkHeader(writer, {});
-        writer.attributeString(IFLA.name, name);
+      const answer = this.#netlink.get(`look up link ${key}`, RTM.getLink, (writer) => {
+        linkHeader(writer, typeof key === "number" ? { index: key } : {});
+        if (typeof key === "string") writer.attributeString(IFLA.name, key);
       });
       return decodeLink(answer);
     } catch (error) {
@@ -321,8 +322,13 @@ export class RouteSocket implements Disposable {
 
   /** Returns the address from which this machine sends to another one, or undefined if no route leads there. */
   sourceTowards(address: string): string | undefined {
+    return this.routeTowards(address)?.preferredSource;
+  }
+
+  /** Returns the route that the kernel chooses for an address, from any table, or undefined if none leads there. */
+  routeTowards(address: string): Route | undefined {
     try {
-      return this.#routeTo(address).preferredSource;
+      return this.#routeTo(address);
     } catch (error) {
       if (isErrno(error, "ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL", "EOPNOTSUPP")) return undefined;
       throw error;

@@ -5,7 +5,15 @@
 import { announcersOf, keyOf, nodeAddressOf } from "#api/index.ts";
 import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
-import { type Cancel, canonicalIp, familyOf, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
+import {
+  type Cancel,
+  canonicalIp,
+  errorMessage,
+  familyOf,
+  type IpFamily,
+  type Logger,
+  type World,
+} from "#lib/base/index.ts";
 import { type AddressEvent, type AddressState, MachineWatch, nextState } from "./address.ts";
 import { announcement, answerTo, type NeighbourPacket, question } from "./packets.ts";
 
@@ -34,6 +42,8 @@ export interface AnnouncerOptions {
 }
 
 export interface Announcer {
+  /** `problems` has one sentence for each Service whose address cannot be announced. */
+  readonly problems: readonly string[];
   stop(): void;
 }
 
@@ -68,8 +78,8 @@ class NodeAnnouncer implements Announcer {
   readonly #devices = new Map<string, NeighbourDevice>();
   /** The key is the address of a node for which this one is the deputy. */
   readonly #machines = new Map<string, MachineWatch>();
-  /** `#failed` has the Services whose address could not be announced. */
-  readonly #failed = new Set<string>();
+  /** `#failed` has the Services whose address could not be announced, with the reason. */
+  readonly #failed = new Map<string, string>();
   readonly #unsubscribe: () => void;
   readonly #timers = new Map<() => void, Cancel>();
 
@@ -79,6 +89,10 @@ class NodeAnnouncer implements Announcer {
     this.#unsubscribe = options.services.subscribe(({ type, object }) =>
       this.#follow(object, type === "deleted" ? [] : ipsOf(object)),
     );
+  }
+
+  get problems(): readonly string[] {
+    return [...this.#failed.values()];
   }
 
   stop(): void {
@@ -109,7 +123,10 @@ class NodeAnnouncer implements Announcer {
       } catch (error) {
         this.#log.warn("cannot announce an address", { address: ip, service: key, error });
         this.#end(ip);
-        this.#failed.add(key);
+        this.#failed.set(
+          key,
+          `The address ${ip} of the Service ${key} cannot be announced: ${errorMessage(error)}. Give its pool addresses of this machine's network`,
+        );
         this.#repeatedly(repeatMs, this.#tryAgain);
       }
     }
@@ -248,13 +265,13 @@ class NodeAnnouncer implements Announcer {
   #reopen(): void {
     for (const [ip, { service }] of [...this.#addresses]) {
       this.#end(ip);
-      this.#failed.add(service);
+      this.#failed.set(service, `The network device of the address ${ip} has failed, and is opened again`);
     }
     this.#repeatedly(repeatMs, this.#tryAgain);
   }
 
   readonly #tryAgain = (): void => {
-    const keys = [...this.#failed];
+    const keys = [...this.#failed.keys()];
     this.#failed.clear();
     for (const key of keys) {
       const service = this.#options.services.get(key);

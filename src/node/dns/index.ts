@@ -1,4 +1,4 @@
 export { createDns, destroyDns } from "./dns.ts";
 export type { Dns, DnsOptions } from "./dns.ts";
 export type { DnsServerStats } from "./server.ts";
-export { encodeQuery, recordTypes } from "./wire.ts";
+export { encodeQuery, recordTypes, responseCodeOf, responseCodes } from "./wire.ts";

@@ -5,6 +5,7 @@ import {
   holdsImage,
   imageKey,
   imageReportOf,
+  internalAddressOf,
   obstacleToCopy,
   parseTime,
 } from "#api/index.ts";
@@ -110,7 +111,7 @@ export function peersOf(image: ClusterImage, shuffled: readonly Node[], own: str
 
 /** The list is empty if the node has not told its address. */
 export function addressOf({ metadata, status }: Node): readonly Peer[] {
-  const address = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
+  const address = internalAddressOf({ status });
   const port = status?.daemonEndpoints?.kubeletEndpoint?.Port;
   return address && port ? [{ nodeName: metadata.name!, address, port }] : [];
 }

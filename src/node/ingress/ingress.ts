@@ -6,6 +6,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import {
   type Mirror,
+  probeHost,
   type Route,
   type RouteBackend,
   type RouteCertificate,
@@ -26,7 +27,7 @@ import { HeldRequests } from "./held-requests.ts";
 import type { MeasuredServices } from "./measured-services.ts";
 import { IngressMetrics } from "./metrics.ts";
 import { startCopy, withCopies } from "./mirror.ts";
-import { type LocalReply, failure, notFound, redirectToTls, tooLarge } from "./local-replies.ts";
+import { failure, type LocalReply, notFound, probeReply, redirectToTls, tooLarge } from "./local-replies.ts";
 import { RecordedStream, type Recording, type RequestRecord } from "./recorded-stream.ts";
 import { hostOf, pathOf } from "./request-target.ts";
 import { UpstreamHosts } from "./upstream-hosts.ts";
@@ -180,6 +181,7 @@ export class IngressProxy {
 
   onRequest(client: Client): OnRequest {
     return (head, stream) => {
+      if (head.authority === probeHost) return sendLocalReply(stream, probeReply);
       const recorded = new RecordedStream(head, client.address, stream, this.#recording);
       recorded.handler = this.#onRequest(client, head, recorded);
       return recorded;

@@ -1,4 +1,5 @@
 /** A local reply is a response that the proxy makes itself: a redirect or an error page. */
+import { probeHost } from "#api/routing/index.ts";
 import type { Header, RequestHead } from "#lib/http/index.ts";
 
 export interface LocalReply {
@@ -6,6 +7,9 @@ export interface LocalReply {
   readonly headers: readonly Header[];
   readonly body: string;
 }
+
+/** The header tells the probe of the node that no other program has answered. */
+export const probeReply: LocalReply = { status: 200, headers: [["server", probeHost]], body: "" };
 
 export function redirectToTls({ authority, target }: RequestHead): LocalReply {
   const location = `https://${authority.replace(/:\d+$/, "")}${target}`;

@@ -2,9 +2,11 @@
 import {
   addressBits,
   cidrContains,
+  cidrHas,
   cidrOf,
   cidrSize,
   formatCidr,
+  formatIp,
   hostCidr,
   type IpFamily,
   type Logger,
@@ -75,10 +77,23 @@ export class FamilyNetwork {
     this.setRules(reservations);
   }
 
-  /** Restores what other programs have changed. Resolves with the firewalls that could not be changed. */
-  repairHost(route: RouteSocket, loopback: number): Promise<readonly string[]> {
-    this.#makeRouter(route, loopback);
-    return this.#firewalls.admit(this.#traffic);
+  /** Restores what other programs have changed. Resolves with one sentence for each fault that stays. */
+  async repairHost(route: RouteSocket, loopback: number): Promise<readonly string[]> {
+    const addresses = route.addresses(this.family);
+    this.#makeRouter(route, loopback, addresses);
+    const { clusterCidr, podCidr, reserved } = this.#options;
+    const ranges = [clusterCidr, ...(reserved?.serviceCidrs ?? [])];
+    // kubun's own addresses are on `lo`, and that of the tunnel.
+    const clashes = addresses.flatMap(({ interfaceIndex, address: withPrefix }) => {
+      const address = withPrefix.split("/")[0]!;
+      const range = ranges.find((each) => cidrHas(each, address));
+      if (range === undefined || interfaceIndex === loopback || address === formatIp(podCidr)) return [];
+      return (
+        `The device ${route.link(interfaceIndex)?.name} has the address ${address}, which is in the cluster's range ${formatCidr(range)}, ` +
+        "so packets go astray in both networks. Give the network of that device another range."
+      );
+    });
+    return [...clashes, ...(await this.#firewalls.admit(this.#traffic))];
   }
 
   /** The next `repairHost` admits the packets of these nodes. */
@@ -86,11 +101,10 @@ export class FamilyNetwork {
     if (peers.join() !== this.#traffic.peers.join()) this.#traffic = { ...this.#traffic, peers };
   }
 
-  #makeRouter(route: RouteSocket, loopback: number): void {
+  #makeRouter(route: RouteSocket, loopback: number, present = route.addresses(this.family)): void {
     enableForwarding(this.family, this.#options.directory);
     const address = hostCidr(this.gateway);
-    if (!route.addresses(this.family).some((each) => each.address === address))
-      route.addAddress({ interfaceIndex: loopback, address });
+    if (!present.some((each) => each.address === address)) route.addAddress({ interfaceIndex: loopback, address });
   }
 
   get hasRules(): boolean {

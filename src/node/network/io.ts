@@ -1,5 +1,5 @@
 export { createPodNetwork } from "./network.ts";
 export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
-export { commandToOpen } from "./firewall/host-firewalls.ts";
+export { findOpening } from "./firewall/host-firewalls.ts";
 export { overlayPort } from "./overlay.ts";
 export type { PodProbe } from "./probe.ts";

@@ -430,12 +430,54 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
 
   test("has a probe that goes the way of pods, and forwards again after another program has turned that off", async () => {
     using probe = network.createProbe();
-    await probe.prepare();
-    expect(await probe.reachesEcho(network.echoAddress, "full")).toBe(true);
+    await probe.prepare({ isSuspect: false });
+    expect(await probe.reachesEcho(network.echoAddresses[0]!, "full")).toBe(true);
     writeSysctl("net/ipv4/ip_forward", "0");
-    expect(await probe.reachesEcho(network.echoAddress, "small")).toBe(false);
+    expect(await probe.reachesEcho(network.echoAddresses[0]!, "small")).toBe(false);
     await network.repairHost();
-    expect(await probe.reachesEcho(network.echoAddress, "small")).toBe(true);
+    expect(await probe.reachesEcho(network.echoAddresses[0]!, "small")).toBe(true);
+  });
+
+  test("a pod keeps its device when that was set down, has lost its route, or must follow the MTU of the way out", async () => {
+    outside({ gateway: true });
+    using route = new RouteSocket();
+    route.setRoute({ destination: "0.0.0.0/0", gateway: outsideAddress });
+    const uplink = route.link(route.routeTowards(outsideAddress)!.interfaceIndex)!;
+    const a = await pod("a");
+    const b = await pod("b");
+    using inside = a.namespace.run(() => new RouteSocket());
+    const { index } = route.link(network.deviceOf("a")!)!;
+    const faults = [
+      () => route.setDown(index),
+      () => route.deleteRoute({ destination: `${a.ip}/32` }),
+      () => route.setLink(uplink.index, { mtu: 1300 }),
+    ];
+    for (const fault of faults) {
+      fault();
+      expect(await network.check()).toContain("a");
+      await network.attach({ sandboxId: "a", netnsPath: a.namespace.path, portMappings: [] });
+      expect(await network.check()).not.toContain("a");
+      expect(reach(b.namespace, a.ip, 80, a.namespace)).toBe(b.ip);
+    }
+    expect(inside.link("eth0")).toMatchObject({ mtu: 1300, peerIndex: index });
+  });
+
+  test("a pod cannot send from the address of another, also with the loose rp_filter of many distributions", async () => {
+    writeSysctl("net/ipv4/conf/all/rp_filter", "2");
+    const forger = await pod("a");
+    const victim = await pod("b");
+    const server = await pod("c");
+    using inside = forger.namespace.run(() => new RouteSocket());
+    inside.addAddress({ interfaceIndex: inside.link("eth0")!.index, address: `${victim.ip}/32` });
+    const first = Promise.withResolvers<string>();
+    const socket: Bun.udp.SocketHandler<"buffer"> = { data: (_socket, _bytes, _port, from) => first.resolve(from) };
+    const listener = await server.namespace.run(() => Bun.udpSocket({ hostname: server.ip, socket }));
+    for (const hostname of [victim.ip, forger.ip]) {
+      const sender = await forger.namespace.run(() => Bun.udpSocket({ hostname }));
+      sender.send("hello", listener.port, server.ip);
+      sender.close();
+    }
+    expect(await first.promise.finally(() => listener.close())).toBe(forger.ip);
   });
 
   test("refuses CIDRs that cannot work", () => {

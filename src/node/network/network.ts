@@ -1,27 +1,29 @@
 /** The pod network of one node: addresses, devices, routes and rules. */
 import {
   type Cancel,
+  cidrHas,
   cidrOf,
   cidrsOf,
   familyOf,
   formatCidr,
   hostCidr,
-  ipFamilies,
+  type IpFamily,
   type World,
 } from "#lib/base/index.ts";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { isErrno, RouteSocket } from "#lib/netlink/index.ts";
+import { isErrno, RouteSocket, RTPROT_KUBUN, writeSysctl } from "#lib/netlink/index.ts";
 import { type Listener, parseListeners } from "./listeners.ts";
 import { digestOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
 import { besidePrograms, hostPortConflict, isReserved, type Reserved } from "./rules.ts";
 import type { AttachRequest, PeerNode, PodNetwork } from "./types.ts";
 import { FamilyNetwork } from "./family-network.ts";
 import type { OwnPort } from "./firewall/plan.ts";
-import { PodProbe } from "./probe.ts";
+import { PodProbe, type ProbeRole } from "./probe.ts";
 import { type OverlayOptions, setOverlay } from "./overlay.ts";
 import { AddressPool, type Reservation } from "./pool.ts";
+import { findUplinks } from "./uplinks.ts";
 import { wirePod } from "./wiring.ts";
 
 /** With two IP families, each CIDR is a list with a comma: `10.42.0.0/24,fd00:42::/64`. */
@@ -36,7 +38,7 @@ export interface PodNetworkOptions {
   readonly podCidr: string;
   /** `clusterCidr` is the pod CIDR of the cluster, e.g. `10.42.0.0/16`. Traffic inside it is not masqueraded. */
   readonly clusterCidr: string;
-  /** The default is the MTU of the device with the default route, or 1500. */
+  /** By default, pods follow the smallest MTU of the devices that lead out and to the other nodes. */
   readonly mtu?: number;
   /** `reserved` holds what host ports cannot take: TCP ports of the node, and addresses of Services. */
   readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
@@ -58,15 +60,20 @@ export interface NodePodNetwork extends PodNetwork {
   isTunnelled(address: string): boolean;
   /**
    * Restores the kernel's settings, and admits pod traffic through each firewall. Resolves with one sentence for each
-   * firewall that could not be changed.
+   * fault of the machine that it cannot repair.
    */
   repairHost(): Promise<readonly string[]>;
-  /** The probe uses the last two addresses of the first range. The caller disposes of it. */
+  /** Returns the device to which the kernel sends the packets for a pod, if that is not the one of kubun's route. */
+  detourOf(address: string): string | undefined;
+  /** The probe uses the last two addresses of each range. The caller disposes of it. */
   createProbe(): PodProbe;
-  readonly echoAddress: string;
+  readonly echoAddresses: readonly string[];
 }
 
 const loopbackDevice = "lo";
+const ethernetMtu = 1_500;
+/** The kernel turns IPv6 off on a device with a smaller MTU (RFC 8200). */
+const ipv6MtuMin = 1_280;
 /**
  * Deleting a device blocks for some 15 ms. Usually the pod's namespace ends right after `detach`, and the kernel
  * deletes the device in the background. So `detach` only removes the route, and devices that are left are deleted
@@ -80,7 +87,7 @@ export function createPodNetwork(options: PodNetworkOptions): NodePodNetwork {
 
 class RoutedPodNetwork implements NodePodNetwork {
   readonly gateways: readonly string[];
-  readonly echoAddress: string;
+  readonly echoAddresses: readonly string[];
   readonly #options: PodNetworkOptions;
   readonly #pool: AddressPool;
   readonly #families: readonly FamilyNetwork[];
@@ -89,7 +96,8 @@ class RoutedPodNetwork implements NodePodNetwork {
   #route: RouteSocket | undefined;
   readonly #reapGroup: number;
   #cancelReap: Cancel | undefined;
-  #mtu = 0;
+  #mtu = ethernetMtu;
+  #peerAddresses: ReadonlySet<string> = new Set();
   #tunnelled: ReadonlySet<string> = new Set();
 
   constructor(options: PodNetworkOptions) {
@@ -104,7 +112,7 @@ class RoutedPodNetwork implements NodePodNetwork {
       return new FamilyNetwork({ log: world.log, directory, devicePrefix, podCidr, clusterCidr, reserved, ownPorts });
     });
     this.gateways = this.#families.map(({ gateway }) => gateway);
-    this.echoAddress = echoAddressOf(podCidrs[0]!);
+    this.echoAddresses = podCidrs.map(echoAddressOf);
     this.#options = options;
     this.#devicePrefix = devicePrefix;
     this.#reserved = reserved;
@@ -177,10 +185,27 @@ class RoutedPodNetwork implements NodePodNetwork {
       this.#options.world.log.warn("the pod network's rules are gone; making them anew", { family: family.family });
       family.setRules(reservations);
     }
-    const present = new Set(route.links().map(({ name }) => name));
-    return reservations
-      .filter((reservation) => !present.has(this.#device(reservation)))
-      .map(({ sandboxId }) => sandboxId);
+    this.#followUplinks(route);
+    const links = new Map(route.links().map((link) => [link.name, link]));
+    const routes = this.#families.flatMap(({ family }) => route.routes(family));
+    const devicesOf = new Map(routes.map(({ destination, interfaceIndex }) => [destination, interfaceIndex]));
+    const isIntact = (reservation: Reservation): boolean => {
+      const link = links.get(this.#device(reservation));
+      return (
+        link?.mtu === this.#mtu && reservation.addresses.every((each) => devicesOf.get(hostCidr(each)) === link.index)
+      );
+    };
+    return reservations.filter((reservation) => !isIntact(reservation)).map(({ sandboxId }) => sandboxId);
+  }
+
+  /** While the machine has no uplink, the MTU stays as it was. */
+  #followUplinks(route: RouteSocket): void {
+    const uplinks = findUplinks(route, this.#peerAddresses);
+    const has = (wanted: IpFamily) => this.#families.some(({ family }) => family === wanted);
+    const smallest = uplinks.length === 0 ? this.#mtu : Math.min(...uplinks.map(({ mtu }) => mtu));
+    this.#mtu = this.#options.mtu ?? Math.max(smallest, has("IPv6") ? ipv6MtuMin : 0);
+    // systemd-networkd and `sysctl --system` can turn forwarding off for one device, and leave `ip_forward` on.
+    if (has("IPv4")) for (const { name } of uplinks) writeSysctl(`net/ipv4/conf/${name}/forwarding`, "1");
   }
 
   async repairHost(): Promise<readonly string[]> {
@@ -191,18 +216,31 @@ class RoutedPodNetwork implements NodePodNetwork {
     return problems;
   }
 
+  detourOf(address: string): string | undefined {
+    const route = this.#started();
+    const own = route
+      .routes(familyOf(address))
+      .filter(({ destination, protocol }) => protocol === RTPROT_KUBUN && cidrHas(cidrOf(destination), address));
+    const chosen = route.routeTowards(address)?.interfaceIndex;
+    if (own.length === 0 || chosen === undefined || own.some(({ interfaceIndex }) => interfaceIndex === chosen))
+      return undefined;
+    return route.link(chosen)?.name;
+  }
+
   createProbe(): PodProbe {
     const { world, podCidr } = this.#options;
-    const addresses = { prober: proberAddressOf(cidrsOf(podCidr)[0]!), echo: this.echoAddress };
-    const wire = (role: keyof typeof addresses, netnsPath: string): number | undefined => {
-      // A pod of an earlier version can have the address.
-      if ([...this.#pool.list()].some((pod) => pod.addresses[0] === addresses[role])) return undefined;
-      const device = `${this.#devicePrefix}-${role}`;
-      const wiring = { device, addresses: [{ address: addresses[role], gateway: this.gateways[0]! }], mtu: this.#mtu };
-      wirePod(this.#started(), netnsPath, wiring);
-      return this.#mtu;
+    const addressesOf = { prober: cidrsOf(podCidr).map(proberAddressOf), echo: this.echoAddresses };
+    const wire = (role: ProbeRole, netnsPath: string): void => {
+      // An earlier version may have given a pod the address.
+      const taken = [...this.#pool.list()]
+        .flatMap((pod) => pod.addresses)
+        .find((each) => addressesOf[role].includes(each));
+      if (taken !== undefined)
+        throw new Error(`Delete the pod that has its address ${taken}; "kubectl get pods -A -o wide" shows it.`);
+      const addresses = addressesOf[role].map((address) => ({ address, gateway: this.#gatewayFor(address)! }));
+      wirePod(this.#started(), netnsPath, { device: `${this.#devicePrefix}-${role}`, addresses, mtu: this.#mtu });
     };
-    return new PodProbe({ clock: world.clock, wire, echoAddress: this.echoAddress });
+    return new PodProbe({ clock: world.clock, wire, mtu: () => this.#mtu, echoAddresses: this.echoAddresses });
   }
 
   isTunnelled(address: string): boolean {
@@ -228,7 +266,8 @@ class RoutedPodNetwork implements NodePodNetwork {
       }
     }
     this.#tunnelled = new Set(remote.map(({ address }) => address));
-    const direct = new Set(peers.map(({ address }) => address)).difference(this.#tunnelled);
+    this.#peerAddresses = new Set(peers.map(({ address }) => address));
+    const direct = this.#peerAddresses.difference(this.#tunnelled);
     for (const family of this.#families) family.setDirectPeers([...direct].sort());
     try {
       setOverlay(route, this.#overlay(), remote);
@@ -265,11 +304,11 @@ class RoutedPodNetwork implements NodePodNetwork {
 
   #prepare(route: RouteSocket): void {
     this.#pool.load();
-    this.#mtu = this.#options.mtu ?? uplinkMtu(route);
     const loopback = route.link(loopbackDevice);
     if (loopback === undefined) throw new Error("this network namespace has no lo");
     if (!loopback.up) route.setUp(loopback.index);
     for (const family of this.#families) family.start(route, loopback.index, this.#pool.list());
+    this.#followUplinks(route);
     const inUse = new Set([...this.#pool.list()].map((reservation) => this.#device(reservation)));
     inUse.add(this.#overlay().name);
     this.#discard(route, (device) => !inUse.has(device));
@@ -338,12 +377,4 @@ function listenersOf(protocol: "TCP" | "UDP"): readonly Listener[] {
     // A kernel without IPv6 has only the first table.
     return existsSync(path) ? parseListeners(name, readFileSync(path, "utf8")) : [];
   });
-}
-
-function uplinkMtu(route: RouteSocket): number {
-  const routes = ipFamilies.flatMap((family) => route.routes(family));
-  const uplink = routes.find(({ destination }) => destination.endsWith("/0"));
-  return (
-    route.links().find((link) => link.index === uplink?.interfaceIndex && link.name !== loopbackDevice)?.mtu ?? 1500
-  );
 }

@@ -25,7 +25,7 @@ export interface OverlayOptions {
   /** `name` is the name of the device, and of the nf_tables tables. */
   readonly name: string;
   readonly podCidrs: readonly Cidr[];
-  /** `mtu` is the MTU of the device with the default route. */
+  /** `mtu` is the MTU of the devices that lead to the other nodes. */
   readonly mtu: number;
 }
 

@@ -3,15 +3,15 @@ import { countFailures, lastingFailures, neighboursOf } from "./probe-plan.ts";
 
 test("each node tries three others, and is tried by three", () => {
   const nodes = [..."gfedcba"].map((name) => ({ name }));
-  const tried = nodes.flatMap(({ name }) => neighboursOf(name, nodes).map((each) => each.name));
+  const tried = nodes.flatMap(({ name }) => neighboursOf(name, nodes, 3).map((each) => each.name));
   expect(tried.toSorted().join("")).toBe("aaabbbcccdddeeefffggg");
-  expect(neighboursOf("a", [{ name: "a" }])).toEqual([]);
+  expect(neighboursOf("a", [{ name: "a" }], 3)).toEqual([]);
 });
 
 test("a way is broken after three failures in a row, and whole after one success", () => {
   let counts: ReadonlyMap<string, number> = new Map();
   const verdicts = [..."xx.xxxx.x"].map((outcome) => {
-    const failures = outcome === "x" ? [{ way: "DNS", message: "" }] : [];
+    const failures = outcome === "x" ? [{ way: "DNS", message: "", remedy: "" }] : [];
     counts = countFailures(counts, failures);
     return lastingFailures(counts, failures).length;
   });

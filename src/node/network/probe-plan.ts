@@ -1,22 +1,29 @@
-/** Which nodes a probe tries, and what its failures mean. Pure. */
+/** Which nodes a probe tries, and when a way counts as broken. Pure. */
 
-/** Each node tries this many others, so the cost does not grow with the cluster, and each node is tried by as many. */
-const neighboursMax = 3;
 /** A way counts as broken when it has failed in this many rounds in a row. Packets get lost, and processes restart. */
 const failuresMin = 3;
 
-/** Returns the nodes that follow `ownName` in the circle of all names. */
-export function neighboursOf<T extends { readonly name: string }>(ownName: string, others: readonly T[]): readonly T[] {
+/**
+ * Returns the `count` nodes that follow `ownName` in the circle of all names. So the cost of a node does not grow with the
+ * cluster, and each node is tried by as many.
+ */
+export function neighboursOf<T extends { readonly name: string }>(
+  ownName: string,
+  others: readonly T[],
+  count: number,
+): readonly T[] {
   const sorted = others.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const later = sorted.filter(({ name }) => name > ownName);
-  return [...later, ...sorted.filter(({ name }) => name < ownName)].slice(0, neighboursMax);
+  return [...later, ...sorted.filter(({ name }) => name < ownName)].slice(0, count);
 }
 
-/** A failure says what pods cannot do, and how to mend that. */
 export interface Failure {
   /** `way` stays the same from round to round. */
   readonly way: string;
+  /** `message` says what does not work. */
   readonly message: string;
+  /** `remedy` may end with "On NODE, run: COMMAND". */
+  readonly remedy: string;
 }
 
 /** Returns for each way that has failed in this round in how many rounds in a row it has. */

@@ -3,7 +3,7 @@
  * one opens their sockets. The `prober` asks, and the `echo` answers it and the probers of other nodes (decision 0102).
  */
 import { closeSync, openSync } from "node:fs";
-import { type Clock, familyOf, within } from "#lib/base/index.ts";
+import { anyAddress, type Clock, familyOf, within } from "#lib/base/index.ts";
 import { inNetworkNamespace, unshareNetworkNamespace } from "#lib/linux/io.ts";
 
 /** This is the port of the Echo Protocol (RFC 862). */
@@ -11,21 +11,32 @@ const echoPort = 7;
 const answerMsMax = 2_000;
 /** An IP header and that of UDP take this much of a packet. */
 const headerBytes = { IPv4: 28, IPv6: 48 } as const;
+/** A device can allow more than an IP packet holds. */
+const packetBytesMax = 65_000;
 /** An answer is this short, so a forged question cannot turn the echo against another machine. */
 const receipt = Uint8Array.of(0);
 
+export type ProbeRole = "prober" | "echo";
+
 export interface ProbeOptions {
   readonly clock: Clock;
-  /** Connects a namespace, and returns the MTU of its device. Returns undefined if its address is taken. */
-  readonly wire: (role: "prober" | "echo", netnsPath: string) => number | undefined;
-  /** `echoAddress` is the address that `wire` gives to the echo. */
-  readonly echoAddress: string;
+  /** Connects a namespace, or repairs its connection. Throws if that is impossible. */
+  readonly wire: (role: ProbeRole, netnsPath: string) => void;
+  /** Returns the MTU that pods should have now. */
+  readonly mtu: () => number;
+  /** `wire` gives the echo these addresses, one of each IP family. */
+  readonly echoAddresses: readonly string[];
+}
+
+export interface Target {
+  readonly address: string;
+  readonly port: number;
 }
 
 export class PodProbe implements Disposable {
   readonly #options: ProbeOptions;
   readonly #namespaces = { prober: newNamespace(), echo: newNamespace() };
-  #echo: Bun.udp.Socket<"buffer"> | undefined;
+  #echoes: Promise<readonly Bun.udp.Socket<"buffer">[]> | undefined;
   #mtu = 0;
   #isDisposed = false;
 
@@ -33,72 +44,112 @@ export class PodProbe implements Disposable {
     this.#options = options;
   }
 
-  /** Wires the probe, or repairs its wiring. Resolves with false if the prober cannot ask. */
-  async prepare(): Promise<boolean> {
-    const { wire, echoAddress } = this.#options;
-    const [mtu] = (["prober", "echo"] as const).map((role) => wire(role, `/proc/self/fd/${this.#namespaces[role]}`));
-    this.#mtu = mtu ?? 0;
-    this.#echo ??= await inNetworkNamespace(this.#namespaces.echo, () =>
-      Bun.udpSocket({
-        hostname: echoAddress,
-        port: echoPort,
-        socket: {
-          data: (socket, question, port, address) =>
-            void (question.length > 1 && trySend(socket, receipt, { address, port })),
-          error() {},
-        },
-      }),
-    );
-    return mtu !== undefined;
+  /** `packetBytes` is the size of a full packet. */
+  get packetBytes(): number {
+    return Math.min(this.#mtu, packetBytesMax);
+  }
+
+  /**
+   * Wires the probe. Without `isSuspect`, wiring that was right is not looked at again, which would cost as much as the node
+   * has routes. Rejects if the probe cannot be wired.
+   */
+  async prepare({ isSuspect }: { readonly isSuspect: boolean }): Promise<void> {
+    const { wire, mtu, echoAddresses } = this.#options;
+    if (this.#isDisposed) return;
+    if (isSuspect || this.#mtu !== mtu()) {
+      for (const role of ["prober", "echo"] as const) wire(role, `/proc/self/fd/${this.#namespaces[role]}`);
+      this.#mtu = mtu();
+    }
+    await (this.#echoes ??= Promise.all(
+      echoAddresses.map((address) => inNetworkNamespace(this.#namespaces.echo, () => openEcho(address))),
+    ));
   }
 
   [Symbol.dispose](): void {
     this.#isDisposed = true;
-    this.#echo?.close();
+    this.#echoes?.then(
+      (all) => all.forEach((echo) => echo.close()),
+      () => undefined, // `prepare` has rejected with this error
+    );
     for (const fd of Object.values(this.#namespaces)) closeSync(fd);
   }
 
   /** Resolves with true if the echo at `address` has got a packet. A `full` one is as large as pods can send it. */
   async reachesEcho(address: string, size: "small" | "full"): Promise<boolean> {
-    const bytes = size === "small" ? 2 : this.#mtu - headerBytes[familyOf(address)];
-    return (await this.ask(address, echoPort, new Uint8Array(bytes))) !== undefined;
+    const bytes = size === "small" ? 2 : this.packetBytes - headerBytes[familyOf(address)];
+    return (await this.ask({ address, port: echoPort }, new Uint8Array(bytes))) !== undefined;
+  }
+
+  /** Like `reachesEcho`, but the packet comes from an address of the machine, as those of clients of a node port do. */
+  async reachesEchoFrom(source: string, address: string): Promise<boolean> {
+    const open = (socket: DatagramHandlers) => Bun.udpSocket({ hostname: source, socket });
+    return (await this.#exchange(open, { address, port: echoPort }, new Uint8Array(2))) !== undefined;
   }
 
   /** Sends one datagram. Resolves with the answer, or with undefined if none comes in time. */
-  async ask(hostname: string, port: number, question: Uint8Array): Promise<Uint8Array | undefined> {
+  ask(target: Target, question: Uint8Array): Promise<Uint8Array | undefined> {
+    const hostname = anyAddress[familyOf(target.address)];
+    const open = (socket: DatagramHandlers) =>
+      inNetworkNamespace(this.#namespaces.prober, () => Bun.udpSocket({ hostname, socket }));
+    return this.#exchange(open, target, question);
+  }
+
+  async #exchange(
+    open: (handlers: DatagramHandlers) => Promise<Bun.udp.Socket<"buffer">>,
+    target: Target,
+    question: Uint8Array,
+  ): Promise<Uint8Array | undefined> {
     if (this.#isDisposed) return undefined;
     const { promise: result, resolve } = Promise.withResolvers<Uint8Array | undefined>();
-    const handlers = { data: (_: unknown, answer: Buffer) => resolve(Uint8Array.from(answer)), error() {} };
-    const options = { hostname: familyOf(hostname) === "IPv4" ? "0.0.0.0" : "::", socket: handlers };
-    const socket = await inNetworkNamespace(this.#namespaces.prober, () => Bun.udpSocket(options));
+    // The machine may have lost the address to which the socket is bound.
+    const socket = await open({ data: (_, answer) => resolve(Uint8Array.from(answer)), error() {} }).catch(
+      () => undefined,
+    );
+    if (socket === undefined) return undefined;
     try {
-      trySend(socket, question, { address: hostname, port });
+      trySend(socket, question, target);
       return await within(this.#options.clock, answerMsMax, { result, late: undefined });
     } finally {
       socket.close();
     }
   }
 
-  /** Resolves with true if a TCP connection opens in time. */
-  async connects(hostname: string, port: number): Promise<boolean> {
-    if (this.#isDisposed) return false;
+  /**
+   * Opens a TCP connection, and sends `request` if there is one. Resolves with the first piece of the answer, or with an
+   * empty text if there is no request. Resolves with undefined if that does not happen in time.
+   */
+  async call({ address: hostname, port }: Target, request?: string): Promise<string | undefined> {
+    if (this.#isDisposed) return undefined;
+    const { promise: result, resolve } = Promise.withResolvers<string | undefined>();
+    const handlers: Bun.SocketHandler = {
+      open: (socket) => void (request === undefined ? resolve("") : socket.write(request)),
+      data: (_, answer) => resolve(answer.toString("latin1")),
+      close: () => resolve(undefined),
+    };
     const opening = inNetworkNamespace(this.#namespaces.prober, () =>
-      Bun.connect({ hostname, port, socket: { data() {} } }),
-    );
-    const result = opening.then(
-      (socket) => (socket.terminate(), true),
-      () => false,
-    );
-    return within(this.#options.clock, answerMsMax, { result, late: false });
+      Bun.connect({ hostname, port, socket: handlers }),
+    ).catch(() => resolve(undefined));
+    const answer = await within(this.#options.clock, answerMsMax, { result, late: undefined });
+    void opening.then((socket) => socket?.terminate());
+    return answer;
   }
 }
 
+type DatagramHandlers = Bun.udp.SocketHandler<"buffer">;
+
+const openEcho = (hostname: string) =>
+  Bun.udpSocket({
+    hostname,
+    port: echoPort,
+    socket: {
+      data: (socket, question, port, address) =>
+        void (question.length > 1 && trySend(socket, receipt, { address, port })),
+      error() {},
+    },
+  });
+
 /** A send fails with the error that an earlier packet has met. The packet then counts as lost. */
-function trySend(
-  socket: Bun.udp.Socket<"buffer">,
-  bytes: Uint8Array,
-  to: { readonly address: string; readonly port: number },
-): void {
+function trySend(socket: Bun.udp.Socket<"buffer">, bytes: Uint8Array, to: Target): void {
   try {
     socket.send(bytes, to.port, to.address);
   } catch {

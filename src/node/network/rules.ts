@@ -60,10 +60,12 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
     nft.loadMeta(key, 8),
     nft.nameMatches(8, devicePrefix, { exact: false }),
   ];
-  // IPv4: route_localnet would let a pod reach this machine's loopback. IPv6 has no such setting, and no rp_filter either.
-  const isForbidden =
-    family === "IPv4" ? nft.inNetwork("destination", "==", loopbackNetworks.IPv4) : nft.hasForeignSource(8);
-  batch.addRule(table, "guard", [...isPodDevice("iifname"), ...isForbidden, nft.verdict({ type: "drop" })]);
+  const refuse = (when: readonly Expression[]) =>
+    batch.addRule(table, "guard", [...isPodDevice("iifname"), ...when, nft.verdict({ type: "drop" })]);
+  // The setting rp_filter cannot do this: a loose one for all devices overrules it, and many distributions have that.
+  refuse(nft.hasForeignSource(8));
+  // route_localnet would let a pod reach this machine's loopback. IPv6 has no such setting.
+  if (family === "IPv4") refuse(nft.inNetwork("destination", "==", loopbackNetworks.IPv4));
   for (const chain of ["prerouting", "output"]) {
     for (const rule of hostPortRules(rules)) batch.addRule(table, chain, rule);
   }

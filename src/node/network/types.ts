@@ -13,7 +13,7 @@ export interface PodNetwork {
   retain(sandboxIds: ReadonlySet<string>): Promise<void>;
   /** Returns the name of the node's end of the sandbox's network device, or undefined if it has none. */
   deviceOf(sandboxId: string): string | undefined;
-  /** Repairs the rules. Resolves with the sandboxes whose devices are missing; `attach` creates them again. */
+  /** Repairs the rules, and follows the MTU of the machine. Resolves with the sandboxes whose devices are missing or down, lack a route, or have another MTU; `attach` repairs them. */
   check(): Promise<readonly string[]>;
   /** Removes every device, route, rule and file of this network. */
   destroy(): Promise<void>;

@@ -21,14 +21,21 @@ export interface Wiring {
 const podDevice = "eth0";
 const runningQuestionsMax = 200;
 
-/** Replaces an incomplete pair. The call is idempotent. */
+/** Repairs a pair that exists, so that the pod keeps its device, or replaces it. The call is idempotent. */
 export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): void {
   const netnsFd = openSync(netnsPath, "r");
   try {
     using pod = inNetworkNamespace(netnsFd, () => new RouteSocket());
     const left = host.link(wiring.device);
     if (left !== undefined) {
-      if (isWired(host, pod, left, wiring)) return;
+      const podEnd = pod.link(podDevice);
+      if (podEnd?.peerIndex === left.index && isWiredInside(pod, podEnd, wiring)) {
+        if (left.mtu !== wiring.mtu) {
+          pod.setLink(podEnd.index, { mtu: wiring.mtu });
+          host.setLink(left.index, { mtu: wiring.mtu });
+        }
+        return wireOutside(host, wiring, podEnd.address);
+      }
       host.deleteLink(left.index);
     }
     // A device of an earlier attachment with another address, which has not been deleted yet.
@@ -78,7 +85,7 @@ const defaultRoute = (address: string): string => `${anyAddress[familyOf(address
 function wireOutside(host: RouteSocket, wiring: Wiring, podMac: Uint8Array): void {
   const { device } = wiring;
   const interfaceIndex = linkIndex(host, device);
-  // A pod may only send from its own address. For IPv6, the guard rule sees to that.
+  // A pod may only send from its own address, also while another program has flushed the guard rule.
   writeSysctl(`net/ipv4/conf/${device}/rp_filter`, "1");
   // Host ports on 127.0.0.1 reach the pod; the guard rule keeps the pod from reaching 127.0.0.1.
   writeSysctl(`net/ipv4/conf/${device}/route_localnet`, "1");
@@ -107,17 +114,14 @@ function awaitRunning(pod: RouteSocket): void {
   }
 }
 
-function isWired(host: RouteSocket, pod: RouteSocket, hostEnd: Link, wiring: Wiring): boolean {
-  const podEnd = pod.link(podDevice);
-  if (podEnd === undefined || podEnd.peerIndex !== hostEnd.index || !podEnd.up || !hostEnd.up) return false;
-  const leads = (socket: RouteSocket, destination: string, { index }: Link): boolean =>
-    socket
-      .routes(familyOf(destination))
-      .some((route) => route.destination === destination && route.interfaceIndex === index);
-  return wiring.addresses.every(
-    ({ address }) => leads(host, hostCidr(address), hostEnd) && leads(pod, defaultRoute(address), podEnd),
+/** The default routes come last inside of the pod. */
+const isWiredInside = (pod: RouteSocket, { up, index }: Link, { addresses }: Wiring): boolean =>
+  up &&
+  addresses.every(({ address }) =>
+    pod
+      .routes(familyOf(address))
+      .some((route) => route.destination === defaultRoute(address) && route.interfaceIndex === index),
   );
-}
 
 function withoutIpv6Autoconfiguration(socket: RouteSocket, index: number): void {
   try {

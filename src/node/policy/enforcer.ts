@@ -94,6 +94,10 @@ export class Enforcer {
     });
   }
 
+  get problem(): string | undefined {
+    return this.#loop.problem;
+  }
+
   /** Resolves when all changes so far are in force. */
   settled(): Promise<void> {
     return this.#loop.settled();

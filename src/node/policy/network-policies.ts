@@ -63,6 +63,13 @@ export class NetworkPolicies {
     });
   }
 
+  /** `problem` says why the policies that the cluster has are not in force on this node. */
+  get problem(): string | undefined {
+    const [any] = this.#policies.list();
+    if (any === undefined || this.#obstacle === undefined) return this.#enforcer?.problem;
+    return `NetworkPolicies are not enforced on this node: ${this.#obstacle}. Run "modprobe nf_tables", and start the agent again`;
+  }
+
   /** The rules stay in force. */
   stop(): void {
     this.#policies.stop();

@@ -2,6 +2,7 @@
 import type { IpFamily } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { FrontendChange } from "./rule-table.ts";
+import type { TakenPorts } from "./taken-ports.ts";
 
 export interface Dataplane {
   readonly name: "nftables" | "iptables" | "userspace";
@@ -9,6 +10,8 @@ export interface Dataplane {
   readonly family: IpFamily;
   /** `description` is one sentence for the start-up log: what this dataplane supports, and what it does not. */
   readonly description: string;
+  /** Only a dataplane that listens on ports has `takenPorts`. */
+  readonly takenPorts?: TakenPorts;
   /**
    * Puts exactly `frontends` in force and removes all other rules of kubun. With the kernel's dataplanes there is no
    * moment without rules.

@@ -1,6 +1,7 @@
 /** Listens on the health check ports of Services. */
 import type { Logger } from "#lib/base/index.ts";
 import { answerTo, type HealthCheck, type HealthCheckServer } from "./health-check.ts";
+import { TakenPorts } from "./taken-ports.ts";
 
 interface Listening {
   check: HealthCheck;
@@ -8,13 +9,13 @@ interface Listening {
 }
 
 export class HealthCheckPorts implements HealthCheckServer {
-  readonly #log: Logger;
+  readonly takenPorts: TakenPorts;
   /** The key is that of the Service. */
   readonly #listening = new Map<string, Listening>();
   #isProxyHealthy = true;
 
   constructor(log: Logger) {
-    this.#log = log;
+    this.takenPorts = new TakenPorts(log);
   }
 
   set(service: string, check: HealthCheck | undefined): void {
@@ -24,7 +25,9 @@ export class HealthCheckPorts implements HealthCheckServer {
       return;
     }
     this.#close(service);
-    if (check !== undefined) this.#listen(service, check);
+    if (check === undefined) return;
+    const port = `the health check port ${check.port} of ${service}`;
+    void this.takenPorts.attempt(service, { port, open: () => this.#listen(service, check) });
   }
 
   setProxyHealthy(isHealthy: boolean): void {
@@ -32,30 +35,27 @@ export class HealthCheckPorts implements HealthCheckServer {
   }
 
   close(): void {
+    this.takenPorts.forget(() => true);
     for (const service of [...this.#listening.keys()]) this.#close(service);
   }
 
   #listen(service: string, check: HealthCheck): void {
-    try {
-      const server = Bun.serve({
-        port: check.port,
-        idleTimeout: 10,
-        fetch: () => {
-          const current = this.#listening.get(service);
-          if (current === undefined) return new Response(null, { status: 404 });
-          const { body, ...rest } = answerTo(current.check, this.#isProxyHealthy);
-          return new Response(body, rest);
-        },
-      });
-      this.#listening.set(service, { check, server });
-    } catch (error) {
-      // Another program uses the port. The other Services must still work.
-      this.#log.warn("cannot listen on a health check port", { port: check.port, service, error });
-    }
+    const server = Bun.serve({
+      port: check.port,
+      idleTimeout: 10,
+      fetch: () => {
+        const current = this.#listening.get(service);
+        if (current === undefined) return new Response(null, { status: 404 });
+        const { body, ...rest } = answerTo(current.check, this.#isProxyHealthy);
+        return new Response(body, rest);
+      },
+    });
+    this.#listening.set(service, { check, server });
   }
 
   #close(service: string): void {
     void this.#listening.get(service)?.server.stop(true);
     this.#listening.delete(service);
+    this.takenPorts.forget((key) => key === service);
   }
 }

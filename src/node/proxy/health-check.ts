@@ -2,6 +2,7 @@
 import { familiesOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { TakenPorts } from "./taken-ports.ts";
 
 export interface HealthCheck {
   readonly port: number;
@@ -13,6 +14,7 @@ export interface HealthCheck {
 
 /** Answers load balancers. */
 export interface HealthCheckServer {
+  readonly takenPorts?: TakenPorts;
   /** `service` is the key of a Service. `check` is undefined if the Service has no such port. */
   set(service: string, check: HealthCheck | undefined): void;
   /** While the rules of Services cannot be applied, this node is of no use for load balancers. */

@@ -58,6 +58,8 @@ export interface Proxy {
   /** Stops and removes every rule. */
   destroy(): Promise<void>;
   readonly stats: ProxyStats;
+  /** `problems` has one sentence for each thing that does not work. */
+  readonly problems: readonly string[];
 }
 
 export interface ProxyStats {
@@ -107,12 +109,21 @@ class ServiceProxy implements Proxy {
       what: "Service rules",
       verifyMs,
       apply: (everything) => this.#apply(everything),
-      isIntact: async () => (await Promise.all(options.dataplanes.map((each) => each.isIntact()))).every(Boolean),
+      async isIntact() {
+        for (const each of [options.healthChecks, ...options.dataplanes]) await each?.takenPorts?.tryAgain();
+        return (await Promise.all(options.dataplanes.map((each) => each.isIntact()))).every(Boolean);
+      },
     });
   }
 
   get synced(): Promise<void> {
     return this.#synced.promise;
+  }
+
+  get problems(): readonly string[] {
+    const { dataplanes, healthChecks } = this.#options;
+    const ofPorts = [healthChecks, ...dataplanes].flatMap((each) => each?.takenPorts?.problems ?? []);
+    return this.#loop.problem === undefined ? ofPorts : [this.#loop.problem, ...ofPorts];
   }
 
   start(): void {

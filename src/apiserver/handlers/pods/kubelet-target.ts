@@ -1,6 +1,6 @@
 /** The address of a node's kubelet, and the error if it cannot be reached. */
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
-import { ApiError, notFound, serviceUnavailable } from "#api/index.ts";
+import { ApiError, internalAddressOf, notFound, serviceUnavailable } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletTarget } from "../../types.ts";
 import type { ServerParts } from "../server-parts.ts";
@@ -15,7 +15,7 @@ export async function kubeletOn(
   const found = definition && (await parts.registry.find(definition, { namespace: "", name: nodeName }));
   if (definition === undefined || found === undefined) throw notFound({ group: "", resource: "nodes" }, nodeName);
   const { status } = parts.registry.decode(definition, found) as Node;
-  const address = status?.addresses?.find((each) => each.type === "InternalIP")?.address;
+  const address = internalAddressOf({ status });
   if (address === undefined) throw serviceUnavailable(`node ${JSON.stringify(nodeName)} has no address yet`);
   return { nodeName, address, port: status?.daemonEndpoints?.kubeletEndpoint?.Port || kubeletPortDefault };
 }

@@ -22,7 +22,7 @@ import { portUser } from "../../config/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { checkPort } from "../../preflight/check-port.ts";
 import { connectToApi } from "../api-access.ts";
-import { serveIngressMetrics } from "../ingress-metrics.ts";
+import { serveIngressSocket } from "../ingress-socket.ts";
 import type { IngressSetup, SubprocessMethods } from "../protocol.ts";
 import { OpenPorts } from "./open-ports.ts";
 
@@ -119,10 +119,13 @@ async function startHttpProxy(
   // Without the definitions of the Gateway API, there is nothing to wait for.
   await Promise.race([gateways.synced(), sleep(world.clock, gatewaysMsMax)]);
   await ingress.start();
-  const metrics = serveIngressMetrics(paths.ingressSocket, () => ingress.metrics.format(limits.usage));
+  const socket = serveIngressSocket(paths.ingressSocket, {
+    metrics: () => ingress.metrics.format(limits.usage),
+    ports: () => ports.list(),
+  });
   return started(ports, async () => {
     ingress.stop();
-    await Promise.all([ports.close(), metrics.stop()]);
+    await Promise.all([ports.close(), socket.stop()]);
     reporter.stop();
     certificates.stop();
     informers.stop();

@@ -2,6 +2,7 @@
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import type { HttpServer } from "#lib/http/io.ts";
 import type { GatewayPort } from "#node/ingress/index.ts";
+import type { IngressPort } from "../ingress-socket.ts";
 
 /** While another program has a port, the proxy tries again at this interval. */
 const retryMs = 3_000;
@@ -26,6 +27,10 @@ export class OpenPorts {
   /** `problem` names the ports that could not be opened. */
   get problem(): string | undefined {
     return this.#problem;
+  }
+
+  list(): readonly IngressPort[] {
+    return Array.from(this.#servers, ([port, { wanted }]) => ({ port, isSecure: wanted.isSecure }));
   }
 
   follow(wanted: ReadonlyMap<number, GatewayPort>): void {

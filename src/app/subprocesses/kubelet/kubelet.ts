@@ -9,10 +9,11 @@ import { defineComponent, started, whileRunning } from "../../components/compone
 import { agentCommand } from "../../config/agent-command.ts";
 import { kubernetesVersion } from "../../config/version.ts";
 import { connectToApi } from "../api-access.ts";
-import { readIngressMetrics } from "../ingress-metrics.ts";
+import { readIngressMetrics } from "../ingress-socket.ts";
 import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
 import { allNodes, networkPolicies } from "./network.ts";
+import { podNetworkProbe } from "./pod-network-health.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 
@@ -25,8 +26,9 @@ export const kubelet = defineComponent({
     nodes: allNodes,
     images: sharedImages,
     policies: whileRunning(networkPolicies),
+    probe: whileRunning(podNetworkProbe),
   },
-  async start({ world, config, paths, print, setup, runtime, nodes, images, policies }, { signal }) {
+  async start({ world, config, paths, print, setup, runtime, nodes, images, policies, probe }, { signal }) {
     const { role, addresses, api } = setup;
     let { tls } = setup;
     const periods = config.kubelet.shutdownPeriods;
@@ -72,7 +74,12 @@ export const kubelet = defineComponent({
         folder: paths.keptBackups,
       },
       check: async (query) =>
-        (await import("../../checks/index.ts")).checkRunningNode(config, nodes?.list() ?? [], query),
+        (await import("../../checks/index.ts")).checkRunningNode({
+          config,
+          nodes: nodes?.list() ?? [],
+          query,
+          probe: probe.current(),
+        }),
       offerServers:
         role === "worker"
           ? async (servers) =>

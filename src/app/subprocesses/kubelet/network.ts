@@ -3,7 +3,7 @@ import { createEventRecorder, createInformerSet, type Informer, resourceReferenc
 import type { Node } from "#api/types/core.v1.ts";
 import { NetworkPolicies } from "#node/policy/index.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
-import { defineComponent, finished, type Started, started, stoppedBy } from "../../components/component.ts";
+import { defineComponent, finished, type Started, started } from "../../components/component.ts";
 import { clusterFamilies } from "../../config/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { connectToApi } from "../api-access.ts";
@@ -32,8 +32,9 @@ export const peerRoutes = defineComponent({
   needs: { runtime: containerRuntime, nodes: allNodes },
   start({ world, config, runtime, nodes }) {
     const routes = new PeerRoutes({ world, nodes: nodes!, nodeName: config.nodeName, network: runtime.network! });
-    return stoppedBy(() => routes.stop());
+    return started(routes, () => routes.stop());
   },
+  health: (routes) => routes.problem,
 });
 
 /** `networkPolicies` runs in the process that starts the pods, so no pod starts while the rules have no owner. */
@@ -56,4 +57,5 @@ export const networkPolicies = defineComponent({
       events.stop();
     });
   },
+  health: (policies) => policies.problem,
 });

@@ -2,9 +2,18 @@
 import type { Informer } from "#api/client/index.ts";
 import { nodeAddressOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type Cancel, cidrHas, cidrOf, familyOf, ipFamilies, isLoopbackIp, type World } from "#lib/base/index.ts";
+import {
+  type Cancel,
+  cidrHas,
+  cidrOf,
+  errorMessageWithCauses,
+  familyOf,
+  ipFamilies,
+  isLoopbackIp,
+  type World,
+} from "#lib/base/index.ts";
 import type { PeerNode } from "#node/network/index.ts";
-import type { NodePodNetwork } from "#node/network/io.ts";
+import { type NodePodNetwork, overlayPort } from "#node/network/io.ts";
 
 export interface PeerRoutesOptions {
   readonly world: Pick<World, "clock" | "log">;
@@ -22,11 +31,17 @@ export class PeerRoutes {
   #cancelTimer: Cancel | undefined;
   #applied: string | undefined;
   #appliedMs = 0;
+  #problem: string | undefined;
 
   constructor(options: PeerRoutesOptions) {
     this.#options = options;
     this.#unsubscribe = options.nodes.subscribe(() => this.#applySoon());
     this.#applySoon();
+  }
+
+  /** `problem` says why the last attempt has failed. */
+  get problem(): string | undefined {
+    return this.#problem;
   }
 
   stop(): void {
@@ -58,7 +73,9 @@ export class PeerRoutes {
     this.#appliedMs = nowMs;
     try {
       network.setPeers(peers);
+      this.#problem = undefined;
     } catch (error) {
+      this.#problem = `${errorMessageWithCauses(error)}. This machine needs a route to the address of each node, and port ${overlayPort}/udp for itself`;
       world.log.warn("the routes to other nodes' pods could not be set", { error });
     }
   }

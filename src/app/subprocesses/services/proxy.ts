@@ -6,7 +6,7 @@ import { startAnnouncer } from "#node/announcer/index.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
-import { defineComponent, defineSlot, started, stoppedBy } from "../../components/component.ts";
+import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { clusterPorts } from "../../config/cluster-ports.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
 
@@ -80,6 +80,7 @@ export const serviceProxy = defineComponent({
     });
     stack.defer(() => announcer.stop());
     print("services", mode);
-    return stoppedBy(stack.move());
+    return started({ proxy, announcer }, stack.move());
   },
+  health: ({ proxy, announcer }) => [...proxy.problems, ...announcer.problems].join("\n") || undefined,
 });

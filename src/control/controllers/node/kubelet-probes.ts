@@ -1,6 +1,7 @@
 /** Finds out whether the machines of silent nodes answer. All late nodes are probed together, in rounds. */
 import type { Node } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
+import { internalAddressOf } from "#api/index.ts";
 import type { KeyMemory, ProbeAnswer, ProbeNodes, ProbeTarget, Watch } from "../controller.ts";
 import { lateMs } from "./health.ts";
 import type { Silence } from "./heartbeats.ts";
@@ -121,7 +122,7 @@ export class KubeletProbes implements KeyMemory {
 }
 
 function targetOf({ metadata, status }: Node): ProbeTarget | undefined {
-  const address = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
+  const address = internalAddressOf({ status });
   const port = status?.daemonEndpoints?.kubeletEndpoint?.Port;
   return address && port ? { name: metadata.name!, address, port } : undefined;
 }

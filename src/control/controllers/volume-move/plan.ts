@@ -1,5 +1,13 @@
 /** What a move of local volumes consists of, and what stands against it. Pure. */
-import { controllerOf, hasMoveEnded, isConditionTrue, keyOf, type VolumeGroup, type VolumeMove } from "#api/index.ts";
+import {
+  controllerOf,
+  hasMoveEnded,
+  internalAddressOf,
+  isConditionTrue,
+  keyOf,
+  type VolumeGroup,
+  type VolumeMove,
+} from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 
 /** Returns why the pods must not be deleted for the move, or undefined. */
@@ -40,7 +48,7 @@ export const isNodeReady = (node: Node | undefined): node is Node => isCondition
 export function kubeletOf({ metadata, status }: Node): { nodeName: string; address: string; port: number } {
   return {
     nodeName: metadata.name!,
-    address: status?.addresses?.find(({ type }) => type === "InternalIP")?.address ?? "",
+    address: internalAddressOf({ status }) ?? "",
     port: status?.daemonEndpoints?.kubeletEndpoint?.Port ?? 0,
   };
 }

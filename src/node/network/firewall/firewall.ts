@@ -1,7 +1,7 @@
 /** What all kinds of firewall have in common. */
 import { createHash } from "node:crypto";
 import type { IpFamily } from "#lib/base/index.ts";
-import { type Admission, markOf, type PodTraffic } from "./plan.ts";
+import { type Admission, markOf, type OwnPort, type PodTraffic } from "./plan.ts";
 
 export interface Firewall {
   /** Messages call the firewall by this name. */
@@ -13,6 +13,16 @@ export interface Firewall {
   admit(traffic: PodTraffic): Promise<boolean>;
   /** Takes back all that `admit` has done, also in an earlier process. */
   withdraw(traffic: PodTraffic): Promise<void>;
+  /** Resolves with the shell command that opens ports of the machine, or with undefined if this firewall closes none. */
+  commandToOpen(ports: PortsToOpen): Promise<string | undefined>;
+}
+
+export interface PortsToOpen {
+  readonly family: IpFamily;
+  /** All ports have the same protocol. */
+  readonly ports: readonly OwnPort[];
+  /** Only this address may reach the ports. The default is every address. */
+  readonly from?: string;
 }
 
 /** Returns the comment of the jump to kubun's chain. It changes with the rules of that chain. */

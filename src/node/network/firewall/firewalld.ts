@@ -5,7 +5,7 @@
  */
 import { formatCidr } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
-import { findProgram, type Firewall, ofFamily, runProgram } from "./firewall.ts";
+import { findProgram, type Firewall, ofFamily, type PortsToOpen, runProgram } from "./firewall.ts";
 import type { PodTraffic } from "./plan.ts";
 
 export const firewalldTable = "firewalld";
@@ -19,23 +19,49 @@ export class Firewalld implements Firewall {
     if (this.#admittedIn === fingerprintOfRules()) return false;
     const source = formatCidr(traffic.clusterCidr);
     const isMissing = !(await hasSource(source, [])) && !(await hasSource(source, ["--permanent"]));
-    if (isMissing) {
-      await inTrustedZone(richRulesOf(traffic).map((rule) => `--add-rich-rule=${rule}`));
-      await inTrustedZone([`--add-source=${source}`]);
-    }
+    const present = await listOwnRules(source);
+    // Without kubun's rules, it was the administrator who put the range into the zone. Their ports follow the flags.
+    const wanted = isMissing || present.length > 0 ? richRulesOf(traffic) : [];
+    await changeRules(
+      "add",
+      wanted.filter((rule) => !present.includes(rule)),
+    );
+    await changeRules(
+      "remove",
+      present.filter((rule) => !wanted.includes(rule)),
+    );
+    if (isMissing) await inTrustedZone([`--add-source=${source}`]);
     this.#admittedIn = fingerprintOfRules();
     return isMissing;
   }
 
   async withdraw(traffic: PodTraffic): Promise<void> {
     const source = formatCidr(traffic.clusterCidr);
-    const isOwn = (rule: string) => /priority="3100[01]"/.test(rule) && rule.includes(`source address="${source}"`);
-    const own = (await inTrustedZone(["--list-rich-rules"])).split("\n").filter(isOwn);
-    // Without these rules, it was the administrator who put the range into the zone.
+    const own = await listOwnRules(source);
     if (own.length === 0) return;
     await inTrustedZone([`--remove-source=${source}`]);
-    await inTrustedZone(own.map((rule) => `--remove-rich-rule=${rule.trim()}`));
+    await changeRules("remove", own);
   }
+
+  async commandToOpen({ family, ports, from }: PortsToOpen): Promise<string> {
+    const flags = ports.map(({ protocol, number }) =>
+      from === undefined
+        ? `--add-port=${number}/${protocol}`
+        : `--add-rich-rule='rule family=${ofFamily(family, "ipv4", "ipv6")} source address=${from} port port=${number} protocol=${protocol} accept'`,
+    );
+    const command = `firewall-cmd ${flags.join(" ")}`;
+    return `${command} && ${command} --permanent`;
+  }
+}
+
+const listOwnRules = async (source: string): Promise<readonly string[]> =>
+  (await inTrustedZone(["--list-rich-rules"]))
+    .split("\n")
+    .map((rule) => rule.trim())
+    .filter((rule) => /priority="3100[01]"/.test(rule) && rule.includes(`source address="${source}"`));
+
+async function changeRules(verb: "add" | "remove", rules: readonly string[]): Promise<void> {
+  if (rules.length > 0) await inTrustedZone(rules.map((rule) => `--${verb}-rich-rule=${rule}`));
 }
 
 /** The priorities are high, so that the rules of an administrator come first. */

@@ -2,11 +2,11 @@
 import { existsSync, readFileSync } from "node:fs";
 import { errorMessage, type IpFamily, type Logger } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
-import { type Firewall, ofFamily } from "./firewall.ts";
+import { type Firewall, ofFamily, type PortsToOpen } from "./firewall.ts";
 import { Firewalld, firewalldTable } from "./firewalld.ts";
 import { Iptables } from "./iptables.ts";
 import { NftTable } from "./nftables.ts";
-import type { OwnPort, PodTraffic } from "./plan.ts";
+import type { PodTraffic } from "./plan.ts";
 
 const tablesOfIptables: ReadonlySet<string> = new Set(["filter", "nat", "mangle", "raw", "security"]);
 
@@ -26,7 +26,10 @@ export class HostFirewalls {
     const generation = socket.generation();
     const isSettled = this.#settled?.generation === generation && this.#settled.traffic === traffic;
     const problems: string[] = [];
-    for (const firewall of [...(isSettled ? [] : this.#ofNftables(traffic)), ...legacyFirewallOf(traffic)]) {
+    for (const firewall of [
+      ...(isSettled ? [] : firewallsOfNftables(traffic.podCidr.family, this.#firewalld)),
+      ...legacyFirewallOf(traffic.podCidr.family),
+    ]) {
       try {
         if (await firewall.admit(traffic)) this.#log.info(`pod traffic is admitted through ${firewall.name}`);
       } catch (error) {
@@ -39,62 +42,76 @@ export class HostFirewalls {
 
   /** A firewall that cannot be changed is reported in the log, because it must not keep a node from being removed. */
   async withdraw(traffic: PodTraffic): Promise<void> {
-    for (const firewall of [...this.#ofNftables(traffic), ...legacyFirewallOf(traffic)]) {
+    for (const firewall of [
+      ...firewallsOfNftables(traffic.podCidr.family, this.#firewalld),
+      ...legacyFirewallOf(traffic.podCidr.family),
+    ]) {
       await firewall.withdraw(traffic).catch((error: unknown) => {
-        this.#log.warn(`rules for pods stay in ${firewall.name}: ${errorMessage(error)}`);
+        this.#log.error(
+          `kubun's rules for pods stay in ${firewall.name}: ${errorMessage(error)}. They end when that firewall is reloaded`,
+        );
       });
     }
   }
-
-  #ofNftables(traffic: PodTraffic): readonly Firewall[] {
-    const iptables = new Iptables("nft");
-    return ([traffic.podCidr.family, "inet"] as const).flatMap((family) => {
-      using socket = new NftSocket(family);
-      const foreign = socket.chains().filter(({ table, hook }) => hook !== undefined && !table.startsWith("kub"));
-      return [...Map.groupBy(foreign, ({ table }) => table)].flatMap(([table, chains]): Firewall | [] => {
-        if (family === "inet" && table === firewalldTable) return this.#firewalld;
-        const isOfIptables =
-          family !== "inet" &&
-          tablesOfIptables.has(table) &&
-          chains.every(({ name }) => name === name.toUpperCase()) &&
-          iptables.programFor(traffic) !== undefined;
-        if (isOfIptables) return table === "filter" ? withFallback(iptables, new NftTable(family, table)) : [];
-        return new NftTable(family, table);
-      });
-    });
-  }
 }
 
-/** iptables refuses a table `filter` that `nft` has written, although its chains have the usual names. */
-const withFallback = (first: Firewall, second: Firewall): Firewall => ({
-  name: first.name,
-  admit: (traffic) => first.admit(traffic).catch(() => second.admit(traffic)),
-  withdraw: (traffic) => first.withdraw(traffic).catch(() => second.withdraw(traffic)),
-});
-
-/** To read this file loads no table, unlike a call of the program. A table without the program is nearly always empty. */
-function legacyFirewallOf(traffic: PodTraffic): readonly Firewall[] {
-  const path = `/proc/thread-self/net/${ofFamily(traffic.podCidr.family, "ip_tables_names", "ip6_tables_names")}`;
-  const firewall = new Iptables("legacy");
-  const isLoaded = existsSync(path) && /^filter$/m.test(readFileSync(path, "utf8"));
-  return isLoaded && firewall.programFor(traffic) !== undefined ? [firewall] : [];
+function firewallsOfNftables(ipFamily: IpFamily, firewalld: Firewalld): readonly Firewall[] {
+  const iptables = new Iptables("nft");
+  return ([ipFamily, "inet"] as const).flatMap((family) => {
+    using socket = new NftSocket(family);
+    const foreign = socket.chains().filter(({ table, hook }) => hook !== undefined && !table.startsWith("kub"));
+    return [...Map.groupBy(foreign, ({ table }) => table)].flatMap(([table, chains]): Firewall | [] => {
+      if (family === "inet" && table === firewalldTable) return firewalld;
+      const isOfIptables =
+        family !== "inet" &&
+        tablesOfIptables.has(table) &&
+        chains.every(({ name }) => name === name.toUpperCase()) &&
+        iptables.programFor(ipFamily) !== undefined;
+      if (isOfIptables) return table === "filter" ? withFallback(iptables, new NftTable(family, table)) : [];
+      return new NftTable(family, table);
+    });
+  });
 }
 
 /**
- * Returns the command with which an administrator opens a port of this machine to one address. Returns undefined if no
- * known firewall is in force.
+ * iptables refuses a table `filter` that `nft` has written, although its chains have the usual names. After any other error
+ * the table may still be its own, and it could no longer list that with rules of kubun's writing.
  */
-export function commandToOpen({ protocol, number }: OwnPort, from: string, family: IpFamily): string | undefined {
-  using inet = new NftSocket("inet");
-  using own = new NftSocket(family);
-  if (inet.table(firewalldTable) !== undefined) {
-    const source = `family=${ofFamily(family, "ipv4", "ipv6")} source address=${from}`;
-    const add = `firewall-cmd --add-rich-rule='rule ${source} port port=${number} protocol=${protocol} accept'`;
-    return `${add} && ${add} --permanent`;
-  }
-  const input = own.rules("filter", "INPUT").map(({ always }) => (typeof always === "object" ? always.jump : ""));
-  if (input.some((chain) => chain.startsWith("ufw")))
-    return `ufw allow from ${from} to any port ${number} proto ${protocol}`;
-  if (!input.some((chain) => chain.startsWith("kub"))) return undefined;
-  return `${ofFamily(family, "iptables", "ip6tables")} -I INPUT -s ${from} -p ${protocol} --dport ${number} -j ACCEPT`;
+function withFallback(iptables: Firewall, table: Firewall): Firewall {
+  const either = <T>(call: (firewall: Firewall) => Promise<T>): Promise<T> =>
+    call(iptables).catch((error: unknown) =>
+      /incompatible|nftables rule|unsupported/i.test(errorMessage(error)) ? call(table) : Promise.reject(error),
+    );
+  return {
+    name: iptables.name,
+    admit: (traffic) => either((firewall) => firewall.admit(traffic)),
+    withdraw: (traffic) => either((firewall) => firewall.withdraw(traffic)),
+    commandToOpen: (ports) => either((firewall) => firewall.commandToOpen(ports)),
+  };
+}
+
+/** To read this file loads no table, unlike a call of the program. A table without the program is nearly always empty. */
+function legacyFirewallOf(family: IpFamily): readonly Firewall[] {
+  const path = `/proc/thread-self/net/${ofFamily(family, "ip_tables_names", "ip6_tables_names")}`;
+  const firewall = new Iptables("legacy");
+  const isLoaded = existsSync(path) && /^filter$/m.test(readFileSync(path, "utf8"));
+  return isLoaded && firewall.programFor(family) !== undefined ? [firewall] : [];
+}
+
+/**
+ * Resolves with the firewalls that close ports of this machine, and with the shell command by which an administrator opens
+ * `ports` in them. Resolves with undefined if there is none. It changes nothing.
+ */
+export async function findOpening(
+  ports: PortsToOpen,
+): Promise<{ readonly firewalls: string; readonly command: string } | undefined> {
+  const all = [...firewallsOfNftables(ports.family, new Firewalld()), ...legacyFirewallOf(ports.family)];
+  // A firewall that cannot be read is reported by `admit`.
+  const commands = await Promise.all(all.map((firewall) => firewall.commandToOpen(ports).catch(() => undefined)));
+  const names = all.flatMap(({ name }, index) => {
+    const command = commands[index];
+    return command === undefined ? [] : command.startsWith("ufw ") ? "ufw" : name;
+  });
+  if (names.length === 0) return undefined;
+  return { firewalls: names.join(" and "), command: commands.filter((each) => each !== undefined).join(" && ") };
 }

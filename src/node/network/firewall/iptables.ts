@@ -2,10 +2,12 @@
  * The table `filter` of iptables, which Docker and ufw use, too. kubun changes it through the program, because iptables
  * refuses to list a table with a rule that it has not written itself.
  */
-import { formatCidr } from "#lib/base/index.ts";
-import { commentOf, findProgram, type Firewall, ofFamily, runProgram } from "./firewall.ts";
+import { basename } from "node:path";
+import { formatCidr, type IpFamily } from "#lib/base/index.ts";
+import { commentOf, findProgram, type Firewall, ofFamily, type PortsToOpen, runProgram } from "./firewall.ts";
 import {
   type Admission,
+  admissionIndexOf,
   admissionsOf,
   type FirewallChain,
   type FirewallRule,
@@ -24,7 +26,7 @@ export class Iptables implements Firewall {
   }
 
   /** Returns undefined if the program is not installed. */
-  programFor({ podCidr: { family } }: PodTraffic): string | undefined {
+  programFor(family: IpFamily): string | undefined {
     return findProgram(`${ofFamily(family, "iptables", "ip6tables")}-${this.#variant}`);
   }
 
@@ -36,8 +38,20 @@ export class Iptables implements Firewall {
     await this.#repair(traffic, false);
   }
 
+  async commandToOpen({ family, ports, from }: PortsToOpen): Promise<string | undefined> {
+    const program = this.programFor(family)!;
+    const chains = parseChains(await runProgram([program, "-w", "5", "-S"]));
+    const find = (name: string): FirewallChain => chains.get(name) ?? { policy: "accept", rules: [] };
+    if (admissionIndexOf(find("INPUT"), find) === undefined) return undefined;
+    const { protocol } = ports[0]!;
+    const numbers = ports.map(({ number }) => number).join();
+    if ([...chains.keys()].some((name) => /^ufw6?-user-input$/.test(name)))
+      return `ufw allow from ${from ?? "any"} to any port ${numbers} proto ${protocol}`;
+    return `${basename(program)} -I INPUT ${from ? `-s ${from} ` : ""}-p ${protocol} -m multiport --dports ${numbers} -j ACCEPT`;
+  }
+
   async #repair(traffic: PodTraffic, isWanted: boolean): Promise<boolean> {
-    const program = this.programFor(traffic);
+    const program = this.programFor(traffic.podCidr.family);
     if (program === undefined) throw new Error("its rules are in force, but its program is not installed");
     const commands = planCommands(parseChains(await runProgram([program, "-w", "5", "-S"])), traffic, isWanted);
     if (commands.length === 0) return false;

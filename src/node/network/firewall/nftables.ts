@@ -13,8 +13,10 @@ import {
   NftSocket,
   type TableFamily,
 } from "#lib/netlink/index.ts";
-import { commentOf, type Firewall, ofFamily } from "./firewall.ts";
-import { type Admission, admissionsOf, hooks, markOf, planRepair, type PodTraffic } from "./plan.ts";
+import { commentOf, type Firewall, ofFamily, type PortsToOpen } from "./firewall.ts";
+import { type Admission, admissionIndexOf, admissionsOf, hooks, markOf, planRepair, type PodTraffic } from "./plan.ts";
+
+const familyWords = { IPv4: "ip", IPv6: "ip6", inet: "inet" } as const;
 
 export class NftTable implements Firewall {
   readonly name: string;
@@ -22,7 +24,7 @@ export class NftTable implements Firewall {
   readonly #table: string;
 
   constructor(family: TableFamily, table: string) {
-    this.name = `the table ${{ IPv4: "ip", IPv6: "ip6", inet: "inet" }[family]} ${table} of nftables`;
+    this.name = `the table ${familyWords[family]} ${table} of nftables`;
     this.#family = family;
     this.#table = table;
   }
@@ -33,6 +35,22 @@ export class NftTable implements Firewall {
 
   async withdraw(traffic: PodTraffic): Promise<void> {
     this.#repair(traffic, false);
+  }
+
+  async commandToOpen({ family, ports, from }: PortsToOpen): Promise<string | undefined> {
+    const table = this.#table;
+    using socket = new NftSocket(this.#family);
+    const find = (name: string) => ({ policy: "accept", rules: socket.rules(table, name) }) as const;
+    const source = from === undefined ? "" : `${familyWords[family]} saddr ${from} `;
+    const rule = `${source}${ports[0]!.protocol} dport { ${ports.map(({ number }) => number).join(", ")} } accept`;
+    const commands = socket
+      .chains()
+      .filter((chain) => chain.table === table && chain.hook === hookNumbers.input)
+      .filter(({ name, policy }) => admissionIndexOf({ ...find(name), policy }, find) !== undefined)
+      // The names of another program's table and chains are a part of a command for root.
+      .filter(({ name }) => /^[\w.-]+$/.test(table + name))
+      .map(({ name }) => `nft 'insert rule ${familyWords[this.#family]} ${table} ${name} ${rule}'`);
+    return commands.join(" && ") || undefined;
   }
 
   #repair(traffic: PodTraffic, isWanted: boolean): boolean {

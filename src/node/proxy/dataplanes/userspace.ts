@@ -11,6 +11,7 @@ import type { Dataplane } from "../dataplane.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 import { EndpointChooser } from "../rules/sessions.ts";
+import { TakenPorts } from "../taken-ports.ts";
 
 export interface UserspaceOptions {
   readonly world: World;
@@ -37,17 +38,20 @@ export class UserspaceDataplane implements Dataplane {
   readonly description =
     "Services through this process: only node ports work, not cluster IPs, and endpoints see this machine as their client; run as root on a kernel with nf_tables for all of it";
   readonly family: IpFamily;
+  readonly takenPorts: TakenPorts;
   readonly #options: UserspaceOptions;
   readonly #ports = new Map<string, NodePort>();
 
   constructor(options: UserspaceOptions) {
     this.family = options.family;
+    this.takenPorts = new TakenPorts(options.world.log);
     this.#options = options;
   }
 
   async replace(frontends: readonly Frontend[]): Promise<void> {
     const wanted = new Map(frontends.filter(isNodePort).map((frontend) => [frontend.key, frontend]));
     for (const key of this.#ports.keys()) if (!wanted.has(key)) this.#close(key);
+    this.takenPorts.forget((key) => !wanted.has(key));
     for (const frontend of wanted.values()) await this.#set(frontend);
   }
 
@@ -63,6 +67,7 @@ export class UserspaceDataplane implements Dataplane {
   }
 
   close(): void {
+    this.takenPorts.forget(() => true);
     for (const key of this.#ports.keys()) this.#close(key);
   }
 
@@ -77,26 +82,22 @@ export class UserspaceDataplane implements Dataplane {
       return;
     }
     if (frontend.protocol === "SCTP") return;
-    try {
+    const open = async (): Promise<void> => {
       const port =
         frontend.protocol === "TCP"
           ? new TcpNodePort(frontend, this.#options)
           : new UdpNodePort(frontend, this.#options);
       await port.open();
       this.#ports.set(frontend.key, port);
-    } catch (error) {
-      // Another program uses the port. The other Services must still work.
-      this.#options.world.log.warn("cannot listen on a node port", {
-        port: `${frontend.port}/${frontend.protocol}`,
-        service: frontend.servicePort,
-        error,
-      });
-    }
+    };
+    const port = `the node port ${frontend.port}/${frontend.protocol} of ${frontend.servicePort}`;
+    await this.takenPorts.attempt(frontend.key, { port, open });
   }
 
   #close(key: string): void {
     this.#ports.get(key)?.close();
     this.#ports.delete(key);
+    this.takenPorts.forget((each) => each === key);
   }
 }
 

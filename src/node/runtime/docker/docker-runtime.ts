@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path/posix";
 import type Docker from "dockerode";
-import type { World } from "#lib/base/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
 import { type CgroupLayout, createCgroup, detectCgroups, removeCgroup, updatePodCgroup } from "../embedded/cgroup.ts";
 import { requireOrdinaryHandler } from "../runtime-handler.ts";
@@ -48,6 +48,8 @@ import type { SandboxUsage } from "../usage/types.ts";
 import { attachTo, execIn, readLogOf } from "./processes.ts";
 import { containerStatusOf, type DockerRecord, isRunning, isSandbox, sandboxStatusOf } from "./records.ts";
 
+const repairMs = 10_000;
+
 export interface DockerRuntimeOptions {
   readonly world: World;
   /** Holds files of sandboxes. Its path also tells this runtime's containers from others on the same daemon. */
@@ -69,6 +71,7 @@ class DockerRuntime implements Runtime {
   readonly #containers: DockerContainers;
   /** The key is the sandbox. */
   readonly #ips = new Map<string, readonly string[]>();
+  #cancelRepair: Cancel | undefined;
   readonly #usage: ProcessUsage;
   #client: Promise<Docker> | undefined;
   #daemon: DaemonFacts = { hasCgroupPaths: false };
@@ -92,6 +95,7 @@ class DockerRuntime implements Runtime {
   }
 
   async close(): Promise<void> {
+    this.#cancelRepair?.();
     this.#containers.close();
     this.#usage.close();
   }
@@ -296,6 +300,18 @@ class DockerRuntime implements Runtime {
       if (isRunning(record) && !isHostNetwork(record)) await this.#attachNetwork(record, []);
     }
     await network.retain(new Set(sandboxes.map(({ id }) => id)));
+    const { clock, log } = this.#options.world;
+    this.#cancelRepair = repeat(clock, repairMs, () =>
+      this.#repairNetwork().catch((error: unknown) => log.warn("cannot repair the pod network", { error })),
+    );
+  }
+
+  /** Firewalls and administrators remove devices, routes and rules. */
+  async #repairNetwork(): Promise<void> {
+    for (const id of await this.#options.network.check()) {
+      const record = this.#containers.get(id);
+      if (record && isRunning(record) && this.#ips.has(id)) await this.#attachNetwork(record, []);
+    }
   }
 
   /** A sandbox that has an address keeps it. */

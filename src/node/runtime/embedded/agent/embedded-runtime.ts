@@ -500,7 +500,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const sandbox = this.#sandboxes.get(sandboxId);
     const pid = sandbox?.record.pausePid ?? sandbox?.record.shimPid;
     if (!sandbox?.live || sandbox.record.stopped || pid === undefined) return;
-    this.#world.log.warn("a pod's network device is gone; making it anew", { sandboxId });
+    this.#world.log.warn("a pod's network device is gone or out of date; repairing it", { sandboxId });
     await this.#attach(sandbox, pid);
   }
 

@@ -1,0 +1,224 @@
+/** The ways that the probe tries, with the cause and the remedy of each failure. `agent status` and `agent check` show them. */
+import { componentConditionOf, findCondition, internalAddressOf, isConditionTrue, probeComponent } from "#api/index.ts";
+import { probeHost } from "#api/routing/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { addressAt, cidrsOf, familyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";
+import { encodeQuery, recordTypes, responseCodeOf, responseCodes } from "#node/dns/index.ts";
+import { echoAddressOf, type Failure } from "#node/network/index.ts";
+import { findOpening, type NodePodNetwork, overlayPort, type PodProbe } from "#node/network/io.ts";
+import { failed, type Finding, ok } from "../../checks/finding.ts";
+import type { Addresses } from "../../config/addresses.ts";
+import { hasDns } from "../../config/features.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
+import type { DataPaths } from "../../config/paths.ts";
+import { type IngressPort, readIngressPorts } from "../ingress-socket.ts";
+
+export interface Round {
+  readonly probe: PodProbe;
+  readonly network: NodePodNetwork;
+  readonly config: NodeConfig;
+  readonly paths: DataPaths;
+  readonly addresses: Addresses;
+  readonly peers: readonly Peer[];
+}
+
+export interface Peer {
+  readonly name: string;
+  readonly address: string;
+  readonly kubeletPort: number | undefined;
+  /** There is one address for each IP family. */
+  readonly echoAddresses: readonly string[];
+}
+
+type Diagnosis = Omit<Failure, "way">;
+
+export interface Outcome {
+  /** `check` is the name under which `agent check` shows it. */
+  readonly check: "pod-network" | "cluster-dns" | "services" | "ingress";
+  readonly way: string;
+  /** `failure` is absent if the way is open. */
+  readonly failure?: Diagnosis | undefined;
+}
+
+/** A node that is down has a problem of its own. One without the condition has no probe, or not yet. */
+export function asPeer(node: Node): readonly Peer[] {
+  const { metadata, spec, status } = node;
+  const hasProbe = findCondition(status?.conditions, componentConditionOf(probeComponent)) !== undefined;
+  const address = internalAddressOf(node);
+  if (!hasProbe || !isConditionTrue(status?.conditions, "Ready") || !spec?.podCIDRs || !address) return [];
+  const kubeletPort = status?.daemonEndpoints?.kubeletEndpoint?.Port;
+  const echoAddresses = cidrsOf(spec.podCIDRs.join()).map(echoAddressOf);
+  return [{ name: metadata.name!, address, kubeletPort, echoAddresses }];
+}
+
+/** While pods of this node cannot reach each other, the failures of other ways are only consequences, and are left out. */
+export async function tryAllWays(round: Round): Promise<readonly Outcome[]> {
+  const { config, network, peers } = round;
+  const outcomeOf = async (check: Outcome["check"], way: string, failure: Promise<Diagnosis | undefined>) => ({
+    check,
+    way,
+    failure: await failure,
+  });
+  const own = await Promise.all(
+    network.echoAddresses.map((echo) => outcomeOf("pod-network", echo, tryPod(round, echo))),
+  );
+  if (own.some(({ failure }) => failure)) return own;
+  const ingressPort = config.disabled.has("ingress") ? undefined : await chooseIngressPort(round);
+  const others = await Promise.all([
+    ...(hasDns(config) ? [outcomeOf("cluster-dns", "DNS", tryDns(round))] : []),
+    ...(config.disabled.has("proxy") ? [] : [outcomeOf("services", "API", tryApiService(round))]),
+    ...(ingressPort ? [outcomeOf("ingress", "Ingress", tryIngress(round, ingressPort))] : []),
+    ...peers.map((peer) => outcomeOf("pod-network", `node/${peer.name}`, tryPeer(round, peer))),
+  ]);
+  return [...own, ...others];
+}
+
+export function asFindings(
+  outcomes: readonly Outcome[],
+  { config, packetBytes }: { readonly config: NodeConfig; readonly packetBytes: number },
+): readonly Finding[] {
+  const peerCount = outcomes.filter(({ way }) => way.startsWith("node/")).length;
+  const nodes = peerCount === 1 ? "1 node" : `${peerCount} nodes`;
+  const whenOpen: Readonly<Record<Outcome["check"], string>> = {
+    "pod-network":
+      peerCount === 0
+        ? "pods reach each other"
+        : `packets of ${packetBytes} bytes (the MTU) reach the pods of ${nodes}`,
+    "cluster-dns": `pods find ${nameOfApi(config)} at ${config.dnsAddress}`,
+    services: "pods reach the Service of the API",
+    ingress: "pods reach the HTTP proxy at the address of the node",
+  };
+  return [...Map.groupBy(outcomes, ({ check }) => check)].flatMap(([check, all]) => {
+    const verdicts = all.flatMap(({ failure }) => (failure ? [failed(failure.message, failure.remedy)] : []));
+    return (verdicts.length > 0 ? verdicts : [ok(whenOpen[check])]).map((verdict) => ({ check, ...verdict }));
+  });
+}
+
+const firewallAdvice =
+  'Remove the rule of this machine\'s firewall that refuses them; "nft list ruleset" shows all rules.';
+
+async function tryPod(round: Round, echoAddress: string): Promise<Diagnosis | undefined> {
+  if (await round.probe.reachesEcho(echoAddress, "small")) return undefined;
+  const message = `Pods of this node cannot reach each other at ${familyOf(echoAddress)} addresses.`;
+  return { message, remedy: explainDetour(round, echoAddress) ?? firewallAdvice };
+}
+
+/** A VPN that takes all traffic, such as Tailscale with an exit node, has a table of routes that comes before the main one. */
+function explainDetour({ network, config }: Round, address: string): string | undefined {
+  const device = network.detourOf(address);
+  if (device === undefined) return undefined;
+  const family = familyOf(address);
+  const range = formatCidr(cidrsOf(config.podCidr).find((each) => each.family === family)!);
+  const command = `ip ${family === "IPv6" ? "-6 " : ""}rule add to ${range} lookup main priority 100`;
+  return `A routing rule of another program sends their packets to ${device}. After each boot of ${config.nodeName}, run: ${command}`;
+}
+
+const nameOfApi = ({ clusterDomain }: NodeConfig): string => `kubernetes.default.svc.${clusterDomain}`;
+
+async function tryDns({ probe, config }: Round): Promise<Diagnosis | undefined> {
+  const { dnsAddress: address } = config;
+  const name = nameOfApi(config);
+  const answer = await probe.ask({ address, port: 53 }, encodeQuery({ id: 1, name, type: recordTypes.A }));
+  if (answer === undefined)
+    return { message: `Pods get no answer from the cluster's DNS at ${address}.`, remedy: firewallAdvice };
+  if (responseCodeOf(answer) === responseCodes.NOERROR) return undefined;
+  return {
+    message: `The DNS server at ${address} does not find ${name} for pods.`,
+    remedy:
+      "Let this node reach the API, and remove each rule of this machine that redirects port 53 to another server.",
+  };
+}
+
+async function tryApiService({ probe, config }: Round): Promise<Diagnosis | undefined> {
+  const address = addressAt(cidrsOf(config.serviceCidr)[0]!, 1);
+  if ((await probe.call({ address, port: 443 })) !== undefined) return undefined;
+  return {
+    message: `Pods cannot connect to the Service of the API at ${address}.`,
+    remedy: `Open port ${config.apiPort}/tcp of each server to the other nodes, and remove each rule here that refuses pods.`,
+  };
+}
+
+/** The firewalls admit pods only to the two ports of Ingresses, not to other ports of Gateways. */
+async function chooseIngressPort({ config, paths }: Round): Promise<IngressPort | undefined> {
+  const open = await readIngressPorts(paths.ingressSocket);
+  return open.find(({ port }) => port === config.httpPort) ?? open.find(({ port }) => port === config.httpsPort);
+}
+
+async function tryIngress(
+  { probe, addresses, config }: Round,
+  { port, isSecure }: IngressPort,
+): Promise<Diagnosis | undefined> {
+  // With a loopback address as `--bind`, the proxy is not meant for pods.
+  if (addresses.advertise !== addresses.node && config.bind !== undefined) return undefined;
+  const address = addresses.advertise;
+  const request = isSecure ? undefined : `GET / HTTP/1.1\r\nHost: ${probeHost}\r\n\r\n`;
+  const answer = await probe.call({ address, port }, request);
+  if (answer !== undefined && (isSecure || answer.includes(`\r\nserver: ${probeHost}\r\n`))) return undefined;
+  return {
+    message: `${answer === undefined ? "Nothing" : "Another program than the HTTP proxy"} answers at ${joinHostPort(address, port)}, so Ingresses do not work on this node.`,
+    remedy:
+      "Remove what takes or refuses this port: a published port of Docker, a host port of a pod, a load balancer, " +
+      `or a rule of the firewall ("nft list ruleset" shows all). Or give the proxy another port with ${isSecure ? "--https-port" : "--http-port"}.`,
+  };
+}
+
+async function tryPeer(round: Round, peer: Peer): Promise<Diagnosis | undefined> {
+  const ofPods = peer.echoAddresses.map((echoAddress) => tryPodsOfPeer(round, peer, echoAddress));
+  return (await Promise.all([...ofPods, tryKubelet(round, peer)])).find((failure) => failure !== undefined);
+}
+
+async function tryPodsOfPeer(round: Round, peer: Peer, echoAddress: string): Promise<Diagnosis | undefined> {
+  const { probe } = round;
+  if (await probe.reachesEcho(echoAddress, "full")) return tryNodePortWay(round, peer, echoAddress);
+  if (await probe.reachesEcho(echoAddress, "small")) {
+    return {
+      message: `Small packets reach the pods of the node ${peer.name}, but those of ${probe.packetBytes} bytes (the MTU) are lost.`,
+      remedy: "Give the network cards of both machines the MTU of the path between them. Pods follow by themselves.",
+    };
+  }
+  const message = `Pods of this node cannot reach those of the node ${peer.name}.`;
+  return { message, remedy: explainDetour(round, echoAddress) ?? (await explainLoss(round, peer)) };
+}
+
+async function explainLoss({ network, config, addresses }: Round, { name, address }: Peer): Promise<string> {
+  if (!network.isTunnelled(address)) {
+    return (
+      `If ${name} has no problem of its own, the network between ${addresses.node} and ${address} drops packets with the addresses of pods; ` +
+      "in a cloud, turn off the check of source addresses."
+    );
+  }
+  const ports = [{ protocol: "udp", number: overlayPort }] as const;
+  const opening = await findOpening({ family: familyOf(address), ports, from: address });
+  const command = opening ? ` On ${config.nodeName}, run: ${opening.command}` : "";
+  return `Both machines must accept port ${overlayPort}/udp from each other.${command}`;
+}
+
+/**
+ * Without a tunnel, a client of a node port reaches the pods of another node with the address of this one. kubun admits that
+ * in each firewall but firewalld, which can forward for an address only by trusting it.
+ */
+async function tryNodePortWay(
+  { probe, network, addresses }: Round,
+  { name, address }: Peer,
+  echoAddress: string,
+): Promise<Diagnosis | undefined> {
+  const source = addresses.node;
+  if (network.isTunnelled(address) || familyOf(source) !== familyOf(echoAddress)) return undefined;
+  if (await probe.reachesEchoFrom(source, echoAddress)) return undefined;
+  const trust = `firewall-cmd --zone=trusted --add-source=${source}`;
+  return {
+    message: `Node ports and load balancers of this node cannot reach the pods of the node ${name}, whose firewall does not forward packets from ${source}.`,
+    remedy: `With firewalld on ${name}, run: ${trust} && ${trust} --permanent`,
+  };
+}
+
+async function tryKubelet(
+  { probe }: Round,
+  { name, address, kubeletPort: port }: Peer,
+): Promise<Diagnosis | undefined> {
+  if (!port || (await probe.call({ address, port })) !== undefined) return undefined;
+  return {
+    message: `This node cannot reach the kubelet of the node ${name} at ${joinHostPort(address, port)}, which logs, exec, metrics and copies of images need.`,
+    remedy: `Open that port between the nodes. "agent check --machine" on ${name} prints the command for its firewall.`,
+  };
+}

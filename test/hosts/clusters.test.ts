@@ -1,0 +1,160 @@
+/** Several hosts, and the faults between them. As on one host, `agent status` names each, and its remedy helps. */
+import { describe, expect, test } from "bun:test";
+import { gatewayAddress, Segment } from "#lab/chaos/segment.ts";
+import { obstacle } from "../e2e/harness.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { commandIn, coverSettings, isHealthy, problemOf, waitMs } from "./expectations.ts";
+import { Host } from "./host.ts";
+import { startFirewalld } from "./programs.ts";
+
+const testMs = 600_000;
+
+const tokenOf = async ({ node }: Host, ...flags: readonly string[]) =>
+  (await node.cli(["token", "create", "--uses", "0", ...flags])).stdout.trim();
+
+describe.skipIf(cannotRun(obstacle))("two hosts", () => {
+  async function twoHosts(options: ConstructorParameters<typeof Segment>[1] = {}) {
+    const stack = new AsyncDisposableStack();
+    stack.use(await coverSettings());
+    const { machines } = stack.use(new Segment(2, options));
+    const [first, second] = machines.map((machine) => stack.use(new Host(machine))) as [Host, Host];
+    const join = async () => second.node.join(first.address, await tokenOf(first));
+    return { first, second, join, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+  }
+
+  test(
+    "with ufw and a router between them get the commands that open the kubelet and the tunnel",
+    async () => {
+      await using hosts = await twoHosts({ behindRouter: 2 });
+      const { first } = hosts;
+      await first.sh("ufw --force enable; ufw allow 6443,2380/tcp");
+      await first.node.start();
+      await hosts.join();
+      const { detail, object } = await problemOf(first, /On m1, run: ufw/);
+      expect(object.name).toBe("m1");
+      await problemOf(first, /cannot reach those of the node m1/);
+      await first.sh(commandIn(detail));
+      await problemOf(first, /cannot reach the kubelet of the node m1.*"agent check --machine" on m1/);
+      await first.sh(commandIn((await first.check("--machine")).find(({ check }) => check === "firewall")?.message));
+      await isHealthy(first);
+    },
+    testMs,
+  );
+
+  test(
+    "with firewalld on one of them, and later with two MTUs, are told how pods get through",
+    async () => {
+      await using hosts = await twoHosts();
+      const { first, second } = hosts;
+      await startFirewalld(first);
+      await first.node.start();
+      await first.sh(commandIn(first.node.output));
+      await hosts.join();
+      await first.sh(commandIn((await problemOf(first, /Node ports .* cannot reach the pods of the node m1/)).detail));
+      await isHealthy(first);
+      expect((await first.node.cli(["status"])).stdout).toContain("not highly available: while m1 is down");
+
+      await second.sh("ip link set eth0 mtu 1300");
+      await problemOf(first, /Small packets reach the pods of the node m2, but those of 1500 bytes/);
+      expect(await first.check()).toContainEqual(
+        expect.objectContaining({ node: "m1", check: "pod-network", status: "failed" }),
+      );
+      await first.sh("ip link set eth0 mtu 1300");
+      await isHealthy(first);
+
+      await first.node.stop();
+      await problemOf(second, /does not reach m1, the only voter/);
+    },
+    testMs,
+  );
+
+  test(
+    "whose first cards have one address, as with Vagrant, are refused with a remedy, and so is a LAN in the range of the pods",
+    async () => {
+      await using hosts = await twoHosts();
+      const { first, second } = hosts;
+      for (const host of [first, second]) {
+        await host.sh(`
+          ip link add nat0 type veth peer name nat1; ip address add 10.0.2.15/24 dev nat0
+          ip link set nat0 up; ip link set nat1 up; ip route replace default via 10.0.2.2`);
+      }
+      await first.node.start();
+      await expect(hosts.join()).rejects.toThrow(/m1 advertises 10.0.2.15.*--advertise.*such as 192.168.78.1/);
+      await first.node.stop();
+      first.flags.push("--advertise", first.address);
+      await first.node.start();
+
+      await second.sh("ip address add 10.42.7.50/24 dev eth0");
+      await expect(hosts.join()).rejects.toThrow(/eth0 has the address 10.42.7.50.*cut this machine off/);
+      expect(await second.sh("ip address show lo")).not.toContain("10.42.");
+      await second.sh("ip address delete 10.42.7.50/24 dev eth0");
+
+      await hosts.join();
+      const addresses = await first.node.must(["get", "nodes", "-o", "jsonpath={..addresses[0].address}"]);
+      expect(addresses).toBe(`${first.address} ${second.address}`);
+      await isHealthy(first);
+    },
+    testMs,
+  );
+});
+
+test.skipIf(cannotRun(obstacle))(
+  "three servers and a worker get over a server that is cut off, a power failure, and new addresses for all",
+  async () => {
+    using segment = new Segment(4);
+    await using stack = new AsyncDisposableStack();
+    const hosts = segment.machines.map((machine) =>
+      stack.use(new Host(machine, ["--node-lease-duration-seconds", "15"])),
+    );
+    const [first, second, third, worker] = hosts as [Host, Host, Host, Host];
+    const servers = [first, second, third];
+    await first.node.start();
+    for (const { node } of [second, third]) await node.join(first.address, await tokenOf(first));
+    await eventually("three voters", async () => (await first.status()).node?.replica?.voters.length === 3, waitMs);
+    await worker.node.join(first.address, await tokenOf(first, "--role", "worker"));
+    await first.node.must(["create", "configmap", "kept"]);
+
+    const connections = await worker.sh("ss -Htn state established 'dport = :6443'");
+    const countOf = ({ address }: Host) => connections.split(` ${address}:6443`).length;
+    const [cut, other] = servers.toSorted((a, b) => countOf(b) - countOf(a)) as [Host, Host];
+    await cut.sh("for side in --dport --sport; do iptables -A INPUT -p tcp $side 2380 -j DROP; done");
+    const { remedy } = await problemOf(cut, /is cut off from the store, which works on the other servers/);
+    expect(remedy).not.toContain("agent recover");
+    await eventually(
+      "the worker's move",
+      async () => worker.node.output.includes(`${cut.machine.name} is not ready, so`),
+      waitMs,
+    );
+    await isHealthy(worker);
+    await cut.sh("iptables -F INPUT");
+    await isHealthy(other);
+
+    await Promise.all(hosts.map(({ node }) => node.stop()));
+    const ended = first.node.start().catch((error: Error) => error.message);
+    await problemOf(first, /waits for a majority of the servers: m2 at 192.168.78.2, m3 at.*agent member update/);
+    expect(await first.node.stop()).toBe(0);
+    expect(await ended).toContain("SIGTERM: stopping");
+
+    // The second server gets the former address of the first.
+    for (const [index, number] of [21, 1, 23, 24].entries()) {
+      const host = hosts[index]!;
+      host.address = `192.168.78.${number}`;
+      await host.sh(
+        `ip address flush dev eth0; ip address add ${host.address}/24 dev eth0; ip route add default via ${gatewayAddress}`,
+      );
+    }
+    const update = (host: Host) =>
+      host.agent("member", "update", ...servers.map((each) => `${each.machine.name}=${each.address}`));
+    const starts = [first.node.start(), second.node.join()];
+    for (const host of [first, second]) await problemOf(host, /waits for a majority/);
+    for (const host of hosts) await update(host);
+    await Promise.all([...starts, third.node.join(), worker.node.join()]);
+    await isHealthy(first);
+    const addresses = () => first.node.must(["get", "nodes", "-o", "jsonpath={..addresses[0].address}"]);
+    expect(await addresses()).toBe(hosts.map(({ address }) => address).join(" "));
+    await first.node.must(["get", "configmap", "kept"]);
+    expect(worker.node.output).not.toMatch(/verbose: true|\$bunfs/);
+  },
+  testMs,
+);

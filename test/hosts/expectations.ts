@@ -1,0 +1,48 @@
+/** What the tests of hosts wait for. */
+import { expect } from "bun:test";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { mustRun } from "#scripts/run.ts";
+import { eventually } from "../support/eventually.ts";
+import { testFolder } from "../support/test-folder.ts";
+import type { Host } from "./host.ts";
+
+export const waitMs = 120_000;
+
+/** Covers the machine's /etc and /run, because firewalls and DHCP clients write there. */
+export async function coverSettings(): Promise<AsyncDisposable> {
+  const folder = testFolder();
+  for (const name of ["upper", "work"]) mkdirSync(join(folder, name));
+  const layers = `lowerdir=/etc,upperdir=${folder}/upper,workdir=${folder}/work`;
+  await mustRun(["mount", "-t", "overlay", "-o", layers, "overlay", "/etc"]);
+  await mustRun(["mount", "-t", "tmpfs", "tmpfs", "/run"]);
+  return { [Symbol.asyncDispose]: async () => void (await mustRun(["umount", "--lazy", "/etc", "/run"])) };
+}
+
+/** Resolves with the first problem of `agent status` whose text fits. */
+export const problemOf = (host: Host, pattern: RegExp) =>
+  eventually(
+    `the problem ${pattern}`,
+    async () => {
+      const { problems } = await host.status();
+      const found = problems.find(({ what, detail = "" }) => pattern.test(`${what} ${detail}`));
+      return found ?? Promise.reject(new Error(JSON.stringify(problems)));
+    },
+    waitMs,
+  );
+
+export const isHealthy = (host: Host) =>
+  eventually(
+    "no problems",
+    async () => {
+      const status = await host.status();
+      return status.healthy || Promise.reject(new Error(JSON.stringify([status.problem, ...status.problems])));
+    },
+    waitMs,
+  );
+
+/** Returns the command with which a text of kubun ends. */
+export function commandIn(text: string | undefined): string {
+  expect(text).toContain(", run: ");
+  return /, run: (.*)/.exec(text!)![1]!;
+}
