@@ -28,6 +28,7 @@ const tools = {
   busybox: { packages: ["busybox-static"], binary: "bin/busybox" },
   go: { packages: ["golang-1.26-go", "golang-1.26-src"], suite: "sid", binary: "usr/lib/go-1.26/bin/go" },
   resolved: { packages: ["systemd-resolved", "libsystemd-shared"], binary: "lib/systemd/systemd-resolved" },
+  alertmanager: { packages: ["prometheus-alertmanager"], binary: "usr/bin/prometheus-alertmanager" },
   faketime: { packages: ["libfaketime"], binary: `usr/lib/${debianArchitecture}/faketime/libfaketimeMT.so.1` },
   containerd: { packages: ["containerd", "runc"], binary: "usr/bin/containerd" },
   chromium: {

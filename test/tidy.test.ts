@@ -76,6 +76,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/base",
   ],
   "control/scheduler": ["api/client", "api/cel", "api", "lib/cache", "lib/base"],
+  "control/alerts": ["api/client", "api", "lib/base"],
   "control/autoscaler": ["control/scheduler", "api/client", "api", "lib/netlink", "lib/base"],
 
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],

@@ -61,6 +61,7 @@ export const downloads = {
   registry: fromDebian("registry"),
   etcd: fromDebian("etcd"),
   etcdctl: fromDebian("etcdctl"),
+  alertmanager: fromDebian("alertmanager"),
   faketime: fromDebian("faketime"),
   containerd: fromDebian("containerd"),
   chromium: fromDebian("chromium"),

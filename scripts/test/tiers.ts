@@ -34,6 +34,7 @@ export const table: readonly Row[] = [
   ["test/e2e/backup/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
   ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],
+  ["test/e2e/alerts", "full", "binary", "alertmanager"],
   ["test/e2e/join", "full", "binary", "etcdctl"],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
   ["test/e2e/dashboard/*", "full", "binary", "chromium"],

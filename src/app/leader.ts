@@ -4,6 +4,7 @@ import { LeaderTaskRunner } from "#store/cluster/index.ts";
 import { nodeIdentity } from "./common/node.ts";
 import { type ComponentList, defineComponent, finished, started } from "./components/component.ts";
 import { ownRunner } from "./components/runner.ts";
+import { alerts } from "./leader/alerts.ts";
 import { apiServiceAvailability } from "./leader/api-services.ts";
 import { controllers } from "./leader/controllers.ts";
 import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
@@ -32,6 +33,7 @@ export const leaderComponents: ComponentList = [
   snapshotWarnings,
   scheduledBackups,
   upgradeRollout,
+  alerts,
 ];
 
 /** This component of every server takes part in the election, and runs the list above in each term that it wins. */

@@ -11,6 +11,7 @@ import type { ComponentList } from "./components/component.ts";
 import { firstObjects, leadership } from "./leader.ts";
 import { accessSettings } from "./server/access.ts";
 import { adminSocket } from "./server/admin-socket.ts";
+import { leaderlessAlerts, receiverWatch } from "./server/alerts.ts";
 import { apiListeners } from "./server/api-listeners.ts";
 import { accessFiles, apiServer, clientOfServer, loopLag } from "./server/api-server.ts";
 import { apiSocket } from "./server/api-socket.ts";
@@ -54,6 +55,8 @@ export const serverComponents: ComponentList = [
   probeResponder,
   lostEntries,
   snapshotSchedule,
+  receiverWatch,
+  leaderlessAlerts,
   leadership,
   etcdApi,
   apiSocket,

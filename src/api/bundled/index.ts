@@ -1,5 +1,6 @@
 import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
 import { addressPoolDefinition } from "./address-pool.ts";
+import { alertReceiverDefinition } from "./alert-receiver.ts";
 import { backupDefinition, backupScheduleDefinition } from "./backup.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
 import { dnsConfigDefinition } from "./dns-config.ts";
@@ -13,6 +14,14 @@ export * from "./gateway-api.ts";
 export * from "./image-report.ts";
 export * from "./volume-snapshots.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
+export {
+  type AlertFormat,
+  type AlertReceiver,
+  alertReceivers,
+  type AlertReceiverStatus,
+  alertSecretNamespace,
+  type SentAlert,
+} from "./alert-receiver.ts";
 export { backups, backupSchedules } from "./backup.ts";
 export type * from "./backup.ts";
 export { type ClusterImage, clusterImages, workerImagePrefix } from "./cluster-image.ts";
@@ -44,6 +53,7 @@ export { hasMoveEnded, type MovingVolume, type VolumeMove, volumeMoves, type Vol
 
 export const bundledDefinitions: readonly CustomResourceDefinition[] = [
   addressPoolDefinition,
+  alertReceiverDefinition,
   backupDefinition,
   backupScheduleDefinition,
   clusterImageDefinition,

@@ -1,6 +1,7 @@
 /** Derives the problems of a cluster from its objects. The time is linear in the number of objects. */
 import { parseTime } from "../meta/time.ts";
 import { type Finding, identityOf, lastSeen, type Problem, type Rule, type RuleContext, subjectOf } from "./problem.ts";
+import { alertReceiverProblems } from "./rules/alerts.ts";
 import { backupProblems, failoverProblems } from "./rules/backups.ts";
 import {
   certificateProblems,
@@ -28,6 +29,7 @@ const rules: readonly Rule[] = [
   certificateProblems,
   snapshotProblems,
   backupProblems,
+  alertReceiverProblems,
   imageProblems,
   extensionProblems,
   localVolumeProblems,

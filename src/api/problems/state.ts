@@ -1,5 +1,6 @@
 /** The objects from which problems are derived, and the paths from which clients read them. */
 import type {
+  AlertReceiver,
   Backup,
   BackupSchedule,
   ClusterImage,
@@ -43,6 +44,7 @@ export interface ClusterState {
   readonly backups?: readonly Backup[];
   readonly backupSchedules?: readonly BackupSchedule[];
   readonly restores?: readonly Restore[];
+  readonly alertReceivers?: readonly AlertReceiver[];
   readonly namespaces?: readonly Namespace[];
   readonly apiServices?: readonly APIService[];
   readonly clusterImages?: readonly ClusterImage[];
@@ -119,6 +121,7 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
   backups: list("/apis/kubun.dev/v1alpha1/backups"),
   backupSchedules: list("/apis/kubun.dev/v1alpha1/backupschedules"),
   restores: list("/apis/kubun.dev/v1alpha1/restores"),
+  alertReceivers: list("/apis/kubun.dev/v1alpha1/alertreceivers"),
   namespaces: list("/api/v1/namespaces"),
   apiServices: list("/apis/apiregistration.k8s.io/v1/apiservices"),
   clusterImages: list("/apis/kubun.dev/v1alpha1/clusterimages"),

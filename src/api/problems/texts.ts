@@ -114,6 +114,10 @@ export const problemTexts = {
     what: "The server {node} makes the scheduled snapshots, but cannot delete old ones.",
     remedy: "Allow it to list and delete files in the target. It tries again after the next snapshot.",
   },
+  AlertReceiverFailing: {
+    what: "Alerts do not reach the receiver {name}.",
+    remedy: 'Repair the receiver or the way to it, or give the right URL with "agent alert add {name} URL".',
+  },
   ImageNotCopied: {
     what: "Only the node {node} can supply the loaded image {image}. The image is lost if that node fails.",
     remedy:

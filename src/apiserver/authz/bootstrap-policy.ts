@@ -167,6 +167,12 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     paths("get", "/kubun/v1/ca"),
     paths("post", "/kubun/v1/join /kubun/v1/membership /kubun/v1/certificates"),
   ],
+  // Any kind can be the source of a problem.
+  "kubun:alerts": [
+    rule("list watch", "*", "*"),
+    rule("patch", "kubun.dev", "alertreceivers/status"),
+    paths("get", "/kubun/v1/*"),
+  ],
   "kubun:network-policies": [
     rule("list watch", core, "namespaces pods"),
     rule("list watch", "networking.k8s.io", "networkpolicies"),
@@ -329,6 +335,7 @@ const clusterBindings: readonly (readonly [string, readonly Subject[], string?])
   ["system:volume-scheduler", [user("system:kube-scheduler")]],
   // Has no subjects, since the node authorizer replaces it; upstream has it, too.
   ["system:node", []],
+  ["kubun:alerts", [user("system:alerts")]],
   ["kubun:batch", [group("system:authenticated")]],
   ["kubun:dns", [user("system:dns")]],
   ["kubun:ingress", [user("system:kube-proxy")]],

@@ -33,6 +33,7 @@ const components: ReadonlySet<string> = new Set([
   "system:kube-scheduler",
   "system:kube-proxy",
   "system:dns",
+  "system:alerts",
   // The API servers use this name towards kubelets.
   "kube-apiserver",
 ]);

@@ -26,6 +26,8 @@ export interface DataPaths {
   readonly backupWork: string;
   /** `pendingRestore` says what the first leader of a restored cluster has still to do. */
   readonly pendingRestore: string;
+  /** `alerts` says which receivers this server has told that it reaches no majority. */
+  readonly alerts: string;
   readonly history: string;
   /** This folder holds programs and keys for the providers of NodePools, and the data of local machines. */
   readonly providers: string;
@@ -66,6 +68,7 @@ export function dataPaths(root: string): DataPaths {
     keptBackups: join(root, "backups", "nodes"),
     backupWork: join(root, "backup-work"),
     pendingRestore: join(root, "restore.json"),
+    alerts: join(root, "alerts.json"),
     history: join(root, "history"),
     providers: join(root, "providers"),
     auditLog: join(root, "audit", "audit.log"),

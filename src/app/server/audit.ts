@@ -99,5 +99,6 @@ const ownUsers = (): readonly string[] => [
   "system:kube-scheduler",
   "system:kube-proxy",
   "system:dns",
+  "system:alerts",
   ...[...controllerPermissions().keys()].map((name) => controllerUser(name).username),
 ];

@@ -30,6 +30,7 @@ const needLeader: readonly Key[] = [
   "backups",
   "backupSchedules",
   "restores",
+  "alertReceivers",
 ];
 
 /** The lists come from the cache of the API server, which also answers without a quorum. Never rejects. */

@@ -1,5 +1,6 @@
 /** Commands about the cluster as a whole. */
 import type { Io } from "../terminal/io.ts";
+import { defineAlert } from "./alert.ts";
 import { defineBackup, exclude, missingNodes } from "./backup.ts";
 import type { AgentCommand } from "./command.ts";
 
@@ -11,6 +12,7 @@ export const clusterCommands = [
   defineEncryption,
   defineVolume,
   defineBackup,
+  defineAlert,
   defineSnapshot,
   defineRecover,
   defineUpgrade,

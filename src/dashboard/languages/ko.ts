@@ -116,6 +116,10 @@ const problemTexts: ProblemTexts = {
     what: "서버 {node}이(가) 예약된 스냅샷을 만들지만 오래된 스냅샷을 삭제하지 못합니다.",
     remedy: "대상의 파일을 나열하고 삭제할 권한을 주세요. 다음 스냅샷 뒤에 다시 시도합니다.",
   },
+  AlertReceiverFailing: {
+    what: "알림이 수신자 {name}에 전달되지 않습니다.",
+    remedy: '수신자나 수신자까지의 네트워크를 복구하거나, "agent alert add {name} URL"로 올바른 URL을 지정하세요.',
+  },
   ImageNotCopied: {
     what: "불러온 이미지 {image}을(를) 노드 {node}만 제공할 수 있습니다. 이 노드가 고장 나면 이미지를 잃습니다.",
     remedy: '원인을 없애면 두 번째 노드가 스스로 복사합니다. 그동안 "agent image save"로 파일에 저장할 수 있습니다.',
@@ -655,6 +659,15 @@ export const korean: Texts = {
   noDnsEntries:
     "파드는 서비스, 노드, 그리고 머신의 네임 서버가 아는 모든 이름을 찾습니다. DNSConfig로 항목을 추가할 수 있습니다:",
   sharedWith: "주소를 공유하는 서비스",
+  alerts: "알림",
+  alertReceivers: "수신자",
+  noAlertReceivers: "문제가 시작되고 끝날 때 ntfy, Slack 또는 Alertmanager로 보낼 수 있습니다:",
+  receiverStates: { True: "정상", False: "실패", Unknown: "시도 전" },
+  firingAlerts: "진행 중인 문제",
+  lastMessage: "마지막 메시지",
+  sendTest: "테스트 보내기",
+  sendTestQuestion: (name) => `${name}에 테스트 메시지를 보낼까요?`,
+  sendTestText: "리더가 알림과 같은 경로로 보냅니다.",
   backUpNow: "지금 백업",
   backUpQuestion: (location: string) => `지금 ${location}에 백업할까요?`,
   backUpText: "로컬 볼륨에 쓰는 파드가 잠시 멈출 수 있습니다.",

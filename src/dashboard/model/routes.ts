@@ -9,6 +9,7 @@ export const pageNames = [
   "volumes",
   "backups",
   "members",
+  "alerts",
   "kinds",
   "deploy",
   "create",

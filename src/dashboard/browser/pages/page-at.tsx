@@ -24,6 +24,7 @@ const pages: Readonly<Record<PageName, ComponentType>> = {
   volumes: Volumes,
   backups: Backups,
   members: Members,
+  alerts: lazy(async () => (await import("./alerts.tsx")).Alerts),
   kinds: Kinds,
   deploy: Deploy,
   create: lazy(async () => (await import("../editor/create.tsx")).Create),

@@ -34,6 +34,7 @@ export const menu = (): readonly (readonly Destination[])[] => [
   [
     { title: t.nodes, icon: "nodes", place: listOf(known.nodes) },
     { title: t.members, icon: "members", place: { page: "members" } },
+    { title: t.alerts, icon: "warning", place: { page: "alerts" } },
     { title: t.allKinds, icon: "kinds", place: { page: "kinds" } },
   ],
 ];

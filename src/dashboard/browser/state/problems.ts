@@ -32,6 +32,7 @@ const withoutNamespace: readonly SourceName[] = [
   "backups",
   "backupSchedules",
   "restores",
+  "alertReceivers",
   "apiServices",
   "clusterImages",
   "members",

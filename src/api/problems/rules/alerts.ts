@@ -1,0 +1,19 @@
+/** Problems of the receivers of alerts. */
+import { findCondition } from "../../meta/conditions.ts";
+import { type Finding, objectOf } from "../problem.ts";
+import type { ClusterState } from "../state.ts";
+
+export function* alertReceiverProblems({ alertReceivers = [] }: ClusterState): Iterable<Finding> {
+  for (const { metadata, status } of alertReceivers) {
+    const ready = findCondition(status?.conditions, "Ready");
+    if (ready?.status !== "False") continue;
+    yield {
+      code: "AlertReceiverFailing",
+      severity: "warning",
+      object: objectOf("AlertReceiver", metadata),
+      since: ready.lastTransitionTime,
+      detail: ready.message,
+      command: `agent alert test ${metadata.name}`,
+    };
+  }
+}

@@ -1,0 +1,124 @@
+import { expect, test } from "bun:test";
+import type { AlertReceiver, AlertReceiverStatus } from "#api/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { Channel } from "./channel.ts";
+import type { Payload } from "./formats.ts";
+import type { Alert } from "./tracker.ts";
+
+const since = "2026-01-01T00:00:00Z";
+const alert = (name: string, more: Partial<Alert> = {}): Alert => ({
+  id: name,
+  code: "NodeSilent",
+  severity: "critical",
+  kind: "Node",
+  name,
+  summary: "It is silent.",
+  description: "To do: start it.",
+  since,
+  ...more,
+});
+
+/** The receiver has had its greeting. */
+async function setUp(spec: Partial<AlertReceiver["spec"]> = {}) {
+  const world = createFakeWorld();
+  const receiver: AlertReceiver = { metadata: { name: "home" }, spec: { format: "ntfy", secretName: "s", ...spec } };
+  const server = { isDown: false, attempts: 0 };
+  let posted: Payload[] = [];
+  const post = async (_destination: unknown, payload: Payload) => {
+    server.attempts++;
+    if (server.isDown) throw new Error("the receiver answers with the status 503");
+    posted.push(payload);
+  };
+  const open = (status: AlertReceiverStatus) => new Channel({ world, clusterId: "c", post }, structuredClone(status));
+  let channel = open({});
+  /** Resolves with the messages of this time. */
+  async function during(seconds: number, alerts: readonly Alert[], isComplete = true): Promise<Payload[]> {
+    posted = [];
+    for (let at = 0; at < seconds; at += 10) {
+      await channel.run(receiver, { url: "http://receiver/" }, { alerts, isComplete });
+      await world.advance(10_000);
+    }
+    return posted;
+  }
+  expect(await during(70, [])).toHaveLength(1);
+  return { during, server, status: () => channel.status, changeLeader: () => void (channel = open(channel.status)) };
+}
+
+const bodies = (payloads: readonly Payload[]) => payloads.map(({ body }) => body);
+
+test("a problem is sent once when it begins and once when it ends, whichever leader sees that", async () => {
+  const { during, changeLeader } = await setUp();
+  expect([...(await during(10, [alert("brief")])), ...(await during(60, []))]).toEqual([]);
+  expect(bodies(await during(600, [alert("m2")]))).toEqual(["CRITICAL Node m2: It is silent.\nTo do: start it."]);
+  changeLeader();
+  expect([...(await during(40, [])), ...(await during(600, [alert("m2")]))]).toEqual([]);
+  changeLeader();
+  expect(await during(600, [], false)).toEqual([]);
+  expect(bodies(await during(600, []))).toEqual(["RESOLVED Node m2: It is silent."]);
+});
+
+test("a problem that flaps for hours costs four messages", async () => {
+  const { during } = await setUp();
+  const all: Payload[] = [];
+  for (let round = 0; round < 50; round++) all.push(...(await during(120, [alert("m2")])), ...(await during(120, [])));
+  all.push(...(await during(1_000, [])));
+  expect(bodies(all).map((each) => each.split(" ")[0])).toEqual(["CRITICAL", "RESOLVED", "CRITICAL", "RESOLVED"]);
+});
+
+test("a storm is one short message, and hides no problem of the cluster", async () => {
+  const { during, status } = await setUp();
+  const storm = Array.from({ length: 2_000 }, (_, at) =>
+    alert(`web${at}`, { namespace: "shop", summary: "é".repeat(300) }),
+  );
+  const sizes = bodies(await during(60, storm)).map((each) => Buffer.byteLength(each));
+  expect(sizes.map((each) => each < 4_096)).toEqual([true]);
+  expect(
+    status()
+      .alerts!.map(({ code }) => code)
+      .slice(49),
+  ).toEqual(["NodeSilent", "TooManyProblems"]);
+  expect(bodies(await during(60, [...storm, alert("m2")]))).toEqual([expect.stringContaining("Node m2")]);
+});
+
+test("new problems without an end are sent at a bounded rate", async () => {
+  const { during } = await setUp();
+  let count = 0;
+  for (let at = 0; at < 120; at++) count += (await during(30, [alert(`m${at}`)])).length;
+  expect(count).toBeWithin(15, 23);
+});
+
+test("a receiver that fails is tried ever more seldom, and gets what it has missed", async () => {
+  const { during, server, status } = await setUp();
+  await during(60, [alert("m2")]);
+  Object.assign(server, { isDown: true, attempts: 0 });
+  await during(3_600, [alert("m3"), alert("home", { kind: "AlertReceiver" })]);
+  expect(server.attempts).toBeWithin(10, 18);
+  expect(status().conditions).toMatchObject([{ status: "False", message: expect.stringContaining("503") }]);
+  server.isDown = false;
+  expect(await during(310, [alert("m3")])).toMatchObject([{ headers: { Title: "kubun (home): 1 new, 1 resolved" } }]);
+  expect(status().conditions).toMatchObject([{ status: "True" }]);
+});
+
+test("Alertmanager gets each alert again before it expires, without a write, and the end of a former severity", async () => {
+  const { during, status } = await setUp({ format: "alertmanager" });
+  const warning = alert("m2", { severity: "warning" });
+  await during(30, [warning]);
+  const before = status();
+  const repeats = bodies(await during(600, [warning])).map((each) => JSON.parse(each)[0]);
+  expect(new Set(repeats.map(({ endsAt }) => endsAt)).size).toBe(10);
+  expect(status()).toEqual(before);
+  const [old, worse] = JSON.parse((await during(10, [alert("m2")]))[0]!.body);
+  expect([old.labels.severity, worse.labels.severity, old.endsAt < worse.endsAt]).toEqual([
+    "warning",
+    "critical",
+    true,
+  ]);
+});
+
+test("Slack gets no mention from the text of a tenant, and no warning if only critical problems are wanted", async () => {
+  const { during } = await setUp({ format: "slack", minSeverity: "critical" });
+  const [sent] = await during(30, [alert("a", { summary: "<!channel> @here" }), alert("b", { severity: "warning" })]);
+  expect(JSON.parse(sent!.body)).toEqual({
+    text: "*kubun (home): 1 new*\nCRITICAL Node a: &lt;!channel&gt; @ here\nTo do: start it.",
+  });
+});

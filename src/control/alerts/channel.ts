@@ -1,0 +1,112 @@
+/** Sends to one receiver what is due, at a bounded rate, and keeps its status. */
+import { type AlertReceiver, type AlertReceiverStatus, formatTime, isConditionTrue, setCondition } from "#api/index.ts";
+import { errorMessage, TokenBucket, type World } from "#lib/base/index.ts";
+import type { Destination } from "./destination.ts";
+import { type Message, type Payload, payloadOf } from "./formats.ts";
+import { type Alert, AlertTracker } from "./tracker.ts";
+
+/** Rejects unless the receiver accepts the request in time. The message of the error has no part of the URL. */
+export type Post = (destination: Destination, payload: Payload) => Promise<void>;
+
+export interface ChannelOptions {
+  readonly world: World;
+  readonly clusterId: string;
+  readonly post: Post;
+}
+
+export interface Observation {
+  readonly alerts: readonly Alert[];
+  /** All lists could be read, so an absent problem is really absent. */
+  readonly isComplete: boolean;
+}
+
+/** People read these messages. Changes beyond the rate wait, and go into one message. */
+const chatRate = { burst: 10, perSecond: 1 / 300 } as const;
+const repeatMs = 60_000;
+const retryMs = { first: 10_000, max: 5 * 60_000 } as const;
+
+export class Channel {
+  readonly #options: ChannelOptions;
+  readonly #tracker: AlertTracker;
+  readonly #rate: TokenBucket;
+  #status: AlertReceiverStatus;
+  #repeatedMs = -Infinity;
+  #retry: { readonly atMs: number; readonly pauseMs: number; readonly target: string } | undefined;
+
+  /** `status` says what the receiver knows already. */
+  constructor(options: ChannelOptions, status: AlertReceiverStatus) {
+    const nowMs = options.world.clock.monotonicMs();
+    this.#options = options;
+    this.#status = status;
+    this.#tracker = new AlertTracker(status.alerts ?? [], nowMs);
+    this.#rate = new TokenBucket(chatRate, nowMs);
+  }
+
+  get status(): AlertReceiverStatus {
+    return this.#status;
+  }
+
+  /** Sends at most one message. Never rejects. */
+  async run(
+    { metadata: { name = "" }, spec }: AlertReceiver,
+    destination: Destination | { readonly problem: string },
+    { alerts, isComplete }: Observation,
+  ): Promise<void> {
+    const { world, clusterId, post } = this.#options;
+    const nowMs = world.clock.monotonicMs();
+    const wanted = alerts
+      .filter((each) => each.severity === "critical" || spec.minSeverity !== "critical")
+      .filter((each) => each.kind !== "AlertReceiver" || each.name !== name);
+    this.#tracker.observe(wanted, { isComplete, nowMs });
+    const isTest = spec.testRequest !== undefined && spec.testRequest !== this.#status.testRequest;
+    if (isTest) this.#status = { ...this.#status, testRequest: spec.testRequest };
+    if ("problem" in destination) return this.#setReady(name, destination.problem);
+    const target = JSON.stringify([spec.format, destination]);
+    if (this.#retry?.target !== target) this.#retry = undefined;
+    const message = isTest ? ({ type: "test" } as const) : this.#dueMessage(spec, nowMs);
+    if (message === undefined) return;
+    try {
+      await post(destination, payloadOf(spec.format, message, { receiver: name, clusterId, nowMs: world.clock.now() }));
+    } catch (error) {
+      const pauseMs = Math.min(retryMs.max, this.#retry ? 2 * this.#retry.pauseMs : retryMs.first);
+      this.#retry = { atMs: nowMs + pauseMs, pauseMs, target };
+      return this.#setReady(name, errorMessage(error));
+    }
+    this.#retry = undefined;
+    this.#setReady(name, undefined);
+    if (message.type === "changes") {
+      this.#repeatedMs = nowMs;
+      // A repeat for Alertmanager is worth no write.
+      if (message.begun.length + message.ended.length === 0) return;
+      this.#rate.take(nowMs);
+      this.#tracker.commit(message, nowMs);
+    }
+    this.#status = { ...this.#status, alerts: this.#tracker.sent, lastSentTime: formatTime(world.clock.now()) };
+  }
+
+  #dueMessage({ format }: AlertReceiver["spec"], nowMs: number): Message | undefined {
+    if (this.#retry !== undefined && nowMs < this.#retry.atMs) return undefined;
+    const changes = this.#tracker.changes(nowMs);
+    const hasNews = changes.begun.length + changes.ended.length > 0;
+    const isDue =
+      format === "alertmanager"
+        ? hasNews || (changes.firing.length > 0 && nowMs - this.#repeatedMs >= repeatMs)
+        : hasNews && this.#rate.waitMs(nowMs) === 0;
+    if (isDue) return { type: "changes", ...changes };
+    return isConditionTrue(this.#status.conditions, "Ready") ? undefined : { type: "greeting" };
+  }
+
+  #setReady(receiver: string, problem: string | undefined): void {
+    const { clock, log } = this.#options.world;
+    const { conditions } = this.#status;
+    const now = formatTime(clock.now());
+    const outcome =
+      problem === undefined
+        ? ({ status: "True", reason: "Delivered", message: "the last message was accepted" } as const)
+        : ({ status: "False", reason: "NotDelivered", message: problem } as const);
+    if (problem !== undefined && !conditions?.some(({ message }) => message === problem))
+      log.warn(`alerts do not reach the receiver ${receiver}: ${problem}`);
+    const ready = { type: "Ready", ...outcome, lastTransitionTime: now };
+    this.#status = { ...this.#status, conditions: setCondition(conditions, ready, now) };
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * The requests that receivers take: https://docs.ntfy.sh/publish/, Slack's incoming webhooks, and `POST /api/v2/alerts` of
+ * Alertmanager.
+ */
+import { type AlertFormat, formatTime } from "#api/index.ts";
+import { explainProblem, type Problem } from "#api/problems/index.ts";
+import type { Alert, Changes } from "./tracker.ts";
+
+/** A `test` was asked for. A `greeting` shows that a receiver works, for the first time or again. */
+export type Message = ({ readonly type: "changes" } & Changes) | { readonly type: "test" | "greeting" };
+
+export interface MessageContext {
+  readonly receiver: string;
+  readonly clusterId: string;
+  readonly nowMs: number;
+}
+
+export interface Payload {
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+}
+
+/** Alertmanager takes an alert for ended after this time. It outlasts some failed repeats, and a change of the leader. */
+const lifetimeMs = 10 * 60_000;
+/** ntfy makes an attachment of a message with more than 4096 bytes. */
+const textBytesMax = 3_500;
+const json = { "Content-Type": "application/json" };
+
+export function alertOf(problem: Problem, nowMs: number): Alert {
+  const { id, code, severity, object, since = formatTime(nowMs), detail, command } = problem;
+  const { what, remedy } = explainProblem(problem);
+  const lines = [detail && `Why: ${short(detail)}`, `To do: ${short(remedy)}`, command && `Next: ${short(command)}`];
+  return { id, code, severity, ...object, summary: short(what), since, description: lines.filter(Boolean).join("\n") };
+}
+
+/** Containers and users write parts of these texts. */
+function short(text: string): string {
+  const line = text.replaceAll(/[\s\p{Cc}]+/gu, " ");
+  return line.length > 300 ? `${line.slice(0, 300).toWellFormed()}…` : line;
+}
+
+export function payloadOf(format: AlertFormat, message: Message, context: MessageContext): Payload {
+  if (format === "alertmanager") return { headers: json, body: JSON.stringify(alertmanagerAlerts(message, context)) };
+  const { title, text } = textOf(message, context);
+  if (format === "slack") return { headers: json, body: JSON.stringify({ text: `*${title}*\n${slackText(text)}` }) };
+  const begun = message.type === "changes" ? message.begun : [];
+  const isCritical = begun.some(({ severity }) => severity === "critical");
+  const tag = isCritical ? "rotating_light" : begun.length > 0 ? "warning" : "white_check_mark";
+  const headers = { Title: title, Priority: isCritical ? "high" : "default", Tags: tag };
+  return { headers: { ...headers, "Content-Type": "text/plain; charset=utf-8" }, body: text };
+}
+
+const greetings = {
+  test: "This is a test. Problems of the cluster are sent here when they begin and end.",
+  greeting: "The cluster reaches this receiver. Problems that began and ended before this message were not sent.",
+} as const;
+
+function textOf(message: Message, { receiver }: MessageContext): { readonly title: string; readonly text: string } {
+  const sender = `kubun (${receiver})`;
+  if (message.type !== "changes") return { title: `${sender}: the receiver works`, text: greetings[message.type] };
+  const { begun, ended } = message;
+  const counts = [begun.length > 0 && `${begun.length} new`, ended.length > 0 && `${ended.length} resolved`];
+  const line = (label: string, { kind, namespace, name, summary }: Alert) =>
+    `${label} ${kind} ${namespace ? `${namespace}/` : ""}${name}: ${summary}`;
+  const entries = [
+    ...begun
+      .toSorted((a, b) => a.severity.localeCompare(b.severity))
+      .map((each) =>
+        [line(each.severity.toUpperCase(), each), ...(begun.length > 3 ? [] : [each.description])].join("\n"),
+      ),
+    ...ended.map((each) => line("RESOLVED", each)),
+  ];
+  let bytes = 0;
+  const shown = entries.filter((entry) => (bytes += new TextEncoder().encode(entry).length + 2) <= textBytesMax);
+  const more = entries.length - shown.length;
+  return {
+    title: `${sender}: ${counts.filter(Boolean).join(", ")}`,
+    text: [...shown, ...(more > 0 ? [`${more} more. "agent status" shows the present problems.`] : [])].join("\n\n"),
+  };
+}
+
+/** A text must not become a link, or a mention of a whole channel. */
+const slackText = (text: string): string =>
+  text
+    .replaceAll("&", "&amp;")
+    .replaceAll("<", "&lt;")
+    .replaceAll(">", "&gt;")
+    .replaceAll(/@(?=all|channel|everyone|here)/gi, "@ ");
+
+function alertmanagerAlerts(message: Message, { clusterId: cluster, nowMs }: MessageContext): readonly object[] {
+  if (message.type === "greeting") return [];
+  if (message.type !== "changes") {
+    const labels = { alertname: "KubunTest", severity: "info", cluster };
+    return [{ labels, annotations: { summary: greetings.test }, endsAt: formatTime(nowMs + 2 * 60_000) }];
+  }
+  const until = (endMs: number) => (alert: Alert) => {
+    const { id: problem, code: alertname, severity, kind, name, namespace, summary, description, since } = alert;
+    return {
+      labels: { alertname, severity, cluster, kind, name, namespace, problem },
+      annotations: { summary, description },
+      // Alertmanager refuses an alert that ends before it starts, and the clock of a node may be ahead.
+      startsAt: formatTime(Math.min(Date.parse(since) || nowMs, nowMs)),
+      endsAt: formatTime(endMs),
+    };
+  };
+  return [
+    ...[...message.ended, ...message.replaced].map(until(nowMs)),
+    ...message.firing.map(until(nowMs + lifetimeMs)),
+  ];
+}

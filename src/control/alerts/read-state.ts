@@ -1,0 +1,35 @@
+/** Reads the objects from which problems are derived. The API server of this process shares them, so no list is copied. */
+import type { Client } from "#api/client/index.ts";
+import { isReason, resources } from "#api/index.ts";
+import { type ClusterState, type ProblemSource, problemSources } from "#api/problems/index.ts";
+
+type Key = keyof ClusterState;
+
+/** `unread` names the sources that have failed. A kind that the cluster does not serve is not among them. Never rejects. */
+export async function readState(
+  client: Client,
+  keys = Object.keys(problemSources) as readonly Key[],
+): Promise<{ readonly state: ClusterState; readonly unread: readonly Key[] }> {
+  const state: Record<string, unknown> = {};
+  const unread: Key[] = [];
+  for (const key of keys) {
+    try {
+      state[key] = await read(client, problemSources[key]);
+    } catch (error) {
+      if (!isReason(error, "NotFound")) unread.push(key);
+    }
+  }
+  return { state, unread };
+}
+
+async function read(client: Client, { path, isList, metadataOnly }: ProblemSource): Promise<unknown> {
+  if (!isList) return (await client.raw(path)).json();
+  const [, group = "", version = "", plural = "", query] = /^\/(?:api|apis\/([^/]+))\/(\w+)\/(\w+)(?:\?(.*))?$/.exec(
+    path,
+  )!;
+  // Custom resources have their kind in each item.
+  const kind = resources.find((each) => each.group === group && each.plural === plural)?.kind ?? "";
+  const fieldSelector = new URLSearchParams(query).get("fieldSelector") ?? undefined;
+  const options = { fieldSelector, metadataOnly, resourceVersion: "0", isShared: true };
+  return (await client.list({ group, version, plural, kind, namespaced: false }, options)).items;
+}

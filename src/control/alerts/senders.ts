@@ -1,0 +1,167 @@
+/**
+ * The leader sends all problems. A store without a majority has no leader and takes no writes, so each server sends that one
+ * problem itself, and keeps what it has sent on its own disk.
+ */
+import type { Client, Informer } from "#api/client/index.ts";
+import { type AlertReceiver, alertReceivers, type SentAlert } from "#api/index.ts";
+import { findProblems } from "#api/problems/index.ts";
+import { type Cancel, equalJson, errorMessage, within, type World } from "#lib/base/index.ts";
+import { Channel, type ChannelOptions, type Observation } from "./channel.ts";
+import { findDestination } from "./destination.ts";
+import { alertOf } from "./formats.ts";
+import { readState } from "./read-state.ts";
+
+export interface SenderOptions extends ChannelOptions {
+  readonly client: Client;
+  readonly receivers: Informer<AlertReceiver>;
+  readonly clusterDomain: string;
+}
+
+export interface Sender {
+  /** Says why the last rounds have failed. The failure of one receiver is in its status instead. */
+  problem(): string | undefined;
+  /** Waits for a message that is under way and for its record, so that the next leader does not send it again. */
+  stop(): Promise<void>;
+}
+
+const roundMs = 10_000;
+const stopMsMax = 10_000;
+const failedRoundsMin = 3;
+
+export function startLeaderSender(options: SenderOptions): Sender {
+  const { world, client } = options;
+  const channels = new Map<string, Channel>();
+  return startRounds(options, async (deliver) => {
+    // This read is linearizable. It has the records of the last leader, and fails on a server that has lost its majority.
+    const { items } = await client.list(alertReceivers);
+    forgetOthers(channels, items);
+    const { state, unread } = await readState(client);
+    const nowMs = world.clock.now();
+    const alerts = findProblems(state, { nowMs }).map((each) => alertOf(each, nowMs));
+    await deliver(items, async (receiver) => {
+      const { name = "", uid = "" } = receiver.metadata;
+      const channel = channels.get(uid) ?? new Channel(options, receiver.status ?? {});
+      channels.set(uid, channel);
+      await run(options, channel, receiver, { alerts, isComplete: unread.length === 0 });
+      if (equalJson(channel.status, receiver.status ?? {})) return;
+      const patch = [
+        { op: "test", path: "/metadata/uid", value: uid },
+        { op: "add", path: "/status", value: channel.status },
+      ];
+      await client.patch(alertReceivers, { name }, patch, { type: "json", subresource: "status" });
+    });
+    if (unread.length > 0) throw new Error(`these lists cannot be read: ${unread.join(", ")}`);
+  });
+}
+
+/** The keys are the uids of receivers. */
+export type SentAlerts = Readonly<Record<string, readonly SentAlert[]>>;
+
+export interface LeaderlessOptions extends SenderOptions {
+  readonly nodeName: string;
+  /** `sent` is what `save` got last, also before a restart. */
+  readonly sent: SentAlerts;
+  readonly save: (sent: SentAlerts) => void;
+}
+
+export function startLeaderlessSender(options: LeaderlessOptions): Sender {
+  const { world, client, receivers, nodeName, save } = options;
+  const channels = new Map<string, Channel>();
+  let { sent } = options;
+  const detail = `The server ${nodeName} reaches no majority of the servers. If only it is cut off, the others work.`;
+  return startRounds(options, async (deliver) => {
+    const { state, unread } = await readState(client, ["members"]);
+    const nowMs = world.clock.now();
+    const alerts = findProblems(state, { nowMs })
+      .filter(({ object }) => object.kind === "Cluster")
+      .map((each) => alertOf({ ...each, id: `${each.id}/${nodeName}`, detail }, nowMs));
+    const items = [...receivers.list()];
+    const needed = items.filter(({ metadata }) => alerts.length > 0 || sent[metadata.uid!] !== undefined);
+    forgetOthers(channels, needed);
+    await deliver(needed, async (receiver) => {
+      const { metadata } = receiver;
+      const uid = metadata.uid!;
+      // Tests and greetings are the work of the leader.
+      const { testRequest: _, ...spec } = receiver.spec;
+      const ready = { type: "Ready", status: "True", reason: "", message: "", lastTransitionTime: "" } as const;
+      const channel = channels.get(uid) ?? new Channel(options, { alerts: sent[uid] ?? [], conditions: [ready] });
+      channels.set(uid, channel);
+      await run(options, channel, { metadata, spec }, { alerts, isComplete: unread.length === 0 });
+      const { alerts: known = [] } = channel.status;
+      if (equalJson(known, sent[uid] ?? [])) return;
+      const others = Object.entries(sent).filter(([key]) => key !== uid && channels.has(key));
+      sent = Object.fromEntries(known.length === 0 ? others : [...others, [uid, known]]);
+      save(sent);
+    });
+  });
+}
+
+async function run(
+  options: SenderOptions,
+  channel: Channel,
+  receiver: AlertReceiver,
+  seen: Observation,
+): Promise<void> {
+  await channel.run(receiver, await findDestination(options.client, receiver, options.clusterDomain), seen);
+}
+
+function forgetOthers(channels: Map<string, Channel>, receivers: readonly AlertReceiver[]): void {
+  for (const uid of channels.keys()) if (!receivers.some(({ metadata }) => metadata.uid === uid)) channels.delete(uid);
+}
+
+/** Does `work` for all receivers side by side, unless the sender has stopped meanwhile. */
+type Deliver = (receivers: readonly AlertReceiver[], work: (receiver: AlertReceiver) => Promise<void>) => Promise<void>;
+
+/** Rounds run one at a time, and only while there is a receiver. A changed spec starts one at once. */
+function startRounds(
+  { world, receivers }: { readonly world: World; readonly receivers: Informer<AlertReceiver> },
+  round: (deliver: Deliver) => Promise<void>,
+): Sender {
+  let state: "idle" | "running" | "again" | "stopped" = "idle";
+  let cancel: Cancel | undefined;
+  let delivery: Promise<unknown> = Promise.resolve();
+  let failures = { count: 0, cause: "" };
+
+  const deliver: Deliver = async (all, work) => {
+    if (state === "stopped") return;
+    const results = Promise.allSettled(all.map(work));
+    delivery = results;
+    const failed = (await results).find((each) => each.status === "rejected");
+    if (failed) throw failed.reason;
+  };
+  function runAfter(delayMs: number): void {
+    cancel?.();
+    cancel = world.clock.after(delayMs, () => void runRound());
+  }
+  async function runRound(): Promise<void> {
+    if ([...receivers.list()].length === 0) return void (failures = { count: 0, cause: "" });
+    state = "running";
+    failures = await round(deliver).then(
+      () => ({ count: 0, cause: "" }),
+      (error: unknown) => ({ count: failures.count + 1, cause: errorMessage(error) }),
+    );
+    finishRound();
+  }
+  function finishRound(): void {
+    if (state === "stopped") return;
+    runAfter(state === "again" ? 0 : roundMs);
+    state = "idle";
+  }
+  const unsubscribe = receivers.subscribe((change) => {
+    if (change.type === "updated" && change.object.metadata.generation === change.old.metadata.generation) return;
+    if (state === "idle") runAfter(0);
+    else if (state === "running") state = "again";
+  });
+  return {
+    problem: () =>
+      failures.count < failedRoundsMin
+        ? undefined
+        : `Alerts are late or missing: ${failures.cause}. Remove the other problems of this server first.`,
+    async stop() {
+      state = "stopped";
+      unsubscribe();
+      cancel?.();
+      await within(world.clock, stopMsMax, { result: delivery, late: undefined });
+    },
+  };
+}

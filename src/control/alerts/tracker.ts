@@ -1,0 +1,121 @@
+/**
+ * Decides which problems have begun and ended for one receiver. Times are milliseconds of a monotonic clock.
+ *
+ *   absent ──seen──▶ pending ──lasts for beginMs, and is sent──▶ sent ──absent for endMs, and is sent──▶ absent
+ *
+ * A problem that returns soon after its end must be absent for much longer before its next end, so flapping is one alert.
+ */
+import type { SentAlert } from "#api/index.ts";
+
+export interface Alert extends SentAlert {
+  /** `description` has the cause and the remedy. It is absent when the problem is. */
+  readonly description?: string;
+}
+
+export interface Changes {
+  /** `begun` also has warnings that have become critical. `replaced` has their former form. */
+  readonly begun: readonly Alert[];
+  readonly replaced: readonly Alert[];
+  readonly ended: readonly Alert[];
+  /** `firing` has all alerts that the receiver knows after these changes. */
+  readonly firing: readonly Alert[];
+}
+
+const beginMs = 20_000;
+const endMs = 30_000;
+/** After a restart, nodes need some time until they report their problems again. */
+const firstEndMs = 60_000;
+const flapping = { withinMs: 60 * 60_000, endMs: 15 * 60_000 } as const;
+/** Problems in namespaces have a limit of their own, so that no tenant can hide those of the cluster. */
+const alertsPerScopeMax = 50;
+const overflowCode = "TooManyProblems";
+
+export class AlertTracker {
+  readonly #startMs: number;
+  #sent: ReadonlyMap<string, SentAlert>;
+  #present: ReadonlyMap<string, Alert> = new Map();
+  readonly #seen = new Map<string, { readonly firstMs: number; readonly lastMs: number }>();
+  readonly #endedMs = new Map<string, number>();
+  readonly #flapping = new Set<string>();
+  /** `#unknownMs` is the last time at which a part of the cluster could not be read. */
+  #unknownMs = -Infinity;
+
+  constructor(sent: readonly SentAlert[], nowMs: number) {
+    this.#startMs = nowMs;
+    this.#sent = byId(sent);
+  }
+
+  get sent(): readonly SentAlert[] {
+    return [...this.#sent.values()];
+  }
+
+  /** `alerts` has the most severe ones first. */
+  observe(alerts: readonly Alert[], { isComplete, nowMs }: { isComplete: boolean; nowMs: number }): void {
+    this.#present = byId([...Map.groupBy(alerts, scopeOf).values()].flatMap((each) => this.#bounded(each)));
+    if (!isComplete) this.#unknownMs = nowMs;
+    for (const id of this.#present.keys())
+      this.#seen.set(id, { firstMs: this.#seen.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
+    for (const [id, { lastMs }] of this.#seen)
+      if (!this.#sent.has(id) && nowMs - lastMs >= endMs) this.#seen.delete(id);
+    for (const [id, atMs] of this.#endedMs) if (nowMs - atMs >= flapping.withinMs) this.#endedMs.delete(id);
+  }
+
+  changes(nowMs: number): Changes {
+    const begun = [...this.#present.values()].filter(({ id, severity }) => {
+      const sent = this.#sent.get(id);
+      if (sent !== undefined) return sent.severity === "warning" && severity === "critical";
+      return nowMs - this.#seen.get(id)!.firstMs >= beginMs;
+    });
+    const replaced = begun.flatMap(({ id }) => this.#sent.get(id) ?? []);
+    const ended = this.sent.filter(({ id }) => this.#hasEnded(id, nowMs));
+    const staying = this.sent
+      .filter((each) => !ended.includes(each) && !replaced.includes(each))
+      .map((each) => ({ ...this.#present.get(each.id), ...each }));
+    return { begun, replaced, ended, firing: [...begun, ...staying] };
+  }
+
+  /** The receiver has accepted the changes. */
+  commit({ begun, ended, firing }: Changes, nowMs: number): void {
+    this.#sent = byId(firing.map(withoutDescription));
+    for (const { id } of begun) if (this.#endedMs.has(id)) this.#flapping.add(id);
+    for (const { id } of ended) {
+      this.#seen.delete(id);
+      this.#flapping.delete(id);
+      this.#endedMs.set(id, nowMs);
+    }
+  }
+
+  #hasEnded(id: string, nowMs: number): boolean {
+    if (this.#present.has(id) || nowMs - this.#startMs < firstEndMs || nowMs - this.#unknownMs < endMs) return false;
+    return nowMs - (this.#seen.get(id)?.lastMs ?? this.#startMs) >= (this.#flapping.has(id) ? flapping.endMs : endMs);
+  }
+
+  /** `alerts` have one scope. Those that were sent keep their places, and one alert stands for all that have none. */
+  #bounded(alerts: readonly Alert[]): readonly Alert[] {
+    const scope = scopeOf(alerts[0]!);
+    const taken = this.sent.filter((each) => each.code !== overflowCode && scopeOf(each) === scope).length;
+    const room = Math.max(0, alertsPerScopeMax - taken);
+    const { known = [], fresh = [] } = Object.groupBy(alerts, ({ id }) => (this.#sent.has(id) ? "known" : "fresh"));
+    const first = fresh[room];
+    if (first === undefined) return alerts;
+    const overflow: Alert = {
+      id: `${overflowCode}/${scope}`,
+      code: overflowCode,
+      severity: first.severity,
+      kind: "Cluster",
+      name: scope,
+      summary: "There are more problems than can be sent one by one.",
+      description: '"agent status -o yaml" lists all of them.',
+      since: first.since,
+    };
+    return [...known, ...fresh.slice(0, room), overflow];
+  }
+}
+
+function withoutDescription(alert: Alert): SentAlert {
+  const { description: _, ...sent } = alert;
+  return sent;
+}
+
+const scopeOf = ({ namespace }: SentAlert): string => (namespace === undefined ? "cluster" : "namespaces");
+const byId = <T extends SentAlert>(alerts: readonly T[]) => new Map(alerts.map((each) => [each.id, each]));
