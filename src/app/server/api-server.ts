@@ -22,6 +22,7 @@ import { encryption } from "./encryption.ts";
 import { history } from "./history.ts";
 import { administrator, localClient, nodeState, nodeUser } from "./identities.ts";
 import { nodeMetrics } from "./metrics.ts";
+import { problemMetrics } from "./problem-metrics.ts";
 import { builtSites } from "./sites.ts";
 import { readScheduleStatus, scheduleMetrics } from "./snapshot-schedule.ts";
 import { store } from "./store.ts";
@@ -122,7 +123,8 @@ export const apiServer = defineComponent({
         const own = await nodeMetrics(store, loopLag.histogram(), runner.restarts, nodes);
         const schedule = scheduleMetrics(await readScheduleStatus(world, storage));
         const client = localClient(server, { user: administrator, userAgent: "agent" });
-        return own + encryption.metrics() + schedule + (await backupMetrics(world, client));
+        const listed = await Promise.all([backupMetrics(world, client), problemMetrics(world, { client, store })]);
+        return own + encryption.metrics() + schedule + listed.join("");
       },
     });
     await using stack = new AsyncDisposableStack();
