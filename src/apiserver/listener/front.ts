@@ -13,7 +13,7 @@
 import { STATUS_CODES } from "node:http";
 import { X509Certificate } from "node:crypto";
 import type { Socket, TCPSocketListener } from "bun";
-import { Connections, type ListenAddress, type Logger, tlsCiphers, withoutMapping } from "#lib/base/index.ts";
+import { Connections, type ListenAddress, type Logger, tlsCiphers, clientAddressOf } from "#lib/base/index.ts";
 import { formatHead, readUpgradeRequest, type UpgradeRequest, wantsUpgrade } from "#lib/http/http1/index.ts";
 import { alpnList, BufferedWriter } from "#lib/socket/io.ts";
 import { isAuthenticated } from "../authenticated-requests.ts";
@@ -58,6 +58,7 @@ type State =
   | { readonly type: "closed" };
 
 interface ClientData {
+  readonly address: string;
   state: State;
   user: Identity["user"];
   /** These bytes arrived before the inner connection or tunnel exists. */
@@ -97,6 +98,7 @@ export function openFront(options: FrontOptions): TCPSocketListener<ClientData> 
       open(socket) {
         socket.data = {
           state: { type: "handshake" },
+          address: clientAddressOf(socket),
           user: undefined,
           early: [],
           output: new BufferedWriter(socket, {
@@ -108,7 +110,7 @@ export function openFront(options: FrontOptions): TCPSocketListener<ClientData> 
           awaitsResponse: true,
           cancelLinger: undefined,
         };
-        connections.add(socket.remoteAddress, socket);
+        connections.add(socket.data.address, socket);
         socket.setNoDelay(true);
         socket.setKeepAlive(true, keepAliveMs);
       },
@@ -226,7 +228,7 @@ async function pipe(options: FrontOptions, socket: FrontSocket): Promise<void> {
           identities.set(key, {
             user: data.user,
             isHttp2: socket.alpnProtocol === "h2",
-            address: withoutMapping(socket.remoteAddress),
+            address: socket.data.address,
             socket,
             upgrade: ({ method, url, headers }) => {
               const { pathname, search } = new URL(url);
@@ -318,7 +320,7 @@ async function answerUpgrade(
   socket: FrontSocket,
   head: UpgradeHead,
 ): Promise<Response | Tunnel> {
-  const { data, remoteAddress } = socket;
+  const { data } = socket;
   connections.requested(socket);
   const host = head.headers.get("host") ?? "kubernetes";
   let request: Request;
@@ -331,7 +333,7 @@ async function answerUpgrade(
   } catch {
     return new Response("bad request\n", { status: 400 });
   }
-  setRemoteAddress(request, withoutMapping(remoteAddress));
+  setRemoteAddress(request, data.address);
   if (data.user === "rejected") return server.refuse(request);
   const answer = await server.upgrade(request, data.user);
   if (isAuthenticated(request)) connections.authenticated(socket);

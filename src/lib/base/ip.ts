@@ -56,6 +56,13 @@ export const isLoopbackIp = (text: string): boolean => text.startsWith("127.") |
 /** A socket for both families reports the IPv4 client 192.0.2.1 as `::ffff:192.0.2.1`. */
 export const withoutMapping = (text: string): string => text.replace(/^::ffff:(?=\d+\.)/, "");
 
+/**
+ * Returns the address of a socket's client, to be read when it opens. It is empty if the client has reset the connection
+ * before it was accepted, as port scanners do: Bun then has no address, whatever its types say.
+ */
+export const clientAddressOf = (socket: { readonly remoteAddress?: string | undefined }): string =>
+  withoutMapping(socket.remoteAddress ?? "");
+
 /** Returns `192.0.2.1:80`, `[2001:db8::1]:80` or `example.com:80`, as URLs have it. */
 export const joinHostPort = (host: string, port: number | string): string =>
   host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;

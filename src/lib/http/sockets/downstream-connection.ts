@@ -1,6 +1,6 @@
 /** The connection of one client to an HTTP listener, with its timeouts. */
 import type { Socket } from "bun";
-import { withoutMapping } from "#lib/base/index.ts";
+import { clientAddressOf } from "#lib/base/index.ts";
 import type { ClientLimits, LimitedConnection } from "../client-limits.ts";
 import type { ServerConnection } from "../message.ts";
 import { HttpSocket } from "./http-socket.ts";
@@ -32,7 +32,7 @@ export class DownstreamConnection implements LimitedConnection {
 
   constructor(socket: Socket<DownstreamConnection>) {
     this.#socket = socket;
-    this.address = withoutMapping(socket.remoteAddress);
+    this.address = clientAddressOf(socket);
   }
 
   /** Starts to speak the version of HTTP that `codec` implements. */

@@ -1,0 +1,20 @@
+import { expect, test } from "bun:test";
+import { listenHttp } from "./listen.ts";
+
+test("clients that reset their connections before these are accepted do no harm", async () => {
+  const ignore = () => undefined;
+  const server = listenHttp({
+    hostname: "127.0.0.1",
+    port: 0,
+    onRequest: () => (_head, stream) => {
+      stream.respond({ status: 204, headers: [], hasBody: false });
+      return { onData: ignore, onEnd: ignore, onDrained: ignore, onAborted: ignore };
+    },
+  });
+  // This process accepts nothing while it waits for the other one. The kernel then knows no address of these clients.
+  const scan = `for (let count = 0; count < 10; count++)
+    (await Bun.connect({ hostname: "127.0.0.1", port: ${server.port}, socket: { data() {} } })).terminate();`;
+  expect(Bun.spawnSync([process.execPath, "-e", scan]).exitCode).toBe(0);
+  expect((await fetch(`http://127.0.0.1:${server.port}/`)).status).toBe(204);
+  await server.close(0);
+});
