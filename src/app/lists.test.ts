@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { probeComponent } from "#api/index.ts";
 import { endNode, nodeIdentity } from "./common/node.ts";
 import { checkList, lastingValuesOf } from "./components/check-list.ts";
 import type { ComponentList } from "./components/component.ts";
@@ -26,4 +27,8 @@ test("the names of the components in the agent's process are unique", () => {
     const names = list.flat().map(({ name }) => name);
     expect(names.filter((name, at) => names.indexOf(name) !== at)).toEqual([]);
   }
+});
+
+test("no component of the agent's process has the name of the probe, whose condition tells other nodes to try it", () => {
+  expect([...serverComponents, ...workerComponents].flat().map(({ name }) => name)).not.toContain(probeComponent);
 });

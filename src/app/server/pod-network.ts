@@ -22,7 +22,7 @@ export const earlyPodNetwork = defineComponent({
 });
 
 export const serverPodNetwork = defineComponent({
-  name: "pod network",
+  name: "range of pod addresses",
   runsIn: "agent",
   needs: { early: earlyPodNetwork, identity: nodeIdentity, subprocesses, client: nodeClient },
   provides: podNetwork,
