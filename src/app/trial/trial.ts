@@ -48,24 +48,30 @@ export async function runTrial(options: TrialOptions): Promise<TrialOutcome> {
 /** Rejects with the end of a sentence that says what the program has done. */
 async function watch({ world, words, stopped }: TrialOptions, path: string, timeMs: number) {
   const child = Bun.spawn([path, ...words], {
-    stdio: ["ignore", "inherit", "pipe"],
+    stdio: ["ignore", "pipe", "pipe"],
     // systemd listens to this process only.
     env: { ...process.env, NOTIFY_SOCKET: undefined, [trialVariable]: String(process.pid) },
     // With a process group of its own, it gets Ctrl-C only once, and can be ended together with its parts.
     detached: true,
   });
-  const errors = new LastError(child.stderr);
+  const output = new LastLine(child.stdout, process.stdout);
+  const errors = new LastLine(child.stderr, process.stderr);
   const result = Promise.race([child.exited, stopped.then(() => "stopped" as const)]);
   const end = await within(world.clock, timeMs, { result, late: "late" as const });
+  const lastWords = () => errors.error ?? errors.line ?? output.line;
+  // What the program says about the signal is no cause.
+  const beforeSignal = lastWords();
   if (typeof end !== "number") {
     child.kill("SIGTERM");
     await within(world.clock, end === "late" ? stopMsMax / 5 : stopMsMax, { result: child.exited, late: undefined });
   }
   await endGroup(world, child.pid);
-  await within(world.clock, 1_000, { result: errors.ended, late: undefined });
+  await within(world.clock, 1_000, { result: Promise.all([output.ended, errors.ended]), late: undefined });
   if (end === "stopped" || end === provenExitCode) return end;
-  if (end === "late") throw new Error(`was not confirmed as healthy within ${timeMs / 1000} s`);
-  throw new Error(`ended (${child.signalCode ?? `exit code ${end}`})${errors.line === "" ? "" : `: ${errors.line}`}`);
+  const quote = (line: string | undefined) => (line === undefined ? "" : `: ${line}`);
+  if (end !== "late") throw new Error(`ended (${child.signalCode ?? `exit code ${end}`})${quote(lastWords())}`);
+  const said = beforeSignal === undefined ? "" : `; it has written${quote(beforeSignal)}`;
+  throw new Error(`was not confirmed as healthy within ${timeMs / 1000} s (--timeout allows more)${said}`);
 }
 
 /** The processes of the parts hold ports that the next start needs. Shim and containers are in other groups. */
@@ -73,21 +79,29 @@ async function endGroup({ clock }: TrialOptions["world"], leader: number): Promi
   for (let polls = 0; polls < 100 && kill(-leader, signals.SIGKILL); polls++) await sleep(clock, 20);
 }
 
-/** Passes a stream on to standard error, and remembers its last line about an error. */
-class LastError {
-  line = "";
+const quotedLengthMax = 300;
+
+/** Passes a stream on, and remembers its last line, and its last line about an error. A stack may follow that one. */
+class LastLine {
+  line: string | undefined;
+  error: string | undefined;
   readonly ended: Promise<void>;
 
-  constructor(stream: ReadableStream<Uint8Array>) {
-    this.ended = this.#follow(stream);
+  constructor(from: ReadableStream<Uint8Array>, to: NodeJS.WriteStream) {
+    this.ended = this.#follow(from, to);
   }
 
-  async #follow(stream: ReadableStream<Uint8Array>): Promise<void> {
+  async #follow(from: ReadableStream<Uint8Array>, to: NodeJS.WriteStream): Promise<void> {
     const decoder = new TextDecoder();
-    for await (const chunk of stream) {
-      process.stderr.write(chunk);
-      const found = [...decoder.decode(chunk).matchAll(/(?:error:|Error:|ERROR|panic\S*) +(.+)/g)].at(-1)?.[1];
-      if (found !== undefined) this.line = found.slice(0, 300);
+    let unfinished = "";
+    for await (const chunk of from) {
+      to.write(chunk);
+      const lines = (unfinished + decoder.decode(chunk, { stream: true })).split("\n");
+      unfinished = lines.at(-1)!.slice(0, 2 * quotedLengthMax);
+      for (const line of lines.map((each) => each.trim()).filter(Boolean)) {
+        this.line = line.slice(0, quotedLengthMax);
+        this.error = /(?:error:|Error:|ERROR|panic\S*) +(.+)/.exec(line)?.[1]?.slice(0, quotedLengthMax) ?? this.error;
+      }
     }
   }
 }

@@ -142,7 +142,7 @@ describe("an upgrade", () => {
     expect(model.runUntil().sides()).toBe("old old old new?");
     expect(model.upgrade).toMatchObject({
       phase: "failed",
-      cause: "w: the node did not come back",
+      cause: "w: the node did not come back in time (--timeout allows more)",
       message: "all nodes run their old program, except w",
     });
   });

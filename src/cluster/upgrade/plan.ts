@@ -100,7 +100,8 @@ function planStep(
       return { ...upgrade, step: undefined, message: `${name} runs the ${side} program` };
     }
   }
-  if (waitedMs > trialMsOf(upgrade) + noticeMs) return giveUp(upgrade, name, "the node did not come back");
+  if (waitedMs > trialMsOf(upgrade) + noticeMs)
+    return giveUp(upgrade, name, "the node did not come back in time (--timeout allows more)");
   if (upgrade.step?.action === "keep" || !report?.isTrial || !runs(report, side)) return upgrade;
   if (trouble !== undefined) return { ...upgrade, message: `${name} tries the ${side} program; waiting: ${trouble}` };
   if (healthyMs < upgrade.settleMs) return { ...upgrade, message: `${name} tries the ${side} program` };
