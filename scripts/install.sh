@@ -73,6 +73,17 @@ fetch_program() {
 	verify "$work/agent" "$expected" "$from/$name"
 }
 
+# The shell would print "Illegal instruction" for the program. 132 is its exit code after SIGILL.
+try_program() {
+	code=0
+	errors=$({ "$work/agent" version >/dev/null || exit $?; } 2>&1) || code=$?
+	[ "$code" != 0 ] || return 0
+	[ "$code" != 132 ] || fail "this processor lacks instructions that kubun needs; on x86-64 that is SSE 4.2." \
+		"In a virtual machine, choose the processor type \"host\" or \"x86-64-v2\" instead of \"kvm64\" or \"qemu64\""
+	[ -z "$errors" ] || echo "$errors" >&2
+	fail "the program does not run here. It needs glibc, and $(dirname "$work") must allow programs; \$TMPDIR names another folder"
+}
+
 main() {
 	from=
 	sha256=
@@ -112,8 +123,7 @@ main() {
 	trap 'exit 130' HUP INT TERM
 	fetch_program
 	chmod 700 "$work/agent"
-	"$work/agent" version >/dev/null ||
-		fail "the program does not run here. It needs glibc, and $(dirname "$work") must allow programs; \$TMPDIR names another folder"
+	try_program
 	"$work/agent" install "$@"
 }
 

@@ -57,6 +57,12 @@ describe("install.sh", () => {
     expect((await install("--from", `${good.url}x`, "--sha256", good.sha256)).stderr).toContain("cannot be read");
   });
 
+  test("explains a processor on which the program dies of an illegal instruction", async () => {
+    const { folder } = makeRelease("old-processor", { [architecture]: "#!/bin/sh\nulimit -c 0; kill -ILL $$\n" });
+    const stderr = expect.stringMatching(/^error: this processor lacks .*SSE 4\.2.*"host".*\n$/);
+    expect(await install("--from", folder)).toEqual({ code: 1, stdout: "", stderr });
+  });
+
   test.each([
     ["it is damaged", ["--from", damaged.folder]],
     ["SHA256SUMS has the checksum", ["--from", good.folder, "--sha256", sumOf("")]],
