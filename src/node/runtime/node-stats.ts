@@ -17,6 +17,7 @@ export function readNodeStats({ nodeFs, imageFs }: NodeDirectories): NodeStats {
       ...fileSystem(imageFs, "imagefs"),
     },
     hasDedicatedImageFs: statSync(nodeFs).dev !== statSync(imageFs).dev,
+    oomKills: Number(/^oom_kill (\d+)$/m.exec(readFileSync("/proc/vmstat", "latin1"))?.[1] ?? 0),
   };
 }
 

@@ -110,6 +110,8 @@ export interface NodeStats {
   readonly supplies: Readonly<Partial<Record<EvictionSignal, Supply>>>;
   /** `imagefs` is another file system than `nodefs`. */
   readonly hasDedicatedImageFs: boolean;
+  /** The kernel has killed this many processes for want of memory since its start. */
+  readonly oomKills?: number;
 }
 
 export interface DiskSpace {

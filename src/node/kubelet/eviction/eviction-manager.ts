@@ -51,6 +51,10 @@ const observePeriodMs = 2_000;
 const attemptPeriodMs = 10_000;
 /** Upstream waits equally long for the end of an evicted pod. */
 const evictionTimeoutMs = 30_000;
+/** The memory of a killed process counts as available only after a while. */
+const afterKillMs = 1_000;
+/** Containers that exceed their limits again and again delay an eviction by at most this time. */
+const afterKillMsMax = 6_000;
 /** This grace period applies after a hard threshold. */
 export const graceSecondsAtOnce = 1;
 
@@ -59,6 +63,8 @@ export class EvictionManager {
   #pressure: Pressure = noPressure;
   #cancel: Cancel = () => undefined;
   #isStopped = false;
+  #oomKills: number | undefined;
+  #oomKillSeenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: EvictionManagerOptions) {
     this.#options = options;
@@ -107,12 +113,14 @@ export class EvictionManager {
       const { supplies } = await runtime.nodeStats(directory);
       if (isRelieved(policy, supplies)) return observePeriodMs;
     }
-    return (await this.#evictOne(threshold, stats)) ? 0 : attemptPeriodMs;
+    return this.#evictOne(threshold, stats);
   }
 
   async #observe(): Promise<NodeStats> {
     const { world, runtime, policy, directory, onConditionsChanged } = this.#options;
     const stats = await runtime.nodeStats(directory);
+    if (stats.oomKills !== (this.#oomKills ?? stats.oomKills)) this.#oomKillSeenAtMs = world.clock.monotonicMs();
+    this.#oomKills = stats.oomKills;
     const before = this.conditions;
     this.#pressure = nextPressure(policy, this.#pressure, stats.supplies, world.clock.monotonicMs());
     if (!isEqual(before, this.conditions)) {
@@ -122,22 +130,33 @@ export class EvictionManager {
     return stats;
   }
 
-  /** Resolves with false if there is no pod that may be evicted. */
-  async #evictOne(threshold: Threshold, { supplies, hasDedicatedImageFs }: NodeStats): Promise<boolean> {
+  /** Resolves with the time until the next attempt. */
+  async #evictOne(threshold: Threshold, { hasDedicatedImageFs }: NodeStats): Promise<number> {
     const { world, pods, policy } = this.#options;
     const what = await this.#whatToMeasure(threshold);
     const candidates = await Promise.all(
       pods().map(async ({ pod, evict }) => ({ pod, evict, usage: await this.#usageOf(pod, what) })),
     );
     const [first] = rankForEviction(candidates, { signal: threshold.signal, hasDedicatedImageFs });
-    if (!first || this.#isStopped) return false;
+    if (!first) return attemptPeriodMs;
+    // The pod that caused the shortage may have ended before it was measured. Then another one comes first.
+    const { supplies } = await this.#observe();
+    if (this.#isStopped || !this.#pressure.due.includes(threshold)) return observePeriodMs;
+    const isMemory = threshold.signal === "memory.available";
+    if (isMemory && this.#waitsForFreedMemory(threshold)) return afterKillMs;
     const message = evictionMessage(first, threshold, supplies);
     const graceSeconds = threshold.gracePeriodMs === 0 ? graceSecondsAtOnce : policy.podGraceSecondsMax;
     const { name, namespace } = first.pod.metadata;
     world.log.warn("evicting a pod", { pod: name, namespace, message });
     const ended = first.evict({ message, graceSeconds, isDisruption: true });
     await Promise.race([ended, sleep(world.clock, evictionTimeoutMs + graceSeconds * 1000)]);
-    return true;
+    return isMemory ? afterKillMs : 0;
+  }
+
+  #waitsForFreedMemory(threshold: Threshold): boolean {
+    const nowMs = this.#options.world.clock.monotonicMs();
+    const dueMs = nowMs - this.#pressure.since.get(threshold)! - threshold.gracePeriodMs;
+    return nowMs - this.#oomKillSeenAtMs < afterKillMs && dueMs < afterKillMsMax;
   }
 
   async #whatToMeasure({ signal }: Threshold): Promise<MeasureWhat> {

@@ -1,0 +1,71 @@
+import { describe, expect, test } from "bun:test";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import type { KubeletEvents } from "../events.ts";
+import { defaultEviction } from "./defaults.ts";
+import { EvictionManager } from "./eviction-manager.ts";
+
+interface Moment {
+  /** The time begins with the first reading after the start. */
+  readonly ms: number;
+  readonly isMeasured: boolean;
+  readonly evicted: readonly string[];
+}
+
+/** Resolves with the pods that are evicted within a minute. They use equally much, so they go in the given order. */
+async function evictedWith(names: readonly string[], read: (at: Moment) => { isShort: boolean; oomKills?: number }) {
+  const world = createFakeWorld();
+  const evicted: string[] = [];
+  let isStarted = false;
+  let isMeasured = false;
+  let firstMs: number | undefined;
+  const elapsedMs = () => world.clock.monotonicMs() - (firstMs ??= world.clock.monotonicMs());
+  const manager = new EvictionManager({
+    world,
+    runtime: {
+      async nodeStats() {
+        const { isShort = false, oomKills = 0 } = isStarted ? read({ ms: elapsedMs(), isMeasured, evicted }) : {};
+        const memory = { available: isShort ? 2 ** 20 : 2 ** 30, capacity: 2 ** 31 };
+        return { supplies: { "memory.available": memory }, hasDedicatedImageFs: false, oomKills };
+      },
+      usage: async () => ((isMeasured = true), []),
+    },
+    events: { node() {} } as unknown as KubeletEvents,
+    directory: "/",
+    policy: defaultEviction,
+    measurePod: async () => ({ containers: [], volumes: new Map() }),
+    pods: () =>
+      names
+        .filter((name) => !evicted.includes(name))
+        .map((name) => ({
+          pod: { metadata: { name }, spec: { containers: [] } },
+          evict: async () => void evicted.push(name),
+        })),
+    reclaimDisk: async () => undefined,
+    onConditionsChanged() {},
+  });
+  await manager.start();
+  isStarted = true;
+  await world.advance(60_000);
+  manager.stop();
+  expect([...manager.conditions]).toEqual(["MemoryPressure"]);
+  return evicted;
+}
+
+describe("a shortage of memory", () => {
+  test("that ends while the pods are measured evicts none", async () => {
+    expect(await evictedWith(["innocent"], ({ isMeasured }) => ({ isShort: !isMeasured }))).toEqual([]);
+  });
+
+  test("that still shows just after the kernel has killed a process evicts none", async () => {
+    expect(await evictedWith(["innocent"], ({ ms }) => ({ isShort: ms < 500, oomKills: 1 }))).toEqual([]);
+  });
+
+  test("that still shows just after an eviction evicts no second pod", async () => {
+    expect(await evictedWith(["large", "innocent"], ({ ms }) => ({ isShort: ms < 500 }))).toEqual(["large"]);
+  });
+
+  test("that lasts evicts a pod, although the kernel keeps killing", async () => {
+    const read = ({ ms, evicted }: Moment) => ({ isShort: evicted.length === 0, oomKills: 1 + ms });
+    expect(await evictedWith(["large", "innocent"], read)).toEqual(["large"]);
+  });
+});
