@@ -25,8 +25,20 @@ function start(): Promise<unknown> {
     case "chaos-pod":
       return import("#lab/chaos/entry.ts").then((module) => module.runPod(rest));
     default:
+      dropVariablesOfBun();
       return import("#cli/index.ts").then((module) => module.main(process.argv.slice(2)));
   }
+}
+
+/**
+ * Bun has read these variables already, and passes them on to children. They are meant for other programs: they turn
+ * off the check of certificates, log credentials, limit connections, or load code. So the program starts again without.
+ */
+function dropVariablesOfBun(): void {
+  const ofBun = /^(BUN_(OPTIONS|INSPECT|CONFIG_|FEATURE_FLAG_|JSC_|GC_)|NODE_(TLS_REJECT_UNAUTHORIZED|DEBUG)$)/;
+  if (!Bun.main.startsWith("/$bunfs/") || !Object.keys(process.env).some((name) => ofBun.test(name))) return;
+  const kept = Object.fromEntries(Object.entries(process.env).filter(([name]) => !ofBun.test(name)));
+  process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], kept);
 }
 
 start().catch((error: unknown) => {

@@ -30,7 +30,7 @@ export const table: readonly Row[] = [
   ["test/e2e/chaos", "full", "alone", "programs of hosts"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/nft-listing", "full", "root", "programs of hosts"],
-  ["test/hosts/*", "full", "binary", "programs of hosts"],
+  ["test/{hosts/*,e2e/simulated}", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
   ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],

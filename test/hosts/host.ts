@@ -58,13 +58,16 @@ export class Host implements AsyncDisposable {
   variables: readonly string[] = [];
   /** The next start of the agent gets these flags. */
   readonly flags: string[];
+  /** These words come before the command that starts the agent. */
+  launcher: readonly string[] = [];
   readonly node: Cluster;
   readonly #stack = new AsyncDisposableStack();
 
   constructor(machine: SegmentMachine, flags: readonly string[] = []) {
     this.machine = machine;
     this.address = machine.address;
-    const wrap = (command: readonly string[]) => machine.inside(["env", ...this.variables, ...command]);
+    const wrap = (command: readonly string[]) =>
+      machine.inside(["env", ...this.variables, ...(command[1] === "up" ? this.launcher : []), ...command]);
     this.flags = ["--node-name", machine.name, "--log-level", "info", ...flags];
     this.node = new Cluster(this.flags, { bind: "0.0.0.0", wrap });
   }

@@ -74,4 +74,13 @@ describe.skipIf(cannotRun(obstacle))("a host with", () => {
     await expect(host.node.start()).rejects.toThrow(/eth0 has the address 10.42.0.50.*--pod-cidr/);
     expect(await host.sh("ip address show lo")).not.toContain("10.42.");
   });
+
+  test("a data directory on overlayfs is refused", async () => {
+    await using _settings = await coverSettings();
+    using segment = new Segment(1);
+    await using host = new Host(segment.machines[0]!);
+    const { dataDirectory } = host.node;
+    await host.sh(`mkdir /etc/data; rmdir ${dataDirectory}; ln -s /etc/data ${dataDirectory}`);
+    await expect(host.node.start()).rejects.toThrow(/is on overlayfs, which cannot hold.*--data-dir/);
+  });
 });

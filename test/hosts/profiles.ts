@@ -5,6 +5,7 @@ import { eventually } from "../support/eventually.ts";
 import type { Host, Stop } from "./host.ts";
 import { nameServerProfiles } from "./name-servers.ts";
 import { leaseAddress, startDocker, startFirewalld, startNginx } from "./programs.ts";
+import { inheritanceProfiles } from "./inheritance.ts";
 
 type Step = string | ((host: Host) => Promise<unknown>);
 
@@ -132,6 +133,7 @@ export const profiles: Readonly<Record<string, Profile>> = {
       },
     ],
   },
+  ...inheritanceProfiles,
   "a proxy in the environment, and no exceptions": {
     before: async (host) => (host.variables = ["HTTPS_PROXY=http://192.0.2.1:1", "NO_PROXY=", "no_proxy="]),
   },

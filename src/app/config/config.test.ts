@@ -11,6 +11,15 @@ import { testFolder } from "#test/support/test-folder.ts";
 const folder = testFolder();
 
 describe("settings", () => {
+  test("a simulated node has no Service proxy, and no folder outside of the default data directory", () => {
+    const { disabled, podLogs, driverDir } = resolveConfig({ dataDir: "/var/lib/kubun", runtime: "simulated" });
+    expect([disabled.has("proxy"), podLogs, driverDir]).toEqual([
+      true,
+      "/var/lib/kubun/kubelet/logs",
+      "/var/lib/kubun/kubelet",
+    ]);
+  });
+
   test("defaults", () => {
     const config = resolveConfig({ dataDir: "/data", nodeName: "Node-1" });
     expect(config).toMatchObject({

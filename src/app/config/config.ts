@@ -49,6 +49,8 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   if (values.admissionConfigFile !== undefined) readAdmissionConfig(values.admissionConfigFile);
   return {
     ...values,
+    // The rules of the Service proxy would send the machine's traffic to pods that do not exist.
+    ...(values.runtime === "simulated" ? { disabled: new Set([...values.disabled, "proxy" as const]) } : {}),
     ...(values.isApiOnly ? apiOnly(values) : {}),
     ...(datastore ? { datastore } : {}),
     ...(peer === undefined ? {} : { join: { peer: peerAddress(peer, "the peer"), token } }),

@@ -121,13 +121,13 @@ const node = {
   podLogs: {
     flag: "--pod-logs <dir>",
     description: "logs of containers (default: /var/log/pods, unless --data-dir is given)",
-    default: (textOf) => podLogsOf(textOf("--data-dir")),
+    default: (textOf) => podLogsOf(textOf("--data-dir"), textOf("--runtime")),
     read: (text) => resolve(text),
   },
   driverDir: {
     flag: "--driver-dir <dir>",
     description: "where CSI and DRA drivers find the kubelet (default: /var/lib/kubelet, unless --data-dir is given)",
-    default: (textOf) => driverDirectoryOf(textOf("--data-dir")),
+    default: (textOf) => driverDirectoryOf(textOf("--data-dir"), textOf("--runtime")),
     read: (text) => resolve(text),
   },
   proxyMode: {

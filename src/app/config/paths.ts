@@ -82,12 +82,16 @@ export function dataPaths(root: string): DataPaths {
 }
 
 /** With the default data directory, logs are where log collectors look for them. Other nodes keep theirs to themselves. */
-export const podLogsOf = (dataDirectory: string): string =>
-  resolve(dataDirectory) === systemDataDirectory ? usualPodLogs : join(resolve(dataDirectory), "kubelet", "logs");
+export const podLogsOf = (dataDirectory: string, runtime: string): string =>
+  isUsualNode(dataDirectory, runtime) ? usualPodLogs : join(resolve(dataDirectory), "kubelet", "logs");
 
 /** With the default data directory, drivers of devices and volumes find the kubelet where their manifests expect it. */
-export const driverDirectoryOf = (dataDirectory: string): string =>
-  resolve(dataDirectory) === systemDataDirectory ? usualDriverDirectory : join(resolve(dataDirectory), "kubelet");
+export const driverDirectoryOf = (dataDirectory: string, runtime: string): string =>
+  isUsualNode(dataDirectory, runtime) ? usualDriverDirectory : join(resolve(dataDirectory), "kubelet");
+
+/** A simulated node writes nothing outside of its data directory. */
+const isUsualNode = (dataDirectory: string, runtime: string): boolean =>
+  resolve(dataDirectory) === systemDataDirectory && runtime !== "simulated";
 
 /** Returns `/var/lib/kubun` for root, and a folder below the home directory for other users. */
 export function defaultDataDirectory(): string {

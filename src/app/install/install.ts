@@ -126,6 +126,7 @@ const formatSettings = (settings: NodeSettings): string =>
 /** Resolves with whether anything was changed. If a new node does not start, its service is switched off again. */
 export async function install(installation: Installation, onStep: (what: string) => void): Promise<boolean> {
   const { config, program, isNewNode } = installation;
+  process.umask(0o022);
   let isChanged = false;
   if (!existsSync(program) || (await sha256OfFile(program)) !== (await sha256OfFile(process.execPath))) {
     onStep(`copying the program to ${program}`);

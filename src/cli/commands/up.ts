@@ -19,8 +19,8 @@ import {
 } from "#app/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
-import { hideArgument, notifyService, processControl } from "#lib/linux/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
+import { hideArgument, notifyService, processControl, resetProcess } from "#lib/linux/io.ts";
 import { UsageError } from "../errors.ts";
 import { asTyped } from "../output/text.ts";
 import { ownCommand } from "../own-command.ts";
@@ -30,6 +30,7 @@ import type { Io } from "../terminal/io.ts";
 export async function up(io: Io, settings: NodeSettings, peer?: string): Promise<number> {
   // Without the process that watches it, a program on trial would hold the ports of the next start.
   if (isOnTrial) processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
+  resetProcess();
   const config = await resolveConfig(settings, peer);
   // This happens once for each command: a node that is removed while it runs must not come back by its old token.
   const mayRejoin = peer !== undefined || existsSync(dataPaths(config.dataDirectory).rejoin);

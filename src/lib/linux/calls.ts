@@ -63,6 +63,8 @@ export function setNamespace(fd: number, type: number): void {
 export interface MountAttributes {
   readonly set: number;
   readonly propagation: number;
+  /** The root of the copy loses these attributes, unless a user namespace has locked them. */
+  readonly clear?: number | undefined;
   /** `MOUNT_ATTR.RDONLY` also applies to the mounts below the root. */
   readonly isRecursiveReadOnly?: boolean | undefined;
   /** The descriptor of a user namespace makes the mount ID-mapped: it maps the owners of the files. */
@@ -92,6 +94,10 @@ export function cloneMountTree(of: string | number, attributes: MountAttributes)
     OPEN_TREE_CLONE | O.CLOEXEC | AT_RECURSIVE | (isPath ? 0 : AT_EMPTY_PATH),
   );
   try {
+    if (attributes.clear) {
+      const words = arena.words([0n, BigInt(attributes.clear), 0n, 0n]);
+      trySystemCall("mount_setattr", fd, arena.string(""), AT_EMPTY_PATH, words, 32);
+    }
     // Read-only applies to the copy's root mount only, as with a remount. The other attributes apply to the whole tree.
     const readOnly = attributes.isRecursiveReadOnly ? 0 : attributes.set & MOUNT_ATTR.RDONLY;
     if (readOnly !== 0) setMountAttributes(fd, "set attributes", { set: readOnly, propagation: 0 }, 0);

@@ -1,6 +1,7 @@
 /** System calls that Bun and Node have no function for. */
 export * from "./calls.ts";
 export { type DiskSpace, measureDiskUsage } from "./disk-usage.ts";
+export { lastingRestrictions, resetProcess, resetScheduling } from "./inheritance.ts";
 export { watchDirectory } from "./inotify.ts";
 export * from "./mounts.ts";
 export * from "./namespaces.ts";

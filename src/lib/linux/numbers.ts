@@ -108,8 +108,19 @@ export const SECCOMP_SET_MODE_FILTER = 1;
 export const CLOSE_RANGE_CLOEXEC = 4;
 export const X_OK = 1;
 export const AT_EACCESS = 0x200;
-export const RLIMIT_CORE = 4;
-export const RLIMIT_NOFILE = 7;
+export const RLIMIT = {
+  CPU: 0,
+  FSIZE: 1,
+  DATA: 2,
+  STACK: 3,
+  CORE: 4,
+  NPROC: 6,
+  NOFILE: 7,
+  MEMLOCK: 8,
+  AS: 9,
+  MSGQUEUE: 12,
+  RTTIME: 15,
+} as const;
 export const SIG_SETMASK = 2;
 export const WNOHANG = 1;
 export const WEXITED = 4;

@@ -27,6 +27,10 @@ export function writeSysctl(name: string, value: string): void {
   try {
     writeFileSync(path(name), value);
   } catch (error) {
-    throw new Error(`cannot set ${name.replaceAll("/", ".")} to ${value}; set it with sysctl -w`, { cause: error });
+    const isReadOnly = (error as NodeJS.ErrnoException).code === "EROFS";
+    const remedy = isReadOnly
+      ? 'make /proc/sys writable with "mount -o remount,rw /proc/sys"'
+      : "set it with sysctl -w";
+    throw new Error(`cannot set ${name.replaceAll("/", ".")} to ${value}; ${remedy}`, { cause: error });
   }
 }

@@ -1,18 +1,50 @@
+import { join } from "node:path/posix";
 import type { KubeletHost } from "./host.ts";
+import type { StorageHost } from "./storage/storage-host.ts";
 
 const grpcServing = 1;
+const nothing = async (): Promise<undefined> => undefined;
 
 /**
- * Returns the host for a kubelet whose containers are simulated.
+ * Returns the host for a kubelet whose containers are simulated. It changes nothing but files below `directory`, which
+ * is the kubelet's own, and it mounts nothing. Every path that a pod names counts as present.
  *
  * Every probe and hook over the network succeeds: a simulated container listens nowhere, and its address may belong to a
  * real machine in the user's network. Volumes keep their owner: only root could change it, and no process reads them.
  */
-export const hostForSimulation = (host: KubeletHost): KubeletHost => ({
+export const hostForSimulation = (host: KubeletHost, directory: string): KubeletHost => ({
   ...host,
+  storage: storageForSimulation(host, directory),
   httpGet: async () => ({ status: 200, body: "" }),
-  connectTcp: async () => undefined,
+  connectTcp: nothing,
   checkGrpc: async () => grpcServing,
-  writeVolume: (directory, files) => host.writeVolume(directory, files, {}),
-  setGroup: async () => undefined,
+  writeVolume: (path, files) => host.writeVolume(path, files, {}),
+  setGroup: nothing,
+  mountTmpfs: async () => false,
+  prepareHostPath: nothing,
+  resolveBelow: async (root, relative) => join(root, relative),
+  fileSystem: () => host.fileSystem(directory),
+});
+
+/** Local volumes are real folders, so that backups of them work. Their size is 0, because a quota changes the disk. */
+const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: string): StorageHost => ({
+  ...storage,
+  shareMounts: nothing,
+  mountNfs: nothing,
+  isBlockDevice: async () => false,
+  mountDisk: nothing,
+  growDisk: nothing,
+  remoteUsage: () => fileSystem(directory),
+  checkServer: nothing,
+  viewResting: nothing,
+  prepareLocal: (path, of) => storage.prepareLocal(path, { ...of, sizeBytes: 0 }),
+  copyLocal: ({ folders, writers }, watch) =>
+    storage.copyLocal(
+      { folders: folders.map((folder) => ({ ...folder, sizeBytes: 0 })), writers: { ...writers, podUids: [] } },
+      watch,
+    ),
+  receiveLocal: (receipt, signal) => storage.receiveLocal({ ...receipt, sizeBytes: 0 }, signal),
+  beginFill: (fill) => storage.beginFill({ ...fill, capacityBytes: 0 }),
+  endFill: (fill) => storage.endFill({ ...fill, capacityBytes: 0 }),
+  removeLeftovers: (paths) => storage.removeLeftovers(paths, []),
 });

@@ -283,6 +283,8 @@ export interface Mount {
    * created since then, because it could lead out of the volume.
    */
   readonly isResolved?: boolean;
+  /** The volume is a folder of the node's own. The options `noexec` and `nosuid` of its disk are not meant for it. */
+  readonly isInDataDirectory?: boolean;
   readonly containerPath: string;
   readonly readOnly: boolean;
   /** Together with `readOnly`, this field makes mounts below the path read-only, too (KEP-3857). */

@@ -161,6 +161,7 @@ describe("volumes", () => {
     const { mounts } = await configOf(t);
     expect(mounts).toContainEqual({
       hostPath: `${root}/kubernetes.io~configmap/config`,
+      isInDataDirectory: true,
       containerPath: "/config",
       readOnly: true,
       propagation: "private",

@@ -31,7 +31,8 @@ export const kubelet = defineComponent({
   async start({ world, config, paths, print, setup, runtime, nodes, images, policies, probe }, { signal }) {
     const { role, addresses, api } = setup;
     let { tls } = setup;
-    const periods = config.kubelet.shutdownPeriods;
+    const isSimulated = config.runtime === "simulated";
+    const periods = isSimulated ? [] : config.kubelet.shutdownPeriods;
     const admitToNetwork: KubeletOptions["admitToNetwork"] = async (pod, podAddresses) => {
       const current = policies.current();
       return current === undefined ? "NetworkPolicies start again" : current.admit(pod, podAddresses);
@@ -41,7 +42,7 @@ export const kubelet = defineComponent({
       world,
       client: connectToApi(api.kubelet, "kubelet"),
       runtime: runtime.runtime,
-      host: config.runtime === "simulated" ? hostForSimulation(host) : host,
+      host: isSimulated ? hostForSimulation(host, paths.kubelet) : host,
       nodeName: config.nodeName,
       directory: paths.kubelet,
       driverDirectory: config.driverDir,

@@ -8,6 +8,7 @@ import { agentCommand } from "../../config/agent-command.ts";
 import { clusterPorts, portsForPods } from "../../config/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { containerdSocket, type DataPaths } from "../../config/paths.ts";
+import { inheritedFaults } from "./inherited-faults.ts";
 import { ownPodCidr } from "./setup.ts";
 
 export interface NodeRuntime {
@@ -33,8 +34,9 @@ export const containerRuntime = defineComponent({
   needs: { podCidr: ownPodCidr },
   async start({ world, config, paths, podCidr }) {
     const created = await createNodeRuntime({ world, config, paths, podCidr });
-    return started(created, () => created.runtime.close());
+    return started({ ...created, findFaults: () => inheritedFaults(config) }, () => created.runtime.close());
   },
+  health: ({ findFaults }) => findFaults(),
 });
 
 async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRuntime> {

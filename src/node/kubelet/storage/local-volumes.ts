@@ -280,7 +280,7 @@ export class LocalVolumes implements VolumePlugin {
       events.pod(pod, "Normal", "VolumeSizeNotEnforced", `The size of volume ${name} is not enforced: ${unlimited}`);
     }
     const expand = async (latest: PersistentVolume) => void (await prepare(latest));
-    return { path, readOnly, takesGroup: true, usage: () => host.fileSystem(path), expand };
+    return { path, readOnly, takesGroup: true, isInDataDirectory: true, usage: () => host.fileSystem(path), expand };
   }
 
   /** The pod starts also without the label, for example on a full disk. */

@@ -13,7 +13,7 @@ export interface StorageHost {
    * deletes files of the mounted file system. Does nothing for a missing path.
    */
   removeMountPoint(path: string, root: string): Promise<void>;
-  /** Lets mounts that containers make below `path` reach the machine. */
+  /** Lets new mounts below `path` pass between containers and the machine. */
   shareMounts(path: string): Promise<void>;
   /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */
   mountNfs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;

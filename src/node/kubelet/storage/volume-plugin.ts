@@ -29,6 +29,8 @@ export interface ReadyVolume {
   readonly readOnly: boolean;
   /** The kubelet gives the files to the pod's `fsGroup`. */
   readonly takesGroup: boolean;
+  /** `Mount` explains `isInDataDirectory`. */
+  readonly isInDataDirectory?: boolean;
   readonly refreshAtMs?: number;
   /** Resolves with undefined if the volume does not report its usage. */
   usage(): Promise<FileSystemUsage | undefined>;

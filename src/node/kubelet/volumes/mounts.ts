@@ -36,7 +36,9 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     await (ready && host.storage.checkServer(root))?.catch((error: unknown) => {
       throw new ContainerConfigError(`volume "${volume.name}" is not usable: ${errorMessage(error)}`, { cause: error });
     });
-    if (mount.mountPropagation === "Bidirectional") await host.storage.shareMounts(root);
+    const propagation = propagationOf(mount.mountPropagation);
+    // Without systemd, the mounts of a machine are private, and propagate in neither direction.
+    if (propagation !== "private") await host.storage.shareMounts(root);
     const isReadOnly = ready?.readOnly === true || volume.persistentVolumeClaim?.readOnly === true;
     const subPath = subPathOf(mount, env);
     if (isContentVolume(volume)) {
@@ -46,10 +48,11 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     mounts.push({
       hostPath: subPath ? await resolveSubPath(host, root, subPath) : root,
       ...(subPath ? { isResolved: true } : {}),
+      ...(volume.emptyDir || isContentVolume(volume) || ready?.isInDataDirectory ? { isInDataDirectory: true } : {}),
       containerPath: containerPathOf(mount),
       readOnly: mount.readOnly === true || isReadOnly || isContentVolume(volume),
       ...(isRecursiveReadOnly(mount, features) ? { isRecursiveReadOnly: true } : {}),
-      propagation: propagationOf(mount.mountPropagation),
+      propagation,
     });
   }
   return mounts;

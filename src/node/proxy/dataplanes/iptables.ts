@@ -21,6 +21,8 @@ export interface IptablesOptions extends IptablesLayout {
 const tables = Object.keys(iptablesHooks) as IptablesTable[];
 const programs = { IPv4: "iptables", IPv6: "ip6tables" } as const;
 const lockSeconds = "5";
+/** After `su` and under cron, `PATH` lacks /usr/sbin. */
+const searchPath = (): string => `${process.env["PATH"] ?? "/usr/bin"}:/usr/sbin:/sbin`;
 
 export class IptablesDataplane implements Dataplane {
   readonly name = "iptables";
@@ -41,7 +43,8 @@ export class IptablesDataplane implements Dataplane {
   static async obstacle(family: IpFamily): Promise<string | undefined> {
     const program = programs[family];
     for (const command of [program, `${program}-restore`, `${program}-save`]) {
-      if (Bun.which(command) === null) return `the command ${command} is not installed (package iptables)`;
+      if (Bun.which(command, { PATH: searchPath() }) === null)
+        return `the command ${command} is not installed (package iptables)`;
     }
     const { exitCode, stderr } = await run([program, "-w", lockSeconds, "-t", "nat", "-S", "OUTPUT"]);
     return exitCode === 0 ? undefined : `${program} -t nat fails: ${stderr.trim()}`;
@@ -149,6 +152,7 @@ async function run(command: readonly string[], input?: string): Promise<Outcome>
     stdin: input === undefined ? "ignore" : new TextEncoder().encode(input),
     stdout: "pipe",
     stderr: "pipe",
+    env: { ...process.env, PATH: searchPath() },
   });
   const [stdout, stderr] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
   return { exitCode: await child.exited, stdout, stderr };

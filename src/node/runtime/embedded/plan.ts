@@ -14,8 +14,7 @@ import {
   MS,
   O,
   OPEN_TREE_CLONE,
-  RLIMIT_CORE,
-  RLIMIT_NOFILE,
+  RLIMIT,
   S_IFCHR,
   TIOCSCTTY,
 } from "#lib/linux/index.ts";
@@ -208,9 +207,9 @@ function joinGroups(plan: ProcessPlan): Step[] {
     score,
     // Lowering it below what the parent has needs a privilege that a nested host may lack.
     step("write", "set oom_score_adj", [{ resultOf: score }, scoreText, scoreText.length], ["EACCES", "EPERM"]),
-    ...limit(RLIMIT_NOFILE, plan.filesMax, plan.filesMax),
+    ...limit(RLIMIT.NOFILE, plan.filesMax, plan.filesMax),
     // No core files, unless the container asks for them with `ulimit -c`.
-    ...limit(RLIMIT_CORE, 0, -1),
+    ...limit(RLIMIT.CORE, 0, -1),
   ];
 }
 

@@ -42,7 +42,7 @@ import { detectCgroups } from "../cgroup.ts";
 import { bootTimeMs } from "../shim/fence.ts";
 import { readJson, StateFiles, writeJson } from "../files.ts";
 import { layersOf, resolveImageMount, rootChangesOf } from "./image-mounts.ts";
-import { checkHost, readHostFacts } from "./preflight.ts";
+import { checkDirectory, checkHost, readHostFacts } from "./preflight.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
 import { readSeccompProfile } from "../../seccomp-profile.ts";
 import { resolveProcess, resolveStopSignal } from "../process-spec.ts";
@@ -154,6 +154,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     for (const path of [sandboxesPath(this.#paths), containersPath(this.#paths), this.#paths.runDirectory]) {
       mkdirSync(path, { recursive: true, mode: 0o700 });
     }
+    checkDirectory(containersPath(this.#paths));
     const shim = new ShimSupervisor(this.#paths, protectBinary(this.#agentCommand, this.#paths.runDirectory));
     await shim.retireForeign();
     const warn = (message: string) => this.#world.log.warn(message);

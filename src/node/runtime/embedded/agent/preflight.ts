@@ -1,5 +1,5 @@
 /** What a host must have, checked once; every message says what to do. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statfsSync } from "node:fs";
 import { release } from "node:os";
 import { loadFileSystem } from "#lib/linux/io.ts";
 import { RuntimeError } from "../../types.ts";
@@ -37,6 +37,28 @@ export function checkHost(facts: HostFacts): void {
   if (missing.length === 0) return;
   const instead = "or choose another runtime with --runtime docker";
   throw new RuntimeError("Unsupported", `the embedded runtime cannot run here: ${missing.join("; ")}; ${instead}`);
+}
+
+/** The keys are the type numbers of statfs(2). The kernel takes none of these as the upper directory of an overlay. */
+const unfitForLayers: Readonly<Record<number, string>> = {
+  0x79_4c_76_30: "overlayfs",
+  0x69_69: "NFS",
+  0xff_53_4d_42: "CIFS",
+  0xfe_53_4d_42: "SMB",
+  0x4d_44: "FAT",
+  0x20_11_ba_b0: "exFAT",
+  0xf1_5f: "eCryptfs",
+};
+
+/** Throws Unsupported if no container could write to its root file system in `directory`. */
+export function checkDirectory(directory: string): void {
+  const name = unfitForLayers[statfsSync(directory).type >>> 0];
+  if (name === undefined) return;
+  throw new RuntimeError(
+    "Unsupported",
+    `${directory} is on ${name}, which cannot hold the files of containers; choose a --data-dir on ext4, xfs or btrfs ` +
+      "(in a container: on a volume)",
+  );
 }
 
 export function findMissing(facts: HostFacts): readonly string[] {

@@ -1,6 +1,6 @@
 /** Starts the shim of the node when it is needed, and replaces one that hangs or is out of date. */
 import { closeSync, openSync, readlinkSync, statSync } from "node:fs";
-import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from "#lib/linux/io.ts";
+import { identifyProcess, isAlive, lastingRestrictions, type ProcessIdentity, signalProcess } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import { type ControlRequest, retireSignal } from "../protocol.ts";
 import { controlSocketPath, type Paths, shimLogPath, shimRecordPath } from "../records.ts";
@@ -123,13 +123,13 @@ export async function retireShim(paths: Paths): Promise<void> {
 }
 
 /**
- * Returns what a shim inherits: the binary, and the namespaces in which it finds the agent's mounts and the host's
- * network.
+ * Returns what a shim inherits: the binary, restrictions, and the namespaces in which it finds the agent's mounts and
+ * the host's network.
  */
 function originOf([executable = ""]: readonly string[]): string {
   const { dev, ino, mtimeMs } = statSync(executable);
   const namespaces = ["mnt", "net", "uts", "ipc"].map((kind) => readlinkSync(`/proc/thread-self/ns/${kind}`));
-  return [dev, ino, mtimeMs, ...namespaces].join(" ");
+  return [dev, ino, mtimeMs, ...namespaces, ...lastingRestrictions()].join(" ");
 }
 
 function shimEnvironment(): Record<string, string> {

@@ -24,5 +24,5 @@ function install(path: string, program: Uint8Array): number {
   chmodSync(`${path}.tmp`, 0o555);
   renameSync(`${path}.tmp`, path);
   // Through a read-only mount, a container cannot change the program of other pods by way of `/proc/1/exe`.
-  return cloneMountTree(path, { set: MOUNT_ATTR.RDONLY, propagation: MS.PRIVATE });
+  return cloneMountTree(path, { set: MOUNT_ATTR.RDONLY, clear: MOUNT_ATTR.NOEXEC, propagation: MS.PRIVATE });
 }

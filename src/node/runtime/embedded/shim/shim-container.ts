@@ -359,6 +359,7 @@ export class ShimContainer {
       const { isRecursiveReadOnly, propagation } = mount;
       const fd = cloneSource(mount, {
         set,
+        clear: mount.isInDataDirectory ? MOUNT_ATTR.NOEXEC | MOUNT_ATTR.NOSUID : 0,
         propagation: propagations[propagation],
         userNamespace,
         isRecursiveReadOnly,

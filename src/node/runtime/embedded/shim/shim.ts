@@ -6,7 +6,7 @@
  * decides nothing that the kubelet should.
  */
 import { rmSync, writeSync } from "node:fs";
-import { processControl, setOutOfMemoryScore } from "#lib/linux/io.ts";
+import { processControl, resetScheduling, setOutOfMemoryScore } from "#lib/linux/io.ts";
 import { PR } from "#lib/linux/index.ts";
 import { RuntimeError } from "../../types.ts";
 import { type ControlRequest, retireSignal } from "../protocol.ts";
@@ -36,6 +36,8 @@ export async function runShim([directory = "", runDirectory = ""]: readonly stri
   // The agent writes to stdin when this process is on record. Without that, the next agent would start a second shim.
   if ((await Bun.stdin.text()) === "") return;
   process.chdir("/");
+  // The agent keeps the priority that it was started with, but pods do not get it.
+  resetScheduling();
   processControl(PR.SET_CHILD_SUBREAPER, 1);
   // Children inherit this until their execve: processes of a container cannot read the shim's memory through them.
   processControl(PR.SET_DUMPABLE, 0);
