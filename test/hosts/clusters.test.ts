@@ -35,9 +35,15 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
       expect(object.name).toBe("m1");
       await problemOf(first, /cannot reach those of the node m1/);
       await first.sh(commandIn(detail));
-      await problemOf(first, /cannot reach the kubelet of the node m1.*"agent check --machine" on m1/);
-      await first.sh(commandIn((await first.check("--machine")).find(({ check }) => check === "firewall")?.message));
+      await problemOf(first, /cannot reach the kubelet of the node m1.*"agent check --join 192.168.79.2" on m1/);
+      await first.sh(
+        commandIn((await first.check("--join", "192.168.79.2")).find(({ check }) => check === "firewall")?.message),
+      );
       await isHealthy(first);
+      expect(await first.sh("ufw status")).not.toMatch(/10250.*Anywhere/);
+      const tunnel = "$(ip -o link show type vxlan | cut -d : -f 2)";
+      await first.sh(`ip link set ${tunnel} address 02:00:00:00:00:07`);
+      await eventually("the address of the tunnel", () => first.sh(`ip link show ${tunnel} | grep 0a:6b:`));
     },
     testMs,
   );

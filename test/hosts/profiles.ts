@@ -44,6 +44,8 @@ const closedByIptables = (program: string) => `
   ${program} -A INPUT -j REJECT --reject-with icmp-host-prohibited
   ${program} -A FORWARD -j REJECT --reject-with icmp-host-prohibited`;
 
+const deviceOfPod = "$(ip -o route show 10.42.0.2 | cut -d ' ' -f 3)";
+
 /** A cause keeps here how its remedy ends the program that it has started. */
 let stopProgram: Stop;
 
@@ -61,6 +63,11 @@ export const profiles: Readonly<Record<string, Profile>> = {
         cause: "ufw route deny from 10.42.0.0/16",
         problem: /Pods of this node cannot reach each other/,
         remedy: "ufw route delete deny from 10.42.0.0/16",
+      },
+      {
+        cause: "ufw deny from 10.42.0.0/16",
+        problem: /Pods get no answer from the cluster's DNS/,
+        remedy: "ufw delete deny from 10.42.0.0/16",
       },
     ],
     closesPorts: true,
@@ -90,6 +97,19 @@ export const profiles: Readonly<Record<string, Profile>> = {
     changes: [`iptables -F; ${closedByIptables("iptables")}`],
     rules: "iptables -S",
     closesPorts: true,
+  },
+  "rules in the shape of CSF, and then one that keeps the machine from its pods": {
+    before: `
+      iptables -N LOGDROP; iptables -A LOGDROP -j DROP
+      for chain in INPUT OUTPUT; do iptables -A $chain -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT; done
+      iptables -A INPUT ! -i lo -j LOGDROP; iptables -A OUTPUT ! -o lo -j LOGDROP; iptables -P FORWARD DROP`,
+    changes: [
+      {
+        cause: "iptables -I OUTPUT -d 10.42.0.0/16 -m conntrack --ctstate NEW -j DROP",
+        problem: /This machine and its own pods cannot exchange packets/,
+        remedy: "iptables -D OUTPUT 1",
+      },
+    ],
   },
   "rules of iptables-legacy, which come later": { changes: [closedByIptables("iptables-legacy")], closesPorts: true },
   "a table of nftables, whose file flushes all rules": {
@@ -131,6 +151,11 @@ export const profiles: Readonly<Record<string, Profile>> = {
         problem: /Another program than the HTTP proxy answers at 192.168.78.1:80/,
         remedy: "iptables -t nat -F PREROUTING",
       },
+      {
+        cause: "iptables -t nat -A PREROUTING -p tcp -d 192.168.78.1 --dport 443 -j DNAT --to 192.168.78.1:6443",
+        problem: /Another program than the HTTP proxy answers at 192.168.78.1:443/,
+        remedy: "iptables -t nat -F PREROUTING",
+      },
     ],
   },
   ...inheritanceProfiles,
@@ -148,6 +173,11 @@ export const profiles: Readonly<Record<string, Profile>> = {
       async (host) => {
         await host.sh("ip link set eth0 mtu 1300");
         await eventually("the MTU in the pod", async () => /mtu 1300/.test(await host.inPod("ip link show eth0")));
+      },
+      `ip link set ${deviceOfPod} address 02:00:00:00:00:07`,
+      {
+        cause: `ip route add ${gatewayAddress} dev ${deviceOfPod}`,
+        problem: /Another program sends the packets for 192.168.78.254\/32 into the device of a pod/,
       },
       {
         cause: `

@@ -34,7 +34,8 @@ export const problemTexts = {
   },
   ComponentUnhealthy: {
     what: 'The component "{component}" of the node {name} does not work.',
-    remedy: "Remove the cause. A component that has failed starts again by itself.",
+    remedy:
+      "Do what the message advises, or remove the cause that it names. A component that has failed starts again by itself.",
   },
   ServersUnreachable: {
     what: "The worker {name} cannot use the API of the servers. Its running pods go on.",

@@ -9,9 +9,7 @@ import { installAdvice } from "#lib/restic/index.ts";
 import { findRestic } from "#lib/restic/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
 import { detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
-import { findOpening } from "#node/network/io.ts";
 import { bindAddress, clusterFamilies } from "../config/addresses.ts";
-import { portsForOthers } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { containerdSocket } from "../config/paths.ts";
 import { checkPort, type PortCheck } from "../preflight/check-port.ts";
@@ -19,6 +17,7 @@ import { portsOf, usesDataplane } from "../preflight/preflight.ts";
 import { findRangeClashes } from "../preflight/range-clashes.ts";
 import { checkDisk, checkSync } from "./disk.ts";
 import { type Check, failed, ok, orElse, type Verdict, warning } from "./finding.ts";
+import { findFirewallCommand } from "./firewall.ts";
 
 export interface Machine {
   readonly config: NodeConfig;
@@ -126,10 +125,10 @@ function checkPorts({ config, node }: Machine): readonly Verdict[] {
 /** kubun does not read which ports an administrator has opened, so only a new node gets a warning. */
 async function checkFirewall({ config, node }: Machine): Promise<Verdict | Verdict[]> {
   if (config.runtime === "simulated" || process.getuid?.() !== 0) return [];
-  const opening = await findOpening({ family: clusterFamilies(config)[0]!, ports: portsForOthers(config) });
+  const opening = await findFirewallCommand(config);
   if (opening === undefined) return [];
   const message = `${opening.firewalls} decides which ports other machines reach`;
-  const remedy = `To let them reach those of kubun, run: ${opening.command}`;
+  const remedy = `To open those of the cluster to this network, and those of Ingresses to all, run: ${opening.command}`;
   return node === "new" ? warning(message, remedy) : ok(`${message}. ${remedy}`);
 }
 

@@ -34,7 +34,7 @@ export async function checkEndpoints(endpoints: readonly Endpoint[]): Promise<re
     return [
       failed(
         `${what} does not answer`,
-        `Check that ${node} is on, and let TCP port ${port} pass the firewalls between the nodes. "agent check --machine" there prints the command.`,
+        `Check that ${node} is on, and let TCP port ${port} pass the firewalls between the nodes. There, "agent check --join" with the address of this node prints the command.`,
       ),
     ];
   });

@@ -17,12 +17,6 @@ export function portsForPods({ apiPort, kubeletPort, httpPort, httpsPort, disabl
   ];
 }
 
-/** Returns the ports that other nodes, and clients of the API and of Ingresses, must reach. kubun opens none of them. */
-export function portsForOthers({ apiPort, kubeletPort, peerPort, httpPort, httpsPort, disabled }: NodeConfig) {
-  const tcp = [apiPort, kubeletPort, peerPort, ...(disabled.has("ingress") ? [] : [httpPort, httpsPort])];
-  return tcp.map((number) => ({ protocol: "tcp", number }) as const);
-}
-
 /** The port is reserved even while no SSH server runs, because one may be starting. */
 const sshPort = 22;
 

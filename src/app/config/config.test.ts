@@ -20,6 +20,13 @@ describe("settings", () => {
     ]);
   });
 
+  test("a node keeps its name when its machine is renamed", () => {
+    const dataDir = testFolder();
+    writeFileSync(join(dataDir, "node.json"), JSON.stringify({ format: 1, nodeName: "former-name" }));
+    expect(resolveConfig({ dataDir }).nodeName).toBe("former-name");
+    expect(resolveConfig({ dataDir, nodeName: "given" }).nodeName).toBe("given");
+  });
+
   test("defaults", () => {
     const config = resolveConfig({ dataDir: "/data", nodeName: "Node-1" });
     expect(config).toMatchObject({

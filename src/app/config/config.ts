@@ -15,7 +15,9 @@ import { readConfigurationFile } from "./configuration-file.ts";
 import { features, flagName, type FlagValues, nodeFlags, settingKey } from "./flags.ts";
 import { containerLogLimits, kubeletPolicies } from "./kubelet-policies.ts";
 import type { DatastoreConfig, NodeConfig, NodeSettings } from "./node-config.ts";
+import { readNodeFile } from "./node-file.ts";
 import type { NodeFlag } from "./node-flag.ts";
+import { dataPaths } from "./paths.ts";
 import { peerAddress } from "./read-flag.ts";
 import { readRegistries } from "./registries-file.ts";
 import { s3FromEnvironment } from "./s3-settings.ts";
@@ -28,7 +30,8 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   const isGiven = (value: NodeSettings[string]): boolean =>
     value !== undefined && !(Array.isArray(value) && value.length === 0);
   const ofCommandLine = Object.fromEntries(Object.entries(given).filter(([, value]) => isGiven(value)));
-  const values = readValues({ ...(file ? readConfigFile(String(file)) : {}), ...ofCommandLine });
+  const settings: NodeSettings = { ...(file ? readConfigFile(String(file)) : {}), ...ofCommandLine };
+  const values = readValues(settings);
   const { schedulerConfigFile, token, s3Endpoint: endpoint, s3Region: region } = values;
   const datastore = datastoreOf(values);
   checkFamilies(values);
@@ -49,6 +52,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   if (values.admissionConfigFile !== undefined) readAdmissionConfig(values.admissionConfigFile);
   return {
     ...values,
+    nodeName: (settings["nodeName"] === undefined && recordedName(values.dataDirectory)) || values.nodeName,
     // The rules of the Service proxy would send the machine's traffic to pods that do not exist.
     ...(values.runtime === "simulated" ? { disabled: new Set([...values.disabled, "proxy" as const]) } : {}),
     ...(values.isApiOnly ? apiOnly(values) : {}),
@@ -69,6 +73,15 @@ function apiOnly({ disabledAdmissionPlugins, enabledAdmissionPlugins }: FlagValu
     runtime: "simulated",
     disabledAdmissionPlugins: [...disabledAdmissionPlugins, ...more],
   };
+}
+
+/** A node keeps its name when its machine gets another one, as from DHCP. A file that cannot be read is reported later. */
+function recordedName(dataDirectory: string): string | undefined {
+  try {
+    return readNodeFile(dataPaths(dataDirectory).node)?.nodeName;
+  } catch {
+    return undefined;
+  }
 }
 
 function readValues(settings: NodeSettings): FlagValues {

@@ -40,7 +40,8 @@ const node = {
   nodeName: {
     flag: "--node-name <name>",
     description: "its name (default: the host name)",
-    default: hostname,
+    // A host name may have characters that a DNS name may not.
+    default: () => hostname().replaceAll(/[^\w.-]|_/g, "-"),
     read: read.dnsName,
   },
   disabled: {

@@ -1,5 +1,5 @@
 /** Changes where a node looks for the servers of its cluster. Pure. */
-import { canonicalIp } from "#lib/base/index.ts";
+import { anyAddress, canonicalIp, familyOf, isLoopbackIp } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { ConfigError } from "./config-error.ts";
 
@@ -8,7 +8,7 @@ export type NewAddresses = Readonly<Record<string, string>>;
 
 /**
  * Returns the list with the new addresses. The node's own name is accepted and ignored, so the same command suits all nodes.
- * Throws ConfigError for any other name that the list lacks, and for a text that is no IP address.
+ * Throws ConfigError for any other name that the list lacks, and for an address that cannot be that of the server.
  */
 export function withNewAddresses(
   servers: readonly ServerAddress[],
@@ -22,6 +22,13 @@ export function withNewAddresses(
       throw new ConfigError(`this node knows no server called ${name}; ${known}`);
     }
     if (canonicalIp(address) === undefined) throw new ConfigError(`${name}=${address} names no IP address`);
+    if (canonicalIp(address) === anyAddress[familyOf(address)])
+      throw new ConfigError(`${name}=${address} names no machine`);
+    const before = servers.find((each) => each.name === name)?.address;
+    if (before !== undefined && isLoopbackIp(address) && !isLoopbackIp(before))
+      throw new ConfigError(`${name}=${address} names this machine`);
+    const twin = [...given].find(([other, its]) => other !== name && its === address);
+    if (twin !== undefined) throw new ConfigError(`${name} and ${twin[0]} cannot both have the address ${address}`);
   }
   return servers.map((server) => ({ ...server, address: canonicalIp(given.get(server.name) ?? "") ?? server.address }));
 }

@@ -7,18 +7,31 @@ export interface IngressPort {
   readonly isSecure: boolean;
 }
 
+export interface IngressState {
+  readonly ports: readonly IngressPort[];
+  /** The proxy answers the probe with `proofFor` this secret. */
+  readonly secret: string;
+}
+
+/**
+ * Returns what shows the probe that the proxy itself has answered. A pod that has taken the port cannot get it by asking the
+ * proxy, because it cannot send from the address of the probe.
+ */
+export const proofFor = ({ secret, client }: { readonly secret: string; readonly client: string }): string =>
+  new Bun.CryptoHasher("sha256", secret).update(client).digest("hex");
+
 const answerMsMax = 2_000;
 
 /** `socket` is a path in the data directory, which only its owner can enter. */
 export function serveIngressSocket(
   socket: string,
-  { metrics, ports }: { readonly metrics: () => string; readonly ports: () => readonly IngressPort[] },
+  { metrics, state }: { readonly metrics: () => string; readonly state: () => IngressState },
 ): Running {
   rmSync(socket, { force: true });
   const server = Bun.serve({
     unix: socket,
     development: false,
-    fetch: ({ url }) => (url.endsWith("/ports") ? Response.json(ports()) : new Response(metrics())),
+    fetch: ({ url }) => (url.endsWith("/state") ? Response.json(state()) : new Response(metrics())),
   });
   return { stop: () => server.stop(true) };
 }
@@ -26,9 +39,11 @@ export function serveIngressSocket(
 /** The result is empty while the proxy does not run or does not answer. */
 export const readIngressMetrics = (socket: string): Promise<string> => read(socket, "/");
 
-/** The result is empty while the proxy does not run or does not answer. */
-export const readIngressPorts = async (socket: string): Promise<readonly IngressPort[]> =>
-  JSON.parse((await read(socket, "/ports")) || "[]") as readonly IngressPort[];
+/** Resolves with undefined while the proxy does not run or does not answer. */
+export async function readIngressState(socket: string): Promise<IngressState | undefined> {
+  const text = await read(socket, "/state");
+  return text === "" ? undefined : (JSON.parse(text) as IngressState);
+}
 
 async function read(socket: string, path: string): Promise<string> {
   if (!existsSync(socket)) return "";

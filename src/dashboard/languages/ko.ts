@@ -36,7 +36,7 @@ const problemTexts: ProblemTexts = {
   },
   ComponentUnhealthy: {
     what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',
-    remedy: "원인을 제거하세요. 실패한 컴포넌트는 자동으로 다시 시작됩니다.",
+    remedy: "메시지의 안내를 따르거나 메시지에 나온 원인을 제거하세요. 실패한 컴포넌트는 자동으로 다시 시작됩니다.",
   },
   ServersUnreachable: {
     what: "워커 {name}이(가) 서버의 API를 사용할 수 없습니다. 실행 중인 파드는 계속 실행됩니다.",

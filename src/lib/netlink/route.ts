@@ -51,6 +51,8 @@ const RT_TABLE_MAIN = 254;
 
 /** `RTPROT_KUBUN` marks kubun's routes, so that left-over ones can be found. `ip route` shows it as `proto 86`. */
 export const RTPROT_KUBUN = 86;
+/** The kernel makes such a route for each address of a device. */
+export const RTPROT_KERNEL = 2;
 
 /** A scope says how far a destination or address reaches (rtnetlink(7)). */
 export const scopes = { universe: 0, link: 253, host: 254 } as const;

@@ -24,6 +24,7 @@ import { createLiveZone, type LiveZone } from "./zone.ts";
 import { DnsTcpListener } from "./tcp-listener.ts";
 import { DnsUdpListener } from "./udp-listener.ts";
 import { readResolvConf, RemoteServers } from "./upstream.ts";
+import { WildcardWatch } from "./wildcards.ts";
 
 export interface DnsOptions {
   readonly world: World;
@@ -83,6 +84,7 @@ class NodeDns implements Dns {
   readonly #log: Logger;
   readonly #zone: LiveZone;
   readonly #forwarders: Forwarders;
+  readonly #wildcards: WildcardWatch;
   readonly #server: DnsServer;
   readonly #unsubscribe: (() => void) | undefined;
   #config: ReturnType<typeof checkDnsConfig> = { usable: { forward: [], hosts: [], rewrites: [] }, errors: [] };
@@ -109,6 +111,7 @@ class NodeDns implements Dns {
       networks: networks.map(cidrOf),
     });
     this.#forwarders = new Forwarders({ world, open: (servers) => new RemoteServers(world, servers) });
+    this.#wildcards = new WildcardWatch(world);
     this.#server = new DnsServer({ world, zone: this.#zone, upstream: this.#forwarders, names: () => this.#current() });
     this.#unsubscribe = options.configs?.subscribe(({ type, object }) => {
       if (object.metadata.name !== dnsConfigName) return;
@@ -123,7 +126,10 @@ class NodeDns implements Dns {
     const [error] = this.#config.errors;
     const ignored =
       error && `An entry of the DNSConfig is ignored: ${formatFieldError(error)}. Run "agent edit dnsconfig default".`;
-    return [...(ignored ? [ignored] : []), ...this.#forwarders.problems()].join(" ") || undefined;
+    return (
+      [...(ignored ? [ignored] : []), ...this.#forwarders.problems(), ...this.#wildcards.problems()].join("\n") ||
+      undefined
+    );
   }
 
   #current(): CustomNames {
@@ -145,11 +151,13 @@ class NodeDns implements Dns {
     const text = readResolvConf(resolvConf);
     this.#resolvConf = { text, readMs };
     if (text === before.text) return;
-    const { servers } = parseResolvConf(text);
+    const { servers, searches } = parseResolvConf(text);
     // Without any server in the file, resolvers ask the machine itself. Questions to this server would come back.
     const others = servers.length === 0 ? ["127.0.0.1"] : servers.filter((each) => each !== address);
     const chosen = upstreamServers ?? others.slice(0, hostServersMax);
-    this.#forwarders.setHostServers(chosen.map((each) => (upstreamPort ? joinHostPort(each, upstreamPort) : each)));
+    const hostServers = chosen.map((each) => (upstreamPort ? joinHostPort(each, upstreamPort) : each));
+    this.#forwarders.setHostServers(hostServers);
+    this.#wildcards.follow(searches, () => new RemoteServers(world, hostServers));
     this.#changed();
   }
 

@@ -33,6 +33,8 @@ import { hostOf, pathOf } from "./request-target.ts";
 import { UpstreamHosts } from "./upstream-hosts.ts";
 
 export interface IngressOptions extends RoutingInformers {
+  /** Returns the answer for the probe of the node, which asks from this address. */
+  readonly proofForProbe?: (clientAddress: string) => string;
   readonly world: World;
   readonly nodeName: string;
   readonly endpointSlices: Informer<EndpointSlice>;
@@ -181,7 +183,8 @@ export class IngressProxy {
 
   onRequest(client: Client): OnRequest {
     return (head, stream) => {
-      if (head.authority === probeHost) return sendLocalReply(stream, probeReply);
+      if (head.authority === probeHost)
+        return sendLocalReply(stream, probeReply(this.#options.proofForProbe?.(client.address) ?? ""));
       const recorded = new RecordedStream(head, client.address, stream, this.#recording);
       recorded.handler = this.#onRequest(client, head, recorded);
       return recorded;

@@ -1,5 +1,4 @@
 /** A local reply is a response that the proxy makes itself: a redirect or an error page. */
-import { probeHost } from "#api/routing/index.ts";
 import type { Header, RequestHead } from "#lib/http/index.ts";
 
 export interface LocalReply {
@@ -9,7 +8,7 @@ export interface LocalReply {
 }
 
 /** The header tells the probe of the node that no other program has answered. */
-export const probeReply: LocalReply = { status: 200, headers: [["server", probeHost]], body: "" };
+export const probeReply = (proof: string): LocalReply => ({ status: 200, headers: [["etag", `"${proof}"`]], body: "" });
 
 export function redirectToTls({ authority, target }: RequestHead): LocalReply {
   const location = `https://${authority.replace(/:\d+$/, "")}${target}`;

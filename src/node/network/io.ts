@@ -1,5 +1,4 @@
 export { createPodNetwork } from "./network.ts";
 export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
 export { findOpening } from "./firewall/host-firewalls.ts";
-export { overlayPort } from "./overlay.ts";
 export type { PodProbe } from "./probe.ts";

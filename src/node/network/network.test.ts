@@ -438,7 +438,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(await probe.reachesEcho(network.echoAddresses[0]!, "small")).toBe(true);
   });
 
-  test("a pod keeps its device when that was set down, has lost its route, or must follow the MTU of the way out", async () => {
+  test("a pod keeps its device when that was set down, has lost its route or its MAC address, or must follow the MTU of the way out", async () => {
     outside({ gateway: true });
     using route = new RouteSocket();
     route.setRoute({ destination: "0.0.0.0/0", gateway: outsideAddress });
@@ -450,6 +450,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     const faults = [
       () => route.setDown(index),
       () => route.deleteRoute({ destination: `${a.ip}/32` }),
+      () => route.setLink(index, { mac: Uint8Array.of(2, 0, 0, 0, 0, 7) }),
       () => route.setLink(uplink.index, { mtu: 1300 }),
     ];
     for (const fault of faults) {
@@ -478,6 +479,10 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
       sender.close();
     }
     expect(await first.promise.finally(() => listener.close())).toBe(forger.ip);
+  });
+
+  test("no pod gets the port of the tunnel", async () => {
+    await expect(pod("a", [{ ...tcp(80, 8472), protocol: "UDP" }])).rejects.toThrow("8472/UDP belongs to the node");
   });
 
   test("refuses CIDRs that cannot work", () => {

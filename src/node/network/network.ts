@@ -13,7 +13,15 @@ import {
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { isErrno, RouteSocket, RTPROT_KUBUN, writeSysctl } from "#lib/netlink/index.ts";
+import {
+  isErrno,
+  type Link,
+  type Route,
+  RouteSocket,
+  RTPROT_KERNEL,
+  RTPROT_KUBUN,
+  writeSysctl,
+} from "#lib/netlink/index.ts";
 import { type Listener, parseListeners } from "./listeners.ts";
 import { digestOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
 import { besidePrograms, hostPortConflict, isReserved, type Reserved } from "./rules.ts";
@@ -24,7 +32,7 @@ import { PodProbe, type ProbeRole } from "./probe.ts";
 import { type OverlayOptions, setOverlay } from "./overlay.ts";
 import { AddressPool, type Reservation } from "./pool.ts";
 import { findUplinks } from "./uplinks.ts";
-import { wirePod } from "./wiring.ts";
+import { hostMacOf, wirePod } from "./wiring.ts";
 
 /** With two IP families, each CIDR is a list with a comma: `10.42.0.0/24,fd00:42::/64`. */
 export interface PodNetworkOptions {
@@ -68,9 +76,11 @@ export interface NodePodNetwork extends PodNetwork {
   /** The probe uses the last two addresses of each range. The caller disposes of it. */
   createProbe(): PodProbe;
   readonly echoAddresses: readonly string[];
+  readonly proberAddresses: readonly string[];
 }
 
 const loopbackDevice = "lo";
+const strayRoutesMax = 3;
 const ethernetMtu = 1_500;
 /** The kernel turns IPv6 off on a device with a smaller MTU (RFC 8200). */
 const ipv6MtuMin = 1_280;
@@ -88,6 +98,7 @@ export function createPodNetwork(options: PodNetworkOptions): NodePodNetwork {
 class RoutedPodNetwork implements NodePodNetwork {
   readonly gateways: readonly string[];
   readonly echoAddresses: readonly string[];
+  readonly proberAddresses: readonly string[];
   readonly #options: PodNetworkOptions;
   readonly #pool: AddressPool;
   readonly #families: readonly FamilyNetwork[];
@@ -97,6 +108,8 @@ class RoutedPodNetwork implements NodePodNetwork {
   readonly #reapGroup: number;
   #cancelReap: Cancel | undefined;
   #mtu = ethernetMtu;
+  /** `#strayRoutes` describes what the last `check` has found. */
+  #strayRoutes: readonly string[] = [];
   #peerAddresses: ReadonlySet<string> = new Set();
   #tunnelled: ReadonlySet<string> = new Set();
 
@@ -113,6 +126,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     });
     this.gateways = this.#families.map(({ gateway }) => gateway);
     this.echoAddresses = podCidrs.map(echoAddressOf);
+    this.proberAddresses = podCidrs.map(proberAddressOf);
     this.#options = options;
     this.#devicePrefix = devicePrefix;
     this.#reserved = reserved;
@@ -188,19 +202,43 @@ class RoutedPodNetwork implements NodePodNetwork {
     this.#followUplinks(route);
     const links = new Map(route.links().map((link) => [link.name, link]));
     const routes = this.#families.flatMap(({ family }) => route.routes(family));
+    this.#strayRoutes = this.#findStrayRoutes(routes, links.values());
     const devicesOf = new Map(routes.map(({ destination, interfaceIndex }) => [destination, interfaceIndex]));
     const isIntact = (reservation: Reservation): boolean => {
       const link = links.get(this.#device(reservation));
       return (
-        link?.mtu === this.#mtu && reservation.addresses.every((each) => devicesOf.get(hostCidr(each)) === link.index)
+        link?.mtu === this.#mtu &&
+        Buffer.from(link.address).equals(hostMacOf(reservation.addresses[0]!)) &&
+        reservation.addresses.every((each) => devicesOf.get(hostCidr(each)) === link.index)
       );
     };
     return reservations.filter((reservation) => !isIntact(reservation)).map(({ sandboxId }) => sandboxId);
   }
 
+  /**
+   * Network managers such as connman and dhcpcd take the devices of pods for network cards. The route of an administrator
+   * that leads through a pod has a gateway, and is no default route.
+   */
+  #findStrayRoutes(routes: readonly Route[], links: Iterable<Link>): readonly string[] {
+    const own = new Map(
+      [...links].filter(({ name }) => name.startsWith(this.#devicePrefix)).map(({ index, name }) => [index, name]),
+    );
+    return routes
+      .filter(
+        ({ interfaceIndex, protocol }) => own.has(interfaceIndex) && ![RTPROT_KUBUN, RTPROT_KERNEL].includes(protocol),
+      )
+      .filter(({ gateway, destination }) => gateway === undefined || destination.endsWith("/0"))
+      .slice(0, strayRoutesMax)
+      .map(
+        ({ destination, interfaceIndex }) =>
+          `Another program sends the packets for ${destination} into the device of a pod. Make the network manager ignore the devices kub*. ` +
+          `Then, on this node, run: ip route delete ${destination} dev ${own.get(interfaceIndex)}`,
+      );
+  }
+
   /** While the machine has no uplink, the MTU stays as it was. */
   #followUplinks(route: RouteSocket): void {
-    const uplinks = findUplinks(route, this.#peerAddresses);
+    const uplinks = findUplinks(route, this.#peerAddresses).filter(({ name }) => !name.startsWith(this.#devicePrefix));
     const has = (wanted: IpFamily) => this.#families.some(({ family }) => family === wanted);
     const smallest = uplinks.length === 0 ? this.#mtu : Math.min(...uplinks.map(({ mtu }) => mtu));
     this.#mtu = this.#options.mtu ?? Math.max(smallest, has("IPv6") ? ipv6MtuMin : 0);
@@ -211,7 +249,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   async repairHost(): Promise<readonly string[]> {
     const route = this.#started();
     const { index } = route.link(loopbackDevice)!;
-    const problems: string[] = [];
+    const problems = [...this.#strayRoutes];
     for (const family of this.#families) problems.push(...(await family.repairHost(route, index)));
     return problems;
   }
@@ -228,8 +266,8 @@ class RoutedPodNetwork implements NodePodNetwork {
   }
 
   createProbe(): PodProbe {
-    const { world, podCidr } = this.#options;
-    const addressesOf = { prober: cidrsOf(podCidr).map(proberAddressOf), echo: this.echoAddresses };
+    const { world } = this.#options;
+    const addressesOf = { prober: this.proberAddresses, echo: this.echoAddresses };
     const wire = (role: ProbeRole, netnsPath: string): void => {
       // An earlier version may have given a pod the address.
       const taken = [...this.#pool.list()]

@@ -18,6 +18,7 @@ import {
   type IpFamily,
 } from "#lib/base/index.ts";
 import { type Expression, kernelHas, nft, NftBatch, NftSocket, type RouteSocket } from "#lib/netlink/index.ts";
+import { overlayPort } from "./overlay-port.ts";
 import { digestOf, gatewayOf } from "./ranges.ts";
 import type { PeerNode } from "./types.ts";
 
@@ -29,8 +30,6 @@ export interface OverlayOptions {
   readonly mtu: number;
 }
 
-/** flannel and Cilium use this UDP port, too, so many firewalls of clusters allow it already. */
-export const overlayPort = 8_472;
 /** The overhead consists of the outer IP header (20 or 40), UDP (8), VXLAN (8) and inner Ethernet (14). */
 const overheadBytes = { IPv4: 50, IPv6: 70 } as const;
 const networkId = 1;
@@ -59,8 +58,11 @@ export function setOverlay(route: RouteSocket, options: OverlayOptions, peers: r
 function prepareDevice(route: RouteSocket, options: OverlayOptions, peers: readonly PeerNode[]): number {
   const { name, podCidrs } = options;
   const mtu = options.mtu - overheadBytes[peers.some(({ address }) => familyOf(address) === "IPv6") ? "IPv6" : "IPv4"];
-  if (route.link(name) === undefined) route.addVxlan({ name, port: overlayPort, mtu, mac: macOf(podCidrs[0]!) });
-  const { index, up, mtu: presentMtu } = route.link(name)!;
+  const mac = macOf(podCidrs[0]!);
+  if (route.link(name) === undefined) route.addVxlan({ name, port: overlayPort, mtu, mac });
+  const { index, up, mtu: presentMtu, address: presentMac } = route.link(name)!;
+  // Other nodes compute this address, so one that udev has given would make the node deaf.
+  if (!Buffer.from(presentMac).equals(mac)) route.setLink(index, { mac });
   if (presentMtu !== mtu) route.setLink(index, { mtu });
   if (!up) {
     route.disableIpv6Autoconfiguration(index);

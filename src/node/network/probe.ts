@@ -115,19 +115,24 @@ export class PodProbe implements Disposable {
   }
 
   /**
-   * Opens a TCP connection, and sends `request` if there is one. Resolves with the first piece of the answer, or with an
+   * Opens a TCP connection, with TLS and without a check of the certificate if `isSecure`, and sends `request` if there is one. Resolves with the first piece of the answer, or with an
    * empty text if there is no request. Resolves with undefined if that does not happen in time.
    */
-  async call({ address: hostname, port }: Target, request?: string): Promise<string | undefined> {
+  async call(
+    { address: hostname, port, isSecure = false }: Target & { readonly isSecure?: boolean },
+    request?: string,
+  ): Promise<string | undefined> {
     if (this.#isDisposed) return undefined;
     const { promise: result, resolve } = Promise.withResolvers<string | undefined>();
     const handlers: Bun.SocketHandler = {
-      open: (socket) => void (request === undefined ? resolve("") : socket.write(request)),
+      [isSecure ? "handshake" : "open"]: (socket: Bun.Socket) =>
+        void (request === undefined ? resolve("") : socket.write(request)),
+      error: () => resolve(undefined),
       data: (_, answer) => resolve(answer.toString("latin1")),
       close: () => resolve(undefined),
     };
     const opening = inNetworkNamespace(this.#namespaces.prober, () =>
-      Bun.connect({ hostname, port, socket: handlers }),
+      Bun.connect({ hostname, port, socket: handlers, ...(isSecure && { tls: { rejectUnauthorized: false } }) }),
     ).catch(() => resolve(undefined));
     const answer = await within(this.#options.clock, answerMsMax, { result, late: undefined });
     void opening.then((socket) => socket?.terminate());

@@ -26,6 +26,7 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
   const netnsFd = openSync(netnsPath, "r");
   try {
     using pod = inNetworkNamespace(netnsFd, () => new RouteSocket());
+    const hostMac = hostMacOf(wiring.addresses[0]!.address);
     const left = host.link(wiring.device);
     if (left !== undefined) {
       const podEnd = pod.link(podDevice);
@@ -34,6 +35,7 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
           pod.setLink(podEnd.index, { mtu: wiring.mtu });
           host.setLink(left.index, { mtu: wiring.mtu });
         }
+        if (!Buffer.from(left.address).equals(hostMac)) host.setLink(left.index, { mac: hostMac });
         return wireOutside(host, wiring, podEnd.address);
       }
       host.deleteLink(left.index);
@@ -41,7 +43,7 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
     // A device of an earlier attachment with another address, which has not been deleted yet.
     const stale = pod.link(podDevice);
     if (stale !== undefined) pod.deleteLink(stale.index);
-    const mac = { host: macAddress(0x0a, wiring), pod: macAddress(0x0e, wiring) };
+    const mac = { host: hostMac, pod: macAddress(0x0e, wiring.addresses[0]!.address) };
     const { device: name, mtu } = wiring;
     host.addVeth({ name, mac: mac.host, mtu, peer: { name: podDevice, mac: mac.pod, netnsFd } });
     try {
@@ -58,6 +60,9 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
     closeSync(netnsFd);
   }
 }
+
+/** Returns the MAC address of the host's end, which the pod with this first address knows its gateway by. */
+export const hostMacOf = (address: string): Uint8Array => macAddress(0x0a, address);
 
 const hasIpv6 = ({ addresses }: Wiring): boolean => addresses.some(({ address }) => familyOf(address) === "IPv6");
 
@@ -141,6 +146,6 @@ function linkIndex(socket: RouteSocket, name: string): number {
 /**
  * Returns a locally administered MAC address made of the pod's IP, so that both ends are known before the pair exists.
  */
-function macAddress(first: number, { addresses }: Wiring): Uint8Array {
-  return Uint8Array.of(first, 0x58, ...digestOf(addresses[0]!.address));
+function macAddress(first: number, address: string): Uint8Array {
+  return Uint8Array.of(first, 0x58, ...digestOf(address));
 }

@@ -64,8 +64,8 @@ export interface PlanOptions {
   readonly zone?: string | undefined;
   /** `servedAddresses` has the cluster IPs that a program on this node answers itself (DNS). They get no rules. */
   readonly servedAddresses: ReadonlySet<string>;
-  /** Returns whether an external address and TCP port belong to the cluster itself. No Service may take them over. */
-  readonly isReserved?: (address: string, port: number) => boolean;
+  /** Returns whether an external address and a port belong to the cluster itself. No Service may take them over. */
+  readonly isReserved?: (address: string, port: number, protocol: string) => boolean;
   /**
    * `ownAddresses` has all addresses of this node. A provider may translate the external one to the internal one before
    * a packet arrives. The default is none.
@@ -124,7 +124,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
       ? { target: external }
       : { target: external, internalTarget: cluster };
     const hasNodePort = (spec.type === "NodePort" || spec.type === "LoadBalancer") && (port.nodePort ?? 0) > 0;
-    const isFree = (address: string): boolean => protocol !== "TCP" || !options.isReserved?.(address, port.port);
+    const isFree = (address: string): boolean => !options.isReserved?.(address, port.port, protocol);
     const balanced = balancedAddresses(service, { port: port.port, protocol }, options).filter(
       ({ address }) => !externalIps.includes(address) && isFree(address),
     );

@@ -31,9 +31,13 @@ export interface ProxyOptions {
   /**
    * `reserved` has the TCP ports by which nodes reach each other: API server, kubelet, members of the store. A Service
    * with a node's address as an external IP gets no rules for them, because those would cut the nodes off from each
-   * other. The default is none.
+   * other. The same holds for the UDP port `tunnelPort`. The default is none.
    */
-  readonly reserved?: { readonly nodes: Informer<Node>; readonly ports: readonly number[] };
+  readonly reserved?: {
+    readonly nodes: Informer<Node>;
+    readonly ports: readonly number[];
+    readonly tunnelPort?: number;
+  };
   /** If `healthChecks` is absent, load balancers do not learn which nodes have endpoints. */
   readonly healthChecks?: HealthCheckServer;
   /**
@@ -224,8 +228,10 @@ class ServiceProxy implements Proxy {
 
   #planDirty(): void {
     const { services, endpointSlices, nodeName, reserved, healthChecks, measured } = this.#options;
-    const isReserved = (address: string, port: number): boolean =>
-      reserved !== undefined && reserved.ports.includes(port) && this.#nodeAddresses.has(address);
+    const isReserved = (address: string, port: number, protocol: string): boolean =>
+      reserved !== undefined &&
+      (protocol === "TCP" ? reserved.ports.includes(port) : protocol === "UDP" && port === reserved.tunnelPort) &&
+      this.#nodeAddresses.has(address);
     const node = reserved?.nodes.get(nodeName);
     const zone = node?.metadata.labels?.[zoneLabel];
     const ownAddresses = node ? addressesOf(node) : [];

@@ -22,7 +22,7 @@ import { portUser } from "../../config/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { checkPort } from "../../preflight/check-port.ts";
 import { connectToApi } from "../api-access.ts";
-import { serveIngressSocket } from "../ingress-socket.ts";
+import { proofFor, serveIngressSocket } from "../ingress-socket.ts";
 import type { IngressSetup, SubprocessMethods } from "../protocol.ts";
 import { OpenPorts } from "./open-ports.ts";
 
@@ -97,6 +97,7 @@ async function startHttpProxy(
     },
     close: (server) => server.close(closeMsMax),
   });
+  const secret = world.random.uuid();
   const ingress = new IngressProxy({
     world,
     upstream,
@@ -109,6 +110,7 @@ async function startHttpProxy(
     ports: [config.httpPort, config.httpsPort],
     userOfPort: (port) => portUser(config, port),
     measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
+    proofForProbe: (client) => proofFor({ secret, client }),
     onCertificates: (wanted) => certificates.follow(wanted),
     onPorts(ofGateways, hasIngresses) {
       const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));
@@ -121,7 +123,7 @@ async function startHttpProxy(
   await ingress.start();
   const socket = serveIngressSocket(paths.ingressSocket, {
     metrics: () => ingress.metrics.format(limits.usage),
-    ports: () => ports.list(),
+    state: () => ({ ports: ports.list(), secret }),
   });
   return started(ports, async () => {
     ingress.stop();

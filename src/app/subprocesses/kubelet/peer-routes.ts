@@ -12,8 +12,8 @@ import {
   isLoopbackIp,
   type World,
 } from "#lib/base/index.ts";
-import type { PeerNode } from "#node/network/index.ts";
-import { type NodePodNetwork, overlayPort } from "#node/network/io.ts";
+import { overlayPort, type PeerNode } from "#node/network/index.ts";
+import type { NodePodNetwork } from "#node/network/io.ts";
 
 export interface PeerRoutesOptions {
   readonly world: Pick<World, "clock" | "log">;
@@ -75,7 +75,7 @@ export class PeerRoutes {
       network.setPeers(peers);
       this.#problem = undefined;
     } catch (error) {
-      this.#problem = `${errorMessageWithCauses(error)}. This machine needs a route to the address of each node, and port ${overlayPort}/udp for itself`;
+      this.#problem = `${errorMessageWithCauses(error)}. This machine needs a route to the address of each node, and port ${overlayPort}/udp for itself; "ip -d link show type vxlan" shows the devices of other programs that have it`;
       world.log.warn("the routes to other nodes' pods could not be set", { error });
     }
   }

@@ -2,11 +2,9 @@
 import { probeComponent } from "#api/index.ts";
 import { equalJson, errorMessage, repeat } from "#lib/base/index.ts";
 import { countFailures, type Failure, lastingFailures, neighboursOf } from "#node/network/index.ts";
-import { findOpening } from "#node/network/io.ts";
 import type { Finding } from "../../checks/finding.ts";
+import { findFirewallCommand } from "../../checks/firewall.ts";
 import { defineComponent, started } from "../../components/component.ts";
-import { clusterFamilies } from "../../config/addresses.ts";
-import { portsForOthers } from "../../config/cluster-ports.ts";
 import { hasRealPods } from "../../config/features.ts";
 import { allNodes } from "./network.ts";
 import { asFindings, asPeer, type Outcome, type Peer, tryAllWays } from "./probe-ways.ts";
@@ -17,6 +15,15 @@ const hostRepairMs = 2_000;
 const roundMs = 4_000;
 /** A round tries this many other nodes, and `agent check` that many. */
 const neighboursMax = { round: 3, check: 16 } as const;
+/** While all is well, only one round in this many also tries the ways that cost more and break more rarely. */
+const thoroughEvery = 3;
+
+interface Effort {
+  readonly peerCount: number;
+  /** The last round has had a failure. */
+  readonly isSuspect: boolean;
+  readonly isThorough: boolean;
+}
 
 export const hostRepair = defineComponent({
   name: "host network",
@@ -25,7 +32,7 @@ export const hostRepair = defineComponent({
   needs: { runtime: containerRuntime },
   onError: "restart",
   async start({ world, config, print, runtime }) {
-    const opening = await findOpening({ family: clusterFamilies(config)[0]!, ports: portsForOthers(config) });
+    const opening = await findFirewallCommand(config);
     if (opening) print("firewall", `${opening.firewalls}; to let other machines in, run: ${opening.command}`);
     const state = { problems: [] as readonly string[] };
     const repair = async () => void (state.problems = await runtime.network!.repairHost());
@@ -48,7 +55,7 @@ export const podNetworkProbe = defineComponent({
     const unsubscribe = nodes!.subscribe((change) => {
       if (change.type !== "updated" || !equalJson(asPeer(change.old), asPeer(change.object))) neighbours = undefined;
     });
-    const tryWays = async (count: number, isSuspect: boolean): Promise<readonly Outcome[]> => {
+    const tryWays = async ({ peerCount, isSuspect, isThorough }: Effort): Promise<readonly Outcome[]> => {
       try {
         await probe.prepare({ isSuspect });
       } catch (error) {
@@ -56,22 +63,34 @@ export const podNetworkProbe = defineComponent({
         return [{ check: "pod-network", way: "wiring", failure }];
       }
       neighbours ??= neighboursOf(config.nodeName, [...nodes!.list()].flatMap(asPeer), neighboursMax.check);
-      return tryAllWays({ probe, network, config, paths, addresses, peers: neighbours.slice(0, count) });
+      return tryAllWays({
+        probe,
+        network,
+        config,
+        paths,
+        addresses,
+        peers: neighbours.slice(0, peerCount),
+        isThorough,
+      });
     };
 
     let counts: ReadonlyMap<string, number> = new Map();
+    let rounds = 0;
     let broken: readonly Failure[] = [];
     // The first round comes later, so the probe costs a starting node nothing.
     const cancel = repeat(world.clock, roundMs, async () => {
-      const outcomes = await tryWays(neighboursMax.round, counts.size > 0);
+      const isSuspect = counts.size > 0;
+      const isThorough = isSuspect || rounds++ % thoroughEvery === 0;
+      const outcomes = await tryWays({ peerCount: neighboursMax.round, isSuspect, isThorough });
       const failures = outcomes.flatMap(({ way, failure }) => (failure ? [{ way, ...failure }] : []));
       counts = countFailures(counts, failures);
       broken = lastingFailures(counts, failures);
     });
     /** A way gets a second try, because the first full packet may only teach the kernel the MTU of the path. */
     const check = async (): Promise<readonly Finding[]> => {
-      const first = await tryWays(neighboursMax.check, true);
-      const outcomes = first.some(({ failure }) => failure) ? await tryWays(neighboursMax.check, true) : first;
+      const effort = { peerCount: neighboursMax.check, isSuspect: true, isThorough: true };
+      const first = await tryWays(effort);
+      const outcomes = first.some(({ failure }) => failure) ? await tryWays(effort) : first;
       return asFindings(outcomes, { config, packetBytes: probe.packetBytes });
     };
     return started({ broken: () => broken, check }, () => {

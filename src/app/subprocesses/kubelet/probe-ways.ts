@@ -4,14 +4,14 @@ import { probeHost } from "#api/routing/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { addressAt, cidrsOf, familyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";
 import { encodeQuery, recordTypes, responseCodeOf, responseCodes } from "#node/dns/index.ts";
-import { echoAddressOf, type Failure } from "#node/network/index.ts";
-import { findOpening, type NodePodNetwork, overlayPort, type PodProbe } from "#node/network/io.ts";
+import { echoAddressOf, type Failure, overlayPort } from "#node/network/index.ts";
+import { findOpening, type NodePodNetwork, type PodProbe } from "#node/network/io.ts";
 import { failed, type Finding, ok } from "../../checks/finding.ts";
 import type { Addresses } from "../../config/addresses.ts";
 import { hasDns } from "../../config/features.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import type { DataPaths } from "../../config/paths.ts";
-import { type IngressPort, readIngressPorts } from "../ingress-socket.ts";
+import { type IngressPort, proofFor, readIngressState } from "../ingress-socket.ts";
 
 export interface Round {
   readonly probe: PodProbe;
@@ -20,6 +20,8 @@ export interface Round {
   readonly paths: DataPaths;
   readonly addresses: Addresses;
   readonly peers: readonly Peer[];
+  /** The round also tries HTTPS, and the node ports and kubelets of the peers. */
+  readonly isThorough: boolean;
 }
 
 export interface Peer {
@@ -63,11 +65,16 @@ export async function tryAllWays(round: Round): Promise<readonly Outcome[]> {
     network.echoAddresses.map((echo) => outcomeOf("pod-network", echo, tryPod(round, echo))),
   );
   if (own.some(({ failure }) => failure)) return own;
-  const ingressPort = config.disabled.has("ingress") ? undefined : await chooseIngressPort(round);
+  const ingress = config.disabled.has("ingress") ? undefined : await readIngressState(round.paths.ingressSocket);
+  // The firewalls admit pods only to the two ports of Ingresses, not to other ports of Gateways.
+  const isDue = ({ port }: IngressPort) => port === config.httpPort || (port === config.httpsPort && round.isThorough);
   const others = await Promise.all([
     ...(hasDns(config) ? [outcomeOf("cluster-dns", "DNS", tryDns(round))] : []),
     ...(config.disabled.has("proxy") ? [] : [outcomeOf("services", "API", tryApiService(round))]),
-    ...(ingressPort ? [outcomeOf("ingress", "Ingress", tryIngress(round, ingressPort))] : []),
+    ...(ingress?.ports.filter(isDue) ?? []).map((each) =>
+      outcomeOf("ingress", `port/${each.port}`, tryIngress(round, each, ingress!.secret)),
+    ),
+    outcomeOf("pod-network", "host", tryFromHost(round)),
     ...peers.map((peer) => outcomeOf("pod-network", `node/${peer.name}`, tryPeer(round, peer))),
   ]);
   return [...own, ...others];
@@ -94,13 +101,19 @@ export function asFindings(
   });
 }
 
-const firewallAdvice =
-  'Remove the rule of this machine\'s firewall that refuses them; "nft list ruleset" shows all rules.';
+const listingAdvice = '"nft list ruleset" and "iptables-legacy-save" show the rules';
+const firewallAdvice = `Remove the rule of this machine's firewall that refuses them; ${listingAdvice}.`;
 
 async function tryPod(round: Round, echoAddress: string): Promise<Diagnosis | undefined> {
   if (await round.probe.reachesEcho(echoAddress, "small")) return undefined;
   const message = `Pods of this node cannot reach each other at ${familyOf(echoAddress)} addresses.`;
   return { message, remedy: explainDetour(round, echoAddress) ?? firewallAdvice };
+}
+
+/** Probes of the kubelet, the HTTP proxy and calls of webhooks go this way. */
+async function tryFromHost({ probe, network }: Round): Promise<Diagnosis | undefined> {
+  if (await probe.reachesEchoFrom(network.gateways[0]!, network.echoAddresses[0]!)) return undefined;
+  return { message: "This machine and its own pods cannot exchange packets.", remedy: firewallAdvice };
 }
 
 /** A VPN that takes all traffic, such as Tailscale with an exit node, has a table of routes that comes before the main one. */
@@ -138,39 +151,39 @@ async function tryApiService({ probe, config }: Round): Promise<Diagnosis | unde
   };
 }
 
-/** The firewalls admit pods only to the two ports of Ingresses, not to other ports of Gateways. */
-async function chooseIngressPort({ config, paths }: Round): Promise<IngressPort | undefined> {
-  const open = await readIngressPorts(paths.ingressSocket);
-  return open.find(({ port }) => port === config.httpPort) ?? open.find(({ port }) => port === config.httpsPort);
-}
-
 async function tryIngress(
-  { probe, addresses, config }: Round,
+  { probe, network, addresses, config }: Round,
   { port, isSecure }: IngressPort,
+  secret: string,
 ): Promise<Diagnosis | undefined> {
   // With a loopback address as `--bind`, the proxy is not meant for pods.
   if (addresses.advertise !== addresses.node && config.bind !== undefined) return undefined;
   const address = addresses.advertise;
-  const request = isSecure ? undefined : `GET / HTTP/1.1\r\nHost: ${probeHost}\r\n\r\n`;
-  const answer = await probe.call({ address, port }, request);
-  if (answer !== undefined && (isSecure || answer.includes(`\r\nserver: ${probeHost}\r\n`))) return undefined;
+  const answer = await probe.call({ address, port, isSecure }, `GET / HTTP/1.1\r\nHost: ${probeHost}\r\n\r\n`);
+  if (network.proberAddresses.some((prober) => answer?.includes(proofFor({ secret, client: prober }))))
+    return undefined;
   return {
     message: `${answer === undefined ? "Nothing" : "Another program than the HTTP proxy"} answers at ${joinHostPort(address, port)}, so Ingresses do not work on this node.`,
     remedy:
       "Remove what takes or refuses this port: a published port of Docker, a host port of a pod, a load balancer, " +
-      `or a rule of the firewall ("nft list ruleset" shows all). Or give the proxy another port with ${isSecure ? "--https-port" : "--http-port"}.`,
+      `or a rule of the firewall (${listingAdvice}). Or give the proxy another port with ${isSecure ? "--https-port" : "--http-port"}.`,
   };
 }
 
 async function tryPeer(round: Round, peer: Peer): Promise<Diagnosis | undefined> {
   const ofPods = peer.echoAddresses.map((echoAddress) => tryPodsOfPeer(round, peer, echoAddress));
-  return (await Promise.all([...ofPods, tryKubelet(round, peer)])).find((failure) => failure !== undefined);
+  return (await Promise.all([...ofPods, round.isThorough ? tryKubelet(round, peer) : undefined])).find(
+    (failure) => failure !== undefined,
+  );
 }
 
 async function tryPodsOfPeer(round: Round, peer: Peer, echoAddress: string): Promise<Diagnosis | undefined> {
   const { probe } = round;
-  if (await probe.reachesEcho(echoAddress, "full")) return tryNodePortWay(round, peer, echoAddress);
+  if (await probe.reachesEcho(echoAddress, "full"))
+    return round.isThorough ? tryNodePortWay(round, peer, echoAddress) : undefined;
   if (await probe.reachesEcho(echoAddress, "small")) {
+    // The way may have opened just now, or the kernel may have learnt the MTU of the path from the first packet.
+    if (await probe.reachesEcho(echoAddress, "full")) return undefined;
     return {
       message: `Small packets reach the pods of the node ${peer.name}, but those of ${probe.packetBytes} bytes (the MTU) are lost.`,
       remedy: "Give the network cards of both machines the MTU of the path between them. Pods follow by themselves.",
@@ -213,12 +226,12 @@ async function tryNodePortWay(
 }
 
 async function tryKubelet(
-  { probe }: Round,
+  { probe, addresses }: Round,
   { name, address, kubeletPort: port }: Peer,
 ): Promise<Diagnosis | undefined> {
   if (!port || (await probe.call({ address, port })) !== undefined) return undefined;
   return {
     message: `This node cannot reach the kubelet of the node ${name} at ${joinHostPort(address, port)}, which logs, exec, metrics and copies of images need.`,
-    remedy: `Open that port between the nodes. "agent check --machine" on ${name} prints the command for its firewall.`,
+    remedy: `Open that port between the nodes. "agent check --join ${addresses.node}" on ${name} prints the command for its firewall.`,
   };
 }

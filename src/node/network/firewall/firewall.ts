@@ -21,7 +21,7 @@ export interface PortsToOpen {
   readonly family: IpFamily;
   /** All ports have the same protocol. */
   readonly ports: readonly OwnPort[];
-  /** Only this address may reach the ports. The default is every address. */
+  /** Only this address or range may reach the ports. The default is every address. */
   readonly from?: string;
 }
 

@@ -20,12 +20,18 @@ test.each([
   ["ends with a rejection", ["-P INPUT ACCEPT", "-A INPUT -s 10.42.0.0/16 -j DROP", "-A INPUT -j REJECT"], 2],
   ["rejects each protocol", ["-P INPUT ACCEPT", '-A INPUT -p udp -m comment --comment "a -j b" -j REJECT'], 1],
   ["rejects in another chain", ["-P INPUT ACCEPT", "-N end", "-A INPUT -j end", "-A end -j DROP"], 1],
+  ["is CSF", ["-P INPUT DROP", "-N end", "-A INPUT -i lo -j ACCEPT", "-A INPUT ! -i lo -j end", "-A end -j DROP"], 2],
+  ["refuses new connections", ["-P INPUT ACCEPT", "-A INPUT -m conntrack --ctstate NEW -j REJECT"], 1],
   [
     "is ufw",
     [
       "-P INPUT DROP",
       "-N ufw-before-input",
       "-N ufw-after-input",
+      "-N ufw-not-local",
+      "-A ufw-before-input -j ufw-not-local",
+      "-A ufw-not-local -m addrtype --dst-type LOCAL -j RETURN",
+      "-A ufw-not-local -j DROP",
       "-A INPUT -j ufw-before-input",
       "-A INPUT -j ufw-after-input",
     ],

@@ -68,6 +68,13 @@ interface ListedChain extends FirewallChain {
 
 const commentPattern = / -m comment --comment (?:"((?:[^"\\]|\\.)*)"|(\S+))/;
 
+/**
+ * These conditions do not keep a rule from being the end of a firewall. Some end with one refusal for TCP and one for UDP,
+ * CSF spares `lo`, and others refuse only new connections.
+ */
+const trueForPods =
+  / -p (?:tcp|udp)(?= )| ! -[io] lo(?= )| -m (?:state --state|conntrack --ctstate) (?:INVALID,)?NEW(?= )/g;
+
 /** Parses the output of `iptables -S`. */
 export function parseChains(listing: string): ReadonlyMap<string, ListedChain> {
   const chains = new Map<string, ListedChain>();
@@ -76,8 +83,7 @@ export function parseChains(listing: string): ReadonlyMap<string, ListedChain> {
     if (verb === "-P" || verb === "-N") chains.set(name, { policy: policy === "DROP" ? "drop" : "accept", rules: [] });
     if (verb !== "-A") continue;
     const [, quoted, bare] = commentPattern.exec(line) ?? [];
-    // Some firewalls end with one refusal for TCP and one for UDP.
-    const [, target] = /^-A \S+(?: -p (?:tcp|udp))? -[jg] (\S+)/.exec(line.replace(commentPattern, "")) ?? [];
+    const [, target] = /^-A \S+ -[jg] (\S+)/.exec(line.replace(commentPattern, "").replace(trueForPods, "")) ?? [];
     const isRefusal = target === "DROP" || target === "REJECT";
     const always = isRefusal ? "refuse" : chains.has(target ?? "") ? { jump: target! } : undefined;
     chains.get(name)?.rules.push({ text: line.slice("-A ".length), comment: quoted ?? bare ?? "", always });

@@ -63,6 +63,8 @@ export interface FirewallChain {
 
 /** From this chain of ufw on, packets are logged as blocked. */
 const ufwEpilogue = /^ufw6?-after-/;
+/** This chain ends with a refusal, but packets for the machine leave it before that. */
+const ufwForeignDestinations = "ufw-not-local";
 /** The kernel allows no deeper jumps. */
 const depthMax = 16;
 
@@ -73,7 +75,9 @@ const depthMax = 16;
 export function admissionIndexOf(chain: FirewallChain, find: (name: string) => FirewallChain): number | undefined {
   const refuses = ({ always }: FirewallRule, depth = 0): boolean =>
     typeof always === "object"
-      ? depth < depthMax && find(always.jump).rules.some((rule) => refuses(rule, depth + 1))
+      ? depth < depthMax &&
+        always.jump !== ufwForeignDestinations &&
+        find(always.jump).rules.some((rule) => refuses(rule, depth + 1))
       : always === "refuse";
   if (chain.policy === "accept" && !chain.rules.some((rule) => refuses(rule))) return undefined;
   const isEpilogue = ({ always }: FirewallRule) => typeof always === "object" && ufwEpilogue.test(always.jump);

@@ -1,0 +1,42 @@
+/** Tells the administrator how to open the ports of kubun, which opens none of them itself. */
+import { networkInterfaces } from "node:os";
+import { cidrHas, cidrOf, familyOf, formatCidr, isIp, isLoopbackIp, networkOf } from "#lib/base/index.ts";
+import { findOpening } from "#node/network/io.ts";
+import { clusterFamilies, nodeAddress } from "../config/addresses.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { withPreferredAddresses } from "../config/preferred-addresses.ts";
+
+/**
+ * Resolves with the firewalls that close ports of this machine, and the command that opens those of the cluster to the
+ * machine's own network and to the peer of `config.join`, and those of Ingresses to everyone. Resolves with undefined if there
+ * is no firewall, or no other machine could reach this one.
+ */
+export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof findOpening> {
+  const { apiPort, kubeletPort, peerPort, httpPort, httpsPort, disabled, join } = config;
+  const address = nodeAddress(
+    config.preferredAddresses ? config : withPreferredAddresses(config, []),
+    clusterFamilies(config),
+  );
+  const cidr = Object.values(networkInterfaces())
+    .flat()
+    .find((each) => each?.address === address)?.cidr;
+  if (!cidr || isLoopbackIp(address)) return undefined;
+  const family = familyOf(address);
+  const network = networkOf(cidrOf(cidr));
+  const peer = join?.peer.address ?? "";
+  const isElsewhere = isIp(peer) && familyOf(peer) === family && !cidrHas(network, peer);
+  const tcp = (...numbers: readonly number[]) => numbers.map((number) => ({ protocol: "tcp", number }) as const);
+  const wanted = [
+    ...[formatCidr(network), ...(isElsewhere ? [peer] : [])].map((from) => ({
+      ports: tcp(apiPort, kubeletPort, peerPort),
+      from,
+    })),
+    ...(disabled.has("ingress") ? [] : [{ ports: tcp(httpPort, httpsPort) }]),
+  ];
+  const openings = (await Promise.all(wanted.map((each) => findOpening({ family, ...each })))).flatMap(
+    (each) => each ?? [],
+  );
+  return (
+    openings[0] && { firewalls: openings[0].firewalls, command: openings.map(({ command }) => command).join(" && ") }
+  );
+}
