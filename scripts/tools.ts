@@ -38,6 +38,16 @@ const tools = {
   },
   nginx: { packages: ["nginx"], binary: "usr/sbin/nginx" },
   crun: { packages: ["crun", "libyajl2"], binary: "usr/bin/crun" },
+  qemu: { packages: ["qemu-system-x86", "e2fsprogs"], withDependencies: true, binary: "usr/bin/qemu-system-x86_64" },
+  // This is the root file system of virtual machines. Packages that Debian calls essential are no dependencies.
+  guest: {
+    packages: [
+      ...["base-files", "dash", "coreutils", "findutils", "grep", "sed", "util-linux", "mount", "libc-bin"],
+      ...["linux-image-cloud-amd64", "systemd", "kmod", "iproute2", "busybox-static"],
+    ],
+    withDependencies: true,
+    binary: "usr/bin/systemd-run",
+  },
 } as const satisfies Record<string, Tool>;
 
 export type ToolName = keyof typeof tools;

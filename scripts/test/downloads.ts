@@ -69,6 +69,10 @@ export const downloads = {
   restic: installed("restic", "restic"),
   docker: installed("dockerd", "docker.io"),
   "programs of hosts": programsOfHosts,
+  "virtual machine": {
+    obstacle: () => (process.arch === "x64" ? debianObstacle() : "the virtual machine needs x86-64"),
+    ensure: () => ensureTool("qemu").then(() => ensureTool("guest")),
+  },
   deno: { obstacle: () => undefined, ensure: () => ensureRuntime("deno") },
   node: { obstacle: () => undefined, ensure: () => ensureRuntime("node") },
   "client-go": { obstacle: goObstacle, ensure: () => ensureGoProgram("client-go") },

@@ -9,6 +9,7 @@ export const acceptedReasons: readonly string[] = [
   "this kernel has not loaded nf_conntrack",
   "this kernel has no keyrings",
   "this machine has switched IPv6 off",
+  "the virtual machine needs x86-64",
   "this machine has no /dev/fuse",
   "this machine has no /dev/net/tun",
   "this machine cannot make a loop device",

@@ -1,0 +1,211 @@
+/**
+ * A machine with Debian's kernel, systemd and control groups of version 2, in QEMU's software emulation. It needs no KVM.
+ *
+ * Programs run about twenty times slower than outside. The clock of the machine counts instructions while it works, so
+ * no time limit inside of it depends on the load outside. That clock falls behind the real one.
+ */
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { mustRun, type RunResult } from "#scripts/run.ts";
+import { cachedTool, type ToolName } from "#scripts/tools.ts";
+import { eventually } from "../support/eventually.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { noRoot, noTool, type Obstacle } from "../support/skip.ts";
+
+export const noVirtualMachine = (): Obstacle =>
+  noRoot || (process.arch !== "x64" && "the virtual machine needs x86-64") || noTool("qemu") || noTool("guest");
+
+export interface VirtualMachineOptions {
+  /** The keys are paths in the machine. The values are files or folders outside, which the machine cannot change. */
+  readonly files?: Readonly<Record<string, string>>;
+  /** `outsidePort` leads to these TCP ports of the machine. */
+  readonly ports?: readonly number[];
+  readonly memoryMebibytes: number;
+}
+
+/** These are the addresses of QEMU's user network. The gateway stands for 127.0.0.1 of the test. */
+const guestAddress = "10.0.2.15";
+const gatewayAddress = "10.0.2.2";
+const shellPort = 23;
+const readyLine = "the machine is ready";
+/** Only a machine that hangs reaches this limit. */
+export const emulationMsMax = 30 * 60_000;
+
+export class VirtualMachine implements AsyncDisposable {
+  /** The kernel and systemd have written this to the serial port. */
+  console = "";
+  readonly #ports: ReadonlyMap<number, number>;
+  readonly #qemu: Bun.Subprocess<"ignore", "pipe", "pipe">;
+
+  /** Resolves when the machine takes commands. */
+  static async boot(options: VirtualMachineOptions): Promise<VirtualMachine> {
+    // The files of the disk are hard links, so the folder is on the file system of the tools.
+    const folder = mkdtempSync(join(rootOf("guest"), "..", "..", "machine-"));
+    try {
+      await makeDisk(folder, options.files ?? {});
+      await using stack = new AsyncDisposableStack();
+      const machine = stack.use(new VirtualMachine(folder, options));
+      await machine.#untilBoot(1);
+      stack.move();
+      return machine;
+    } finally {
+      // QEMU keeps the disk open, so the space is free when it ends in any way.
+      rmSync(folder, { recursive: true, force: true });
+    }
+  }
+
+  private constructor(folder: string, { ports = [], memoryMebibytes }: VirtualMachineOptions) {
+    const outside = freePorts(ports.length + 1);
+    this.#ports = new Map([shellPort, ...ports].map((port, index) => [port, outside[index]!]));
+    const forwards = [...this.#ports].map(([port, from]) => `hostfwd=tcp:127.0.0.1:${from}-:${port}`);
+    const root = rootOf("qemu");
+    const kernelFlags = "root=/dev/nvme0n1 rw console=ttyS0 quiet mitigations=off cryptomgr.notests panic=0";
+    const command = [
+      unpacked("qemu", "usr/bin/qemu-system-x86_64"),
+      ["-L", `${root}/usr/share/qemu`, "-L", `${root}/usr/share/seabios`],
+      ["-nodefaults", "-display", "none", "-serial", "stdio", "-machine", "q35", "-m", String(memoryMebibytes)],
+      // Nehalem is the oldest processor on which Bun runs. An instruction takes 2 ns.
+      ["-accel", "tcg", "-cpu", "Nehalem", "-icount", "shift=1"],
+      // The kernel has the drivers of NVMe and ext4 built in, so it needs no initial RAM disk.
+      ["-kernel", `${rootOf("guest")}/boot/vmlinuz-${kernelVersion()}`, "-append", kernelFlags],
+      ["-drive", `file=${folder}/disk,format=raw,if=none,id=disk,cache=unsafe`, "-device", "nvme,drive=disk,serial=1"],
+      ["-netdev", `user,id=net,ipv6=off,${forwards.join()}`, "-device", "virtio-net-pci,netdev=net,romfile="],
+    ].flat();
+    const env = { QEMU_MODULE_DIR: `${root}/usr/lib/x86_64-linux-gnu/qemu` };
+    this.#qemu = Bun.spawn(command, { env, stdio: ["ignore", "pipe", "pipe"] });
+    for (const stream of [this.#qemu.stdout, this.#qemu.stderr]) void this.#follow(stream);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#qemu.kill("SIGKILL");
+    await this.#qemu.exited;
+  }
+
+  /** Returns the port of 127.0.0.1 that leads to one of `ports`. */
+  outsidePort(port: number): number {
+    return this.#ports.get(port)!;
+  }
+
+  /** Runs a script as root with `sh -e`. Rejects if the machine goes down before the script ends. */
+  async run(script: string): Promise<RunResult> {
+    const { promise, resolve: closed } = Promise.withResolvers<void>();
+    const chunks: Uint8Array[] = [];
+    const socket = await Bun.connect({
+      hostname: "127.0.0.1",
+      port: this.outsidePort(shellPort),
+      socket: { data: (_, chunk) => void chunks.push(Buffer.from(chunk)), close: () => closed() },
+    });
+    const quoted = `'${script.replaceAll("'", `'\\''`)}'`;
+    socket.write(`sh -ec ${quoted} </dev/null 2>/run/$$; printf '\\0%s\\0' $?; cat /run/$$; rm /run/$$; exit\n`);
+    await promise;
+    const [, stdout, code, stderr] = /^(.*)\0(\d+)\0(.*)$/s.exec(Buffer.concat(chunks).toString()) ?? [];
+    if (code === undefined) throw new Error(`the machine did not finish: ${script}\n${this.console.slice(-2000)}`);
+    return { code: Number(code), stdout: stdout!, stderr: stderr! };
+  }
+
+  /** Resolves with the standard output. Rejects with all output if the script fails. */
+  async sh(script: string): Promise<string> {
+    const { code, stdout, stderr } = await this.run(script);
+    if (code !== 0) throw new Error(`${script}: exit code ${code}\n${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** systemd stops everything in order. The disk keeps its files. */
+  async reboot(): Promise<void> {
+    const next = this.#boots() + 1;
+    await this.sh("systemd-run --quiet --on-active=100ms --timer-property=AccuracySec=1ms systemctl reboot");
+    await this.#untilBoot(next);
+  }
+
+  #boots(): number {
+    return this.console.split(readyLine).length - 1;
+  }
+
+  async #untilBoot(count: number): Promise<void> {
+    const hasFailed = () => this.#qemu.exitCode !== null || /Kernel panic|Freezing execution/.test(this.console);
+    await eventually("the boot", async () => this.#boots() >= count || hasFailed(), emulationMsMax, 200);
+    if (hasFailed()) throw new Error(`the machine did not boot:\n${this.console}`);
+    await eventually("the shell", () => this.run("true"), emulationMsMax);
+  }
+
+  async #follow(stream: ReadableStream<Uint8Array>): Promise<void> {
+    for await (const chunk of stream) this.console += Buffer.from(chunk).toString();
+  }
+}
+
+/** The packages were only unpacked. These files replace what their scripts and an installer would write. */
+const settings: Readonly<Record<string, string>> = {
+  "/etc/passwd": "root:x:0:0:root:/root:/bin/sh\n",
+  "/etc/group": "root:x:0:\n",
+  "/etc/hostname": "m1\n",
+  "/etc/hosts": "127.0.0.1 localhost m1\n",
+  "/etc/resolv.conf": "nameserver 10.0.2.3\n",
+  "/etc/machine-id": `${"1".repeat(32)}\n`,
+  "/etc/systemd/system/network.service": `[Unit]
+Before=network-online.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=modprobe --all virtio_pci virtio_net
+ExecStart=ip address add ${guestAddress}/24 dev eth0
+ExecStart=ip link set eth0 up
+ExecStart=ip route add default via ${gatewayAddress}
+`,
+  "/etc/systemd/system/shell.service": `[Unit]
+After=network.service
+[Service]
+Environment=HOME=/root
+OOMScoreAdjust=-900
+OOMPolicy=continue
+ExecStart=busybox nc -ll -p ${shellPort} -e /bin/sh
+ExecStartPost=sh -c 'echo ${readyLine} >/dev/ttyS0'
+`,
+  "/etc/systemd/system/multi-user.target.d/test.conf": "[Unit]\nWants=network.service shell.service\n",
+};
+
+/** The machine has no use for these units, and each costs seconds. */
+const maskedUnits = [
+  ...["systemd-udevd", "systemd-udev-trigger", "systemd-logind", "systemd-firstboot", "ldconfig"],
+  ...["systemd-journal-catalog-update", "systemd-hwdb-update", "systemd-random-seed", "systemd-binfmt"],
+]
+  .map((name) => `${name}.service`)
+  .concat("getty.target", "timers.target", "systemd-udevd-control.socket", "systemd-udevd-kernel.socket");
+
+async function makeDisk(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
+  const root = join(folder, "root");
+  /** A file that exists is a hard link into the tools, and must not be written. */
+  const vacant = (path: string) => {
+    mkdirSync(dirname(root + path), { recursive: true });
+    rmSync(root + path, { force: true });
+    return root + path;
+  };
+  await mustRun(["cp", "--archive", "--link", rootOf("guest"), root]);
+  for (const [path, source] of Object.entries(files)) {
+    const copy = (...flags: string[]) => mustRun(["cp", "-RHT", "--preserve=mode", ...flags, source, root + path]);
+    vacant(path);
+    await copy("--link").catch(() => copy());
+  }
+  for (const [path, text] of Object.entries(settings)) writeFileSync(vacant(path), text);
+  for (const unit of maskedUnits) symlinkSync("/dev/null", vacant(`/etc/systemd/system/${unit}`));
+  symlinkSync("/lib/systemd/systemd", vacant("/sbin/init"));
+  await mustRun([...unpacked("guest", "bin/kmod", "depmod"), "--basedir", root, kernelVersion()]);
+  const format = ["-q", "-t", "ext4", "-E", "assume_storage_prezeroed=1", "-d", root, join(folder, "disk"), "8G"];
+  const env = { MKE2FS_CONFIG: `${rootOf("qemu")}/etc/mke2fs.conf` };
+  await mustRun([...unpacked("qemu", "sbin/mke2fs"), ...format], { env });
+}
+
+const rootOf = (tool: ToolName): string => resolve(cachedTool(tool)!, "../../..");
+
+const kernelVersion = (): string =>
+  readdirSync(join(rootOf("guest"), "boot"))
+    .find((name) => name.startsWith("vmlinuz-"))!
+    .replace("vmlinuz-", "");
+
+/** Returns the command for a program with the libraries that were unpacked with it. Debian 13 has all of them in /usr. */
+function unpacked(tool: ToolName, program: string, name = program): string[] {
+  const root = rootOf(tool);
+  const find = (path: string) => [`${root}/${path}`, `${root}/usr/${path}`].find((each) => existsSync(each))!;
+  const libraries = `${root}/lib/x86_64-linux-gnu:${root}/usr/lib/x86_64-linux-gnu`;
+  const loader = find("lib/x86_64-linux-gnu/ld-linux-x86-64.so.2");
+  return [loader, "--library-path", libraries, "--argv0", name, find(program)];
+}
