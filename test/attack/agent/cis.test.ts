@@ -119,7 +119,7 @@ describe.skipIf(cannotRun(obstacle))("CIS benchmark", () => {
   );
 
   test("1.3.7, 1.4.2, 4.2.4, 4.3.1 no other port is open", async () => {
-    const documented = new Set<number>([...Object.values(ports), 53]);
+    const documented = new Set<number>([...Object.values(ports), 10_053]);
     const sockets = ["tcp", "tcp6"].flatMap((file) => readFileSync(`/proc/net/${file}`, "utf8").split("\n").slice(1));
     const listening = sockets
       .map((line) => line.trim().split(/\s+/))
