@@ -182,6 +182,6 @@ export function servesEtcd(config: NodeConfig): boolean {
 function refuseSecondDataplane(paths: DataPaths): never {
   throw new PreflightError(
     `another agent runs pods and Services in this network namespace, and ${paths.root} is not its data directory; ` +
-      `give this one a namespace of its own ("unshare --net"), or no data plane ("--runtime simulated --disable proxy")`,
+      `give this one a namespace of its own ("unshare --net"), or no data plane ("--runtime simulated")`,
   );
 }
