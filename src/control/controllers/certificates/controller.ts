@@ -6,6 +6,7 @@ import { readRequestedCertificate, requestPem } from "#api/index.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { CertificateSigningRequest, CertificateSigningRequestCondition } from "#api/types/certificates.v1.ts";
 import { resourceReferences, type Client } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import {
   defineController,
   eventPermission,
@@ -13,7 +14,6 @@ import {
   type CertificateSigner,
   type PolicyRule,
 } from "../controller.ts";
-import { errorText } from "../shared/failures.ts";
 import { deleteObject, unlessChanged } from "../shared/writes.ts";
 import {
   awaitsSignature,
@@ -164,7 +164,7 @@ async function sign(
     const options = { signerName, usages, nowMs, validSeconds: validSecondsOf(request) };
     return { certificate: await signer.sign(requestPem(request.spec.request) ?? "", options) };
   } catch (error) {
-    return { problem: errorText(error) };
+    return { problem: errorMessage(error) };
   }
 }
 

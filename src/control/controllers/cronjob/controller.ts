@@ -2,8 +2,8 @@
 import { isNamespaceTerminating, controllerOf, isControlledBy, isReason } from "#api/index.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { errorText } from "../shared/failures.ts";
 import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { planCronJob, referenceTo } from "./plan.ts";
@@ -43,7 +43,7 @@ export const cronJobController = defineController({
           const present = await client.get(jobResource, { name: name!, namespace });
           if (isControlledBy(present, cronJob)) return present;
         }
-        const message = `Error creating job: ${errorText(error)}`;
+        const message = `Error creating job: ${errorMessage(error)}`;
         recorder.event(cronJob, { type: "Warning", reason: "FailedCreate", message });
         throw error;
       }
@@ -57,7 +57,7 @@ export const cronJobController = defineController({
         await client.delete(jobResource, { name: name!, namespace }, options);
       } catch (error) {
         if (isReason(error, "NotFound", "Conflict")) return;
-        const message = `Deleted job: ${errorText(error)}`;
+        const message = `Deleted job: ${errorMessage(error)}`;
         recorder.event(cronJob, { type: "Warning", reason: "FailedDelete", message });
         throw error;
       }

@@ -2,8 +2,7 @@
 import { isNamespaceTerminating, isControlledBy, isReason, semanticallyEqual } from "#api/index.ts";
 import type { Deployment, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
 import { resourceReferences, type Client, type EventRecorder, type OwnWrites } from "#api/client/index.ts";
-import type { World } from "#lib/base/index.ts";
-import { errorText } from "../shared/failures.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { deleteObject, writeStatus } from "../shared/writes.ts";
 import type { ReplicaSetUpdate } from "./plan.ts";
 import { replicasOf } from "./sizes.ts";
@@ -77,7 +76,7 @@ export class ReplicaSetWriter {
   }
 
   async #reportFailedCreate(deployment: Deployment, name: string, status: DeploymentStatus, error: unknown) {
-    const message = `Failed to create new replica set ${JSON.stringify(name)}: ${errorText(error)}`;
+    const message = `Failed to create new replica set ${JSON.stringify(name)}: ${errorMessage(error)}`;
     this.#of.recorder.event(deployment, { type: "Warning", reason: "ReplicaSetCreateError", message });
     if (!hasDeadline(deployment)) return;
     const failed = condition("Progressing", "False", "ReplicaSetCreateError", message);

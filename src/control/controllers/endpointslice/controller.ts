@@ -2,10 +2,9 @@
 import { isNamespaceTerminating, isReason, keyOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { equalJson } from "#lib/base/index.ts";
+import { equalJson, errorMessage } from "#lib/base/index.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
-import { errorText } from "../shared/failures.ts";
 import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
@@ -42,7 +41,7 @@ export const endpointSliceController = defineController({
 
     function reportFailure(service: Service, error: unknown): void {
       const { namespace, name } = service.metadata;
-      const message = `Error updating Endpoint Slices for Service ${namespace}/${name}: ${errorText(error)}`;
+      const message = `Error updating Endpoint Slices for Service ${namespace}/${name}: ${errorMessage(error)}`;
       recorder.event(service, { type: "Warning", reason: "FailedToUpdateEndpointSlices", message });
     }
 

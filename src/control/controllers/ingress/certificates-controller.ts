@@ -7,10 +7,9 @@ import { keyOf, type KubeObject, nodeAddressOf } from "#api/index.ts";
 import { createOwnWrites, type ReconcileResult, resourceReferences } from "#api/client/index.ts";
 import { keyOfOwner, ownClassName, type RouteCertificate } from "#api/routing/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { within } from "#lib/base/index.ts";
+import { errorMessage, within } from "#lib/base/index.ts";
 import { catchUpMs, type ControllerContext, type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
 import { isEligible } from "../load-balancer/node-addresses.ts";
-import { errorText } from "../shared/failures.ts";
 import { followRouting } from "../shared/routing.ts";
 import { ifFound } from "../shared/writes.ts";
 import { orderCertificate } from "./acme-order.ts";
@@ -184,7 +183,7 @@ class Certificates {
       const delayMs =
         issuer === "acme" ? failureMs[Math.min(count, failureMs.length - 1)]! : Math.min(1_000 * 2 ** count, periodMs);
       failures.set(key, { count: count + 1, retryAtMs: world.clock.now() + delayMs });
-      const message = `no certificate for ${names} from ${signer}${issuer === "acme" ? remark : ""}: ${errorText(error)}`;
+      const message = `no certificate for ${names} from ${signer}${issuer === "acme" ? remark : ""}: ${errorMessage(error)}`;
       recorder.event(owner, { type: "Warning", reason: "CertificateFailed", message });
     }
   }

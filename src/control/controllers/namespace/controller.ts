@@ -8,8 +8,8 @@ import {
   discoverResources,
   resourceReferences,
 } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { errorText } from "../shared/failures.ts";
 import { preferredOnly, supports } from "../shared/served-kinds.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";
 import { namespaceFinalizer, planNamespace, type Remainder } from "./plan.ts";
@@ -62,7 +62,7 @@ async function deleteContent(client: Client, resources: readonly DiscoveredResou
       try {
         remainders.push(await deleteAll(client, resource, namespace));
       } catch (error) {
-        contentErrors.push(errorText(error));
+        contentErrors.push(errorMessage(error));
       }
     });
     if (remainders.some((each) => each.count > 0)) break;

@@ -15,8 +15,8 @@ import {
 import type { Pod, PodResourceClaim, PodResourceClaimStatus } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
-import { errorText } from "../shared/failures.ts";
 import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
 import { deleteObject, ifFound, removeFinalizer, writeStatus } from "../shared/writes.ts";
 import { claimFromTemplate, isPodDone, planClaim, podClaimAnnotation } from "./plan.ts";
@@ -89,7 +89,7 @@ export const resourceClaimController = defineController({
         created.wrote(key, claim.metadata.resourceVersion);
         return claim;
       } catch (error) {
-        const message = `PodResourceClaim ${request.name}: ${errorText(error)}`;
+        const message = `PodResourceClaim ${request.name}: ${errorMessage(error)}`;
         recorder.event(pod, { type: "Warning", reason: "FailedResourceClaimCreation", message });
         throw error;
       }

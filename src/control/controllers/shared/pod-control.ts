@@ -1,7 +1,7 @@
 /**
  * Creates and deletes pods for controllers, reports it in events, and remembers what the informer does not show yet.
  */
-import { cloneJson } from "#lib/base/index.ts";
+import { cloneJson, errorMessage } from "#lib/base/index.ts";
 import { isNamespaceTerminating, isReason, newControllerRef, type KubeObject } from "#api/index.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import {
@@ -14,7 +14,6 @@ import {
   type OwnWrites,
   type ResourceReference,
 } from "#api/client/index.ts";
-import { errorText } from "./failures.ts";
 import { inSlowStartBatches } from "./slow-start.ts";
 
 const podResource = resourceReferences.pods;
@@ -83,7 +82,7 @@ export function createPodControl(of: {
       // NotFound or another uid means that this pod does not exist any more.
       if (isReason(error, "NotFound", "Conflict")) return;
       going.delete(uid!);
-      report(owner, { verb: "delete", name: name!, error: errorText(error) });
+      report(owner, { verb: "delete", name: name!, error: errorMessage(error) });
       throw error;
     }
     report(owner, { verb: "delete", name: name!, error: "" });
@@ -98,14 +97,14 @@ export function createPodControl(of: {
         report(owner, { verb: "create", name: pod.metadata.name!, error: "" });
       });
       if (!result || isNamespaceTerminating(result.error)) return undefined;
-      const message = errorText(result.error);
+      const message = errorMessage(result.error);
       report(owner, { verb: "create", name: result.item.metadata.name ?? "", error: message });
       return { error: result.error, reason: "FailedCreate", message };
     },
     async delete(owner, victims) {
       const results = await Promise.allSettled(victims.map((pod) => deletePod(owner, pod)));
       const failed = results.find((each) => each.status === "rejected");
-      return failed && { error: failed.reason, reason: "FailedDelete", message: errorText(failed.reason) };
+      return failed && { error: failed.reason, reason: "FailedDelete", message: errorMessage(failed.reason) };
     },
     isGoing: ({ metadata }) => going.has(metadata.uid!) && !metadata.deletionTimestamp,
     isAnyGoing: ({ metadata }) => going.isAnyOf(metadata.uid!),

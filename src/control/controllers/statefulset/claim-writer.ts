@@ -9,7 +9,7 @@ import {
   type Informer,
   type InformerSet,
 } from "#api/client/index.ts";
-import { errorText } from "../shared/failures.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 import { claimsOf, ordinalOf, ownersOfClaim, replicasOf, startOf } from "./members.ts";
 
@@ -47,7 +47,7 @@ export class ClaimWriter {
       this.#recorder.event(statefulSet, { type: "Normal", reason: "SuccessfulCreate", message: `${what} success` });
     } catch (error) {
       if (isReason(error, "AlreadyExists")) return;
-      const message = `${what} failed error: ${errorText(error)}`;
+      const message = `${what} failed error: ${errorMessage(error)}`;
       this.#recorder.event(statefulSet, { type: "Warning", reason: "FailedCreate", message });
       throw error;
     }
