@@ -15,6 +15,7 @@ import { type Authorizer, type AuthorizerMode, createAuthorizer } from "./authz/
 import { modesFor, ownUsers } from "./authz/modes.ts";
 import { createWebhookAuthorizer } from "./authz/webhook-authorizer.ts";
 import type { Transport } from "./outbound/http-transport.ts";
+import { ReviewFailures } from "./outbound/review-failures.ts";
 import type { SendReview } from "./outbound/review-server.ts";
 
 export interface AccessOptions {
@@ -37,6 +38,7 @@ export class Access {
   #settings: AccessSettings = defaultAccess;
   #modes: readonly AuthorizerMode[] = [];
   #jwt: JwtAuthenticator | undefined;
+  #failures!: ReviewFailures;
 
   constructor(options: AccessOptions, settings: AccessSettings) {
     this.#options = options;
@@ -54,12 +56,22 @@ export class Access {
 
   configure(settings: AccessSettings): void {
     this.#settings = settings;
+    this.#failures = new ReviewFailures(this.#options.world.clock);
     this.#modes = settings.authorization.flatMap((mode) => this.#modesOf(mode));
     this.tokens.use(this.#authenticators(settings.authentication));
   }
 
+  /** Returns one sentence for each webhook and each issuer of tokens that cannot be asked. */
+  problems(): readonly string[] {
+    return [...this.#failures.problems(), ...(this.#jwt?.problems() ?? [])];
+  }
+
   close(): void {
     this.#jwt?.close();
+  }
+
+  #send(): SendReview {
+    return this.#failures.observe(this.#options.send);
   }
 
   #modesOf(mode: AuthorizationMode): readonly AuthorizerMode[] {
@@ -70,7 +82,7 @@ export class Access {
       case "RBAC":
         return [rbac];
       case "Webhook":
-        return [createWebhookAuthorizer(mode.webhook, { send: this.#options.send, world })];
+        return [createWebhookAuthorizer(mode.webhook, { send: this.#send(), world })];
     }
   }
 
@@ -83,7 +95,7 @@ export class Access {
       serviceAccounts,
       ...(hasBootstrap ? [bootstrapTokens({ findSecret, audiences, nowMs: () => world.clock.now() })] : []),
       ...(jwt.issuers.length > 0 ? [this.#jwt] : []),
-      ...(webhook ? [webhookTokens(webhook, { send: this.#options.send, clock: world.clock, audiences })] : []),
+      ...(webhook ? [webhookTokens(webhook, { send: this.#send(), clock: world.clock, audiences })] : []),
     ];
   }
 }

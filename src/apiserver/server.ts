@@ -75,6 +75,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       return () => aggregation.apiServices.stop();
     },
     configureAccess: (settings) => parts.access.configure(settings),
+    accessProblems: () => parts.access.problems(),
     async close() {
       state.isOpen = false;
       aggregation.apiServices.stop();

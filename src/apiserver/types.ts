@@ -83,6 +83,8 @@ export interface ApiServer {
   keepApiServices(leaderKey?: LeaderKey): () => void;
   /** Changes the settings for all requests from now on. */
   configureAccess(settings: AccessSettings): void;
+  /** Returns one sentence for each webhook and each issuer of tokens that cannot be asked. */
+  accessProblems(): readonly string[];
   /** Refuses new requests, waits for those in flight, then ends all watches. The call is idempotent. */
   close(): Promise<void>;
 }

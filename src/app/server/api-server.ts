@@ -141,9 +141,9 @@ export const accessFiles = defineComponent({
   needs: { apiServer, settings: accessSettings },
   start({ world, config, apiServer, settings }) {
     const follower = followAccess(config, world, { apiServer, settings });
-    return started(follower, follower.stop);
+    return started(() => [follower.problem() ?? [], apiServer.accessProblems()].flat(), follower.stop);
   },
-  health: (follower) => follower.problem(),
+  health: (problems) => problems().join("\n") || undefined,
 });
 
 export const clientOfServer = defineComponent({

@@ -109,22 +109,41 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
+  test("a repair that fails is a problem until it works, and does not keep other pods waiting", async () => {
+    await pod("a");
+    await pod("b");
+    using route = new RouteSocket();
+    for (const id of ["a", "b"]) route.deleteLink(route.link(network.deviceOf(id)!)!.index);
+    const tried: string[] = [];
+    await network.repair(async (id) => {
+      tried.push(id);
+      if (id === "a") throw new Error("its namespace is gone");
+    });
+    expect(tried).toEqual(["a", "b"]);
+    expect(await network.repairHost()).toEqual([
+      expect.stringMatching(/cannot be repaired: its namespace is gone. Delete the pod with the address 10.42.0.2;/),
+    ]);
+    await network.detach("a");
+    await network.repair(async () => {});
+    expect(await network.repairHost()).toEqual([]);
+  });
+
   test("what others took down is found and comes back", async () => {
     const a = await pod("a", [tcp(80, 8080)]);
     const b = await pod("b");
-    expect(await network.check()).toEqual([]);
+    expect(await findBroken(network)).toEqual([]);
     using route = new RouteSocket();
     const device = route.links().find(({ name }) => name.endsWith("2a0002"))!;
     route.deleteLink(device.index);
-    expect(await network.check()).toEqual(["a"]);
+    expect(await findBroken(network)).toEqual(["a"]);
     await network.attach({ sandboxId: "a", netnsPath: a.namespace.path, portMappings: [tcp(80, 8080)] });
-    expect(await network.check()).toEqual([]);
+    expect(await findBroken(network)).toEqual([]);
     expect(reach(b.namespace, a.ip, 80, a.namespace)).toBe(b.ip);
 
     using rules = new NftSocket();
     const table = [`kubun-pods-${device.name.slice(0, 8)}-a`, `kubun-pods-${device.name.slice(0, 8)}-b`];
     rules.commit(new NftBatch().deleteTable(table.find((name) => rules.table(name) !== undefined)!));
-    expect(await network.check()).toEqual([]);
+    expect(await findBroken(network)).toEqual([]);
     expect(reach(node, "127.0.0.1", 8080, a.namespace, 80)).toBe(network.gateways[0]!);
   });
 
@@ -455,9 +474,9 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     ];
     for (const fault of faults) {
       fault();
-      expect(await network.check()).toContain("a");
+      expect(await findBroken(network)).toContain("a");
       await network.attach({ sandboxId: "a", netnsPath: a.namespace.path, portMappings: [] });
-      expect(await network.check()).not.toContain("a");
+      expect(await findBroken(network)).not.toContain("a");
       expect(reach(b.namespace, a.ip, 80, a.namespace)).toBe(b.ip);
     }
     expect(inside.link("eth0")).toMatchObject({ mtu: 1300, peerIndex: index });
@@ -490,3 +509,9 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(() => newNetwork({ podCidr: "10.50.0.0/24" })).toThrow("outside the cluster's");
   });
 });
+
+async function findBroken(of: NodePodNetwork): Promise<readonly string[]> {
+  const broken: string[] = [];
+  await of.repair(async (sandboxId) => void broken.push(sandboxId));
+  return broken;
+}

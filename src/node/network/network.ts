@@ -1,5 +1,6 @@
 /** The pod network of one node: addresses, devices, routes and rules. */
 import {
+  errorMessage,
   type Cancel,
   cidrHas,
   cidrOf,
@@ -80,7 +81,7 @@ export interface NodePodNetwork extends PodNetwork {
 }
 
 const loopbackDevice = "lo";
-const strayRoutesMax = 3;
+const problemsOfOneKindMax = 3;
 const ethernetMtu = 1_500;
 /** The kernel turns IPv6 off on a device with a smaller MTU (RFC 8200). */
 const ipv6MtuMin = 1_280;
@@ -110,6 +111,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   #mtu = ethernetMtu;
   /** `#strayRoutes` describes what the last `check` has found. */
   #strayRoutes: readonly string[] = [];
+  #failedRepairs: readonly string[] = [];
   #peerAddresses: ReadonlySet<string> = new Set();
   #tunnelled: ReadonlySet<string> = new Set();
 
@@ -192,7 +194,23 @@ class RoutedPodNetwork implements NodePodNetwork {
     for (const reservation of stale) this.#release(reservation);
   }
 
-  async check(): Promise<readonly string[]> {
+  async repair(rewire: (sandboxId: string) => Promise<void>): Promise<void> {
+    const failures: string[] = [];
+    const fail = (what: string, error: unknown, remedy: string): void =>
+      void failures.push(`${what} cannot be repaired: ${errorMessage(error)}. ${remedy}`);
+    try {
+      for (const sandboxId of this.#repairRulesAndFindBroken()) {
+        const device = this.deviceOf(sandboxId);
+        const remedy = `Delete the pod with the address ${this.#pool.get(sandboxId)?.addresses[0]}; "kubectl get pods -A -o wide" shows it.`;
+        await rewire(sandboxId).catch((error: unknown) => fail(`The device ${device} of a pod`, error, remedy));
+      }
+    } catch (error) {
+      fail("The rules and routes of pods", error, "Remove that cause, or reboot this machine.");
+    }
+    this.#failedRepairs = failures.slice(0, problemsOfOneKindMax);
+  }
+
+  #repairRulesAndFindBroken(): readonly string[] {
     const route = this.#started();
     const reservations = [...this.#pool.list()];
     for (const family of this.#families.filter(({ hasRules }) => !hasRules)) {
@@ -228,7 +246,7 @@ class RoutedPodNetwork implements NodePodNetwork {
         ({ interfaceIndex, protocol }) => own.has(interfaceIndex) && ![RTPROT_KUBUN, RTPROT_KERNEL].includes(protocol),
       )
       .filter(({ gateway, destination }) => gateway === undefined || destination.endsWith("/0"))
-      .slice(0, strayRoutesMax)
+      .slice(0, problemsOfOneKindMax)
       .map(
         ({ destination, interfaceIndex }) =>
           `Another program sends the packets for ${destination} into the device of a pod. Make the network manager ignore the devices kub*. ` +
@@ -249,7 +267,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   async repairHost(): Promise<readonly string[]> {
     const route = this.#started();
     const { index } = route.link(loopbackDevice)!;
-    const problems = [...this.#strayRoutes];
+    const problems = [...this.#strayRoutes, ...this.#failedRepairs];
     for (const family of this.#families) problems.push(...(await family.repairHost(route, index)));
     return problems;
   }

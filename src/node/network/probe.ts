@@ -36,7 +36,7 @@ export interface Target {
 export class PodProbe implements Disposable {
   readonly #options: ProbeOptions;
   readonly #namespaces = { prober: newNamespace(), echo: newNamespace() };
-  #echoes: Promise<readonly Bun.udp.Socket<"buffer">[]> | undefined;
+  readonly #echoes = new Map<string, Promise<Bun.udp.Socket<"buffer">>>();
   #mtu = 0;
   #isDisposed = false;
 
@@ -60,17 +60,24 @@ export class PodProbe implements Disposable {
       for (const role of ["prober", "echo"] as const) wire(role, `/proc/self/fd/${this.#namespaces[role]}`);
       this.#mtu = mtu();
     }
-    await (this.#echoes ??= Promise.all(
-      echoAddresses.map((address) => inNetworkNamespace(this.#namespaces.echo, () => openEcho(address))),
-    ));
+    for (const address of echoAddresses.filter((each) => !this.#echoes.has(each))) {
+      const opening = inNetworkNamespace(this.#namespaces.echo, () => openEcho(address));
+      this.#echoes.set(address, opening);
+      await opening.catch((error: unknown) => {
+        this.#echoes.delete(address);
+        throw error;
+      });
+    }
   }
 
   [Symbol.dispose](): void {
     this.#isDisposed = true;
-    this.#echoes?.then(
-      (all) => all.forEach((echo) => echo.close()),
-      () => undefined, // `prepare` has rejected with this error
-    );
+    for (const opening of this.#echoes.values()) {
+      opening.then(
+        (echo) => echo.close(),
+        () => undefined, // `prepare` has rejected with this error
+      );
+    }
     for (const fd of Object.values(this.#namespaces)) closeSync(fd);
   }
 

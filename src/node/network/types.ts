@@ -13,8 +13,11 @@ export interface PodNetwork {
   retain(sandboxIds: ReadonlySet<string>): Promise<void>;
   /** Returns the name of the node's end of the sandbox's network device, or undefined if it has none. */
   deviceOf(sandboxId: string): string | undefined;
-  /** Repairs the rules, and follows the MTU of the machine. Resolves with the sandboxes whose devices are missing or down, lack a route, or have another MTU; `attach` repairs them. */
-  check(): Promise<readonly string[]>;
+  /**
+   * Repairs the rules, and follows the MTU of the machine. Calls `rewire` for each sandbox whose device is missing or down, lacks
+   * a route, or has another MTU; `attach` repairs those. Never rejects: a failure becomes a problem of the node.
+   */
+  repair(rewire: (sandboxId: string) => Promise<void>): Promise<void>;
   /** Removes every device, route, rule and file of this network. */
   destroy(): Promise<void>;
 }

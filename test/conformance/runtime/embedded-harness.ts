@@ -37,7 +37,7 @@ export function createLoopbackNetwork(): LoopbackNetwork {
     },
     detach: async (sandboxId) => void attached.delete(sandboxId),
     retain: async () => undefined,
-    check: async () => [],
+    repair: async () => {},
     deviceOf: () => undefined,
     destroy: async () => undefined,
   };

@@ -181,6 +181,16 @@ describe("when the webhook is wrong", () => {
     expect((await waiting).code).toBe(403);
   });
 
+  test("it is a problem until it answers again", async () => {
+    using webhook = await startReviewWebhook(fails);
+    await using api = await startServer({ access: accessWith(webhook) });
+    await api.call("GET", "/api", undefined, as);
+    expect(api.server.accessProblems()).toEqual([expect.stringContaining(`${webhook.server.url} does not answer`)]);
+    webhook.answer = () => ({ allowed: true });
+    await api.call("GET", "/api", undefined, as);
+    expect(api.server.accessProblems()).toEqual([]);
+  });
+
   test("the way back is another configuration", async () => {
     using webhook = await startReviewWebhook(refuses);
     await using api = await startServer({ access: accessWith(webhook) });

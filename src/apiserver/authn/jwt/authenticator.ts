@@ -68,6 +68,14 @@ export class JwtAuthenticator implements TokenAuthenticator {
     return { user, audiences: accepted };
   }
 
+  problems(): readonly string[] {
+    return this.#issuers.flatMap(({ of, keys: { problem } }) =>
+      problem === undefined
+        ? []
+        : `The tokens of ${of.issuer.url} are refused: ${problem}. Start that server, or correct its URL and its certificate authority.`,
+    );
+  }
+
   close(): void {
     for (const { keys } of this.#issuers) keys.close();
   }

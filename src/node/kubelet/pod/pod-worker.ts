@@ -11,7 +11,7 @@
  */
 import { parseTime } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { errorMessage, type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { Runtime, RuntimeVersion } from "#node/runtime/index.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { ContainerStarter } from "../containers/container-start.ts";
@@ -457,7 +457,7 @@ export class PodWorker {
 
   /** Only a pod that asks the servers of the machine itself needs this. The cluster's DNS follows them for all others. */
   async #followResolvers(): Promise<void> {
-    const { world, runtime, runtimeCache, host, names } = this.#options;
+    const { events, runtime, runtimeCache, host, names } = this.#options;
     if (!this.isActive || this.#isOver) return this.#cancelResolvers?.();
     try {
       const machine = await host.resolvConf();
@@ -467,7 +467,8 @@ export class PodWorker {
         if (state === "ready") await runtime.updateSandboxDns?.(id, dnsConfigOf(this.#pod, names, machine));
       }
     } catch (error) {
-      world.log.warn("the name servers of a pod were not updated", { pod: this.#pod.metadata.name, error });
+      const message = `The pod keeps its former name servers: ${errorMessage(error)}. A new pod gets those of the machine.`;
+      events.pod(this.#pod, "Warning", "DNSConfigForming", message);
     }
   }
 

@@ -138,7 +138,7 @@ class CriRuntime implements Runtime {
     await network.retain(new Set(this.#ips.keys()));
     await unpinAll(directory, (name) => !this.#state.sandboxes.has(name.split("_")[0]!));
     this.#stopUpkeep = repeat(world.clock, upkeepPeriodMs, () =>
-      this.#upkeep().catch((error: unknown) => world.log.warn("cannot look after logs and pod network", { error })),
+      this.#upkeep().catch((error: unknown) => world.log.warn("the logs of containers cannot be rotated", { error })),
     );
   }
 
@@ -421,10 +421,10 @@ class CriRuntime implements Runtime {
   /** Firewalls and administrators remove devices and rules. CRI leaves the rotation of logs to the kubelet. */
   async #upkeep(): Promise<void> {
     const { network, logSizeMax, logFilesMax } = this.#options;
-    for (const id of await network.check()) {
+    await network.repair(async (id) => {
       const sandbox = this.#state.sandboxes.get(id);
       if (sandbox?.status.state === "ready") await this.#connect(sandbox);
-    }
+    });
     for (const [id, { status, logPath }] of this.#state.containers) {
       const size = statSync(logPath, { throwIfNoEntry: false })?.size;
       if (status.state !== "running" || (size !== undefined && size < logSizeMax)) continue;

@@ -300,18 +300,12 @@ class DockerRuntime implements Runtime {
       if (isRunning(record) && !isHostNetwork(record)) await this.#attachNetwork(record, []);
     }
     await network.retain(new Set(sandboxes.map(({ id }) => id)));
-    const { clock, log } = this.#options.world;
-    this.#cancelRepair = repeat(clock, repairMs, () =>
-      this.#repairNetwork().catch((error: unknown) => log.warn("cannot repair the pod network", { error })),
-    );
+    this.#cancelRepair = repeat(this.#options.world.clock, repairMs, () => network.repair((id) => this.#rewire(id)));
   }
 
-  /** Firewalls and administrators remove devices, routes and rules. */
-  async #repairNetwork(): Promise<void> {
-    for (const id of await this.#options.network.check()) {
-      const record = this.#containers.get(id);
-      if (record && isRunning(record) && this.#ips.has(id)) await this.#attachNetwork(record, []);
-    }
+  async #rewire(id: string): Promise<void> {
+    const record = this.#containers.get(id);
+    if (record && isRunning(record) && this.#ips.has(id)) await this.#attachNetwork(record, []);
   }
 
   /** A sandbox that has an address keeps it. */

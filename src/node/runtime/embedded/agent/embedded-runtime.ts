@@ -487,13 +487,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   /** Repairs the pods' network now and periodically: firewalls and administrators remove devices, routes and rules. */
   async #repairNetwork(): Promise<void> {
-    try {
-      for (const sandboxId of await this.#network.check()) {
-        await this.#locks.run(sandboxId, () => this.#rewire(sandboxId));
-      }
-    } catch (error) {
-      this.#world.log.warn("cannot repair the pod network", { error });
-    }
+    await this.#network.repair((sandboxId) => this.#locks.run(sandboxId, () => this.#rewire(sandboxId)));
     if (this.#host) this.#cancelRepair = this.#world.clock.after(repairIntervalMs, () => void this.#repairNetwork());
   }
 
