@@ -6,11 +6,12 @@
  *   bun bench/ingress-attacks.ts [-o json] [--seconds 5] [--only NAME]
  */
 import { readFileSync } from "node:fs";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
+import { connect as connectTls } from "node:tls";
 import { connect, createServer, type Socket } from "node:net";
 import { quantile } from "#lab/bench/figures.ts";
 import { flags, frameTypes, preface, settingIds } from "#lib/http/http2/frames.ts";
 import { type Header, HpackEncoder } from "#lib/http/http2/hpack.ts";
-import { listenHttp } from "#lib/http/io.ts";
 import { cpuSeconds, enterOwnNetwork } from "./support/agent.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";
@@ -20,6 +21,8 @@ const address = "127.0.0.1";
 const attacker = "127.0.0.2";
 const port = 8080;
 const backendPort = 8081;
+const http2Port = 8082;
+const tlsPort = 8443;
 const host = "s0.test";
 const largeBytes = 4 * 1024 * 1024;
 const hidden = `GET /smuggled HTTP/1.1\r\nhost: ${host}\r\n\r\n`;
@@ -39,6 +42,29 @@ const attacks: Readonly<Record<string, () => Promise<string>>> = {
   },
   "HTTP/2: rapid reset": () =>
     flood(opening(), (n) => Buffer.concat([request(2 * n + 1, "/"), frame(frameTypes.reset, 0, 2 * n + 1, uint32(8))])),
+  "HTTP/2: rapid reset between requests for no host": () =>
+    flood(opening(), (n) =>
+      Buffer.concat([
+        request(4 * n + 1, "/"),
+        frame(frameTypes.reset, 0, 4 * n + 1, uint32(8)),
+        request(4 * n + 3, "/.."),
+      ]),
+    ),
+  "HTTP/2: 160 × 128 bodies without an end": () =>
+    hold(
+      160,
+      Buffer.concat([
+        opening(),
+        ...Array.from({ length: 128 }, (_, index) => request(2 * index + 1, "/silent", [], 0)),
+      ]),
+    ),
+  "40 responses of a backend with HTTP/2 that are not read": () => hold(40, get("/grpc/large")),
+  "300 uploads that the backend does not read": () =>
+    hold(300, `POST /deaf HTTP/1.1\r\nhost: ${host}\r\ncontent-length: 99999999\r\n\r\n${"x".repeat(8_000_000)}`),
+  "5,000 heads of 30 KB without an end": () => hold(5_000, `GET / HTTP/1.1\r\nx: ${"x".repeat(30_000)}`),
+  "pipelined requests": () => flood("", () => get("/..")),
+  "guessed passwords": () => flood("", (n) => get("/private", `authorization: Basic ${btoa(`ada:${n}`)}\r\n`)),
+  "TLS handshakes": repeatHello,
   "HTTP/2: CONTINUATION": () =>
     flood(Buffer.concat([opening(), frame(frameTypes.headers, 0, 1)]), () => frame(frameTypes.continuation, 0, 1)),
   "HTTP/2: PING": () => flood(opening(), () => frame(frameTypes.ping, 0, 0, new Uint8Array(8))),
@@ -47,6 +73,7 @@ const attacks: Readonly<Record<string, () => Promise<string>>> = {
 
 await enterOwnNetwork();
 if (options.role === "proxy") await serve();
+else if (options.role === "backend") serveBackend();
 else if (options.role === "attacker") {
   console.log(await attacks[options.only]!());
   process.exit(0);
@@ -58,21 +85,23 @@ async function main(): Promise<void> {
     Bun.spawn([process.execPath, import.meta.path, "--seconds", String(options.seconds), ...args], {
       stderr: "inherit",
     });
-  const backend = serveBackend();
+  const backend = spawn("--role", "backend");
+  await backend.stdout.getReader().read();
   for (const attack of Object.keys(attacks).filter((name) => name.includes(options.only))) {
     const proxy = spawn("--role", "proxy");
     await proxy.stdout.getReader().read();
-    await ask();
+    const path = attack.includes("backend with HTTP/2") ? "/grpc" : "/";
+    await ask(path);
     const cpuBefore = cpuSeconds(proxy.pid);
     const child = spawn("--role", "attacker", "--only", attack);
     const timesMs: number[] = [];
-    while (child.exitCode === null) timesMs.push((await Promise.all([ask(), Bun.sleep(50)]))[0]);
+    while (child.exitCode === null) timesMs.push((await Promise.all([ask(path), Bun.sleep(50)]))[0]);
     const served = timesMs.filter((ms) => ms < Infinity);
     const peak = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${proxy.pid}/status`, "utf8"))![1]);
     rows.push({
       attack,
       achieved: (await child.stdout.text()).trim(),
-      smuggled: backend.takeSmuggled(),
+      smuggled: Number(await (await fetch(`http://${address}:${backendPort}/count`, { keepalive: false })).text()),
       othersFailed: `${timesMs.length - served.length} of ${timesMs.length}`,
       othersP50Ms: Math.round(quantile(served, 0.5)),
       othersMaxMs: Math.round(quantile(served, 1)),
@@ -82,27 +111,37 @@ async function main(): Promise<void> {
     proxy.kill();
     await proxy.exited;
   }
+  backend.kill();
   if (isJson) console.log(JSON.stringify(rows));
   else console.table(rows);
   process.exit(0);
 }
 
 /** Milliseconds; infinite for a request that fails. */
-async function ask(): Promise<number> {
+async function ask(path: string): Promise<number> {
   const startMs = performance.now();
   const init = { headers: { host }, keepalive: false, signal: AbortSignal.timeout(10_000) };
-  const text = await fetch(`http://${address}:${port}/`, init).then((response) => response.text(), String);
+  const text = await fetch(`http://${address}:${port}${path}`, init).then((response) => response.text(), String);
   return text === "ok" ? performance.now() - startMs : Infinity;
 }
 
 async function serve(): Promise<void> {
-  const proxy = await startProxy({ routes: 1, backendPort, ports: [port] });
-  listenHttp({ hostname: address, port, onRequest: (client) => proxy.onRequest({ ...client, port }) });
+  const front = await startProxy({ routes: 1, backendPort, ports: [port, tlsPort] });
+  front.service("grpc", [http2Port], "kubernetes.io/h2c");
+  front.route("grpc", { host, path: "/grpc" });
+  const hash = "$6$8sFt66rZ$" + "x".repeat(86);
+  front.data("Secret", "users", { auth: `ada:${hash}` });
+  front.route("private", {
+    host,
+    path: "/private",
+    service: "s0",
+    annotations: { "auth-type": "basic", "auth-secret": "users" },
+  });
   console.log("ready");
 }
 
 /** Counts requests for `/smuggled` that lack the proxy's headers, wherever they are: no server could read these bytes that way. */
-function serveBackend(): { takeSmuggled(): number } {
+function serveBackend(): void {
   let smuggled = 0;
   const large = Buffer.alloc(largeBytes);
   createServer((socket) => {
@@ -110,18 +149,27 @@ function serveBackend(): { takeSmuggled(): number } {
     socket.on("data", (bytes) => {
       const text = bytes.toString("latin1");
       if (/GET \/smuggled HTTP\/1\.1\r?\n(?![^]*x-forwarded-for)/.test(text)) smuggled++;
-      if (!/^[A-Z]+ \//.test(text)) return;
-      const body = text.startsWith("GET /large") ? large : Buffer.from("ok");
+      if (text.startsWith("POST /deaf")) return void socket.pause();
+      if (!/^[A-Z]+ \/(?!silent)/.test(text)) return;
+      const isCount = text.startsWith("GET /count");
+      const body = text.startsWith("GET /large") ? large : Buffer.from(isCount ? String(smuggled) : "ok");
+      if (isCount) smuggled = 0;
       socket.write(`HTTP/1.1 200 OK\r\ncontent-length: ${body.length}\r\n\r\n`);
       socket.write(body);
     });
   }).listen({ port: backendPort, host: address, backlog: 8_192 });
-  return { takeSmuggled: () => ([smuggled, (smuggled = 0)] as const)[0] };
+  createHttp2Server({ maxSessionMemory: 10_000 })
+    .on("stream", (stream: ServerHttp2Stream, headers) => {
+      stream.on("error", () => undefined).respond({ ":status": 200 });
+      stream.end(headers[":path"] === "/grpc/large" ? Buffer.concat([large, large, large]) : "ok");
+    })
+    .listen(http2Port, address);
+  console.log("ready");
 }
 
-function open(): Promise<Socket> {
+function open(to = port): Promise<Socket> {
   return new Promise((resolve) => {
-    const socket: Socket = connect({ host: address, port, localAddress: attacker }, () => resolve(socket));
+    const socket: Socket = connect({ host: address, port: to, localAddress: attacker }, () => resolve(socket));
     socket.on("error", () => resolve(socket));
   });
 }
@@ -162,9 +210,10 @@ async function smuggle(): Promise<string> {
 /** Opens connections, sends `first`, and reads nothing. */
 async function hold(count: number, first: string | Uint8Array): Promise<string> {
   const sockets: Socket[] = [];
+  const bytes = Buffer.from(first);
   while (sockets.length < count) {
-    const more = await Promise.all(Array.from({ length: Math.min(count, 500) }, open));
-    for (const socket of more) socket.pause().write(first);
+    const more = await Promise.all(Array.from({ length: Math.min(count, 500) }, () => open()));
+    for (const socket of more) socket.pause().write(bytes);
     sockets.push(...more);
   }
   await Bun.sleep(options.seconds * 1000);
@@ -191,6 +240,26 @@ async function flood(first: string | Uint8Array, next: (count: number) => string
   };
   await Promise.race([Promise.all(Array.from({ length: 8 }, work)), Bun.sleep(options.seconds * 1000 + 1000)]);
   return `needs ${connections} connections`;
+}
+
+/** Sends one hello again and again, 200 at a time. That costs the proxy a signature each, and the attacker none. */
+async function repeatHello(): Promise<string> {
+  const hello = await new Promise<Buffer>((resolve) => {
+    const recorder = createServer((socket) => socket.once("data", resolve)).listen(0, address, () =>
+      connectTls({ host: address, port: (recorder.address() as { port: number }).port, servername: host }),
+    );
+  });
+  const endMs = performance.now() + options.seconds * 1000;
+  let count = 0;
+  const work = async (): Promise<void> => {
+    for (; performance.now() < endMs; count++) {
+      const socket = await open(tlsPort);
+      await new Promise((resolve) => socket.once("data", resolve).once("close", resolve).write(hello));
+      socket.resetAndDestroy();
+    }
+  };
+  await Promise.all(Array.from({ length: 200 }, work));
+  return `${count} handshakes`;
 }
 
 function uint32(value: number): Uint8Array {

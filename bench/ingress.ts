@@ -8,14 +8,13 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { listenHttp } from "#lib/http/io.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";
 
 interface Figures {
   readonly proxy: string;
-  readonly connections: "kept" | "new, with TLS";
+  readonly connections: "kept" | "kept, with TLS, allow list and rate limit" | "new, with TLS";
   readonly perSecond: number;
   readonly p99: string;
   readonly cpuMicroseconds: number;
@@ -30,6 +29,8 @@ const options = {
 const address = "127.0.0.1";
 const backendPort = 29_080;
 const host = "s0.test";
+const allowed = ["192.0.2.0/24", "10.0.0.0/8", "127.0.0.0/8"];
+const perSecondMax = 1_000_000;
 
 if (options.serve === "backend") serveBackend();
 else if (options.serve !== "") await serveProxy(options.serve);
@@ -65,6 +66,16 @@ async function main(): Promise<void> {
     const proxy = Bun.spawn(command, { stdout: "ignore", stderr: "ignore" });
     while (!(await isOpen(port + 1)));
     figures.push(await measure(name, proxy.pid, `http://${address}:${port}/`, "kept"));
+    if (name !== "haproxy") {
+      figures.push(
+        await measure(
+          name,
+          proxy.pid,
+          `https://${address}:${port + 1}/guarded`,
+          "kept, with TLS, allow list and rate limit",
+        ),
+      );
+    }
     figures.push(await measure(name, proxy.pid, `https://${address}:${port + 1}/`, "new, with TLS"));
     proxy.kill();
     await proxy.exited;
@@ -86,7 +97,7 @@ async function isOpen(port: number): Promise<boolean> {
 }
 
 async function measure(proxy: string, pid: number, url: string, connections: Figures["connections"]): Promise<Figures> {
-  const header = connections === "kept" ? [] : ["-H", "connection: close"];
+  const header = connections.startsWith("kept") ? [] : ["-H", "connection: close"];
   const load = async (seconds: number): Promise<string> => {
     const command = ["wrk", "-t1", `-c${options.connections}`, `-d${seconds}s`, "--latency", "-H", `Host: ${host}`];
     const wrk = Bun.spawn([...command, ...header, url], { stdout: "pipe" });
@@ -94,7 +105,7 @@ async function measure(proxy: string, pid: number, url: string, connections: Fig
   };
   const countOf = (output: string): number => Number(/(\d+) requests in/.exec(output)?.[1]);
   // The compiler needs so many requests, however long they take on a busy machine.
-  const warmUp = proxy === "kubun" && connections === "kept" ? 50_000 : 1;
+  const warmUp = proxy === "kubun" && connections.startsWith("kept") ? 50_000 : 1;
   for (let count = 0; count < warmUp;) count += countOf(await load(2));
   const before = cpuMs(pid);
   const text = await load(options.seconds);
@@ -130,13 +141,16 @@ function serveBackend(): void {
 }
 
 async function serveProxy(folder: string): Promise<void> {
-  const proxy = await startProxy({ routes: options.routes, backendPort, ports: [29_081, 29_082] });
+  const front = await startProxy({ routes: options.routes, backendPort, ports: [29_081, 29_082] });
   const pem = readFileSync(join(folder, "tls.pem"), "utf8");
-  const tls = { key: pem, cert: pem, find: () => undefined };
-  const listen = (port: number, secure: object) =>
-    listenHttp({ hostname: address, port, ...secure, onRequest: (client) => proxy.onRequest({ ...client, port }) });
-  listen(29_081, {});
-  listen(29_082, { tls });
+  front.data("Secret", "tls", { "tls.crt": pem, "tls.key": pem });
+  front.route("all-hosts", { path: "/none", tls: [{ secretName: "tls" }] });
+  front.route("guarded", {
+    host,
+    path: "/guarded",
+    service: "s0",
+    annotations: { "allowlist-source-range": allowed.join(), "limit-rps": String(perSecondMax) },
+  });
 }
 
 function writeNginx(folder: string): string {
@@ -147,12 +161,17 @@ function writeNginx(folder: string): string {
     `worker_processes 1; daemon off; pid ${folder}/nginx.pid; error_log /dev/null; events { worker_connections 4096; }
     http {
       access_log off; keepalive_requests 1000000000;
+      limit_req_zone $binary_remote_addr zone=each:1m rate=${perSecondMax}r/s;
       upstream backend { server ${address}:${backendPort}; keepalive 256; keepalive_requests 1000000000; }
       server {
         listen ${address}:29083; listen ${address}:29084 ssl; ssl_certificate ${pem}; ssl_certificate_key ${pem};
-        location / {
-          proxy_pass http://backend; proxy_http_version 1.1; proxy_set_header Connection "";
-          proxy_set_header X-Forwarded-For $remote_addr;
+        ssl_protocols TLSv1.2 TLSv1.3;
+        proxy_http_version 1.1; proxy_set_header Connection ""; proxy_set_header X-Forwarded-For $remote_addr;
+        location / { proxy_pass http://backend; }
+        location /guarded {
+          ${allowed.map((each) => `allow ${each};`).join(" ")} deny all;
+          limit_req zone=each burst=${5 * perSecondMax} nodelay;
+          proxy_pass http://backend;
         }
       }
     }`,

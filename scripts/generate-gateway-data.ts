@@ -11,8 +11,16 @@ import { load } from "js-yaml";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
 
-const module = "sigs.k8s.io/gateway-api@v1.4.1";
-const plurals = ["gatewayclasses", "gateways", "httproutes", "grpcroutes", "referencegrants"];
+const module = "sigs.k8s.io/gateway-api@v1.6.3";
+const plurals = [
+  "gatewayclasses",
+  "gateways",
+  "httproutes",
+  "grpcroutes",
+  "tlsroutes",
+  "backendtlspolicies",
+  "referencegrants",
+];
 const output = join(import.meta.dir, "../src/api/data/gateway-api.jsonl");
 const leftOut: ReadonlySet<string> = new Set(["description", "x-kubernetes-validations"]);
 
@@ -29,9 +37,10 @@ function main(): void {
 
 /** All versions of a kind have the same fields, so the schema is there once. */
 function compact(name: string, { metadata, spec }: CustomResourceDefinition): object {
-  const [first, ...others] = spec.versions.map((each) => facts(each.schema!.openAPIV3Schema!));
+  const served = spec.versions.filter((each) => each.served);
+  const [first, ...others] = served.map((each) => facts(each.schema!.openAPIV3Schema!));
   if (!others.every((each) => equalJson(each, first))) throw new Error(`the versions of ${name} differ`);
-  const versions = spec.versions.map((version) => facts({ ...version, schema: undefined }));
+  const versions = served.map((version) => facts({ ...version, schema: undefined }));
   return { name, annotations: metadata.annotations, names: spec.names, scope: spec.scope, versions, schema: first };
 }
 

@@ -1,6 +1,6 @@
 /** Builds the parts of an API server that its handlers use. */
 import { cidrsOf } from "#lib/base/index.ts";
-import { type Gateway, gatewayGroup, type ReferenceGrant, type ResourceDefinition } from "#api/index.ts";
+import { type ResourceDefinition } from "#api/index.ts";
 import { Access } from "./access.ts";
 import { defaultAccess } from "./access-settings.ts";
 import { AdmissionChain } from "./admission/chain.ts";
@@ -13,6 +13,7 @@ import type { AuthorizerMode } from "./authz/authorizer.ts";
 import { followRbac } from "./authz/follow-rbac.ts";
 import { createNodeAuthorizer } from "./authz/node-authorizer.ts";
 import { followNodeRelations } from "./authz/node-relations.ts";
+import { createProxyAuthorizer, routeReferences } from "./authz/route-references.ts";
 import { createRbacAuthorizer } from "./authz/rbac-authorizer.ts";
 import { CachedObjects } from "./cache/cached-objects.ts";
 import { WatchCache } from "./cache/watch-cache.ts";
@@ -171,12 +172,9 @@ function nodeAuthorizer(objects: CachedObjects): readonly AuthorizerMode[] {
   const volumes = objects.resource({ group: "", resource: "persistentvolumes" });
   const attachments = objects.resource({ group: "storage.k8s.io", resource: "volumeattachments" });
   const slices = objects.resource({ group: "resource.k8s.io", resource: "resourceslices" });
-  const ingresses = objects.resource({ group: "networking.k8s.io", resource: "ingresses" });
-  const gateways = () => objects.list({ group: gatewayGroup, resource: "gateways" }, "") as readonly Gateway[];
-  const grants = () =>
-    objects.list({ group: gatewayGroup, resource: "referencegrants" }, "") as readonly ReferenceGrant[];
-  const relations = { podDefinition, pods, claims, volumes, attachments, slices, ingresses, gateways, grants };
-  return [createNodeAuthorizer(followNodeRelations(relations))];
+  const isNamedByRoute = routeReferences((of, namespace) => objects.list(of, namespace));
+  const relations = { podDefinition, pods, claims, volumes, attachments, slices, isNamedByRoute };
+  return [createNodeAuthorizer(followNodeRelations(relations)), createProxyAuthorizer(isNamedByRoute)];
 }
 
 function lifecycleRules(

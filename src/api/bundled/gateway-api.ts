@@ -19,8 +19,34 @@ export interface Gateway extends KubeObject {
     readonly gatewayClassName: string;
     readonly listeners: readonly GatewayListener[];
     readonly addresses?: readonly { readonly type?: string; readonly value?: string }[];
+    readonly tls?: {
+      readonly backend?: { readonly clientCertificateRef?: ObjectReference };
+      readonly frontend?: {
+        readonly default?: FrontendTls;
+        readonly perPort?: readonly { readonly port: number; readonly tls: FrontendTls }[];
+      };
+    };
   };
   readonly status?: GatewayStatus;
+}
+
+interface FrontendTls {
+  readonly validation?: { readonly caCertificateRefs: readonly ObjectReference[]; readonly mode?: string };
+}
+
+export interface BackendTlsPolicy extends KubeObject {
+  readonly spec: {
+    readonly targetRefs: readonly (ObjectReference & { readonly sectionName?: string })[];
+    readonly validation: {
+      readonly hostname: string;
+      readonly subjectAltNames?: readonly { readonly hostname?: string; readonly uri?: string }[];
+      readonly caCertificateRefs?: readonly ObjectReference[];
+      readonly wellKnownCACertificates?: string;
+    };
+  };
+  readonly status?: {
+    readonly ancestors: readonly (Omit<RouteParentStatus, "parentRef"> & { readonly ancestorRef: ParentReference })[];
+  };
 }
 
 export interface GatewayStatus {
@@ -126,6 +152,14 @@ export interface HttpRouteFilter {
     readonly path?: PathModifier;
     readonly statusCode?: number;
   };
+  readonly cors?: {
+    readonly allowOrigins?: readonly string[];
+    readonly allowMethods?: readonly string[];
+    readonly allowHeaders?: readonly string[];
+    readonly exposeHeaders?: readonly string[];
+    readonly allowCredentials?: boolean;
+    readonly maxAge?: number;
+  };
   readonly urlRewrite?: { readonly hostname?: string; readonly path?: PathModifier };
   readonly requestMirror?: {
     readonly backendRef: BackendReference;
@@ -176,6 +210,9 @@ export const gatewayResources = {
   gateways: reference<Gateway>("Gateway", "gateways"),
   httpRoutes: reference<GatewayRoute<HttpRouteRule>>("HTTPRoute", "httproutes"),
   grpcRoutes: reference<GatewayRoute<GrpcRouteRule>>("GRPCRoute", "grpcroutes"),
+  // The rules of a TLSRoute have only backends.
+  tlsRoutes: reference<GatewayRoute<GrpcRouteRule>>("TLSRoute", "tlsroutes"),
+  tlsPolicies: reference<BackendTlsPolicy>("BackendTLSPolicy", "backendtlspolicies"),
   grants: reference<ReferenceGrant>("ReferenceGrant", "referencegrants", "v1beta1"),
 };
 
@@ -186,6 +223,16 @@ interface DefinitionLine {
   readonly scope: string;
   readonly versions: CustomResourceDefinition["spec"]["versions"];
   readonly schema: JSONSchemaProps;
+}
+
+/** Returns whether a cluster has brought the definition along. Those that users install have descriptions. */
+export const isBundledDefinition = ({ spec }: CustomResourceDefinition): boolean =>
+  spec.versions.every(({ schema }) => schema?.openAPIV3Schema?.description === undefined);
+
+export function isOutdatedDefinition(present: CustomResourceDefinition, bundled: CustomResourceDefinition): boolean {
+  const versionOf = ({ metadata }: CustomResourceDefinition) =>
+    metadata.annotations?.[`${gatewayGroup}/bundle-version`] ?? "";
+  return versionOf(present).localeCompare(versionOf(bundled), "en", { numeric: true }) < 0;
 }
 
 /** The definitions are parsed when the cluster is made, and not kept. */

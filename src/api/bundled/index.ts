@@ -4,9 +4,11 @@ import { alertReceiverDefinition } from "./alert-receiver.ts";
 import { backupDefinition, backupScheduleDefinition } from "./backup.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
 import { dnsConfigDefinition } from "./dns-config.ts";
+import { hostClaimDefinition } from "./host-claim.ts";
 import { localVolumeInventoryDefinition } from "./local-volume-inventory.ts";
 import { nodePoolDefinition } from "./node-pool.ts";
 import { restoreDefinition } from "./restore.ts";
+import { routeReportDefinition } from "./route-report.ts";
 import { serviceTrafficDefinition } from "./service-traffic.ts";
 import { volumeMoveDefinition } from "./volume-move.ts";
 
@@ -33,6 +35,7 @@ export {
   dnsConfigs,
   type DNSConfigSpec,
 } from "./dns-config.ts";
+export { automaticClaimLabel, type HostClaim, hostClaims } from "./host-claim.ts";
 export {
   inventoryFoldersMax,
   type LocalFolder,
@@ -48,6 +51,7 @@ export {
   type NodePoolStatus,
 } from "./node-pool.ts";
 export { type Restore, restores, type RestoreStatus } from "./restore.ts";
+export { type AnnotationVerdict, type ReportedProblem, type RouteReport, routeReports } from "./route-report.ts";
 export * from "./service-traffic.ts";
 export { hasMoveEnded, type MovingVolume, type VolumeMove, volumeMoves, type VolumeMoveStatus } from "./volume-move.ts";
 
@@ -58,9 +62,11 @@ export const bundledDefinitions: readonly CustomResourceDefinition[] = [
   backupScheduleDefinition,
   clusterImageDefinition,
   dnsConfigDefinition,
+  hostClaimDefinition,
   localVolumeInventoryDefinition,
   nodePoolDefinition,
   restoreDefinition,
+  routeReportDefinition,
   serviceTrafficDefinition,
   volumeMoveDefinition,
 ];

@@ -150,7 +150,7 @@ const spec = object(
   ["maxNodes", "capacity", "provider"],
 );
 
-const machine = object({ name: text, state: { ...text, enum: [...machineStates] }, since: text, host: text }, [
+const machine = object({ name: text, state: { ...text, enum: [...machineStates] }, since: text, host }, [
   "name",
   "state",
   "since",

@@ -63,6 +63,12 @@ export class Regex {
     return matcher.find(from) ? { start: matcher.start(), end: matcher.end() } : undefined;
   }
 
+  /** Returns the leftmost match and then each group, or nothing. A group that has taken no part is empty. */
+  groups(text: string): readonly string[] {
+    const matcher = this.#compiled.matcher(text);
+    return matcher.find() ? Array.from({ length: matcher.groupCount() + 1 }, (_, at) => matcher.group(at) ?? "") : [];
+  }
+
   #pay(length: number, budget: Budget): void {
     budget.spendOnce(this.#pattern, this.#compileSteps);
     budget.spend((this.size * length) / workPerStep);

@@ -76,6 +76,9 @@ export class GatewayInformers {
 const open = (informers: InformerSet) => ({
   httpRoutes: informers.informer(gatewayResources.httpRoutes),
   grpcRoutes: informers.informer(gatewayResources.grpcRoutes),
+  // Definitions that a user has installed may be older than these two kinds.
+  tlsRoutes: informers.informer(gatewayResources.tlsRoutes, { isOptional: true }),
+  tlsPolicies: informers.informer(gatewayResources.tlsPolicies, { isOptional: true }),
   grants: informers.informer(gatewayResources.grants),
   namespaces: informers.informer<KubeObject>(resourceReferences.namespaces, { metadataOnly: true }),
 });

@@ -14,7 +14,7 @@ import {
 } from "./rules/cluster.ts";
 import { imageProblems } from "./rules/images.ts";
 import { localVolumeProblems } from "./rules/local-volumes.ts";
-import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
+import { ingressCertificateProblems, ingressProblems, routeProblems, serviceProblems } from "./rules/network.ts";
 import { podProblems } from "./rules/pods.ts";
 import { claimProblems, deletionProblems } from "./rules/storage.ts";
 import { creationProblems, jobProblems, rolloutProblems } from "./rules/workloads.ts";
@@ -41,6 +41,7 @@ const rules: readonly Rule[] = [
   jobProblems,
   serviceProblems,
   ingressProblems,
+  routeProblems,
   ingressCertificateProblems,
   deletionProblems,
 ];

@@ -7,6 +7,7 @@ import type {
   LocalVolumeInventory,
   NodePool,
   Restore,
+  RouteReport,
   VolumeMove,
   VolumeSnapshotContent,
 } from "../bundled/index.ts";
@@ -36,6 +37,7 @@ export interface ClusterState {
   readonly jobs?: readonly Job[];
   readonly services?: readonly Service[];
   readonly ingresses?: readonly Ingress[];
+  readonly routeReports?: readonly RouteReport[];
   readonly persistentVolumeClaims?: readonly PersistentVolumeClaim[];
   readonly persistentVolumes?: readonly PersistentVolume[];
   readonly localVolumeInventories?: readonly LocalVolumeInventory[];
@@ -113,6 +115,7 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
   jobs: list("/apis/batch/v1/jobs"),
   services: list("/api/v1/services"),
   ingresses: list("/apis/networking.k8s.io/v1/ingresses"),
+  routeReports: list("/apis/kubun.dev/v1alpha1/routereports"),
   persistentVolumeClaims: list("/api/v1/persistentvolumeclaims"),
   persistentVolumes: list("/api/v1/persistentvolumes"),
   localVolumeInventories: list("/apis/kubun.dev/v1alpha1/localvolumeinventories"),

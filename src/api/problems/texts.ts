@@ -300,8 +300,34 @@ export const problemTexts = {
     remedy: "Name a port of the Service, not of the container.",
   },
   IngressHostTaken: {
-    what: "The host {host} belongs to an older Ingress in the namespace {owner}.",
-    remedy: "Choose another host, or remove it from the older Ingress.",
+    what: "A host of the {kind} belongs to another namespace.",
+    remedy:
+      "Choose another host. An administrator can add {namespace} to spec.sharedWith of its HostClaim, or delete a claim that is unused.",
+  },
+  IngressClassUnserved: {
+    what: "No controller serves the class {subject} of the Ingress.",
+    remedy:
+      "Let kubun serve this class, or install its controller. If kubun serves other classes already, add it to their list.",
+  },
+  IngressClassMissing: {
+    what: "The Ingress has no class, so no controller serves it.",
+    remedy: "Give it the class kubun.",
+  },
+  RouteAnnotationRefused: {
+    what: "The {kind} answers 503, because kubun cannot honour its annotation {subject}.",
+    remedy: "Correct the annotation. Remove it only if the route is safe without it.",
+  },
+  RouteDataUnusable: {
+    what: "The {kind} answers 503, because the {subject} cannot be used.",
+    remedy: "Create or correct that object, or name another one in the annotation.",
+  },
+  RoutePortTaken: {
+    what: "The {kind} gets no requests on a port that the load balancer {subject} has.",
+    remedy: "Give one of the two another port, or let the program behind the load balancer serve the {kind}.",
+  },
+  RouteIncomplete: {
+    what: "A part of the {kind} is not served.",
+    remedy: "Correct what the message names.",
   },
   IngressSecretMissing: {
     what: "The Secret {secret} with the certificate does not exist.",

@@ -17,8 +17,9 @@ export interface SecretForHosts {
   readonly isImplicit: boolean;
 }
 
-export function secretsOf({ spec }: Ingress): readonly SecretForHosts[] {
-  const hostsOfRules = [...new Set((spec?.rules ?? []).map(({ host = "" }) => host.toLowerCase()))];
+/** `moreHosts` get certificates like the hosts of the rules. */
+export function secretsOf({ spec }: Ingress, moreHosts: readonly string[]): readonly SecretForHosts[] {
+  const hostsOfRules = [...new Set([...(spec?.rules ?? []).map(({ host = "" }) => host.toLowerCase()), ...moreHosts])];
   const named = (spec?.tls ?? []).map(({ hosts, secretName }) => ({
     hosts: hosts?.length ? hosts.map((host) => host.toLowerCase()) : hostsOfRules,
     secret: secretName,
@@ -27,7 +28,7 @@ export function secretsOf({ spec }: Ingress): readonly SecretForHosts[] {
   return [
     ...named.flatMap(({ hosts, secret }) => (secret ? [{ hosts, secret, isImplicit: false }] : [])),
     ...hostsOfRules
-      .filter((host) => host !== "" && !host.startsWith("*") && !covered.has(host))
+      .filter((host) => host !== "" && !covered.has(host))
       .map((host) => ({ hosts: [host], secret: secretForHost(host), isImplicit: true })),
   ];
 }

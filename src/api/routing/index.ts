@@ -1,27 +1,59 @@
-export { secretsOf } from "./certificates.ts";
-export {
-  challengeAnnotation,
-  ingressController,
-  keyOfOwner,
-  ownClassName,
-  servedIngresses,
-  thumbprintAnnotation,
-} from "./ingress.ts";
+export { annotationsOfIngress, annotationsOfRoute } from "./annotations/read.ts";
+export { verdictMessage } from "./annotations/reader.ts";
+export { nginxPrefix, routeAnnotations } from "./annotations/tables.ts";
 export {
   type Finding,
   finding,
   gatewayController,
+  type GatewayFacts,
   type GatewayObjects,
-  isCertificateOf,
+  isPresentOnlyIfTrue,
   isProblem,
+  isReferenceOf,
   isServedGateway,
+  referencesOfGateway,
+  referencesOfPolicy,
+  routesOf,
 } from "./gateway/facts.ts";
+export { type HostUseFacts, hostUsesOfRoutes } from "./gateway/host-uses.ts";
 export type { GatewayPlan } from "./gateway/plan.ts";
 export { ownEndpoints, ownService, ownServiceOf } from "./gateway/own-address.ts";
-export { addedClaims, claimsOf, displacedClaim, type HostObjects } from "./host-takeover.ts";
+export {
+  conflictMessage,
+  domainsOf,
+  type HostOwner,
+  HostOwners,
+  type HostUse,
+  isAutomatic,
+  wildcardOf,
+} from "./hosts.ts";
+export { keyOfOwner } from "./ingress/plan.ts";
+export { hostUsesOf, referencesOfIngress } from "./ingress/rules.ts";
 export { TooMuchWorkError } from "./pattern.ts";
-export type { RoutingPlan } from "./plan.ts";
-export type * from "./route.ts";
-export { type RoutingInformers, RoutingSource } from "./source.ts";
-export { type RoutedRequest, RouteTable, wildcardOf } from "./table.ts";
+export { planRouting, type RoutingPlan } from "./plan.ts";
 export { probeHost } from "./probe-host.ts";
+export {
+  type Data,
+  dataOf,
+  nameOfReference,
+  problemOfData,
+  referencesOf,
+  schemeOfHash,
+  usersOf,
+} from "./references.ts";
+export type * from "./route.ts";
+export {
+  challengeAnnotation,
+  classNameOf,
+  ingressController,
+  isServed,
+  ownClassName,
+  type ProxySettings,
+  readSettings,
+  servedIngresses,
+  settingsOf,
+  thumbprintAnnotation,
+} from "./settings.ts";
+export { type RoutingInformers, RoutingSource } from "./source.ts";
+export { type RoutedRequest, RouteTable } from "./table.ts";
+export { expandTemplate, type Template, type Variable } from "./template.ts";

@@ -1,23 +1,28 @@
-/** Ingresses and Gateways together. They share the addresses of the nodes, where a host belongs to the oldest object that names it. Pure. */
+/** Ingresses and Gateways together. They share the owners of the hosts. Pure. */
+import type { HostClaim } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
+import { hostUsesOfRoutes } from "./gateway/host-uses.ts";
 import { type GatewayPlan, planGateways } from "./gateway/plan.ts";
-import { planIngresses } from "./ingress.ts";
+import { HostOwners, type HostUse } from "./hosts.ts";
+import { planIngresses } from "./ingress/plan.ts";
+import { hostUsesOf } from "./ingress/rules.ts";
 import type { Routes } from "./route.ts";
 
 export interface RoutingPlan {
   readonly ingresses: Routes;
   readonly gateways: GatewayPlan | undefined;
+  readonly owners: HostOwners;
+  readonly uses: readonly HostUse[];
 }
 
 /** `ingresses` are those that kubun serves. `facts` is undefined if the cluster has no Gateways. */
 export function planRouting(
   ingresses: readonly Ingress[],
-  facts: Omit<GatewayFacts, "ownerOfHost"> | undefined,
+  facts: GatewayFacts | undefined,
+  claims: Iterable<HostClaim> = [],
 ): RoutingPlan {
-  const alone = planIngresses(ingresses);
-  if (facts === undefined) return { ingresses: alone, gateways: undefined };
-  const gateways = planGateways({ ...facts, ownerOfHost: (host) => alone.owners.get(host) });
-  const isContested = gateways.owners.keys().some((host) => alone.owners.has(host));
-  return { ingresses: isContested ? planIngresses(ingresses, gateways.owners) : alone, gateways };
+  const uses = [...ingresses.flatMap(hostUsesOf), ...(facts ? hostUsesOfRoutes(facts) : [])];
+  const owners = new HostOwners(claims, uses);
+  return { ingresses: planIngresses(ingresses, owners), gateways: facts && planGateways(facts, owners), owners, uses };
 }

@@ -1,8 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import type { HTTPIngressPath, Ingress, IngressSpec } from "#api/types/networking.v1.ts";
-import { isServed, planIngresses } from "./ingress.ts";
+import { planRouting } from "./plan.ts";
 import type { Route } from "./route.ts";
+import { isServed } from "./settings.ts";
 import { type RoutedRequest, RouteTable } from "./table.ts";
+
+const planIngresses = (ingresses: readonly Ingress[]) => planRouting(ingresses, undefined).ingresses;
 
 const path = (text: string, service: string, pathType = "Prefix"): HTTPIngressPath => ({
   path: text,
@@ -63,6 +66,7 @@ describe("which Service gets a request", () => {
 describe("routes with further conditions", () => {
   const route = (service: string, conditions: Partial<Route>): Route => ({
     owner: "",
+    namespace: "n",
     host: "",
     path: { type: "prefix", value: "/" },
     needsTls: false,
@@ -118,7 +122,12 @@ describe("Ingresses that want the same", () => {
       const { routes, problems, certificates } = planIngresses(order);
       expect(routes.map(({ backends }) => backends[0]!.service)).toEqual(["mine"]);
       expect(problems).toEqual([
-        { key: "thief/a", reason: "HostConflict", message: "the host shop.test belongs to the namespace owner" },
+        {
+          key: "thief/a",
+          reason: "HostConflict",
+          message: "the host shop.test belongs to the namespace owner",
+          subject: "shop.test",
+        },
       ]);
       expect(certificates.filter(({ namespace }) => namespace === "thief")).toEqual([]);
     }
@@ -138,30 +147,17 @@ test("TLS hosts redirect, unless an annotation says otherwise", () => {
   const tls = [{ hosts: ["a"], secretName: "s" }];
   const plain = ingress("n/a", { tls, rules: [rule("a", path("/", "x")), rule("b", path("/", "x"))] });
   expect(planIngresses([plain]).routes.map(({ needsTls }) => needsTls)).toEqual([true, false]);
-  plain.metadata.annotations = { "kubun.dev/ssl-redirect": "false" };
-  expect(planIngresses([plain]).routes.map(({ needsTls }) => needsTls)).toEqual([false, false]);
-});
-
-test("annotations for all rules of an Ingress", () => {
-  const plan = (annotations: Record<string, string>) => {
-    const object = ingress("n/a", { rules: [rule("a", path("/x", "x"))] });
-    const { routes, problems } = planIngresses([{ ...object, metadata: { ...object.metadata, annotations } }]);
-    return [routes[0]!.timeoutMs, routes[0]!.filters?.rewrite?.path?.value, problems.map(({ message }) => message)];
-  };
-  expect(plan({ "kubun.dev/timeout": "1m30s", "kubun.dev/rewrite-prefix": "/" })).toEqual([90_000, "/", []]);
-  expect(plan({ "kubun.dev/timeout": "-1s", "kubun.dev/rewrite-prefix": "/a b" })).toEqual([
-    undefined,
-    undefined,
-    ["kubun.dev/timeout is not a duration like 30s: -1s", "kubun.dev/rewrite-prefix is not a path: /a b"],
-  ]);
+  const other = { ...plain, metadata: { ...plain.metadata, annotations: { "kubun.dev/ssl-redirect": "false" } } };
+  expect(planIngresses([other]).routes.map(({ needsTls }) => needsTls)).toEqual([false, false]);
 });
 
 test("only classes of kubun are served", () => {
-  const find = (name: string) => ({
-    metadata: { name },
+  const get = (name: string) => ({
+    metadata: { name, annotations: { "kubun.dev/also-serves": "nginx, traefik" } },
     spec: { controller: name === "ours" ? "kubun.dev/ingress" : "nginx" },
   });
-  expect(isServed(ingress("n/a", { ingressClassName: "ours" }), find)).toBe(true);
-  expect(isServed(ingress("n/a", { ingressClassName: "other" }), find)).toBe(false);
-  expect(isServed(ingress("n/a", {}), find)).toBe(false);
+  expect(isServed(ingress("n/a", { ingressClassName: "ours" }), { get })).toBe(true);
+  expect(isServed(ingress("n/a", { ingressClassName: "other" }), { get })).toBe(false);
+  expect(isServed(ingress("n/a", { ingressClassName: "nginx" }), { get })).toBe(true);
+  expect(isServed(ingress("n/a", {}), { get })).toBe(false);
 });

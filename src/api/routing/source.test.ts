@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import type { HostClaim } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { RoutingSource } from "./source.ts";
@@ -7,7 +8,12 @@ import { RoutingSource } from "./source.ts";
 test("subscribers learn only of changes that can concern the plan", () => {
   const ingresses = new MemoryInformer<Ingress>();
   const services = new MemoryInformer<Service>();
-  const source = new RoutingSource({ ingresses, services, classes: new MemoryInformer<IngressClass>() });
+  const source = new RoutingSource({
+    ingresses,
+    services,
+    claims: new MemoryInformer<HostClaim>(),
+    classes: new MemoryInformer<IngressClass>(),
+  });
   const calls = { plain: 0, withStatus: 0 };
   source.subscribe(() => calls.plain++);
   source.subscribe(() => calls.withStatus++, { withStatus: true });

@@ -1,17 +1,18 @@
 /** The objects that routes follow from, for the proxy and for each controller. */
 import type { GatewayInformers, Informer, InformerChange } from "#api/client/index.ts";
 import { equalJson } from "#lib/base/index.ts";
-import { keyOf, type KubeObject } from "#api/index.ts";
+import { type HostClaim, keyOf, type KubeObject } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
-import { servedIngresses } from "./ingress.ts";
 import { planRouting, type RoutingPlan } from "./plan.ts";
+import { servedIngresses } from "./settings.ts";
 
 export interface RoutingInformers {
   readonly ingresses: Informer<Ingress>;
   readonly classes: Informer<IngressClass>;
   readonly services: Informer<Service>;
+  readonly claims: Informer<HostClaim>;
   /** If `gateways` is absent, only Ingresses are served. */
   readonly gateways?: Pick<GatewayInformers, "objects" | "subscribe">;
 }
@@ -27,9 +28,9 @@ export class RoutingSource {
   readonly #usedServices = new Set<string>();
 
   constructor(informers: RoutingInformers) {
-    const { ingresses, classes, services } = informers;
+    const { ingresses, classes, services, claims } = informers;
     this.informers = informers;
-    this.synced = Promise.all([ingresses.synced, classes.synced, services.synced]).then(() => undefined);
+    this.synced = Promise.all([ingresses.synced, classes.synced, services.synced, claims.synced]).then(() => undefined);
   }
 
   get served(): readonly Ingress[] {
@@ -43,25 +44,30 @@ export class RoutingSource {
   subscribe(handler: () => void, { withStatus = false } = {}): () => void {
     const onChange = (change?: InformerChange<KubeObject>) =>
       withStatus || !isOfStatus(change) ? handler() : undefined;
-    const { ingresses, classes, services, gateways } = this.informers;
+    const { ingresses, classes, services, claims, gateways } = this.informers;
     const cancels = [
       ingresses.subscribe(onChange),
       classes.subscribe(handler),
+      claims.subscribe(onChange),
       services.subscribe(({ object }) => (this.#usedServices.has(keyOf(object)) ? handler() : undefined)),
       gateways?.subscribe(onChange),
     ];
     return () => cancels.forEach((cancel) => cancel?.());
   }
 
-  /** If `problemOfSecret` is absent, all certificates count as valid. */
+  /** If `problemOfData` is absent, all Secrets and ConfigMaps count as valid. */
   plan({
     userOfPort,
-    problemOfSecret = () => undefined,
-  }: Pick<GatewayFacts, "userOfPort"> & Partial<Pick<GatewayFacts, "problemOfSecret">>): RoutingPlan {
+    problemOfData = () => undefined,
+  }: Pick<GatewayFacts, "userOfPort"> & Partial<Pick<GatewayFacts, "problemOfData">>): RoutingPlan {
     this.#usedServices.clear();
     const objects = this.informers.gateways?.objects;
     const services = { get: (key: string) => this.findService(key) };
-    return planRouting(this.served, objects && { ...objects, services, userOfPort, problemOfSecret });
+    return planRouting(
+      this.served,
+      objects && { ...objects, services, userOfPort, problemOfData },
+      this.informers.claims.list(),
+    );
   }
 
   /** Finds a Service by `namespace/name`. Until the next plan, subscribers learn of changes of this Service. */

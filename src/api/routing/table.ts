@@ -1,4 +1,5 @@
 /** Finds the route of a request. Pure. */
+import { domainsOf, type HostOwners, wildcardOf } from "./hosts.ts";
 import type { Work } from "./pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "./route.ts";
 
@@ -18,45 +19,55 @@ export class RouteTable {
   /** The key is the host. The routes of a host are in the order in which they are tried. */
   readonly #hosts = new Map<string, Route[]>();
 
-  readonly #hasDeepWildcards: boolean;
+  readonly #owners: HostOwners | undefined;
 
-  /** Of routes that match a request equally well, the first wins. */
-  constructor(routes: readonly Route[]) {
+  /** Of routes that match a request equally well, the first wins. Without `owners`, any wildcard may serve any host. */
+  constructor(routes: readonly Route[], owners?: HostOwners) {
+    this.#owners = owners;
     for (const route of routes) {
       const others = this.#hosts.get(route.host);
       if (others) others.push(route);
       else this.#hosts.set(route.host, [route]);
     }
     for (const each of this.#hosts.values()) each.sort(byPrecedence);
-    this.#hasDeepWildcards = [...this.#hosts.keys()].some((host) => host.startsWith("**"));
   }
 
   /** Throws TooMuchWorkError. */
   find(request: RoutedRequest): Route | undefined {
     const work = { done: 0 };
-    for (const name of this.#namesOf(request.host)) {
-      const route = this.#hosts.get(name)?.find((each) => matches(each, request, work));
-      if (route !== undefined) return route;
-    }
-    return this.#hosts.get("")?.find((each) => matches(each, request, work));
+    const { host } = request;
+    for (const route of this.#hosts.get(host) ?? none) if (matches(route, request, work)) return route;
+    for (const routes of this.#others(host))
+      for (const route of routes) if (matches(route, request, work)) return route;
+    return undefined;
+  }
+
+  /** Returns the routes of the most specific name that stands for the host. They decide about a TLS handshake. */
+  routesOf(host: string): readonly Route[] {
+    return (
+      (host === "" ? undefined : this.#hosts.get(host)) ?? this.#others(host).find(({ length }) => length > 0) ?? none
+    );
   }
 
   /** Returns whether any route names the host. */
   knows(host: string): boolean {
-    return this.#namesOf(host).some((name) => this.#hosts.has(name));
+    return this.routesOf(host).some((route) => route.host !== "");
   }
 
-  /** Returns the host and the wildcards that stand for it, the most specific one first. */
-  #namesOf(host: string): readonly string[] {
-    const names = [host, wildcardOf(host)];
-    if (!this.#hasDeepWildcards) return names;
-    for (let dot = host.indexOf("."); dot >= 0; dot = host.indexOf(".", dot + 1)) names.push(`**${host.slice(dot)}`);
-    return names;
+  /** Returns the routes of wildcards and for all hosts that may serve the host, those of the most specific name first. */
+  #others(host: string): readonly (readonly Route[])[] {
+    const owners = this.#owners;
+    const ownerName = owners?.ownerOf(host)?.host;
+    return [wildcardOf(host), ...domainsOf(host).map((domain) => `**${domain}`), ""].map((name) => {
+      const routes = this.#hosts.get(name) ?? none;
+      // The planner has admitted the routes for the name that the owner has claimed.
+      if (ownerName === undefined || name.replace("**", "*") === ownerName) return routes;
+      return routes.filter(({ namespace }) => owners!.mayServe(host, namespace));
+    });
   }
 }
 
-/** Returns the wildcard that stands for the host, among others. */
-export const wildcardOf = (host: string): string => `*${host.slice(Math.max(host.indexOf("."), 0))}`;
+const none: readonly Route[] = [];
 
 /**
  * Sorts in the order of the Gateway API: kinds of paths, longer paths, routes for one method, and then those with more
@@ -74,8 +85,10 @@ function byPrecedence(a: Route, b: Route): number {
 
 /** The Gateway API leaves the place of regular expressions open. A gRPC service comes before a method of any service. */
 function rankOf({ type, value }: PathMatch): number {
-  return type === "prefix" && value === "/" ? 4 : { exact: 0, pattern: 1, prefix: 2, suffix: 3 }[type];
+  return ranks[type] === ranks.prefix && value === "/" ? 4 : ranks[type];
 }
+
+const ranks = { exact: 0, pattern: 1, prefix: 2, start: 2, startPattern: 2, suffix: 3 };
 
 function matches({ path, method, headers, query }: Route, request: RoutedRequest, work: Work): boolean {
   return (
@@ -92,7 +105,8 @@ function matchesValue({ value, pattern }: ValueMatch, found: string | undefined,
 
 function matchesPath(match: PathMatch, path: string, work: Work): boolean {
   const { type, value } = match;
-  if (type === "pattern") return match.pattern.matches(path, work);
+  if (type === "pattern" || type === "startPattern") return match.pattern.matches(path, work);
+  if (type === "start") return path.startsWith(value);
   if (type === "exact") return path === value;
   if (type === "suffix") return path.endsWith(value);
   const prefix = value.endsWith("/") ? value.slice(0, -1) : value;

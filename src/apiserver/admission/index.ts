@@ -17,6 +17,7 @@ import { eventRateLimit } from "./plugins/event-rate-limit.ts";
 import { externalIpRanges } from "./plugins/external-ip-ranges.ts";
 import { imagePolicyWebhook } from "./plugins/image-policy-webhook.ts";
 import { ingressHosts } from "./plugins/ingress-hosts.ts";
+import { routeAnnotations } from "./plugins/route-annotations.ts";
 import { limitRanger } from "./plugins/limit-ranger.ts";
 import { namespaceLifecycle } from "./plugins/namespace-lifecycle.ts";
 import { nodeRestriction } from "./plugins/node-restriction.ts";
@@ -64,6 +65,7 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     podCertificateChecks(context),
     defaultIngressClass(context),
     ingressHosts(context),
+    routeAnnotations(context),
     denyServiceExternalIPs,
     externalIpRanges(context.externalIpRanges),
     podTopologyLabels(context),

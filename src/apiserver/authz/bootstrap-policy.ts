@@ -115,7 +115,7 @@ function rulesOfKinds(role: GatheredRole): readonly PolicyRule[] {
   );
 }
 
-const gatewayKinds = "gateways grpcroutes httproutes referencegrants";
+const gatewayKinds = "backendtlspolicies gateways grpcroutes httproutes referencegrants tlsroutes";
 
 /**
  * `otherRules` holds what upstream's roles have besides: subresources of other kinds, what is not stored, and the old
@@ -125,7 +125,7 @@ const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
   view: [
     rule(read, core, "bindings pods/log"),
     rule(read, "metrics.k8s.io", "nodes pods"),
-    rule(read, "kubun.dev", "servicetraffic"),
+    rule(read, "kubun.dev", "routereports servicetraffic"),
     rule(read, gatewayGroup, gatewayKinds),
     rule(read, snapshotGroup, "volumesnapshots"),
     rule(
@@ -303,6 +303,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("list watch", "networking.k8s.io", "ingresses ingressclasses"),
     rule("list watch", gatewayGroup, `gatewayclasses ${gatewayKinds}`),
     rule("list watch", core, "namespaces"),
+    rule("list watch", "kubun.dev", "hostclaims"),
   ],
 };
 

@@ -1,16 +1,15 @@
 /** Finds the objects that the pods of a node refer to, in the watch cache. Looks only at pods of this node. */
-import { type Gateway, isBoundTo, mirrorAnnotation, type ReferenceGrant, type ResourceDefinition } from "#api/index.ts";
+import { isBoundTo, mirrorAnnotation, type ResourceDefinition } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import type { Ingress } from "#api/types/networking.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
 import type { VolumeAttachment } from "#api/types/storage.v1.ts";
-import { isCertificateOf, secretsOf } from "#api/routing/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { ResourceCache } from "../cache/resource-cache.ts";
 import { nodeNameField, nodeNameOf } from "../cache/field-index.ts";
 import { objectKey } from "../registry/keys.ts";
 import { decodeStored } from "../registry/stored.ts";
 import type { NodeRelations } from "./node-authorizer.ts";
+import type { IsNamedByRoute } from "./route-references.ts";
 import { podReferences, type PodReferences } from "./pod-references.ts";
 
 export interface NodeRelationsSource {
@@ -21,14 +20,12 @@ export interface NodeRelationsSource {
   readonly volumes: ResourceCache | undefined;
   readonly attachments: ResourceCache | undefined;
   readonly slices: ResourceCache | undefined;
-  /** Every node serves them, and needs their certificates. */
-  readonly ingresses: ResourceCache | undefined;
-  readonly gateways: () => readonly Gateway[];
-  readonly grants: () => readonly ReferenceGrant[];
+  /** Every node serves all routes. The proxy of a worker with the previous version asks as its node. */
+  readonly isNamedByRoute: IsNamedByRoute;
 }
 
 export function followNodeRelations(source: NodeRelationsSource): NodeRelations {
-  const { podDefinition, pods, claims, volumes, attachments, slices, ingresses, gateways, grants } = source;
+  const { podDefinition, pods, claims, volumes, attachments, slices, isNamedByRoute } = source;
   const byNode = pods.indexBy(nodeNameField, nodeNameOf(podDefinition));
   const references = new WeakMap<CacheEntry, PodReferences>();
 
@@ -59,10 +56,6 @@ export function followNodeRelations(source: NodeRelationsSource): NodeRelations 
       const secrets = [nodeStageSecretRef, nodePublishSecretRef, nodeExpandSecretRef];
       return secrets.some((each) => each?.namespace === namespace && each.name === name);
     });
-  const isCertificate = (namespace: string, name: string): boolean =>
-    (ingresses?.list(namespace) ?? []).some((entry) => {
-      return secretsOf(decodeStored(entry) as Ingress).some(({ secret }) => secret === name);
-    }) || gateways().some((each) => isCertificateOf(each, { list: grants }, { namespace, name }));
   /** Attachments and slices have the node name in their spec. */
   const isAbout = (node: string, of: ResourceCache | undefined, name: string): boolean =>
     find<VolumeAttachment | ResourceSlice>(of, "", name)?.spec.nodeName === node;
@@ -73,7 +66,10 @@ export function followNodeRelations(source: NodeRelationsSource): NodeRelations 
       if (plural === "volumeattachments") return isAbout(node, attachments, name);
       if (plural === "resourceslices") return isAbout(node, slices, name);
       if (isReferred(node, plural, namespace, name)) return true;
-      return plural === "secrets" && (isCertificate(namespace, name) || isSecretOfVolume(node, namespace, name));
+      return (
+        plural === "secrets" &&
+        (isNamedByRoute({ kind: "Secret", namespace, name }) || isSecretOfVolume(node, namespace, name))
+      );
     },
     isOnNode: (node, pod) => byNode.get(node)?.has(objectKey(pods.prefix, pod)) ?? false,
   };

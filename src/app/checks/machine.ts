@@ -18,6 +18,9 @@ import { findRangeClashes } from "../preflight/range-clashes.ts";
 import { checkDisk, checkSync } from "./disk.ts";
 import { type Check, failed, ok, orElse, type Verdict, warning } from "./finding.ts";
 import { findFirewallCommand } from "./firewall.ts";
+import { dataPaths } from "../config/paths.ts";
+import { findListener } from "../preflight/port-owner.ts";
+import { findLastingProcesses } from "../config/sockets-file.ts";
 
 export interface Machine {
   readonly config: NodeConfig;
@@ -101,10 +104,13 @@ function checkClock(): Verdict {
 function checkPorts({ config, node }: Machine): readonly Verdict[] {
   if (node === "running") return [];
   const address = bindAddress(config);
+  // The proxy of a stopped node goes on for a while, and the next start takes its ports over.
+  const lasting = findLastingProcesses(dataPaths(config.dataDirectory));
+  const isOwnProxy = (port: number): boolean => lasting.some(({ pid }) => pid === findListener(port)?.pid);
   const web = [
     { address, port: config.httpPort, flag: "--http-port", needs: "the proxy of Ingresses" },
     { address, port: config.httpsPort, flag: "--https-port", needs: "the proxy of Ingresses" },
-  ].filter(() => !config.disabled.has("ingress"));
+  ].filter(({ port }) => !config.disabled.has("ingress") && !isOwnProxy(port));
   const attempt = (verdict: typeof failed) => (port: PortCheck) => {
     try {
       checkPort(port);

@@ -6,28 +6,85 @@ import { type Client, createInformerSet, resourceReferences } from "#api/client/
 import { gatewayResources } from "#api/index.ts";
 import { isServedGateway, servedIngresses } from "#api/routing/index.ts";
 import type { World } from "#lib/base/index.ts";
-import { defineComponent } from "../components/component.ts";
+import { LogFile, standardOutput } from "#lib/log-file/index.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { bindAddress } from "../config/addresses.ts";
+import { portUser } from "../config/cluster-ports.ts";
+import { hasIngress } from "../config/features.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { checkPort } from "../preflight/check-port.ts";
+import { openRelay } from "../subprocesses/ingress-relay.ts";
+import type { AgentMethods } from "../subprocesses/protocol.ts";
 import { nodeAccess } from "./node.ts";
 import { startSubprocess, subprocesses, subprocessHealth } from "./subprocesses.ts";
 
 export const ingressProcess = defineComponent({
   name: "ingress",
   runsIn: "agent",
-  isEnabled: ({ disabled, runtime }) => !disabled.has("ingress") && runtime !== "simulated",
+  isEnabled: hasIngress,
   needs: { subprocesses, access: nodeAccess },
   onError: "restart",
-  condition: ({ world, access }, signal) => waitForFirstRoute(world, access.proxyClient(), signal),
-  start({ world, config, subprocesses, access }, lifecycle) {
-    const subprocess = subprocesses.open("ingress");
-    return startSubprocess(subprocess, lifecycle, async () => {
-      const { kubelet, proxy } = access.credentials;
-      await subprocess.call("start", { kubelet, proxy });
-      const at = `ports ${config.httpPort} and ${config.httpsPort}`;
-      world.log.info("the HTTP proxy for Ingresses is ready", { at });
+  // The proxy of an earlier agent needs a successor, also if there is nothing to route any more.
+  condition: async ({ world, access, subprocesses }, signal) =>
+    subprocesses.sockets.ingress.hasPredecessor ? undefined : waitForFirstRoute(world, access.proxyClient(), signal),
+  async start({ world, config, subprocesses, access }, lifecycle) {
+    await using stack = new AsyncDisposableStack();
+    const relay = stack.use(openRelay(await access.proxyTransport()));
+    const accessLog = openAccessLog(world, config);
+    stack.defer(() => accessLog?.close());
+    const subprocess = subprocesses.open("ingress", {
+      config: configOfProxy(config),
+      // The proxy has a watch for each certificate, and Bun would run only 256 requests at a time.
+      environment: { BUN_CONFIG_MAX_HTTP_REQUESTS: "65000", ...pick(process.env, inheritedVariables) },
+      methods: ({ openSocket }) => ({
+        openSocket: (address) => openPort(config, address, openSocket),
+        writeAccessLog: async (lines) => accessLog?.write(lines),
+      }),
     });
+    stack.use(
+      await startSubprocess(subprocess, lifecycle, async () => {
+        await subprocess.call("start", { api: relay.access, address: bindAddress(config) });
+        const at = `ports ${config.httpPort} and ${config.httpsPort}`;
+        world.log.info("the HTTP proxy for Ingresses is ready", { at });
+      }),
+    );
+    return started(subprocess, stack.move());
   },
   health: subprocessHealth,
 });
+
+const inheritedVariables = ["NODE_EXTRA_CA_CERTS", "TZ"] as const;
+
+const pick = <T extends object, Key extends keyof T>(object: T, keys: readonly Key[]) =>
+  Object.fromEntries(keys.map((key) => [key, object[key]])) as Pick<T, Key>;
+
+/** The proxy faces the internet, so it gets no setting that it does not read: others have tokens and keys. */
+const configOfProxy = (config: NodeConfig) =>
+  pick(config, [
+    ...(["logLevel", "dataDirectory", "nodeName", "clusterDomain", "accessLogPath"] as const),
+    ...(["httpPort", "httpsPort", "nodePorts", "apiPort", "kubeletPort", "peerPort", "etcdListen"] as const),
+  ]);
+
+/** The proxy gets only TCP ports that a Gateway could name. Throws with the cause and a remedy. */
+function openPort(config: NodeConfig, { port }: { readonly port: number }, open: AgentMethods["openSocket"]): boolean {
+  const user = portUser(config, port);
+  if (user === "SSH" || user === "the cluster") throw new Error(`the nodes use port ${port} for ${user}`);
+  const address = bindAddress(config);
+  try {
+    return open({ protocol: "tcp", address, port });
+  } catch (error) {
+    const flag = user === "HTTP" ? "--http-port" : user === "HTTPS" ? "--https-port" : "the listener of the Gateway";
+    checkPort({ address, port, flag, needs: "the HTTP proxy" });
+    throw error;
+  }
+}
+
+/** The file is opened by the first write, so a path that cannot be written stops no request. */
+function openAccessLog({ log }: World, { accessLogPath: path }: NodeConfig) {
+  if (path === undefined) return undefined;
+  const rotation = { bytesMax: 100 * 1024 * 1024, backupsMax: 4, ageMaxMs: 0, compresses: false };
+  return path === "-" ? standardOutput : new LogFile({ path, ...rotation, log });
+}
 
 /** Resolves when the cluster has an Ingress or a Gateway that kubun serves, or when `signal` aborts. */
 async function waitForFirstRoute(world: World, client: Client, signal: AbortSignal): Promise<void> {
@@ -38,8 +95,8 @@ async function waitForFirstRoute(world: World, client: Client, signal: AbortSign
   const gatewayClasses = informers.informer(gatewayResources.classes);
   const { promise, resolve } = Promise.withResolvers<void>();
   const check = (): void => {
-    const hasIngress = servedIngresses(ingresses, classes).length > 0;
-    if (hasIngress || [...gateways.list()].some((each) => isServedGateway(each, gatewayClasses))) resolve();
+    const isServed = servedIngresses(ingresses, classes).length > 0;
+    if (isServed || [...gateways.list()].some((each) => isServedGateway(each, gatewayClasses))) resolve();
   };
   for (const each of [ingresses, classes, gateways, gatewayClasses] as const) each.subscribe(check);
   signal.addEventListener("abort", () => resolve());

@@ -1,5 +1,5 @@
 /** The values that the components of servers and workers can need, whichever of the two the node is. */
-import type { Client } from "#api/client/index.ts";
+import type { Client, Transport } from "#api/client/index.ts";
 import type { TrialEnd } from "#cluster/upgrade/io.ts";
 import type { Cancel } from "#lib/base/index.ts";
 import { defineSlot } from "../components/component.ts";
@@ -34,6 +34,8 @@ export interface NodeAccess {
   readonly credentials: NodeCredentials;
   /** Returns a client of the agent's process that acts as the Service proxy. */
   readonly proxyClient: () => Client;
+  /** Resolves with a transport for the same identity that can have thousands of watches. */
+  readonly proxyTransport: () => Promise<Transport>;
   /** Returns the present certificates of port 10250. */
   readonly kubeletTls: () => NodeTls;
   /** Calls `onChange` when `kubeletTls` has changed. */

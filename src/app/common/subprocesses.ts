@@ -1,20 +1,31 @@
 /** The subprocesses of a node, and what the components that run in them have in common. */
-import { type Clock, within } from "#lib/base/index.ts";
+import { within } from "#lib/base/index.ts";
 import type { SubprocessStatus } from "../admin-socket/methods.ts";
-import { defineComponent, type Lifecycle, type Problem, started, type Started } from "../components/component.ts";
+import {
+  defineComponent,
+  type Environment,
+  type Lifecycle,
+  type Problem,
+  started,
+  type Started,
+} from "../components/component.ts";
 import { type ComponentRunner, type ComponentStatus, ownRunner } from "../components/runner.ts";
-import { hasKubelet, hasServices } from "../config/features.ts";
-import type { NodeConfig } from "../config/node-config.ts";
+import { hasDns, hasIngress, hasKubelet, hasServices } from "../config/features.ts";
 import type { SubprocessMethods, SubprocessName } from "../subprocesses/protocol.ts";
-import { Subprocess } from "../subprocesses/subprocess.ts";
+import type { LastingName } from "../config/sockets-file.ts";
+import { ServerSockets } from "../subprocesses/server-sockets.ts";
+import { Subprocess, type SubprocessOptions } from "../subprocesses/subprocess.ts";
 
 /** `subprocesses` starts the subprocesses early, so that they load their code while the other components start. */
 export const subprocesses = defineComponent({
   name: "subprocesses",
   runsIn: "agent",
   needs: { runner: ownRunner },
-  start({ world, config, runner }) {
-    const all = new Subprocesses(world.clock, config, runner.restarts);
+  start({ world, config, paths, runner }) {
+    const all = new Subprocesses({ world, config, paths }, runner.restarts);
+    // An earlier agent may have left a process for a feature that is off now.
+    if (!hasDns(config)) all.sockets.services.completeHandover();
+    if (!hasIngress(config)) all.sockets.ingress.completeHandover();
     if (hasKubelet(config)) all.open("kubelet");
     if (hasServices(config)) all.open("services");
     return started(all, () => all.stop());
@@ -25,21 +36,28 @@ export const subprocesses = defineComponent({
 const statusMsMax = 2_000;
 
 export class Subprocesses {
-  readonly #clock: Clock;
-  readonly #config: NodeConfig;
+  readonly sockets: Readonly<Record<LastingName, ServerSockets>>;
+  readonly #environment: Omit<Environment, "print">;
   readonly #restarts: ReadonlyMap<string, number>;
   readonly #latest = new Map<SubprocessName, AnySubprocess>();
 
   /** `restarts` counts failures by the name of a component, which is also that of its subprocess. */
-  constructor(clock: Clock, config: NodeConfig, restarts: ReadonlyMap<string, number>) {
-    this.#clock = clock;
-    this.#config = config;
+  constructor(environment: Omit<Environment, "print">, restarts: ReadonlyMap<string, number>) {
+    const socketsOf = (name: LastingName) => new ServerSockets(environment.paths, name, environment.world.log);
+    this.sockets = { services: socketsOf("services"), ingress: socketsOf("ingress") };
+    this.#environment = environment;
     this.#restarts = restarts;
   }
 
   /** Returns the subprocess of this name, and starts it unless it lives. */
-  open<Name extends SubprocessName>(name: Name): Subprocess<SubprocessMethods[Name]> {
-    const subprocess = this.find(name) ?? new Subprocess<SubprocessMethods[Name]>(name, this.#clock, this.#config);
+  open<Name extends SubprocessName>(
+    name: Name,
+    options: Partial<SubprocessOptions> = {},
+  ): Subprocess<SubprocessMethods[Name]> {
+    const { world, config } = this.#environment;
+    const sockets = name === "kubelet" ? undefined : this.sockets[name as LastingName];
+    const subprocess =
+      this.find(name) ?? new Subprocess<SubprocessMethods[Name]>(name, world.clock, { config, sockets, ...options });
     this.#latest.set(name, subprocess);
     return subprocess;
   }
@@ -57,13 +75,17 @@ export class Subprocesses {
   /** Reports the components of the agent's own `runner`, and those of all subprocesses that answer. */
   async componentsWith(runner: ComponentRunner): Promise<readonly ComponentStatus[]> {
     const answers = [...this.#latest.values()].map((subprocess) =>
-      within(this.#clock, statusMsMax, { result: subprocess.call("status").catch(() => []), late: [] }),
+      within(this.#environment.world.clock, statusMsMax, {
+        result: subprocess.call("status").catch(() => []),
+        late: [],
+      }),
     );
     return (await Promise.all([runner.status(), ...answers])).flat();
   }
 
   async stop(): Promise<void> {
     await Promise.all([...this.#latest.values()].map((subprocess) => subprocess.stop()));
+    for (const each of Object.values(this.sockets)) each[Symbol.dispose]();
   }
 }
 

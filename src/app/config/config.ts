@@ -7,6 +7,7 @@ import {
 } from "#control/scheduler/index.ts";
 import { familyOf } from "#lib/base/index.ts";
 import { readAccessConfig } from "./access-config.ts";
+import { readDnsZones } from "./acme-dns-file.ts";
 import { readAdmissionConfig } from "./admission-config.ts";
 import { checkBackupSchedule } from "./backup-schedule.ts";
 import { ConfigError } from "./config-error.ts";
@@ -41,6 +42,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   // Mistakes are reported before anything is started.
   readAccessConfig(values);
   readRegistries(values);
+  readDnsZones(values.acmeDnsFile);
   if (values.registriesFile !== undefined && (values.runtime === "cri" || values.runtime === "docker")) {
     throw new ConfigError(
       `--private-registry is for the embedded runtime; configure mirrors in the other runtime itself`,

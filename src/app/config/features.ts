@@ -10,3 +10,6 @@ export const hasKubelet = ({ disabled }: NodeConfig): boolean => !disabled.has("
 export const hasServices = (config: NodeConfig): boolean => !config.disabled.has("proxy") || hasDns(config);
 
 export const hasRealPods = (config: NodeConfig): boolean => hasKubelet(config) && config.runtime !== "simulated";
+
+export const hasIngress = ({ disabled, runtime }: NodeConfig): boolean =>
+  !disabled.has("ingress") && runtime !== "simulated";

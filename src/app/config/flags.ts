@@ -191,6 +191,11 @@ const addresses = {
     read: read.port,
   },
   kubeletPort: { flag: "--kubelet-port <port>", description: "of the kubelet", default: "10250", read: read.port },
+  acmeDnsFile: {
+    flag: "--acme-dns-config <file>",
+    description: "zones in which the servers may write records, for certificates of wildcards and private hosts",
+    read: read.file,
+  },
   httpPort: { flag: "--http-port <port>", description: "for Ingresses", default: "80", read: read.port },
   httpsPort: { flag: "--https-port <port>", description: "for Ingresses, with TLS", default: "443", read: read.port },
   etcdListen: {

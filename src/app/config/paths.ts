@@ -37,6 +37,8 @@ export interface DataPaths {
   readonly apiSocket: string;
   /** The HTTP proxy serves its metrics on this socket. */
   readonly ingressSocket: string;
+  /** `sockets` says which subprocesses serve the ports of DNS and of the HTTP proxy. */
+  readonly sockets: string;
   /** `upgrade` holds the state and the programs of an upgrade that is under way. */
   readonly upgrade: string;
   /** `previousProgram` is the program that this node ran before its last upgrade. */
@@ -74,6 +76,7 @@ export function dataPaths(root: string): DataPaths {
     auditLog: join(root, "audit", "audit.log"),
     apiSocket: join(root, "api.sock"),
     ingressSocket: join(root, "http.sock"),
+    sockets: join(root, "sockets"),
     upgrade: join(root, "upgrade"),
     previousProgram: join(root, "agent.previous"),
     rejoin: join(root, "rejoin"),

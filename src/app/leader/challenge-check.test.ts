@@ -31,10 +31,9 @@ test("TLS-ALPN-01 is answered only by the right certificate", async () => {
   const { certificate: cert, key } = await createChallengeCertificate(request);
   const context = loadTlsContext({ cert, key });
   const server = listenHttp({
-    hostname,
-    port: 0,
+    at: { hostname, port: 0 },
     onRequest: () => () => expect.unreachable(),
-    tls: { cert, key, find: () => undefined, findChallenge: (name) => (name === "a.test" ? context : undefined) },
+    chooseTls: ({ serverName }) => ({ type: serverName === "a.test" ? "challenge" : "terminate", context }),
   });
   const { port } = server;
   expect(await answersAt(port, "tls-alpn-01")).toEqual([true, false, false, false]);

@@ -24,6 +24,7 @@ import { certificates } from "../server/certificates.ts";
 import { administrator, controllerUser, localClient, systemUser } from "../server/identities.ts";
 import { store } from "../server/store.ts";
 import { createBackupEngine } from "./backup-engine.ts";
+import { readDnsZones } from "../config/acme-dns-file.ts";
 import { hostCertificateIssuer } from "./host-certificates.ts";
 import { leaderKey, onSettled } from "./term.ts";
 
@@ -128,8 +129,12 @@ const certificateSigner = (pki: ClusterPki, serviceCidrs: readonly Cidr[]): Opti
 function ingressOptions(world: World, config: NodeConfig): Pick<Options, "ingress" | "hostCertificates"> {
   const { nodeName: name, httpPort, httpsPort } = config;
   return {
-    ingress: { userOfPort: (port) => portUser(config, port) },
-    hostCertificates: hostCertificateIssuer(world, { name, address: localAddress(config), httpPort, httpsPort }),
+    ingress: { ports: [httpPort, httpsPort], userOfPort: (port) => portUser(config, port) },
+    hostCertificates: hostCertificateIssuer(
+      world,
+      { name, address: localAddress(config), httpPort, httpsPort },
+      readDnsZones(config.acmeDnsFile),
+    ),
   };
 }
 

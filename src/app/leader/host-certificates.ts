@@ -1,10 +1,13 @@
 /** Signs certificates for hosts of Ingresses, or gets them from an ACME server. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createSecureContext } from "node:tls";
 import type { HostCertificateIssuer, IssuedCertificate } from "#control/controllers/index.ts";
 import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "#lib/acme/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createAuthority, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
+import type { DnsZone } from "../config/acme-dns-file.ts";
 import { type IngressPorts, isAnswered } from "./challenge-check.ts";
+import { publishRecords, zoneOf } from "./dns-records.ts";
 
 const authorityDays = 3_650;
 /** Browsers refuse certificates that are valid for longer than 398 days. */
@@ -20,7 +23,8 @@ export interface OwnNode extends IngressPorts {
   readonly address: string;
 }
 
-export function hostCertificateIssuer({ clock }: Pick<World, "clock">, own: OwnNode): HostCertificateIssuer {
+export function hostCertificateIssuer(world: World, own: OwnNode, zones: readonly DnsZone[]): HostCertificateIssuer {
+  const { clock } = world;
   const accountOf = (text: string): AccountKey => JSON.parse(text) as AccountKey;
   return {
     async createAuthority() {
@@ -45,6 +49,23 @@ export function hostCertificateIssuer({ clock }: Pick<World, "clock">, own: OwnN
         return "tls.crt and tls.key are no certificate with its key, in PEM";
       }
     },
+    problemOfAuthority({ ca, crl }) {
+      try {
+        void new X509Certificate(ca);
+        createSecureContext({ ca, crl });
+        return undefined;
+      } catch {
+        return "ca.crt or ca.crl cannot be read as PEM";
+      }
+    },
+    obstacleOfDns(host, namespace) {
+      const zone = zoneOf(zones, host);
+      if (zone === undefined)
+        return `it needs DNS-01, and no zone in the --acme-dns-config of the server ${own.name} has ${host}`;
+      if (!host.startsWith("*") || zone.wildcardsFor.includes(namespace)) return undefined;
+      return `wildcardsFor of the zone ${zone.name} in --acme-dns-config does not name the namespace ${namespace}`;
+    },
+    publish: (records) => publishRecords(world, zones, records),
     createAccount: async () => JSON.stringify(await createAccountKey()),
     thumbprint: (account) => thumbprintOf(accountOf(account)),
     isAnswered: ({ name, address }, question) => isAnswered(own, name === own.name ? own.address : address, question),

@@ -26,6 +26,7 @@ export const apiSocket = defineComponent({
         dns: socket.accessFor(systemUser("system:dns")),
       },
       proxyClient: () => localClient(apiServer, { user: proxyUser, userAgent: "agent" }),
+      proxyTransport: async () => (request) => apiServer.handle(request, proxyUser),
       kubeletTls: () => kubeletTls(pki),
       followKubeletTls: (onChange) =>
         certificates.follow(["kubeletServer", "kubeletClient", "kubeletCa", "ca"], onChange),

@@ -1,7 +1,8 @@
 /** `agent part <name>`: a subprocess of the agent. It runs components, and the agent calls its methods. */
+import { openSync } from "node:fs";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
-import { processControl } from "#lib/linux/io.ts";
+import { processControl, systemCall } from "#lib/linux/io.ts";
 import { Channel } from "#lib/rpc/index.ts";
 import type { Environment } from "../components/component.ts";
 import { handleUncaughtErrors } from "../components/escaped-errors.ts";
@@ -9,7 +10,14 @@ import { exitCodes } from "../components/exit-codes.ts";
 import { ComponentRunner } from "../components/runner.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { dataPaths } from "../config/paths.ts";
-import { type CommonMethods, loadedMessage, type SubprocessMethods, type SubprocessName } from "./protocol.ts";
+import { AgentLink, agentLink } from "./agent-link.ts";
+import {
+  type AgentMethods,
+  type CommonMethods,
+  loadedMessage,
+  type SubprocessMethods,
+  type SubprocessName,
+} from "./protocol.ts";
 import { releaseMemoryWhenIdle } from "./release-memory.ts";
 
 type MethodsFor<Name extends SubprocessName> = (runner: ComponentRunner) => SubprocessMethods[Name];
@@ -25,19 +33,35 @@ const isSubprocess = (name: string): name is SubprocessName => Object.hasOwn(sub
 
 export async function runSubprocess([name = ""]: readonly string[]): Promise<void> {
   if (!isSubprocess(name) || process.send === undefined) throw new Error('only "agent up" and "agent join" start this');
-  endWithAgent();
+  // A kubelet without its agent would work against the next one. The others first stop all that could.
+  if (name === "kubelet") processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
+  process.on("disconnect", exit);
+  // Ctrl-C reaches all processes of the terminal. The agent decides what happens.
+  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => undefined);
   const methodsFor = await subprocesses[name]();
   process.once("message", (config: NodeConfig) => serve(name, config, methodsFor));
   process.send(loadedMessage);
   releaseMemoryWhenIdle();
 }
 
-/** A subprocess without its agent would work against the next agent. */
-function endWithAgent(): void {
-  processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
-  process.on("disconnect", () => process.exit(0));
-  // Ctrl-C reaches all processes of the terminal. The agent decides what happens.
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => undefined);
+const exit = (): never => process.exit(0);
+
+/** Without an agent, a process serves its ports this long. Its routes and records grow stale meanwhile. */
+const orphanMsMax = 10 * 60_000;
+/** A component that is still starting may wait for the agent that has gone. */
+const stopMsMax = 5_000;
+
+/** Stops all but the serving of ports. That ends when the next agent sends SIGTERM, or after `orphanMsMax`. */
+async function outliveAgent(link: AgentLink, runner: ComponentRunner): Promise<void> {
+  const due = new Promise((resolve) => {
+    process.once("SIGTERM", resolve);
+    setTimeout(resolve, orphanMsMax);
+  });
+  const timer = setTimeout(exit, stopMsMax);
+  const postponed = await link.outlive(() => runner.stop());
+  clearTimeout(timer);
+  if (postponed.length === 0) exit();
+  void due.then(() => Promise.all(postponed.map((finish) => finish()))).then(exit);
 }
 
 function serve(place: SubprocessName, config: NodeConfig, methodsFor: (runner: ComponentRunner) => object): void {
@@ -55,18 +79,28 @@ function serve(place: SubprocessName, config: NodeConfig, methodsFor: (runner: C
     print: (label, text) => void lines.push([label, text]),
   };
   const runner = new ComponentRunner({ place, environment, onFatal });
+  let outliving: Promise<void> | undefined;
+  const stop = (): Promise<void> => (outliving ??= outliveAgent(link, runner));
   const common: CommonMethods = {
     ping: () => undefined,
     lines: () => lines,
     status: () => runner.status(),
-    async stop() {
-      await runner.stop();
-      process.exit(0);
-    },
+    stop: place === "kubelet" ? () => runner.stop().then(exit) : stop,
   };
-  const channel = new Channel({
-    post: (message) => void process.send?.(message),
+  const channel = new Channel<AgentMethods>({
+    post: (message) => void (process.connected && process.send?.(message)),
     functions: { ...common, ...methodsFor(runner) },
   });
+  const link: AgentLink = new AgentLink(channel);
+  runner.provide(agentLink, link);
+  if (place !== "kubelet") {
+    const nowhere = openSync("/dev/null", "w");
+    process.off("disconnect", exit).on("disconnect", () => {
+      channel.close(new Error("the agent has ended"));
+      // A program that reads the output of the agent must see its end.
+      for (const fd of [1, 2]) systemCall("dup3", "close the output", nowhere, fd, 0);
+      void stop();
+    });
+  }
   process.on("message", (message) => channel.receive(message));
 }

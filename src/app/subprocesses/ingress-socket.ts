@@ -1,6 +1,5 @@
 /** The process of the HTTP proxy tells that of the kubelet its metrics, which port 10250 serves, and its open ports. */
 import { existsSync, rmSync } from "node:fs";
-import type { Running } from "#lib/base/index.ts";
 
 export interface IngressPort {
   readonly port: number;
@@ -22,18 +21,17 @@ export const proofFor = ({ secret, client }: { readonly secret: string; readonly
 
 const answerMsMax = 2_000;
 
-/** `socket` is a path in the data directory, which only its owner can enter. */
+/** `socket` is a path in the data directory, which only its owner can enter. The server ends with the process. */
 export function serveIngressSocket(
   socket: string,
-  { metrics, state }: { readonly metrics: () => string; readonly state: () => IngressState },
-): Running {
+  report: { readonly metrics: () => string; readonly state: () => IngressState },
+): void {
   rmSync(socket, { force: true });
-  const server = Bun.serve({
+  Bun.serve({
     unix: socket,
     development: false,
-    fetch: ({ url }) => (url.endsWith("/state") ? Response.json(state()) : new Response(metrics())),
+    fetch: ({ url }) => (url.endsWith("/state") ? Response.json(report.state()) : new Response(report.metrics())),
   });
-  return { stop: () => server.stop(true) };
 }
 
 /** The result is empty while the proxy does not run or does not answer. */

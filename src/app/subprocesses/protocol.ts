@@ -1,16 +1,29 @@
 /**
  * What the agent and its subprocesses say to each other. A subprocess sends `loaded`, and the agent answers with the
- * node's configuration. All later messages are calls of the agent. Arguments and results are structured clones.
+ * node's configuration. All later messages are calls, in both directions. Arguments and results are structured clones.
  */
+import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { KubeletTls } from "#node/kubelet/io.ts";
 import type { Environment } from "../components/component.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import type { Addresses } from "../config/addresses.ts";
-import type { NodeCredentials } from "./api-access.ts";
+import type { ApiAccess, NodeCredentials } from "./api-access.ts";
 
 export const loadedMessage = "loaded";
+/** A subprocess that serves ports gets their sockets through this descriptor. */
+export const fileChannelFd = 3;
+
+/** The subprocesses that serve ports call these methods of the agent. */
+export interface AgentMethods {
+  /** Sends the socket through `fileChannelFd`. Returns whether an earlier process may still serve it. */
+  readonly openSocket: (address: SocketAddress) => boolean;
+  readonly closeSocket: (address: SocketAddress) => void;
+  /** The subprocess serves all its sockets, so earlier processes can finish. */
+  readonly completeHandover: () => void;
+  readonly writeAccessLog: (lines: readonly string[]) => Promise<void>;
+}
 
 /** `SubprocessMethods` has the methods of each subprocess, by the name in `agent part <name>`. */
 export interface SubprocessMethods {
@@ -27,7 +40,7 @@ export interface CommonMethods {
   /** Returns the lines that the components have printed while they started. */
   readonly lines: () => readonly Parameters<Environment["print"]>[];
   readonly status: () => Promise<readonly ComponentStatus[]>;
-  /** Stops the components and ends the process, so the call gets no answer. */
+  /** Stops the components and ends the process, so the call gets no answer. One that serves ports answers, and goes on with that. */
   readonly stop: () => Promise<void>;
 }
 
@@ -60,5 +73,9 @@ export interface NodeTls extends KubeletTls {
 
 export type ServicesSetup = Pick<NodeCredentials, "proxy" | "dns">;
 
-/** The proxy reads routes as `proxy`, and the Secrets that Ingresses name as `kubelet`. */
-export type IngressSetup = Pick<NodeCredentials, "kubelet" | "proxy">;
+export interface IngressSetup {
+  /** `api` leads to the relay in the agent. */
+  readonly api: ApiAccess;
+  /** The ports are opened at this address. */
+  readonly address: string;
+}

@@ -41,6 +41,7 @@ export const workerAccess = defineComponent({
     return started({
       credentials,
       proxyClient: () => connectToApi(credentials.proxy, "agent"),
+      proxyTransport: async () => (await import("./http2-transport.ts")).createHttp2Transport(credentials.proxy),
       kubeletTls: () => kubeletTls,
       // A worker starts again when its certificates change.
       followKubeletTls: () => () => undefined,
@@ -68,7 +69,11 @@ export const nodeFiles = defineComponent({
   },
 });
 
-function accessAs(name: keyof NodeCredentials, config: NodeConfig, folder: PkiFolder): ApiAccess {
+function accessAs(
+  name: keyof NodeCredentials,
+  config: NodeConfig,
+  folder: PkiFolder,
+): Extract<ApiAccess, { type: "https" }> {
   const { certificate: cert, key } = readWorkerPair(folder, name);
   return { type: "https", server: localServer(config), serverName: "kubernetes", ca: folder.read("ca.crt"), cert, key };
 }

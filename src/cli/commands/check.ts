@@ -1,10 +1,13 @@
 /** `agent check`: whether a machine is fit for a node, and whether the nodes of a cluster reach each other. */
 import { existsSync } from "node:fs";
+import { resourceReferences } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { checkMachine, dataPaths, type NodeSettings, readNodeFile, resolveConfig } from "#app/index.ts";
+import { readManifests } from "../arguments/manifests.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { checkCluster, type ClusterFinding } from "../diagnosis/cluster-checks.ts";
-import { describeError } from "../errors.ts";
+import { describeError, UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { asTyped, oneLine, paragraphWithCommand } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
@@ -13,6 +16,8 @@ import { withProgress } from "../terminal/progress.ts";
 /** Further members are flags of `agent up`. */
 export interface CheckOptions extends ConnectionOptions {
   readonly machine?: boolean;
+  readonly ingresses?: boolean;
+  readonly filename?: readonly string[];
   /** Only warnings and failures are printed. */
   readonly quiet?: boolean;
   readonly join?: string;
@@ -42,6 +47,8 @@ export async function check(io: Io, options: CheckOptions): Promise<number> {
 
 export async function collectFindings(io: Io, options: CheckOptions): Promise<readonly ClusterFinding[]> {
   const { dataDirectory, connection } = locateNode(options);
+  if (options.ingresses) return ofIngresses(io, options);
+  if (options.filename?.length) throw new UsageError("--filename needs --ingresses");
   if (options.machine || options.join !== undefined || !hasCluster(options, dataDirectory)) return ofMachine(options);
   const findings = await openSession(io, connection)
     .then(({ client }) => checkCluster(client, io.signal))
@@ -55,6 +62,33 @@ export async function collectFindings(io: Io, options: CheckOptions): Promise<re
   return isAlone ? [...findings, ...(await ofMachine(options))] : findings;
 }
 
+/** The Ingresses come from files, or from the cluster of the kubeconfig, which need not be one of kubun. */
+async function ofIngresses(io: Io, options: CheckOptions): Promise<readonly ClusterFinding[]> {
+  const { checkIngresses } = await import("../diagnosis/ingress-checks.ts");
+  const { filename = [] } = options;
+  if (filename.length > 0) {
+    const objects = await readManifests(io, { filename, recursive: true });
+    const placed = objects.map((each) => ({
+      ...each,
+      metadata: { namespace: options.namespace ?? "default", ...each.metadata },
+    }));
+    const isSettings = ({ kind, metadata }: KubeObject) =>
+      kind === "ConfigMap" && metadata.labels?.[nameLabel] === "ingress-nginx";
+    return checkIngresses(
+      placed.filter(({ kind }) => kind === "Ingress"),
+      placed.filter(isSettings),
+    );
+  }
+  const { client } = await openSession(io, options);
+  const [ingresses, settings] = await Promise.all([
+    client.list(resourceReferences.ingresses),
+    client.list(resourceReferences.configMaps, { labelSelector: `${nameLabel}=ingress-nginx` }),
+  ]);
+  return checkIngresses(ingresses.items, settings.items);
+}
+
+const nameLabel = "app.kubernetes.io/name";
+
 /** ~/.kube/config does not count: before the first start, it belongs to another cluster. A worker has no kubeconfig. */
 function hasCluster({ kubeconfig, context, dataDir }: CheckOptions, dataDirectory: string): boolean {
   const isNamed = kubeconfig ?? context ?? (dataDir === undefined ? process.env.KUBECONFIG : undefined);
@@ -65,6 +99,8 @@ function hasCluster({ kubeconfig, context, dataDir }: CheckOptions, dataDirector
 async function ofMachine(options: CheckOptions) {
   const {
     machine: _,
+    ingresses: _ingresses,
+    filename: _filename,
     quiet: _quiet,
     join,
     output: _output,

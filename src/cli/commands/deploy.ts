@@ -112,7 +112,7 @@ async function loadedImageId({ session, application }: Run): Promise<string | un
 
 /** Another namespace can own the host. A certificate that fails does not keep the application from working. */
 async function ingressProblems({ io, session, name }: Run): Promise<readonly Problem[]> {
-  const { state } = await readClusterState(session.client, { keys: ["ingresses"], signal: io.signal });
+  const { state } = await readClusterState(session.client, { keys: ["ingresses", "routeReports"], signal: io.signal });
   const problems = findProblems(state, { nowMs: Date.now() });
   return problems.filter(({ object }) => object.namespace === name.namespace && object.name === name.name);
 }

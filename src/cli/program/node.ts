@@ -158,6 +158,11 @@ function defineCheck(program: AgentCommand, io: Io): void {
     )
     .option("--machine", "only this machine, also if there is a cluster")
     .option("--join <peer[:port]>", "also the way to the node through which this one will join")
+    .option(
+      "--ingresses",
+      "what would change if kubun served the Ingresses of the cluster, which may be any Kubernetes",
+    )
+    .repeatable("-f, --filename <file>", "with --ingresses: those of a file or folder instead; repeatable")
     .option("-q, --quiet", "only warnings and failures")
     .outputs("table", "json", "yaml")
     .connected()

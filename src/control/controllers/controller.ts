@@ -179,6 +179,8 @@ export type ChooseNodeForVolumes = (move: {
 }) => Promise<{ readonly nodeName: string } | { readonly reason: string }>;
 
 export interface IngressOptions {
+  /** Ingresses are served on these ports. */
+  readonly ports: readonly number[];
   /** Returns what the nodes use a port for. Gateways can share `HTTP` and `HTTPS`. */
   readonly userOfPort: (port: number) => string | undefined;
 }

@@ -292,8 +292,34 @@ const problemTexts: ProblemTexts = {
     remedy: "컨테이너가 아닌 서비스의 포트를 지정하세요.",
   },
   IngressHostTaken: {
-    what: "{host} 호스트는 {owner} 네임스페이스의 더 오래된 인그레스가 사용 중입니다.",
-    remedy: "다른 호스트를 선택하거나 기존 인그레스에서 이 호스트를 제거하세요.",
+    what: "{kind}의 호스트가 다른 네임스페이스에 속해 있습니다.",
+    remedy:
+      "다른 호스트를 선택하세요. 관리자는 해당 HostClaim의 spec.sharedWith에 {namespace} 네임스페이스를 추가하거나, 쓰이지 않는 HostClaim을 삭제할 수 있습니다.",
+  },
+  IngressClassUnserved: {
+    what: "인그레스의 {subject} 클래스를 처리하는 컨트롤러가 없습니다.",
+    remedy:
+      "kubun이 이 클래스를 처리하게 하거나 해당 컨트롤러를 설치하세요. kubun이 이미 다른 클래스를 처리하고 있다면 그 목록에 추가하세요.",
+  },
+  IngressClassMissing: {
+    what: "인그레스에 클래스가 없어서 어떤 컨트롤러도 처리하지 않습니다.",
+    remedy: "클래스를 kubun으로 지정하세요.",
+  },
+  RouteAnnotationRefused: {
+    what: "kubun이 {subject} 어노테이션을 적용할 수 없어서 {kind}이(가) 503으로 응답합니다.",
+    remedy: "어노테이션을 고치세요. 없어도 경로가 안전할 때만 제거하세요.",
+  },
+  RouteDataUnusable: {
+    what: "{subject}을(를) 사용할 수 없어서 {kind}이(가) 503으로 응답합니다.",
+    remedy: "해당 오브젝트를 만들거나 고치세요. 또는 어노테이션에 다른 오브젝트를 지정하세요.",
+  },
+  RoutePortTaken: {
+    what: "{subject} 로드 밸런서가 차지한 포트에서는 {kind}이(가) 요청을 받지 못합니다.",
+    remedy: "둘 중 하나에 다른 포트를 지정하거나, 로드 밸런서 뒤의 프로그램이 {kind}을(를) 처리하게 하세요.",
+  },
+  RouteIncomplete: {
+    what: "{kind}의 일부가 처리되지 않습니다.",
+    remedy: "메시지에 나온 내용을 고치세요.",
   },
   IngressSecretMissing: {
     what: "인증서가 담긴 {secret} 시크릿이 없습니다.",
@@ -462,6 +488,9 @@ export const korean: Texts = {
   dnsName: "DNS 이름",
   outerAddress: "외부 주소",
   routes: "경로",
+  hostClaims: "호스트 소유자",
+  proxyAnnotations: "프록시의 어노테이션 처리",
+  annotationOutcomes: { honoured: "적용됨", ignored: "효과 없음", refused: "거부됨" },
   machine: "머신",
   system: "시스템",
   taints: "테인트",

@@ -12,13 +12,14 @@ import { formatBytes, formatCores, warningsIn } from "./format.ts";
 import { highlighted, linesMax, LogReader, withLines } from "./log-lines.ts";
 import { known } from "./resources.ts";
 import { formatRoute, parseRoute } from "./routes.ts";
+import { hostClaims, routeReports } from "#api/index.ts";
 import { bestMatches, parseCommand } from "./search.ts";
 import { workloadSummary } from "./summaries.ts";
 import { sumOfSeries } from "./usage.ts";
 
 test("the known resources are those of the API", () => {
   for (const resource of Object.values(known))
-    expect(Object.values<object>(resourceReferences)).toContainEqual(resource);
+    expect([...Object.values<object>(resourceReferences), hostClaims, routeReports]).toContainEqual(resource);
 });
 
 describe("routes", () => {

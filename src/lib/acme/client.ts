@@ -39,7 +39,15 @@ export type Challenge =
   /** The server asks for `challengePath` at port 80. */
   | { readonly type: "http-01" }
   /** The server makes a TLS handshake at port 443 (RFC 8737). `prepare` resolves when that would succeed. */
-  | { readonly type: "tls-alpn-01"; readonly prepare: (host: string, token: string) => Promise<void> };
+  | { readonly type: "tls-alpn-01"; readonly prepare: (host: string, token: string) => Promise<void> }
+  /** The server looks up TXT records. `publish` resolves when it would find them, and disposing of its result deletes them. */
+  | { readonly type: "dns-01"; readonly publish: (records: readonly TxtRecord[]) => Promise<AsyncDisposable> };
+
+export interface TxtRecord {
+  /** The name has no dot at its end. */
+  readonly name: string;
+  readonly value: string;
+}
 
 /** `challengePath` says where servers ask for the answer to a challenge, followed by the token. */
 export const challengePath = "/.well-known/acme-challenge/";
@@ -58,9 +66,11 @@ export async function createAccountKey(): Promise<AccountKey> {
 export async function thumbprintOf(key: AccountKey): Promise<string> {
   // The members in this order, without spaces.
   const { crv, kty, x, y } = key;
-  const text = JSON.stringify({ crv, kty, x, y });
-  return base64url(new Uint8Array(await crypto.subtle.digest("SHA-256", encode(text))));
+  return digestOf(JSON.stringify({ crv, kty, x, y }));
 }
+
+const digestOf = async (text: string): Promise<string> =>
+  base64url(new Uint8Array(await crypto.subtle.digest("SHA-256", encode(text))));
 
 interface Directory {
   readonly newNonce: string;
@@ -99,6 +109,13 @@ interface Authorization {
   }[];
 }
 
+/** An authorization at `url` waits for the validation of its host. */
+interface Pending {
+  readonly url: string;
+  readonly host: string;
+  readonly challenge: Authorization["challenges"][number];
+}
+
 export class AcmeClient {
   readonly #options: AcmeOptions;
   #nonce: string | undefined;
@@ -116,7 +133,7 @@ export class AcmeClient {
     const { newOrder } = await this.#directoryOnce();
     const identifiers = hosts.map((value) => ({ type: "dns", value }));
     const created = await this.#post<Order>(newOrder, { identifiers });
-    for (const url of created.body.authorizations) await this.#authorize(url, challenge);
+    await this.#authorizeAll(created.body.authorizations, challenge);
     await this.#post<Order>(created.body.finalize, { csr: base64url(request) });
     const order = await this.#poll<Order>(created.location, ({ status }) => status === "valid" || status === "invalid");
     if (order.certificate === undefined) throw problem(order.error, "the order has failed");
@@ -131,17 +148,33 @@ export class AcmeClient {
     this.#account = location;
   }
 
-  async #authorize(url: string, chosen: Challenge): Promise<void> {
-    const { body } = await this.#post<Authorization>(url, undefined);
-    if (body.status === "valid") return;
-    const challenge = body.challenges.find(({ type }) => type === chosen.type);
-    if (challenge === undefined) throw new AcmeError("unsupported", `the server does not offer ${chosen.type}`);
-    if (chosen.type === "tls-alpn-01") await chosen.prepare(body.identifier.value, challenge.token);
+  async #authorizeAll(urls: readonly string[], chosen: Challenge): Promise<void> {
+    const pending: Pending[] = [];
+    for (const url of urls) {
+      const { status, identifier, challenges } = (await this.#post<Authorization>(url, undefined)).body;
+      if (status === "valid") continue;
+      const challenge = challenges.find(({ type }) => type === chosen.type);
+      if (challenge === undefined) throw new AcmeError("unsupported", `the server does not offer ${chosen.type}`);
+      pending.push({ url, host: identifier.value, challenge });
+    }
+    const thumbprint = await thumbprintOf(this.#options.accountKey);
+    const recordOf = async ({ host, challenge }: Pending): Promise<TxtRecord> => ({
+      name: `_acme-challenge.${host}`,
+      value: await digestOf(`${challenge.token}.${thumbprint}`),
+    });
+    // A domain and its wildcard have the same name, whose records a resolver keeps. So all are written before the first question.
+    await using _records =
+      chosen.type === "dns-01" ? await chosen.publish(await Promise.all(pending.map(recordOf))) : undefined;
+    for (const each of pending) await this.#authorize(each, chosen);
+  }
+
+  async #authorize({ url, host, challenge }: Pending, chosen: Challenge): Promise<void> {
+    if (chosen.type === "tls-alpn-01") await chosen.prepare(host, challenge.token);
     await this.#post(challenge.url, {});
     const done = await this.#poll<Authorization>(url, ({ status }) => status !== "pending" && status !== "processing");
     if (done.status === "valid") return;
     const failed = done.challenges.find(({ error }) => error !== undefined);
-    throw problem(failed?.error, `${body.identifier.value} could not be validated`);
+    throw problem(failed?.error, `${host} could not be validated`);
   }
 
   async #poll<T>(url: string, isDone: (body: T) => boolean): Promise<T> {

@@ -6,4 +6,5 @@ export {
   challengePath,
   createAccountKey,
   thumbprintOf,
+  type TxtRecord,
 } from "./client.ts";

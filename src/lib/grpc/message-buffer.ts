@@ -36,7 +36,7 @@ export class MessageBuffer {
       } else if (at === chunk.length) {
         return;
       } else {
-        const part = chunk.slice(at, at + missing);
+        const part = new Uint8Array(chunk.subarray(at, at + missing));
         this.#parts.push(part);
         this.#length += part.length;
         at += part.length;
@@ -49,7 +49,7 @@ export class MessageBuffer {
       at = end;
     }
     if (at === chunk.length) return;
-    this.#parts = [chunk.slice(at)];
+    this.#parts = [new Uint8Array(chunk.subarray(at))];
     this.#length = chunk.length - at;
   }
 

@@ -3,5 +3,8 @@ export { Http2Connection } from "./http2/connection.ts";
 export type { Http2Limits } from "./http2/limits.ts";
 export { uint32At } from "./http2/frames.ts";
 export { errorCodes, Http2Error } from "./http2/http2-error.ts";
+export type { HttpClient, TlsChoice } from "./client.ts";
+export type { GzipEncoder } from "./gzip.ts";
+export type { ClientHello } from "./client-hello.ts";
 export { ConnectionError } from "./message.ts";
 export type * from "./message.ts";

@@ -1,8 +1,4 @@
+export { GzipEncoder } from "./gzip.ts";
 export { ConnectionPool } from "./sockets/connection-pool.ts";
-export {
-  createClientLimits,
-  type HttpServer,
-  type HttpServerTls,
-  listenHttp,
-  loadTlsContext,
-} from "./sockets/listen.ts";
+export { createClientLimits, type HttpServer, type HttpServerOptions, listenHttp } from "./sockets/listen.ts";
+export { loadTlsContext } from "./sockets/tls-context.ts";

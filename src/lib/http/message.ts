@@ -17,6 +17,8 @@ export interface RequestHead {
   readonly hasBody: boolean;
   /** A client with HTTP/1.1 wants to change to this protocol, for example `websocket`. */
   readonly upgrade?: string | undefined;
+  /** The client waits for `100 Continue` before it sends the body. */
+  readonly expectsContinue?: boolean | undefined;
 }
 
 export interface ResponseHead {
@@ -57,13 +59,19 @@ export interface BodyWriter {
 export interface ServerStream extends BodyWriter {
   /** Sends the head. If the response has no body, this also ends it. */
   respond(head: ResponseHead): void;
+  /** Sends an interim response, such as `100 Continue`. It does nothing after `respond`, or while `isFull` is true. */
+  inform(head: InterimHead): void;
 }
+
+/** An interim response has a status from 100 to 199, other than 101 (RFC 9110 §15.2). */
+export type InterimHead = Pick<ResponseHead, "status" | "headers">;
 
 export type OnRequest = (head: RequestHead, stream: ServerStream) => BodyEvents;
 
 /** `ResponseEvents` is the client's end of an exchange. */
 export interface ResponseEvents extends BodyEvents {
   onResponse(head: ResponseHead): void;
+  onInterim?(head: InterimHead): void;
 }
 
 /** `Connection` is one end of a connection, without its socket. */
@@ -90,9 +98,16 @@ export interface ServerConnection extends Connection {
   readonly hasPartialHead: boolean;
   /** These bytes wait for the client: `output`, and what flow control holds back. */
   readonly unsentBytes: number;
+  /** `heldBytes` estimates the memory of the connection: buffers in both directions, and the state of its exchanges. */
+  readonly heldBytes: number;
+  /** Asks the client to send further requests elsewhere. Those that are on their way are still served. */
+  drain(): void;
   /** Running exchanges go on; then the connection is over. */
   shutDown(): void;
 }
+
+/** An exchange needs about this much memory in a proxy, with its connection to the server. */
+export const exchangeBytes = 6 * 1024;
 
 export interface ClientConnection extends Connection {
   /** `request` may be called only while this is true. */
@@ -115,18 +130,43 @@ export class HttpError extends Error {
 export interface Server {
   readonly address: string;
   readonly port: number;
-  /** The server speaks HTTP/2 without TLS and without an upgrade. By default, it speaks HTTP/1.1. */
-  readonly isHttp2?: boolean;
+  /** The default is `http/1.1`. With `tcp`, the bytes of the body are all that is sent and received. */
+  readonly protocol?: "http/1.1" | "h2" | "tcp" | undefined;
+  readonly tls?: ServerTls | undefined;
+  readonly connectTimeoutMs?: number | undefined;
+}
+
+/** A context holds keys, certificates and authorities, ready for handshakes. */
+export type TlsContext = object;
+
+/** All values are PEM. */
+export interface TlsMaterial {
+  readonly key?: string | undefined;
+  readonly cert?: string | undefined;
+  /** These authorities replace the public ones. */
+  readonly ca?: string | undefined;
+  /** The authorities have revoked the certificates in this list. */
+  readonly crl?: string | undefined;
+}
+
+export interface ServerTls {
+  /** The context has the authorities, and perhaps a client certificate. By default it has the public authorities. */
+  readonly context?: TlsContext | undefined;
+  readonly serverName?: string | undefined;
+  /** The certificate of the server must be valid, and have one of these host names or URIs. By default, any one is accepted. */
+  readonly names?: readonly string[] | undefined;
 }
 
 /**
  * The way in which an exchange has failed decides whether it may be retried.
  *
  * - `connectFailure`: there was no connection, so the server has not seen the request.
+ * - `handshakeFailure`: TLS has failed, or the certificate of the server was refused. The server has not seen the request.
+ * - `refusedStream`: the server has said that it has not looked at the request (RFC 9113 §8.7).
  * - `staleConnection`: the server has closed a reused connection, probably before it has seen the request.
  * - `reset`: the server may have acted on the request.
  */
-export type ConnectionFailure = "connectFailure" | "staleConnection" | "reset";
+export type ConnectionFailure = "connectFailure" | "handshakeFailure" | "refusedStream" | "staleConnection" | "reset";
 
 /** The connection pool passes this error to `onAborted`. */
 export class ConnectionError extends Error {

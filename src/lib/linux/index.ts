@@ -2,5 +2,7 @@
 export * from "./default-path.ts";
 export * from "./executable.ts";
 export * from "./numbers.ts";
+export * from "./seccomp.ts";
 export * from "./system-calls.ts";
 export * from "./terminal.ts";
+export type { SocketAddress } from "./sockets.ts";

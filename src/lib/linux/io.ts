@@ -1,5 +1,6 @@
 /** System calls that Bun and Node have no function for. */
 export * from "./calls.ts";
+export { confineProcess } from "./confine.ts";
 export { type DiskSpace, measureDiskUsage } from "./disk-usage.ts";
 export { lastingRestrictions, resetProcess, resetScheduling } from "./inheritance.ts";
 export { watchDirectory } from "./inotify.ts";
@@ -10,6 +11,7 @@ export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
 export * from "./processes.ts";
 export { removeTree } from "./remove-tree.ts";
+export * from "./sockets.ts";
 export * from "./system-call.ts";
 export { unmapUnusedCode } from "./unused-code.ts";
 export { hideArgument } from "./hide-argument.ts";

@@ -74,6 +74,7 @@ export const O = {
   RDWR: 2,
   CREAT: 0o100,
   NOCTTY: 0o400,
+  TRUNC: 0o1000,
   NONBLOCK: 0o4000,
   CLOEXEC: 0o2000000,
   PATH: 0o10000000,

@@ -35,6 +35,8 @@ export interface SocketWriterOptions {
 export class SocketWriter {
   /** `writtenBytes` counts the bytes that the socket has taken. */
   writtenBytes = 0;
+  /** While this is true, each flush keeps the socket from reading, whatever the source says. */
+  isThrottled = false;
   readonly #source: OutputSource;
   readonly #lingerMs: number | undefined;
   readonly #onFlushed: (() => void) | undefined;
@@ -103,7 +105,8 @@ export class SocketWriter {
     if (this.isClosed) return;
     this.#onFlushed?.();
     if (this.#state === "writable" && source.isOver) this.#end(socket);
-    else if (this.#state === "writable" || this.#state === "blocked") this.#setPaused(socket, source.isPaused ?? false);
+    else if (this.#state === "writable" || this.#state === "blocked")
+      this.#setPaused(socket, this.isThrottled || (source.isPaused ?? false));
   }
 
   /** The socket's `drain` callback calls `drained`. */

@@ -1,15 +1,16 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { streamOf } from "#lib/base/index.ts";
+import { piecesOf, splits } from "#test/support/splits.ts";
 import { fileEntry, readTar, writeTar } from "./index.ts";
 
-test("names of any length and contents of any size come back, also if a content is not read", async () => {
+test("names of any length and contents of any size come back from any split, also if a content is not read", async () => {
   const name = fc.stringMatching(/^[a-zé한 ]{1,60}(\/[a-zé한]{1,120}){0,8}$/u);
   const file = fc.record({ name, content: fc.uint8Array({ maxLength: 1100, size: "max" }), isRead: fc.boolean() });
-  const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 4 }), async (files) => {
+  const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 4 }), splits, async (files, sizes) => {
+    const archive = await Array.fromAsync(writeTar(files.map((each) => fileEntry(each.name, 0o644, each.content))));
     const found: unknown[] = [];
-    for await (const { entry, content } of readTar(
-      writeTar(files.map((each) => fileEntry(each.name, 0o644, each.content))),
-    )) {
+    for await (const { entry, content } of readTar(streamOf(piecesOf(Buffer.concat(archive), sizes)))) {
       const { isRead } = files[found.length]!;
       found.push([entry.name, isRead && Buffer.concat(await Array.fromAsync(content))]);
     }

@@ -1,5 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { concatBytes, createByteReader } from "#lib/base/index.ts";
+import fc from "fast-check";
+import { concatBytes, createByteReader, streamOf } from "#lib/base/index.ts";
+import { piecesOf, splits } from "#test/support/splits.ts";
 import { acceptKeyOf, createWebSocket, fragmentsMax, type WebSocketRole } from "./connection.ts";
 import { encodeFrame, opcodes, readFrame, WebSocketError } from "./frames.ts";
 
@@ -29,9 +31,9 @@ describe.each([...roles])("a $type", (role) => {
     return head;
   }
 
-  async function receive(frames: readonly Uint8Array[]) {
+  async function receive(frames: readonly Uint8Array[], sizes: readonly number[] = [Infinity]) {
     const written: Uint8Array[] = [];
-    const readable = new Blob([concatBytes(frames) as Uint8Array<ArrayBuffer>]).stream();
+    const readable = streamOf(piecesOf(concatBytes(frames), sizes));
     const writable = new WritableStream<Uint8Array>({ write: (chunk) => void written.push(chunk) });
     const messages: string[] = [];
     let error: unknown;
@@ -46,6 +48,20 @@ describe.each([...roles])("a $type", (role) => {
     const answer = await readFrame(reader, { isMasked: !isServer, dataBytesMax: 0 });
     return { messages, error, opcode: answer?.opcode, payload: Buffer.from(answer?.payload ?? []) };
   }
+
+  test("reads the same messages from any split", async () => {
+    const fragment = fc.constantFrom(0, 1, 125, 126, 300).map((length) => "x".repeat(length));
+    const messages = fc.array(fc.array(fragment, { minLength: 1, maxLength: 3 }), { maxLength: 3 });
+    const property = fc.asyncProperty(messages, splits, async (sent, sizes) => {
+      const frames = sent.flatMap((fragments) =>
+        fragments.map((each, index) =>
+          frame((index === fragments.length - 1 ? final : more) | (index === 0 ? opcodes.binary : 0), each),
+        ),
+      );
+      expect((await receive(frames, sizes)).messages).toEqual(sent.map((fragments) => fragments.join("")));
+    });
+    await fc.assert(property);
+  });
 
   test("joins fragments, answers a ping between them, and stops at a close frame", async () => {
     const result = await receive([

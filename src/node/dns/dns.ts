@@ -6,6 +6,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import {
   type Cancel,
   cidrOf,
+  errorMessage,
   familyOf,
   hostCidr,
   isLoopbackIp,
@@ -13,8 +14,11 @@ import {
   type Logger,
   parseResolvConf,
   repeat,
+  sleep,
+  within,
   type World,
 } from "#lib/base/index.ts";
+import type { SocketAddress } from "#lib/linux/index.ts";
 import { isErrno, NetlinkError, RouteSocket } from "#lib/netlink/index.ts";
 import { CustomNames } from "./custom-names.ts";
 import { Forwarders } from "./forwarders.ts";
@@ -48,6 +52,18 @@ export interface DnsOptions {
   readonly upstreamPort?: number;
   /** These servers replace those of `resolvConf`. */
   readonly upstreamServers?: readonly string[];
+  /** By default, the server opens its sockets itself, and answers at once. */
+  readonly sockets?: LentSockets;
+}
+
+/** Another process keeps the sockets open, so that no question is refused while the server is replaced. */
+export interface LentSockets {
+  /** The caller owns the descriptor. `isServed` says that an earlier server may still answer on the socket. */
+  open(address: SocketAddress): Promise<{ readonly fd: number; readonly isServed: boolean }>;
+  /** Closes a descriptor that no listener has got. */
+  close(fd: number): void;
+  /** The server calls this when it has begun to answer. */
+  onServing(): Promise<void>;
 }
 
 export interface Dns {
@@ -56,7 +72,10 @@ export interface Dns {
    * SERVFAIL.
    */
   start(): Promise<void>;
-  /** Stops answering. The address stays on the machine for the next start. */
+  /** Leaves the rules and the address of the machine to the next server, and goes on answering. */
+  stopRepairs(): void;
+  readonly isServing: boolean;
+  /** Stops answering, once the questions that were forwarded have their answers. The address stays on the machine for the next start. */
   stop(): Promise<void>;
   /** Stops and removes the address from the machine. */
   destroy(): Promise<void>;
@@ -74,6 +93,10 @@ const hostServersMax = 3;
 const portAttemptsMax = 20;
 /** Firewalls flush all rules when they are reloaded. */
 const repairMs = 1_000;
+/** A new server waits this long for the names of the cluster. Meanwhile an earlier one answers, or questions wait in the socket. */
+const syncMsMax = { besideEarlier: 30_000, alone: 1_000 };
+/** Forwarded questions have their answers after this time. */
+const finishMsMax = 5_000;
 
 export function createDns(options: DnsOptions): Dns {
   return new NodeDns(options);
@@ -94,6 +117,7 @@ class NodeDns implements Dns {
   #udp: DnsUdpListener | undefined;
   #cancelRepair: Cancel | undefined;
   #tcp: DnsTcpListener | undefined;
+  #isStopped = false;
 
   constructor(options: DnsOptions) {
     const { address, domain = "cluster.local", networks = [] } = options;
@@ -181,7 +205,7 @@ class NodeDns implements Dns {
     try {
       claimAddress(address);
       port ??= this.#keepRedirect() ? dnsServerPort : 53;
-      await this.#listen(port);
+      await (this.#options.sockets ? this.#takeOver(this.#options.sockets, port) : this.#listen(port));
     } catch (error) {
       this.#cancelRepair?.();
       throw new Error(explain(error, address, port ?? 53), { cause: error });
@@ -199,8 +223,24 @@ class NodeDns implements Dns {
     return true;
   }
 
-  async stop(): Promise<void> {
+  get isServing(): boolean {
+    return this.#udp !== undefined;
+  }
+
+  stopRepairs(): void {
     this.#cancelRepair?.();
+  }
+
+  async stop(): Promise<void> {
+    const { world, sockets } = this.#options;
+    this.#isStopped = true;
+    this.stopRepairs();
+    if (sockets && this.isServing) {
+      this.#udp!.stopReading();
+      this.#tcp!.stopAccepting();
+      const isBusy = (): boolean => this.#server.forwards > 0 || this.#tcp!.connections > 0;
+      for (let waitedMs = 0; isBusy() && waitedMs < finishMsMax; waitedMs += 50) await sleep(world.clock, 50);
+    }
     this.#closeListeners();
     this.#unsubscribe?.();
     this.#forwarders.close();
@@ -212,13 +252,34 @@ class NodeDns implements Dns {
     await destroyDns(this.#options);
   }
 
+  /** Resolves when the sockets are open. The server begins to answer later, so that it refuses no name of the cluster. */
+  async #takeOver(sockets: LentSockets, port: number): Promise<void> {
+    const { world, address, services, endpointSlices, configs, nodes } = this.#options;
+    const udp = await sockets.open({ protocol: "udp", address, port });
+    const tcp = await sockets.open({ protocol: "tcp", address, port }).catch((error: unknown) => {
+      sockets.close(udp.fd);
+      throw error;
+    });
+    const synced = Promise.all([services, endpointSlices, configs, nodes].map((each) => each?.synced));
+    const waitMs = udp.isServed ? syncMsMax.besideEarlier : syncMsMax.alone;
+    void within(world.clock, waitMs, { result: synced, late: undefined }).then(async () => {
+      if (this.#isStopped) return [udp, tcp].forEach(({ fd }) => sockets.close(fd));
+      const options = { server: this.#server, log: this.#log };
+      this.#tcp = new DnsTcpListener({ ...options, at: { fd: tcp.fd } });
+      this.#udp = await DnsUdpListener.open({ ...options, at: { fd: udp.fd } });
+      // The agent may have ended meanwhile. The next one then ends the earlier server.
+      await sockets.onServing().catch(() => undefined);
+    });
+  }
+
   /** With port 0, a port that the kernel picks for UDP may be taken for TCP, so another one is tried. */
   async #listen(port: number): Promise<void> {
-    const options = { server: this.#server, log: this.#log, hostname: this.#options.address };
+    const options = { server: this.#server, log: this.#log };
+    const hostname = this.#options.address;
     for (let attempt = 1; ; attempt++) {
       try {
-        this.#udp = await DnsUdpListener.open({ ...options, port });
-        this.#tcp = new DnsTcpListener({ ...options, port: this.#udp.port });
+        this.#udp = await DnsUdpListener.open({ ...options, at: { hostname, port } });
+        this.#tcp = new DnsTcpListener({ ...options, at: { hostname, port: this.#udp.port } });
         return;
       } catch (error) {
         this.#closeListeners();
@@ -271,7 +332,8 @@ function explain(error: unknown, address: string, port: number): string {
   const where = joinHostPort(address, port);
   if (isErrno(error, "EPERM")) return `cannot put the DNS address ${address} on this machine: it needs root`;
   const code = (error as { code?: string }).code;
-  if (code === "EADDRINUSE")
+  // An error from another process has only its message.
+  if (code === "EADDRINUSE" || errorMessage(error).endsWith("EADDRINUSE"))
     return `another program answers DNS on ${where}; let it listen only on its own addresses, as "bind-interfaces" makes dnsmasq do`;
   if (code === "EACCES") return `cannot listen on ${where}: ports below 1024 need root`;
   return `cannot serve DNS on ${where}: ${error instanceof Error ? error.message : String(error)}`;

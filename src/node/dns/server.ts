@@ -152,6 +152,11 @@ export class DnsServer {
     return first === 0 ? answer : { ...answer, answers: [...answers.slice(first), ...answers.slice(0, first)] };
   }
 
+  /** `forwards` counts the questions that wait for another server. */
+  get forwards(): number {
+    return this.#forwards;
+  }
+
   /** Answers SERVFAIL when too many questions are under way, or when the answer cannot be encoded. */
   async #bounded(source: string, refusal: Uint8Array, body: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const ofSource = this.#perSource.get(source) ?? 0;

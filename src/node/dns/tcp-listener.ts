@@ -1,6 +1,6 @@
 /** DNS over TCP: messages framed by their length (RFC 7766). For large answers; connections are few and short. */
 import type { Socket, TCPSocketListener } from "bun";
-import type { Logger } from "#lib/base/index.ts";
+import type { ListenAddress, Logger } from "#lib/base/index.ts";
 import { BufferedWriter } from "#lib/socket/io.ts";
 import type { DnsServer } from "./server.ts";
 import { messageBytesMax, u16 } from "./wire.ts";
@@ -28,13 +28,12 @@ export class DnsTcpListener {
   constructor(options: {
     readonly server: DnsServer;
     readonly log: Logger;
-    readonly hostname: string;
-    readonly port: number;
+    readonly at: ListenAddress | { readonly fd: number };
   }) {
     this.#server = options.server;
     this.#listener = Bun.listen<Connection>({
-      hostname: options.hostname,
-      port: options.port,
+      // The types of Bun lack the option `fd`.
+      ...(options.at as ListenAddress),
       socket: {
         open: (socket) => this.#open(socket),
         data: (socket, bytes) => this.#receive(socket, bytes),
@@ -48,6 +47,14 @@ export class DnsTcpListener {
         error: (_socket, error) => options.log.debug("TCP error", { error }),
       },
     });
+  }
+
+  get connections(): number {
+    return this.#connections;
+  }
+
+  stopAccepting(): void {
+    this.#listener.stop();
   }
 
   close(): void {

@@ -11,9 +11,11 @@ import type { LocalReply } from "./local-replies.ts";
 
 type Classes = Pick<Informer<IngressClass>, "get" | "subscribe">;
 
+export const isChallengePath = (path: string): boolean => path.startsWith(challengePath);
+
 /** Answers HTTP-01 (RFC 8555 §8.3). Returns undefined if the path is no challenge, or the cluster has no account. */
 export function answerChallenge(path: string, classes: Classes): LocalReply | undefined {
-  if (!path.startsWith(challengePath)) return undefined;
+  if (!isChallengePath(path)) return undefined;
   const token = path.slice(challengePath.length);
   const proof = /^[\w-]+$/.test(token) ? keyAuthorization(token, classes) : undefined;
   return proof === undefined ? undefined : { status: 200, headers: [["content-type", "text/plain"]], body: proof };

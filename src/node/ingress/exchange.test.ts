@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type BodyWriter, ConnectionError, type ConnectionFailure, type ResponseEvents } from "#lib/http/index.ts";
-import { Exchange } from "./exchange.ts";
+import { Exchange, RetryBudget } from "./exchange.ts";
 
 const nothing = (): void => undefined;
 const byte = Uint8Array.of(1);
 
-function start(isHttp2: boolean) {
+function start(isHttp2: boolean, timeouts: { readonly readIdleMs?: number; readonly sendIdleMs?: number } = {}) {
   const world = createFakeWorld();
   const seen: (number | string)[] = [];
   const writer = (name: string): BodyWriter & { isFull: boolean } => ({
@@ -21,10 +21,13 @@ function start(isHttp2: boolean) {
   let events: ResponseEvents | undefined;
   const exchange = new Exchange(
     { method: "POST", authority: "a", target: "/", headers: [], hasBody: true },
-    { ...writer("client"), respond: ({ status }) => void seen.push(status) },
+    { ...writer("client"), inform: nothing, respond: ({ status }) => void seen.push(status) },
     {
       world,
-      isHttp2,
+      server: { protocol: isHttp2 ? "h2" : "http/1.1" },
+      retryBudget: new RetryBudget(),
+      onHandshakeFailure: nothing,
+      ...timeouts,
       responseTimeoutMs: 10_000,
       bodyBytesMax: 3,
       onAttemptStart: nothing,
@@ -56,6 +59,23 @@ test("a body that pauses for a minute ends the request, unless the server is the
   expect(held.seen).toEqual([]);
 });
 
+test("a route can limit how long its server pauses, and how long it leaves the request unread", async () => {
+  const reading = start(false, { readIdleMs: 5_000 });
+  reading.respond();
+  await reading.wait(4);
+  reading.exchange.onData(byte);
+  await reading.wait(4);
+  expect(reading.seen).toEqual([200]);
+  await reading.wait(2);
+  expect(reading.seen).toEqual([200, "server aborted", "client aborted"]);
+
+  const sending = start(false, { sendIdleMs: 5_000 });
+  sending.server.isFull = true;
+  sending.exchange.onData(byte);
+  await sending.wait(6);
+  expect(sending.seen).toEqual(["server aborted", 504]);
+});
+
 test("a call of gRPC may pause, and its response may go on after the end of its request", async () => {
   const { exchange, seen, respond, wait } = start(true);
   await wait(600);
@@ -84,10 +104,12 @@ test.each<[string, ConnectionFailure, number, string]>([
   const writer = { write: nothing, end: nothing, consume: nothing, abort: nothing, isFull: false };
   const exchange = new Exchange(
     { method, authority: "a", target: "/", headers: [], hasBody: true },
-    { ...writer, respond: nothing },
+    { ...writer, inform: nothing, respond: nothing },
     {
       world: createFakeWorld(),
-      isHttp2: false,
+      server: {},
+      retryBudget: new RetryBudget(),
+      onHandshakeFailure: nothing,
       responseTimeoutMs: 10_000,
       bodyBytesMax: Infinity,
       upstream: {

@@ -33,17 +33,21 @@ export interface Upstream {
   /** No event is called before this method has returned. */
   request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter;
   /** Fails the running requests of a server that does not react to a new connection. Never rejects. */
-  closeIfUnreachable(server: Server): Promise<void>;
+  closeIfUnreachable(server: Pick<Server, "address" | "port">): Promise<void>;
 }
 
 /** The callbacks are listed in the order of the phases of a request. */
 export interface ExchangeOptions {
   readonly world: Pick<World, "clock">;
   readonly upstream: Pick<Upstream, "request">;
-  /** The endpoints speak HTTP/2 without TLS. */
-  readonly isHttp2: boolean;
+  /** `server` says how to speak to the endpoints. */
+  readonly server: Omit<Server, "address" | "port">;
+  readonly retryBudget: RetryBudget;
   /** The timeout runs from the last byte of the request to the head of the response. */
   readonly responseTimeoutMs: number;
+  /** By default, an endpoint may pause within its response, and leave the request unread, for any time. */
+  readonly readIdleMs?: number | undefined;
+  readonly sendIdleMs?: number | undefined;
   readonly bodyBytesMax: number;
   /** Returns the endpoint for the next attempt, if there is one. It must not be among those that have `refused`. */
   readonly selectEndpoint: (refused: readonly Backend[]) => Backend | undefined;
@@ -51,6 +55,7 @@ export interface ExchangeOptions {
   readonly onAttemptStart: (endpoint: Backend) => void;
   /** The exchange calls `onConnectFailure` when `endpoint` has not accepted a connection. */
   readonly onConnectFailure: (endpoint: Backend) => void;
+  readonly onHandshakeFailure: (reason: Error) => void;
   /** Returns the headers that the client gets with the response of an endpoint. */
   readonly filterResponseHeaders: (headers: readonly Header[]) => readonly Header[];
   /** The exchange calls `onAttemptEnd` exactly once for each `onAttemptStart`, however the attempt ends. */
@@ -90,22 +95,30 @@ export class Exchange implements BodyEvents {
   readonly #head: RequestHead;
   readonly #downstream: ServerStream;
   readonly #options: ExchangeOptions;
-  readonly #body = new RequestBody();
+  readonly #body: RequestBody;
   /** These endpoints have not accepted a connection. */
   readonly #refused: Backend[] = [];
   #state: State = { type: "selecting" };
-  /** One timer runs until the response begins: first the idle timeout of the body, then the response timeout. */
+  /** One timer runs at a time: the idle timeout of the body, then the response timeout, then the idle timeout of the response. */
   #cancelTimer: Cancel | undefined;
+  /** At this time, bytes have last moved in either direction since the response has begun. */
+  #relayedAtMs = 0;
 
   constructor(head: RequestHead, downstream: ServerStream, options: ExchangeOptions) {
     this.#head = head;
     this.#downstream = downstream;
     this.#options = options;
+    this.#body = new RequestBody(options.retryBudget);
     this.#startAttempt(1);
     if (this.#state.type === "done") return;
+    // Only now is it sure that the body is wanted.
+    if (head.expectsContinue) downstream.inform({ status: 100, headers: [] });
     if (!head.hasBody) this.#startResponseTimeout();
     // A call of gRPC may be silent for any time.
-    else if (!options.isHttp2) this.#startBodyIdleTimeout(bodyIdleTimeoutMs);
+    else if (options.server.protocol !== "h2") {
+      this.#body.idleSinceMs = options.world.clock.monotonicMs();
+      this.#startBodyIdleTimeout();
+    }
   }
 
   // --- The client causes these events.
@@ -115,7 +128,7 @@ export class Exchange implements BodyEvents {
     if (attempt === undefined) return this.#downstream.consume(bytes.length);
     const { world, bodyBytesMax } = this.#options;
     this.#body.add(bytes);
-    this.#body.idleSinceMs = world.clock.monotonicMs();
+    this.#body.idleSinceMs = this.#relayedAtMs = world.clock.monotonicMs();
     if (this.#body.length > bodyBytesMax) {
       this.#downstream.consume(bytes.length);
       return this.#cancel(413, tooLarge(bodyBytesMax));
@@ -138,6 +151,7 @@ export class Exchange implements BodyEvents {
     if (attempt === undefined) return;
     attempt.writer.consume(attempt.unconsumedResponseBytes);
     attempt.unconsumedResponseBytes = 0;
+    this.#noteRelayed();
   }
 
   onAborted(): void {
@@ -152,10 +166,14 @@ export class Exchange implements BodyEvents {
     this.#body.dropRetryBuffer();
     this.#cancelTimer?.();
     this.#downstream.respond({ ...head, headers: this.#options.filterResponseHeaders(head.headers) });
-    if (!head.hasBody && head.status !== 101) this.#finish();
+    if (!head.hasBody && head.status !== 101) return this.#finish();
+    this.#noteRelayed();
+    if (this.#activeAttempt && this.#options.readIdleMs !== undefined)
+      this.#startReadIdleTimeout(this.#options.readIdleMs);
   }
 
   #onResponseData(attempt: Attempt, bytes: Uint8Array): void {
+    this.#noteRelayed();
     this.#downstream.write(bytes);
     if (this.#downstream.isFull) attempt.unconsumedResponseBytes += bytes.length;
     else attempt.writer.consume(bytes.length);
@@ -178,23 +196,27 @@ export class Exchange implements BodyEvents {
       this.#refused.push(attempt.endpoint);
       this.#options.onConnectFailure(attempt.endpoint);
     }
-    const isRetriable =
-      failure === "connectFailure" || (failure === "staleConnection" && idempotentMethods.has(this.#head.method));
+    if (failure === "handshakeFailure") this.#options.onHandshakeFailure(reason);
+    const isUnseen = failure === "connectFailure" || failure === "refusedStream";
+    const isRetriable = isUnseen || (failure === "staleConnection" && idempotentMethods.has(this.#head.method));
     if (isRetriable && this.#body.isReplayable && attempt.number < attemptsMax) this.#retry(attempt);
     else if (failure === "connectFailure") this.#fail(503, noEndpointAccepts);
+    else if (failure === "handshakeFailure") this.#fail(502, "The TLS handshake with the application has failed.");
     else this.#fail(502, "The application has closed the connection without an answer.");
   }
 
   // --- These methods change the state.
 
   #startAttempt(number: number): void {
-    const { upstream, isHttp2, selectEndpoint, onAttemptStart } = this.#options;
+    const { upstream, server, selectEndpoint, onAttemptStart } = this.#options;
     const endpoint = selectEndpoint(this.#refused);
     if (endpoint === undefined) {
       return this.#fail(503, this.#refused.length > 0 ? noEndpointAccepts : "The Service has no endpoints.");
     }
     onAttemptStart(endpoint);
-    const writer = upstream.request({ ...endpoint, isHttp2 }, this.#head, {
+    const writer = upstream.request({ address: endpoint.address, port: endpoint.port, ...server }, this.#head, {
+      // The proxy has dropped Expect, and answers it itself.
+      onInterim: (head) => (head.status === 100 ? undefined : this.#downstream.inform(head)),
       onResponse: (head) => this.#onResponse(attempt, head),
       onData: (bytes) => this.#onResponseData(attempt, bytes),
       onEnd: (trailers) => this.#onResponseEnd(trailers),
@@ -232,21 +254,38 @@ export class Exchange implements BodyEvents {
     if (this.#state.type === "done") return;
     const attempt = this.#activeAttempt;
     this.#state = { type: "done", attempt };
+    this.#body.dropRetryBuffer();
     this.#cancelTimer?.();
     if (attempt !== undefined) this.#options.onAttemptEnd(attempt.endpoint);
   }
 
   // --- These methods keep the timeouts and the flow control.
 
-  #startBodyIdleTimeout(waitMs: number): void {
-    const { clock } = this.#options.world;
-    this.#cancelTimer = clock.after(waitMs, () => {
-      // While the endpoint takes no bytes, the client cannot send any.
-      const isHeldBack = (this.#activeAttempt?.unconsumedRequestBytes ?? 0) > 0;
-      const leftMs = isHeldBack ? bodyIdleTimeoutMs : this.#body.idleSinceMs + bodyIdleTimeoutMs - clock.monotonicMs();
-      if (leftMs > 0) this.#startBodyIdleTimeout(leftMs);
-      else this.#cancel(408, "The rest of the request has not arrived in time.");
+  #startBodyIdleTimeout(): void {
+    const { world, sendIdleMs = Infinity } = this.#options;
+    // While the endpoint takes no bytes, the client cannot send any.
+    const isHeldBack = (this.#activeAttempt?.unconsumedRequestBytes ?? 0) > 0;
+    const leftMs = this.#body.idleSinceMs + (isHeldBack ? sendIdleMs : bodyIdleTimeoutMs) - world.clock.monotonicMs();
+    if (leftMs > 0) {
+      const waitMs = Math.min(leftMs, bodyIdleTimeoutMs, sendIdleMs);
+      this.#cancelTimer = world.clock.after(waitMs, () => this.#startBodyIdleTimeout());
+    } else if (isHeldBack) this.#cancel(504, "The application has not read the request in time.");
+    else this.#cancel(408, "The rest of the request has not arrived in time.");
+  }
+
+  #startReadIdleTimeout(waitMs: number): void {
+    const { world, readIdleMs = 0 } = this.#options;
+    this.#cancelTimer = world.clock.after(waitMs, () => {
+      // While the client takes no bytes, the endpoint cannot send any.
+      const isHeldBack = (this.#activeAttempt?.unconsumedResponseBytes ?? 0) > 0;
+      const leftMs = isHeldBack ? readIdleMs : this.#relayedAtMs + readIdleMs - world.clock.monotonicMs();
+      if (leftMs > 0) this.#startReadIdleTimeout(leftMs);
+      else this.#cancel(504, "The application has paused for too long.");
     });
+  }
+
+  #noteRelayed(): void {
+    if (this.#options.readIdleMs !== undefined) this.#relayedAtMs = this.#options.world.clock.monotonicMs();
   }
 
   #startResponseTimeout(): void {
@@ -271,6 +310,14 @@ export class Exchange implements BodyEvents {
   }
 }
 
+/** The bodies that all exchanges of a proxy keep for a retry may have this many bytes. The client has got credit for them. */
+export class RetryBudget {
+  freeBytes = 8 * 1024 * 1024;
+}
+
+/** Each piece of a body costs this much besides its bytes. */
+const pieceBytes = 128;
+
 /** Tracks what the client has sent of its body, and keeps a short body for a retry. */
 class RequestBody {
   length = 0;
@@ -279,6 +326,12 @@ class RequestBody {
   /** The trailers are set, perhaps to an empty list, when the body is complete. */
   trailers: readonly Header[] | undefined;
   #retryBuffer: Uint8Array[] | undefined = [];
+  #keptBytes = 0;
+  readonly #budget: RetryBudget;
+
+  constructor(budget: RetryBudget) {
+    this.#budget = budget;
+  }
 
   get isReplayable(): boolean {
     return this.#retryBuffer !== undefined;
@@ -286,12 +339,18 @@ class RequestBody {
 
   add(bytes: Uint8Array): void {
     this.length += bytes.length;
-    if (this.length > retryBufferBytesMax) this.dropRetryBuffer();
-    this.#retryBuffer?.push(bytes.slice());
+    const cost = bytes.length + pieceBytes;
+    if (this.#keptBytes + cost > retryBufferBytesMax || cost > this.#budget.freeBytes) this.dropRetryBuffer();
+    if (this.#retryBuffer === undefined) return;
+    this.#retryBuffer.push(new Uint8Array(bytes));
+    this.#keptBytes += cost;
+    this.#budget.freeBytes -= cost;
   }
 
   dropRetryBuffer(): void {
     this.#retryBuffer = undefined;
+    this.#budget.freeBytes += this.#keptBytes;
+    this.#keptBytes = 0;
   }
 
   replay(writer: BodyWriter): void {

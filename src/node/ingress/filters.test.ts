@@ -2,16 +2,24 @@ import { expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
 import type { PathChange, Route } from "#api/routing/index.ts";
 import { changeHeaders, chooseBackend, redirect, rewrite } from "./filters.ts";
+import { parseTarget } from "./request-target.ts";
 
 const route = (path: string, change?: PathChange): Route => ({
   owner: "",
+  namespace: "",
   host: "",
   path: { type: "prefix", value: path },
   backends: [],
   needsTls: false,
   filters: { rewrite: { path: change } },
 });
-const head = (target: string) => ({ method: "GET", authority: "a.test:8080", target, headers: [], hasBody: false });
+const request = (target: string, to: Route) => ({
+  head: { method: "GET", authority: "a.test:8080", target, headers: [], hasBody: false },
+  client: { address: "192.0.2.1", port: 8080, isSecure: false },
+  route: to,
+  host: "a.test",
+  ...parseTarget(target)!,
+});
 
 test("the matched part of a path is replaced, by whole elements", () => {
   const cases: readonly (readonly [string, string, string, string])[] = [
@@ -22,25 +30,22 @@ test("the matched part of a path is replaced, by whole elements", () => {
     ["/foo/bar?a=/foo", "/foo", "/", "/bar?a=/foo"],
     ["/foo?a", "/foo", "", "/?a"],
     ["/foo/", "/foo", "/", "/"],
-    ["/a//b", "/", "/x", "/x/a//b"],
+    ["/a//b", "/", "/x", "/x/a/b"],
   ];
   for (const [target, prefix, value, expected] of cases) {
-    const path = target.replace(/\?.*/, "");
-    const { target: changed } = rewrite(head(target), path, route(prefix, { type: "prefix", value }));
+    const { target: changed } = rewrite(request(target, route(prefix, { type: "prefix", value })))!;
     expect([target, prefix, value, changed]).toEqual([target, prefix, value, expected]);
   }
 });
 
 test("a rewritten path has its escapes, and no way out of the new prefix", () => {
   const toX = route("/foo", { type: "prefix", value: "/x" });
-  expect(rewrite(head("/%66oo/a%3Fb%23%25?q"), "/foo/a?b#%", toX).target).toBe("/x/a%3Fb%23%25?q");
-  expect(rewrite(head("/foo/..%2f..%2ffoo/b"), "/foo/b", toX).target).toBe("/x/b");
+  expect(rewrite(request("/%66oo/a%3Fb%23%25?q", toX))?.target).toBe("/x/a%3Fb%23%25?q");
+  expect(rewrite(request("/foo/..%2ffoo/b", toX))?.target).toBe("/x/b");
 });
 
 test("a redirect names a port only if it is not the usual one", () => {
-  const context = { path: "/p", port: 8080, isSecure: false };
-  const to = (change: object) =>
-    redirect(head("/p?q"), route("/p"), { status: 302, ...change }, context).headers[0]![1];
+  const to = (change: object) => redirect(request("/p?q", route("/p")), { status: 302, ...change }).headers[0]![1];
   expect([
     to({ host: "b.test" }),
     to({ scheme: "https" }),

@@ -1,8 +1,10 @@
 /** These functions apply the filters of a route to requests and responses. */
-import type { HeaderChange, PathChange, Redirect, Route, WeightedBackend } from "#api/routing/index.ts";
+import type { HeaderChange, PathChange, Redirect, WeightedBackend } from "#api/routing/index.ts";
 import type { Header, RequestHead } from "#lib/http/index.ts";
-import type { LocalReply } from "./local-replies.ts";
-import { hostOf } from "./request-target.ts";
+import { withDashes } from "./forwarded.ts";
+import { type LocalReply, redirectTo } from "./local-replies.ts";
+import { expand, type ProxyRequest, schemeOf } from "./request.ts";
+import { encodePath, hasDotElement, hostOf } from "./request-target.ts";
 
 /** `random` returns a number from 0 to 1. The result is undefined if no backend wants requests. */
 export function chooseBackend(backends: readonly WeightedBackend[], random: () => number): WeightedBackend | undefined {
@@ -27,56 +29,58 @@ const ofMessage: ReadonlySet<string> = new Set([
 export function changeHeaders(headers: readonly Header[], change: HeaderChange | undefined): readonly Header[] {
   if (change === undefined) return headers;
   const { set = [], add = [], remove = [] } = change;
-  const replaced = new Set([...remove, ...set.map(({ name }) => name)].filter((name) => !ofMessage.has(name)));
   return [
-    ...headers.filter(([name]) => !replaced.has(name)),
+    ...withoutHeaders(headers, [...remove, ...set.map(({ name }) => name)]),
     ...[...set, ...add].flatMap(({ name, value }): Header[] => (isSafe(name, value) ? [[name, value]] : [])),
   ];
+}
+
+/** Also removes the other spellings that a backend may take for these names. */
+export function withoutHeaders(headers: readonly Header[], names: readonly string[]): readonly Header[] {
+  const removed = new Set(names.filter((name) => !ofMessage.has(name)).map(withDashes));
+  return headers.filter(([name]) => !removed.has(withDashes(name)));
 }
 
 const isSafe = (name: string, value: string): boolean =>
   !ofMessage.has(name) && /^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(name) && /^[\t -~\x80-\xff]*$/.test(value);
 
-/** `path` is the path of the request as routes see it. */
-export function rewrite(head: RequestHead, path: string, route: Route): RequestHead {
+/** Returns the head for the backend. It is undefined if the new path has `..`, as `/files/$1` can for `/static../x`. */
+export function rewrite(request: ProxyRequest): RequestHead | undefined {
+  const { head, route } = request;
   const change = route.filters?.rewrite;
   if (change === undefined) return head;
-  return {
-    ...head,
-    authority: change.host ?? head.authority,
-    target: changePath(head.target, path, { route, change: change.path }),
-  };
+  const target = changeTarget(request, change.path).replace(/^\/*/, "/");
+  if (change.path && change.path.type !== "full" && hasDotElement(target.split("?", 1)[0]!.replace(/%2e/gi, ".")))
+    return undefined;
+  return { ...head, authority: change.host ?? head.authority, target };
 }
 
-export interface RedirectContext {
-  readonly path: string;
-  /** The client has connected to this port. */
-  readonly port: number;
-  readonly isSecure: boolean;
-}
-
-export function redirect(head: RequestHead, route: Route, to: Redirect, context: RedirectContext): LocalReply {
-  const scheme = to.scheme ?? (context.isSecure ? "https" : "http");
+export function redirect(request: ProxyRequest, to: Redirect): LocalReply {
+  const { head, client } = request;
+  const origin = `${schemeOf(client)}://${head.authority}`;
+  if (to.location) return redirectTo(to.status, expand(to.location, request).replace(/^\//, `${origin}/`));
+  const target = changeTarget(request, to.path);
+  if (to.path?.type === "template") return redirectTo(to.status, target);
+  const scheme = to.scheme ?? schemeOf(client);
   const usual = scheme === "https" ? 443 : 80;
-  const port = to.port ?? (to.scheme === undefined ? context.port : usual);
-  const host = `${to.host ?? hostOf(head.authority)}${port === usual ? "" : `:${port}`}`;
-  const target = changePath(head.target, context.path, { route, change: to.path });
-  return { status: to.status, headers: [["location", `${scheme}://${host}${target}`]], body: "" };
+  const port = to.port ?? (to.scheme === undefined ? client.port : usual);
+  return redirectTo(
+    to.status,
+    `${scheme}://${to.host ?? hostOf(head.authority)}${port === usual ? "" : `:${port}`}${target}`,
+  );
 }
 
-interface PathContext {
-  readonly route: Route;
-  readonly change: PathChange | undefined;
-}
-
-function changePath(target: string, path: string, { route, change }: PathContext): string {
-  if (change === undefined) return target;
-  const query = target.includes("?") ? target.slice(target.indexOf("?")) : "";
-  if (change.type === "full") return `${change.value || "/"}${query}`;
-  const matched = route.path.value.replace(/\/$/, "").length;
-  const rest = path.slice(matched);
+function changeTarget(request: ProxyRequest, change: PathChange | undefined): string {
+  const { head, route, path, query } = request;
+  if (change === undefined) return head.target;
+  if (change.type === "template") {
+    const target = expand(change.template, request);
+    // As in nginx, the query of the request follows that of the template, unless the template ends with a question mark.
+    if (target.endsWith("?")) return target.slice(0, -1);
+    return target.includes("?") ? target + query.replace("?", "&") : target + query;
+  }
+  const rest = change.type === "full" ? "" : path.slice(route.path.value.replace(/\/$/, "").length);
   if (rest === "") return `${change.value || "/"}${query}`;
   // The endpoint gets the path as the route has understood it.
-  const escaped = encodeURI(rest).replaceAll("?", "%3F").replaceAll("#", "%23");
-  return `${change.value.replace(/\/$/, "")}${escaped}${query}`;
+  return `${change.value.replace(/\/$/, "")}${encodePath(rest)}${query}`;
 }

@@ -1,6 +1,7 @@
 /** Requests wait here until their Service has an endpoint, while an autoscaler is starting its first pod. */
 import type { Clock } from "#lib/base/index.ts";
 import type { BodyEvents } from "#lib/http/index.ts";
+import { WaitingRequest } from "./waiting-request.ts";
 
 export interface HeldRequest {
   /** The key of the Service is `namespace/name`. */
@@ -26,15 +27,11 @@ export class HeldRequests {
     this.#clock = clock;
   }
 
-  /**
-   * Returns undefined if too many requests wait already. No byte of the body is consumed meanwhile, so a client cannot
-   * send more than its window.
-   */
+  /** Returns undefined if too many requests wait already. */
   hold(request: HeldRequest): BodyEvents | undefined {
     const waiting = this.#waiting.get(request.service) ?? new Map<HeldRequest, () => void>();
     if (this.#count >= requestsMax || waiting.size >= requestsOfServiceMax) return undefined;
-    let next: BodyEvents | undefined;
-    const received: ((to: BodyEvents) => void)[] = [];
+    const events = new WaitingRequest();
     const end = (): void => {
       if (!waiting.delete(request)) return;
       if (waiting.size === 0) this.#waiting.delete(request.service);
@@ -43,22 +40,13 @@ export class HeldRequests {
     };
     const release = (): void => {
       end();
-      next = request.resume();
-      for (const replay of received.splice(0)) replay(next);
+      events.resume(request.resume);
     };
     const cancel = this.#clock.after(waitMsMax, release);
     this.#waiting.set(request.service, waiting.set(request, release));
     this.#count++;
-    const pass = (event: (to: BodyEvents) => void): void => void (next ? event(next) : received.push(event));
-    return {
-      onData(bytes) {
-        const kept = next ? bytes : bytes.slice();
-        pass((to) => to.onData(kept));
-      },
-      onEnd: (trailers) => pass((to) => to.onEnd(trailers)),
-      onDrained: () => next?.onDrained(),
-      onAborted: (reason) => (next ? next.onAborted(reason) : end()),
-    };
+    events.onGone = end;
+    return events;
   }
 
   /** The proxy calls `check` after a change of the Service or of its endpoints. */

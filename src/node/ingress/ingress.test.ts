@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
 import { chooseEndpoint, chooseForClient } from "./load-balancer.ts";
-import { hostOf, pathOf } from "./request-target.ts";
+import { hostOf, parseTarget } from "./request-target.ts";
 
 const endpoints: readonly Backend[] = Array.from({ length: 10 }, (_, index) => ({
   address: `10.42.0.${index}`,
@@ -19,13 +19,15 @@ test("routes see paths as servers understand them", () => {
     ["/a/..", "/"],
     ["/public/..%2fadmin", "/admin"],
     ["/public/%2e%2e/admin", "/admin"],
-    ["/../../x", "/x"],
+    ["/../../x", undefined],
+    ["/public//../admin/x", "/admin/x"],
+    ["/caf%C3%A9%E9%ED%A0%80", "/café\udce9\udced\udca0\udc80"],
     ["/a/b/..", "/a/"],
     ["/.well-known/x", "/.well-known/x"],
     ["/%zz", undefined],
     ["*", "*"],
   ];
-  for (const [target, path] of table) expect([target, pathOf(target)]).toEqual([target, path]);
+  for (const [target, path] of table) expect([target, parseTarget(target)?.path]).toEqual([target, path]);
 });
 
 test("the host of an authority", () => {

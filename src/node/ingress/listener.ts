@@ -1,31 +1,25 @@
 /**
  * Here the Ingress accepts connections. `lib/http` does the TLS handshake and reads the requests of each connection,
- * and `IngressProxy.onRequest` routes them.
+ * and `IngressProxy` routes them.
  */
-import type { ClientLimits } from "#lib/http/index.ts";
-import { type HttpServer, type HttpServerTls, listenHttp } from "#lib/http/io.ts";
-import type { IngressProxy } from "./ingress.ts";
+import { type HttpServer, type HttpServerOptions, listenHttp } from "#lib/http/io.ts";
+import type { GatewayPort, IngressProxy } from "./ingress.ts";
 
-export interface ListenerOptions {
-  readonly hostname: string;
-  /** The node listens on this port. */
+export interface ListenerOptions extends GatewayPort, Pick<HttpServerOptions, "at" | "limits" | "timeouts"> {
+  /** The node listens on this port. For a Gateway, it can differ from `port`. */
   readonly localPort: number;
-  /** Clients connect to this port. For a Gateway, it can differ from `localPort`. */
-  readonly port: number;
-  /** The listener speaks plain HTTP if this is undefined. */
-  readonly tls: HttpServerTls | undefined;
-  /** All listeners of a process share the limits. */
-  readonly limits: ClientLimits;
 }
 
-/** Opens one port of the node for Ingresses and Gateways. Throws if the port is taken. */
-export function acceptConnections(proxy: IngressProxy, options: ListenerOptions): HttpServer {
-  const { hostname, localPort, port, tls, limits } = options;
+/** Serves one port of the node for Ingresses and Gateways. Throws if the port is taken. */
+export function acceptConnections(
+  proxy: IngressProxy,
+  { localPort, port, isSecure, ...options }: ListenerOptions,
+): HttpServer {
   return listenHttp({
-    hostname,
-    port: localPort,
-    tls,
-    limits,
-    onRequest: ({ address, isSecure }) => proxy.onRequest({ address, isSecure, port, localPort }),
+    ...options,
+    chooseTls: isSecure ? (hello) => proxy.chooseTls(hello, localPort) : undefined,
+    sendsProxyHeader: (address) => proxy.sendsProxyHeader(address),
+    isShared: (address) => proxy.isTrustedProxy(address),
+    onRequest: (client) => proxy.onRequest({ ...client, port, localPort }),
   });
 }

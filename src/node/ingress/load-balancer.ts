@@ -20,7 +20,7 @@ export function chooseEndpoint(endpoints: readonly Backend[], { load, random }: 
 }
 
 /**
- * Services with `sessionAffinity: ClientIP` use rendezvous hashing. Each pair of client and endpoint has a rank, and
+ * Services with `sessionAffinity: ClientIP`, and routes with a key, use rendezvous hashing. Each pair of client and endpoint has a rank, and
  * the highest wins: when an endpoint comes or goes, only its own clients move. All nodes choose alike.
  */
 export function chooseForClient(endpoints: readonly Backend[], client: string): Backend | undefined {
@@ -40,7 +40,7 @@ export function chooseForClient(endpoints: readonly Backend[], client: string): 
 export const fractionOf = (client: string): number => hash(client) / 2 ** 32;
 
 /** The hash is FNV-1a with a last mixing step. */
-function hash(text: string): number {
+export function hash(text: string): number {
   let value = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x01000193);
   value = Math.imul(value ^ (value >>> 15), 0x2c1b3c6d);

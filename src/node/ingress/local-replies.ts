@@ -1,5 +1,5 @@
 /** A local reply is a response that the proxy makes itself: a redirect or an error page. */
-import type { Header, RequestHead } from "#lib/http/index.ts";
+import type { BodyEvents, Header, RequestHead, ServerStream } from "#lib/http/index.ts";
 
 export interface LocalReply {
   readonly status: number;
@@ -10,9 +10,30 @@ export interface LocalReply {
 /** The header tells the probe of the node that no other program has answered. */
 export const probeReply = (proof: string): LocalReply => ({ status: 200, headers: [["etag", `"${proof}"`]], body: "" });
 
-export function redirectToTls({ authority, target }: RequestHead): LocalReply {
-  const location = `https://${authority.replace(/:\d+$/, "")}${target}`;
-  return { status: 308, headers: [["location", location]], body: "" };
+export const redirectTo = (status: number, location: string): LocalReply => ({
+  status,
+  headers: [["location", location]],
+  body: "",
+});
+
+export const redirectToTls = ({ authority, target }: RequestHead): LocalReply =>
+  redirectTo(308, `https://${authority.replace(/:\d+$/, "")}${target}`);
+
+export const withHeaders = (reply: LocalReply, headers: readonly Header[]): LocalReply => ({
+  ...reply,
+  headers: [...reply.headers, ...headers],
+});
+
+/** The body of the request is read and dropped. */
+export function sendLocalReply(stream: ServerStream, { status, headers, body }: LocalReply): BodyEvents {
+  const bytes = Buffer.from(body);
+  const length: readonly Header[] = status === 204 ? [] : [["content-length", String(bytes.length)]];
+  stream.respond({ status, headers: [...headers, ...length], hasBody: bytes.length > 0 });
+  if (bytes.length > 0) {
+    stream.write(bytes);
+    stream.end();
+  }
+  return { onData: ({ length: count }) => stream.consume(count), onEnd() {}, onDrained() {}, onAborted() {} };
 }
 
 export function notFound(head: RequestHead, { host, path, isKnownHost }: NotFound): LocalReply {
@@ -28,10 +49,15 @@ export interface NotFound {
 
 export const tooLarge = (bytesMax: number): string => `The body of a request may have ${bytesMax} bytes.`;
 
+export const tooLong = "The path or a header is too long for the regular expressions of the routes.";
+
 const titles = {
   400: "Bad request",
+  401: "Not signed in",
+  403: "Not allowed",
   408: "Too slow",
   413: "Too large",
+  421: "Wrong connection",
   500: "Not configured",
   502: "No answer",
   503: "Not available",
@@ -60,6 +86,7 @@ function page({ headers }: RequestHead, status: number, title: string, message: 
     headers: [
       ["content-type", type],
       ["cache-control", "no-store"],
+      ["x-content-type-options", "nosniff"],
     ],
     body: wantsHtml ? html : text,
   };

@@ -40,7 +40,7 @@ export class IngressMetrics {
   }
 
   /** Prometheus' text format. */
-  format({ connections, unsentBytes, terminated }: ClientLimits["usage"]): string {
+  format({ connections, heldBytes, terminated }: ClientLimits["usage"]): string {
     const all = [...this.#series.values()];
     const each = (key: "receivedBytes" | "sentBytes") => all.map((own) => ({ labels: own.labels, value: own[key] }));
     const one = (value: number) => [{ labels: "", value }];
@@ -56,7 +56,7 @@ export class IngressMetrics {
       formatFamily(family("received_bytes_total", "counter", "Bodies of requests"), each("receivedBytes")),
       formatFamily(family("sent_bytes_total", "counter", "Bodies of responses"), each("sentBytes")),
       formatFamily(family("connections", "gauge", "Open connections of clients"), one(connections)),
-      formatFamily(family("unsent_bytes", "gauge", "Bytes that wait until clients read them"), one(unsentBytes)),
+      formatFamily(family("held_bytes", "gauge", "Memory that the connections of clients hold"), one(heldBytes)),
       formatFamily(
         family("shed_connections_total", "counter", "Connections ended because of a limit"),
         one(terminated),

@@ -50,7 +50,7 @@ test("a copy without a response is given up", () => {
     };
     const upstream = { request: (_: unknown, __: unknown, given: ResponseEvents) => ((events = given), writer) };
     const world = { clock: { ...systemClock, after } };
-    startCopy(head, { world, upstream, server: { address: "a", port: 1 } });
+    startCopy(head, { world, upstream, server: { address: "a", port: 1 }, count: { running: 0 } });
     return { calls, events: events!, wait: () => atLimit?.() };
   };
   const answered = start();

@@ -5,16 +5,31 @@ import type { Upstream } from "./exchange.ts";
 
 /** A copy is given up after this time. */
 const copyMsMax = 60_000;
+/** A copy can outlive its request, so it does not count towards the limits of its client. */
+const runningMax = 1_000;
 
 export interface CopyOptions {
   readonly world: Pick<World, "clock">;
   readonly upstream: Pick<Upstream, "request">;
   readonly server: Server;
+  /** All copies of a proxy share the count. */
+  readonly count: { running: number };
 }
 
-/** Sends the head. The response is read and dropped. */
-export function startCopy(head: RequestHead, { world, upstream, server }: CopyOptions): BodyWriter {
-  const finish = (): void => cancel();
+/** Sends the head. The response is read and dropped. Returns undefined if too many copies are running. */
+export function startCopy(head: RequestHead, { world, upstream, server, count }: CopyOptions): BodyWriter | undefined {
+  if (count.running >= runningMax) return undefined;
+  count.running++;
+  let isRunning = true;
+  const finish = (): void => {
+    if (isRunning) count.running--;
+    isRunning = false;
+    cancel();
+  };
+  const abort = (): void => {
+    finish();
+    writer.abort();
+  };
   const writer: BodyWriter = upstream.request(server, head, {
     onResponse: ({ hasBody }) => (hasBody ? undefined : finish()),
     onData: ({ length }) => writer.consume(length),
@@ -22,8 +37,16 @@ export function startCopy(head: RequestHead, { world, upstream, server }: CopyOp
     onAborted: finish,
     onDrained: () => undefined,
   });
-  const cancel = world.clock.after(copyMsMax, () => writer.abort());
-  return writer;
+  const cancel = world.clock.after(copyMsMax, abort);
+  return {
+    write: (bytes) => writer.write(bytes),
+    end: (trailers) => writer.end(trailers),
+    consume: (bytes) => writer.consume(bytes),
+    abort,
+    get isFull() {
+      return writer.isFull;
+    },
+  };
 }
 
 /**

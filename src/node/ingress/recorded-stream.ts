@@ -1,6 +1,6 @@
 /** Notes what happens to a request, for metrics and the access log. */
 import type { Clock } from "#lib/base/index.ts";
-import type { BodyEvents, Header, RequestHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
+import type { BodyEvents, Header, InterimHead, RequestHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
 
 export interface RequestRecord {
@@ -39,6 +39,8 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
   receivedBytes = 0;
   sentBytes = 0;
   durationMs = 0;
+  /** The stream calls `onFinish` once, before it passes its record on. */
+  onFinish: (() => void) | undefined;
   /** The handler must be set before the first event. */
   handler!: BodyEvents;
   readonly #stream: ServerStream;
@@ -62,8 +64,14 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
 
   respond(head: ResponseHead): void {
     this.status = head.status;
+    // A tunnel has no way to carry a local reply.
+    if (this.head.method === "CONNECT" && head.status !== 101) return this.abort();
     if (!head.hasBody && head.status !== 101) this.#finish();
     this.#stream.respond(head);
+  }
+
+  inform(head: InterimHead): void {
+    this.#stream.inform(head);
   }
 
   write(bytes: Uint8Array): void {
@@ -108,6 +116,7 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
   #finish(): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.onFinish?.();
     this.durationMs = this.#recording.clock.monotonicMs() - this.#startMs;
     this.#recording.onRecord(this);
   }

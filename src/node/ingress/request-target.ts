@@ -1,31 +1,83 @@
-/** These functions give the host and the path of a request as routes see them. */
+/**
+ * The host and the path of a request as routes see them. Servers read a path in several ways: with or without its escapes, its
+ * empty elements and its parameters. The proxy must not match one path while the backend serves another. Pure.
+ */
 
-/** Removes the port: `a.example.com:8080` becomes `a.example.com`, and `[::1]:80` becomes `[::1]`. */
+/** Removes the port and a last dot: `a.example.com.:8080` becomes `a.example.com`, and `[::1]:80` becomes `[::1]`. */
 export function hostOf(authority: string): string {
   const end = authority.indexOf(":", authority.lastIndexOf("]") + 1);
-  return end < 0 ? authority : authority.slice(0, end);
+  const host = end < 0 ? authority : authority.slice(0, end);
+  return host.endsWith(".") ? host.slice(0, -1) : host;
 }
 
-/**
- * Returns the path without query and escapes, with `..` resolved. Servers do the same: without it, `/public/..%2fadmin`
- * would count as a path below `/public`. The result is undefined if the path is not valid.
- */
-export function pathOf(target: string): string | undefined {
-  const query = target.indexOf("?");
-  const raw = query < 0 ? target : target.slice(0, query);
-  if (!raw.includes("%") && !raw.includes("/.")) return raw;
-  let path: string;
-  try {
-    path = decodeURIComponent(raw);
-  } catch {
-    return undefined;
+export interface RequestTarget {
+  /** The path has no escapes, no empty elements, and no `.` or `..`. A byte that is no UTF-8 is a lone surrogate from U+DC80. */
+  readonly path: string;
+  /** The query begins with `?`, or is empty. */
+  readonly query: string;
+  /** A backend may get `target`, if routes treat all `otherReadings` like `path`. Otherwise it gets `encodePath(path)`. */
+  readonly target: string;
+  readonly otherReadings: readonly string[];
+}
+
+const unusual = /[%;#\\]|\/[./]/;
+const none: readonly string[] = [];
+
+/** Returns undefined if the target is not valid, or leaves the root. */
+export function parseTarget(target: string): RequestTarget | undefined {
+  const mark = target.indexOf("?");
+  const raw = mark < 0 ? target : target.slice(0, mark);
+  const query = mark < 0 ? "" : target.slice(mark);
+  if (!unusual.test(raw)) return { path: raw, query, target, otherReadings: none };
+  const decoded = decodePath(raw);
+  if (decoded === undefined || raw.includes("#")) return undefined;
+  const path = resolve(decoded);
+  // Some servers take a backslash for a slash, also an escaped one.
+  if (path === undefined || hasDotElement(path.replaceAll("\\", "/"))) return undefined;
+  // Servlet containers drop parameters such as `;jsessionid=1`, and take `..;` for `..`.
+  const withoutParameters = (text: string): string => text.replace(/;[^/]*/g, "");
+  // A parser of URLs takes `//a/b` for the host `a`, and a backslash for a slash.
+  if (hasDotElement(withoutParameters(decoded)) || raw.startsWith("//") || raw.includes("\\")) {
+    return { path, query, target: encodePath(path) + query, otherReadings: none };
   }
+  const readings = new Set([raw, decoded, resolve(decodePath(withoutParameters(raw)) ?? "") ?? ""]);
+  return { path, query, target, otherReadings: [...readings].filter((each) => each !== path) };
+}
+
+export const hasDotElement = (path: string): boolean => /\/\.\.?(\/|$)/.test(path);
+
+/** Merges slashes, and then resolves `.` and `..`, as nginx does. */
+function resolve(path: string): string | undefined {
   const parts: string[] = [];
-  const elements = path.split("/").slice(1);
+  const elements = path.split("/");
   for (const element of elements) {
-    if (element === "..") parts.pop();
-    else if (element !== ".") parts.push(element);
+    if (element === ".." && parts.pop() === undefined) return undefined;
+    if (element !== ".." && element !== "." && element !== "") parts.push(element);
   }
-  const isFolder = elements.at(-1) === ".." || elements.at(-1) === ".";
+  const isFolder = ["", ".", ".."].includes(elements.at(-1)!);
   return `/${parts.join("/")}${isFolder && parts.length > 0 ? "/" : ""}`;
+}
+
+const surrogateBase = 0xdc00;
+/** The alternatives are the well-formed sequences of UTF-8 (RFC 3629 §4), and then any other escape. */
+const escaped =
+  /%(?:[0-7][\da-f]|(?:c[2-9a-f]|d[\da-f]|e0%[ab][\da-f]|ed%[89][\da-f]|e[1-9abcef]%[89ab][\da-f]|(?:f0%[9ab][\da-f]|f4%8[\da-f]|f[1-3]%[89ab][\da-f])%[89ab][\da-f])%[89ab][\da-f]|([\da-f]{2}))/gi;
+
+function decodePath(raw: string): string | undefined {
+  if (/%(?![\da-f]{2})|%00/i.test(raw)) return undefined;
+  return raw.replace(escaped, (text, byte?: string) =>
+    byte === undefined ? decodeURIComponent(text) : String.fromCharCode(surrogateBase + Number.parseInt(byte, 16)),
+  );
+}
+
+/** Writes a path so that it has one reading. */
+export const encodePath = (path: string): string => path.replace(/[^\w.~!$&'()*+,=:@/-]/gu, encodeCharacter);
+
+/** Writes a text so that it can be the value of a parameter. */
+export const encodeValue = (text: string): string => text.replace(/[^\w.~-]/gu, encodeCharacter);
+
+function encodeCharacter(character: string): string {
+  const code = character.codePointAt(0)!;
+  if (code >= 0x80 && character.isWellFormed()) return encodeURIComponent(character);
+  return `%${(code & 0xff).toString(16).toUpperCase().padStart(2, "0")}`;
 }

@@ -1,4 +1,4 @@
-export { createPodNetwork } from "./network.ts";
+export { createPodNetwork, listenersOf } from "./network.ts";
 export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
 export { findOpening } from "./firewall/host-firewalls.ts";
 export type { PodProbe } from "./probe.ts";

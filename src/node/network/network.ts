@@ -410,7 +410,13 @@ class RoutedPodNetwork implements NodePodNetwork {
   }
 
   #overlay(): OverlayOptions {
-    return { name: `${this.#devicePrefix}-vxlan`, podCidrs: cidrsOf(this.#options.podCidr), mtu: this.#mtu };
+    const { podCidr, clusterCidr } = this.#options;
+    return {
+      name: `${this.#devicePrefix}-vxlan`,
+      podCidrs: cidrsOf(podCidr),
+      clusterCidrs: cidrsOf(clusterCidr),
+      mtu: this.#mtu,
+    };
   }
 
   /** A name has room for seven more digits. */
@@ -426,7 +432,7 @@ class RoutedPodNetwork implements NodePodNetwork {
 }
 
 /** Lists the listeners in the network namespace of the calling thread. */
-function listenersOf(protocol: "TCP" | "UDP"): readonly Listener[] {
+export function listenersOf(protocol: "TCP" | "UDP"): readonly Listener[] {
   const name = protocol === "TCP" ? "tcp" : "udp";
   return [name, `${name}6`].flatMap((table) => {
     const path = `/proc/thread-self/net/${table}`;

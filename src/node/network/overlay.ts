@@ -26,6 +26,8 @@ export interface OverlayOptions {
   /** `name` is the name of the device, and of the nf_tables tables. */
   readonly name: string;
   readonly podCidrs: readonly Cidr[];
+  /** The pods of all nodes have their addresses in these ranges. */
+  readonly clusterCidrs: readonly Cidr[];
   /** `mtu` is the MTU of the devices that lead to the other nodes. */
   readonly mtu: number;
 }
@@ -41,7 +43,7 @@ export function setOverlay(route: RouteSocket, options: OverlayOptions, peers: r
   if (peers.length === 0 && device !== undefined) route.deleteLink(device.index);
   // The rules come before the device, which a packet of a stranger must never find alone. It listens on both families,
   // whichever the cluster has.
-  for (const family of ipFamilies.filter(kernelHas)) setRules(family, name, peers);
+  for (const family of ipFamilies.filter(kernelHas)) setRules(family, options, peers);
   if (peers.length === 0) return;
   const interfaceIndex = prepareDevice(route, options, peers);
   for (const { podCidr: destination, firstPodCidr = destination, address, source } of peers) {
@@ -76,7 +78,11 @@ function prepareDevice(route: RouteSocket, options: OverlayOptions, peers: reado
 const macOf = (podCidr: Cidr): Uint8Array => Uint8Array.of(0x0a, 0x6b, ...digestOf(formatIp(podCidr)));
 
 /** Replaces the table of one family, or removes it. */
-function setRules(family: IpFamily, table: string, peers: readonly PeerNode[]): void {
+function setRules(
+  family: IpFamily,
+  { name: table, podCidrs, clusterCidrs }: OverlayOptions,
+  peers: readonly PeerNode[],
+): void {
   using socket = new NftSocket(family);
   if (peers.length === 0) {
     if (socket.table(table) !== undefined) socket.commit(new NftBatch(family).deleteTable(table));
@@ -102,6 +108,21 @@ function setRules(family: IpFamily, table: string, peers: readonly PeerNode[]): 
   drop("input", "source", true);
   // A packet of a pod to another node is masqueraded, and would pass there as a packet of this node.
   drop("forward", "destination", false);
+  // Another node may have further addresses, which this one does not know. So pods reach this port only at other pods.
+  const [own, all] = [podCidrs, clusterCidrs].map((ranges) => ranges.find((each) => each.family === family));
+  const isIn = (side: "source" | "destination", how: "==" | "!=", range: Cidr) => [
+    nft.loadAddress(family, side, 8),
+    nft.truncateAddress(family, 8, range.prefixLength),
+    nft.compare(8, how, ipBytes(formatIp(range))),
+  ];
+  if (own && all) {
+    batch.addRule(table, "forward", [
+      ...toOverlay,
+      ...isIn("source", "==", own),
+      ...isIn("destination", "!=", all),
+      nft.verdict({ type: "drop" }),
+    ]);
+  }
   socket.commit(batch);
 }
 

@@ -12,7 +12,7 @@ const node = (name: string, address: string): Node => ({
   status: { addresses: [{ type: "InternalIP", address }] },
 });
 
-test("a Service cannot take over the ports by which nodes reach each other", async () => {
+function recordingDataplane() {
   const inForce = new Set<string>();
   const dataplane: Dataplane = {
     name: "nftables",
@@ -32,6 +32,44 @@ test("a Service cannot take over the ports by which nodes reach each other", asy
       }
     },
   };
+  return { dataplane, external: () => [...inForce].filter((key) => key.startsWith("192.")).sort() };
+}
+
+test("a program of the node keeps its port from a load balancer, also for the node's own clients", async () => {
+  const { dataplane, external } = recordingDataplane();
+  const port = { port: 53, protocol: "UDP" } as const;
+  const dns = service("dns", "10.43.0.80", [port], { type: "LoadBalancer" });
+  dns.status = { loadBalancer: { ingress: [{ ip: "192.0.2.1", ports: [port] }] } };
+  const world = createFakeWorld();
+  let address = "0.0.0.0";
+  const proxy = createProxy({
+    world,
+    services: new MemoryInformer<Service>().put(dns),
+    endpointSlices: new MemoryInformer<EndpointSlice>(),
+    nodeName: testNode,
+    dataplanes: [dataplane],
+    reserved: { nodes: new MemoryInformer<Node>().put(node(testNode, "192.0.2.1")), ports: [] },
+    listenersOf: (protocol) => (protocol === "UDP" ? [{ address, port: 53 }] : []),
+  });
+  proxy.start();
+  await proxy.settled();
+  expect([external(), proxy.problems]).toEqual([
+    [],
+    [expect.stringContaining("53/UDP of the load balancer default/dns")],
+  ]);
+
+  address = "127.0.0.53";
+  await world.advance(11_000);
+  expect([external(), proxy.problems]).toEqual([["192.0.2.1/UDP/53"], []]);
+
+  address = "192.0.2.1";
+  await world.advance(11_000);
+  expect(external()).toEqual([]);
+  await proxy.stop();
+});
+
+test("a Service cannot take over the ports by which nodes reach each other", async () => {
+  const { dataplane, external } = recordingDataplane();
   const ports = [{ name: "raft", port: 2380 }, { name: "web" }];
   const externalIPs = ["192.0.2.1", "192.0.2.2"];
   const nodes = new MemoryInformer<Node>().put(node("a", "192.0.2.1"));
@@ -43,7 +81,6 @@ test("a Service cannot take over the ports by which nodes reach each other", asy
     dataplanes: [dataplane],
     reserved: { nodes, ports: [2380, 10250] },
   });
-  const external = () => [...inForce].filter((key) => key.startsWith("192.")).sort();
   proxy.start();
   await proxy.settled();
   expect(external()).toEqual(["192.0.2.1/TCP/80", "192.0.2.2/TCP/2380", "192.0.2.2/TCP/80"]);

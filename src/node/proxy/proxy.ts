@@ -14,6 +14,7 @@ import type { Informer, InformerChange } from "#api/client/index.ts";
 import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
+import { HostPrograms, type ListenersOf } from "./host-programs.ts";
 import { planService, serviceNameLabel } from "./plan.ts";
 import { RuleTable } from "./rule-table.ts";
 import { StaleAttempts } from "./stale-attempts.ts";
@@ -38,6 +39,8 @@ export interface ProxyOptions {
     readonly ports: readonly number[];
     readonly tunnelPort?: number;
   };
+  /** `listenersOf` lists the sockets of the node. Without it, its own clients lose ports of programs to load balancers. */
+  readonly listenersOf?: ListenersOf | undefined;
   /** If `healthChecks` is absent, load balancers do not learn which nodes have endpoints. */
   readonly healthChecks?: HealthCheckServer;
   /**
@@ -96,6 +99,7 @@ class ServiceProxy implements Proxy {
   readonly #dirty = new Set<string>();
   readonly #synced = Promise.withResolvers<void>();
   readonly #attempts: StaleAttempts;
+  readonly #programs: HostPrograms;
   readonly #loop: ApplyLoop;
   #unsubscribe: (() => void)[] = [];
   #isStarted = false;
@@ -107,13 +111,15 @@ class ServiceProxy implements Proxy {
     this.#servedAddresses = new Set(options.servedAddresses);
     this.#tables = new Map(options.dataplanes.map((dataplane) => [dataplane, new RuleTable()]));
     this.#attempts = new StaleAttempts(options.world);
+    this.#programs = new HostPrograms(options.listenersOf ?? (() => []));
     this.#loop = new ApplyLoop({
       world: options.world,
       log: this.#log,
       what: "Service rules",
       verifyMs,
       apply: (everything) => this.#apply(everything),
-      async isIntact() {
+      isIntact: async () => {
+        this.#markDirty(this.#programs.findChanges());
         for (const each of [options.healthChecks, ...options.dataplanes]) await each?.takenPorts?.tryAgain();
         return (await Promise.all(options.dataplanes.map((each) => each.isIntact()))).every(Boolean);
       },
@@ -126,7 +132,8 @@ class ServiceProxy implements Proxy {
 
   get problems(): readonly string[] {
     const { dataplanes, healthChecks } = this.#options;
-    const ofPorts = [healthChecks, ...dataplanes].flatMap((each) => each?.takenPorts?.problems ?? []);
+    const taken = [healthChecks, ...dataplanes].flatMap((each) => each?.takenPorts?.problems ?? []);
+    const ofPorts = [...taken, ...this.#programs.problems];
     return this.#loop.problem === undefined ? ofPorts : [this.#loop.problem, ...ofPorts];
   }
 
@@ -242,7 +249,8 @@ class ServiceProxy implements Proxy {
       const traffic = measured?.traffic.get(key);
       const holdsConnections = traffic?.spec.holdRequests === true;
       for (const [{ family }, table] of this.#tables) {
-        const frontends = service ? planService(service, slices, { ...options, family, holdsConnections }) : [];
+        const planned = service ? planService(service, slices, { ...options, family, holdsConnections }) : [];
+        const frontends = this.#programs.admit(key, family, planned);
         table.set(key, frontends);
         measured?.meters.get(family)?.set(key, traffic ? frontends : []);
       }

@@ -22,6 +22,7 @@ const additional: Readonly<Record<string, string>> = {
   PodCertificateChecks: "upstream checks it in the strategy of PodCertificateRequests",
   ServiceExternalIPRanges: "without the flag --external-ips, a Service could take over the traffic of others",
   IngressHosts: "it guards the hosts of the built-in ingress controller, which upstream lacks",
+  RouteAnnotations: "it warns of annotations that the built-in ingress controller does not honour",
   TrafficReportAuthors: "it guards ServiceTraffic, a kind that upstream lacks",
   DNSConfigValidation: "it checks DNSConfig, a kind that upstream lacks",
   RBACEscalation: "upstream checks it in the storage of roles and bindings",

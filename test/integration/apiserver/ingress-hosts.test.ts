@@ -53,22 +53,18 @@ test("no change of a route, a Gateway or an Ingress takes a host from another na
     expect(await patch(`${ingresses}/old`, ingress(host))).toBe(refusal);
   }
   expect(await patch(`${routes}/named`, { hostnames: ["free.test"] })).toBe("done");
-  // Routes of one Gateway share its hosts.
-  const parentRefs = [{ namespace: "kube-public", name: "blog" }];
-  expect(await patch(`${routes}/named`, { parentRefs, hostnames: ["blog.test"] })).toBe("done");
 
-  // The Gateway does not admit that route, so the route gives its namespace no right to the host.
+  // A Gateway that does not admit a route gives its namespace no right to the host.
+  const parentRefs = [{ namespace: "kube-public", name: "blog" }];
   const refusal = "the host blog.test belongs to the namespace kube-public";
+  expect(await patch(`${routes}/named`, { parentRefs, hostnames: ["blog.test"] })).toBe("done");
   expect(await patch(`${ingresses}/old`, ingress("blog.test"))).toBe(refusal);
-  for (const [excluded, expected] of [
-    ["default", refusal],
-    ["kube-system", "done"],
-  ]) {
-    const matchExpressions = [{ key: "kubernetes.io/metadata.name", operator: "NotIn", values: [excluded] }];
-    const allowedRoutes = { namespaces: { from: "Selector", selector: { matchExpressions } } };
-    expect(await patch(`${ofVictim(gateways)}/blog`, { listeners: [{ ...listeners()[0], allowedRoutes }] })).toBe(
-      "done",
-    );
-    expect(await patch(`${routes}/named`, { parentRefs: [{ name: "old" }] })).toBe(expected!);
-  }
+  expect(await patch(`${routes}/named`, { parentRefs: [{ name: "old" }] })).toBe(refusal);
+
+  // A listener that names the host lends it to the routes that it admits.
+  const admitting = (hostname?: string) => ({
+    listeners: [{ ...listeners(hostname)[0], allowedRoutes: { namespaces: { from: "All" } } }],
+  });
+  expect(await patch(`${ofVictim(gateways)}/blog`, admitting())).toBe(refusal);
+  expect(await patch(`${ofVictim(gateways)}/blog`, admitting("blog.test"))).toBe("done");
 });

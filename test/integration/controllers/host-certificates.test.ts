@@ -21,11 +21,11 @@ async function start(order: HostCertificateIssuer["order"]) {
   const isAnswered: HostCertificateIssuer["isAnswered"] = async ({ address }, { type }) =>
     !!asked.push(`${type} ${address}`);
   const hostCertificates = {
-    ...hostCertificateIssuer(world, { name: "n1", address: "", httpPort: 0, httpsPort: 0 }),
+    ...hostCertificateIssuer(world, { name: "n1", address: "", httpPort: 0, httpsPort: 0 }, []),
     order,
     isAnswered,
   };
-  const controllerOptions = { hostCertificates, ingress: { userOfPort: () => undefined } };
+  const controllerOptions = { hostCertificates, ingress: { ports: [80, 443], userOfPort: () => undefined } };
   const cluster = await startCluster({ world, controllers: true, controllerOptions });
   const classes = cluster.informers.informer(resources.ingressClasses);
   const secrets = cluster.informers.informer(resources.secrets);
@@ -44,7 +44,7 @@ test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get certi
   const validated = Promise.withResolvers<void>();
   const published = Promise.withResolvers<void>();
   await using cluster = await start(async (_acme, _account, [host], challenge) => {
-    if (challenge.type === "http-01") throw new Error("port 80 is closed");
+    if (challenge.type !== "tls-alpn-01") throw new Error("port 80 is closed");
     await challenge.prepare(host!, "token");
     published.resolve();
     await validated.promise;

@@ -1,46 +1,27 @@
-/** Which certificate a client gets. This rests on callbacks that Bun does not document. */
+/** Which certificate a client gets. This rests on options that Bun does not document. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type ConnectionOptions } from "node:tls";
-import { type HttpServer, listenHttp, loadTlsContext } from "#lib/http/io.ts";
-import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
+import { loadTlsContext } from "#lib/http/io.ts";
+import { createChallengeCertificate } from "#lib/pki/index.ts";
+import { address, asSecret, makePair, startTestProxy, type TestProxy } from "./test-proxy.ts";
 
-const address = "127.0.0.1";
-let server: HttpServer;
+let front: TestProxy;
 
 beforeAll(async () => {
-  const nowMs = Date.now();
-  const authority = await createAuthority({ commonName: "test", nowMs, validDays: 1 });
-  const pair = async (commonName: string) => {
-    const made = await issueCertificate(authority, { commonName, usages: ["server"], nowMs, validDays: 1 });
-    return { cert: made.certificate, key: made.key };
-  };
-  const { certificate: cert, key } = await createChallengeCertificate({
-    host: "a.test",
-    keyAuthorization: "x.y",
-    nowMs,
-  });
+  const request = { host: "a.test", keyAuthorization: "x.y", nowMs: Date.now() };
+  const { certificate: cert, key } = await createChallengeCertificate(request);
   const challenge = loadTlsContext({ cert, key });
-  const contexts = new Map([
-    ["a.test", loadTlsContext(await pair("named"))],
-    ["", loadTlsContext(await pair("unnamed"))],
-  ]);
-  server = listenHttp({
-    hostname: address,
-    port: 0,
-    onRequest: () => () => expect.unreachable(),
-    tls: {
-      ...(await pair("default")),
-      find: (name) => contexts.get(name) ?? contexts.get(""),
-      findChallenge: (name) => (name === "a.test" ? challenge : undefined),
-    },
-  });
+  front = await startTestProxy({ findChallenge: (name) => (name === "a.test" ? challenge : undefined) });
+  for (const name of ["named", "unnamed"]) front.data("Secret", name, asSecret(await makePair(name)));
+  front.route("named", { host: "a.test", tls: [{ secretName: "named" }] });
+  front.route("unnamed", { tls: [{ secretName: "unnamed" }] });
 });
 
-afterAll(() => server.close(0));
+afterAll(() => front[Symbol.asyncDispose]());
 
 function handshake(options: ConnectionOptions): Promise<string> {
   return new Promise((resolve) => {
-    const socket = connect({ host: address, port: server.port, rejectUnauthorized: false, ...options }, () => {
+    const socket = connect({ host: address, port: front.tlsPort, rejectUnauthorized: false, ...options }, () => {
       resolve(`${String(socket.getPeerCertificate().subject.CN)}, ${String(socket.alpnProtocol)}`);
       socket.destroy();
     });

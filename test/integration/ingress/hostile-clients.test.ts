@@ -13,8 +13,7 @@ let running = 0;
 
 beforeAll(() => {
   server = listenHttp({
-    hostname: address,
-    port: 0,
+    at: { hostname: address, port: 0 },
     timeouts: { requestHeadMs: 300, idleMs: 600, sendMs: 600 },
     onRequest: () => (head, stream) => {
       running++;
@@ -94,10 +93,9 @@ test("headers without an end, and requests without a reader, use a limited amoun
 });
 
 test("a client that lets too many responses wait loses its connection, and gives their memory back", async () => {
-  const limits = new ClientLimits({ connectionsMax: 100, unsentBytesMax: 1_000_000 });
+  const limits = new ClientLimits({ connectionsMax: 100, heldBytesMax: 2_000_000 });
   const limited = listenHttp({
-    hostname: address,
-    port: 0,
+    at: { hostname: address, port: 0 },
     limits,
     onRequest: () => (_head, stream) => {
       stream.respond({ status: 200, headers: [], hasBody: true });
@@ -117,11 +115,11 @@ test("a client that lets too many responses wait loses its connection, and gives
     for (let index = 0; index < count; index++) client.request({ ":path": "/" }).on("error", () => undefined);
   };
   ask(5);
-  await until(() => limits.usage.unsentBytes >= 400_000);
+  await until(() => limits.usage.heldBytes >= 400_000);
   expect(limits.usage.terminated).toBe(0);
   ask(10);
   await until(() => limits.usage.terminated === 1);
-  expect(limits.usage).toEqual({ connections: 0, unsentBytes: 0, terminated: 1 });
+  expect(limits.usage).toEqual({ connections: 0, heldBytes: 0, terminated: 1 });
   client.destroy();
   await limited.close(0);
 }, 60_000);

@@ -8,15 +8,13 @@ import {
   sumOfTraffic,
   type TrafficReport,
 } from "#api/index.ts";
-import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { ConnectionPool, listenHttp } from "#lib/http/io.ts";
-import { IngressProxy, MeasuredServices } from "#node/ingress/index.ts";
+import { MeasuredServices } from "#node/ingress/index.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 import { until } from "../../support/eventually.ts";
+import { startTestProxy } from "./test-proxy.ts";
 
 const metadata = { namespace: "default", name: "web" };
 
@@ -36,30 +34,9 @@ async function start(spec: ServiceTrafficSpec) {
   });
   const bad = Bun.serve({ hostname: "127.0.0.2", port: 0, fetch: () => new Response("", { status: 500 }) });
   const defaultBackend = { service: { name: "web", port: { number: 80 } } };
-  const upstream = new ConnectionPool();
-  const ingress = new IngressProxy({
-    world,
-    upstream,
-    endpointSlices,
-    nodeName: "n1",
-    measured: new MeasuredServices(traffic, reporter),
-    ingresses: new MemoryInformer<Ingress>().put({ metadata, spec: { ingressClassName: "kubun", defaultBackend } }),
-    classes: new MemoryInformer<IngressClass>().put({
-      metadata: { name: "kubun" },
-      spec: { controller: "kubun.dev/ingress" },
-    }),
-    services: new MemoryInformer<Service>().put({ metadata, spec: { ports: [{ port: 80 }] } }),
-    ports: [80],
-    userOfPort: () => undefined,
-    onPorts: () => undefined,
-    onCertificates: () => undefined,
-  });
-  await ingress.start();
-  const front = listenHttp({
-    hostname: "127.0.0.1",
-    port: 0,
-    onRequest: (client) => ingress.onRequest({ ...client, port: 80 }),
-  });
+  const front = await startTestProxy({ world, endpointSlices, measured: new MeasuredServices(traffic, reporter) });
+  front.service("web", []);
+  front.ingresses.put({ metadata, spec: { ingressClassName: "kubun", defaultBackend } });
   return {
     world,
     reports,
@@ -78,9 +55,7 @@ async function start(spec: ServiceTrafficSpec) {
       });
     },
     async [Symbol.asyncDispose]() {
-      await Promise.all([front.close(0), good.stop(true), bad.stop(true)]);
-      ingress.stop();
-      upstream.close();
+      await Promise.all([front[Symbol.asyncDispose](), good.stop(true), bad.stop(true)]);
     },
   };
 }

@@ -7,23 +7,10 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import type { Service } from "#api/types/core.v1.ts";
-import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { ConnectionPool, type HttpServer, listenHttp } from "#lib/http/io.ts";
-import { IngressProxy } from "#node/ingress/index.ts";
-import { MemoryInformer } from "../../netns/memory-informer.ts";
-
-const address = "127.0.0.1";
-const ingresses = new MemoryInformer<Ingress>();
-const services = new MemoryInformer<Service>();
-const endpointSlices = new MemoryInformer<EndpointSlice>();
-const className = "kubun";
-const classes = new MemoryInformer<IngressClass>().put({
-  metadata: { name: className },
-  spec: { controller: "kubun.dev/ingress" },
-});
+import { ConnectionPool } from "#lib/http/io.ts";
+import { until } from "../../support/eventually.ts";
+import { address, startTestProxy, type TestProxy } from "./test-proxy.ts";
 
 interface ServeOptions {
   readonly appProtocol?: string;
@@ -33,19 +20,8 @@ interface ServeOptions {
 
 /** Leads `/NAME` of all hosts to the ports of this machine. */
 function serve(name: string, ports: readonly number[], { appProtocol, annotations = {} }: ServeOptions = {}): void {
-  const metadata = { namespace: "default", name, annotations };
-  services.put({ metadata, spec: { ports: [{ port: 80, ...(appProtocol ? { appProtocol } : {}) }] } });
-  for (const port of ports) {
-    endpointSlices.put({
-      metadata: { namespace: "default", name: `${name}-${port}`, labels: { "kubernetes.io/service-name": name } },
-      addressType: "IPv4",
-      endpoints: [{ addresses: [address], conditions: { ready: true } }],
-      ports: [{ name: "", port, protocol: "TCP" }],
-    });
-  }
-  const backend = { service: { name, port: { number: 80 } } };
-  const paths = [{ path: `/${name}`, pathType: "Prefix", backend }];
-  ingresses.put({ metadata, spec: { ingressClassName: className, rules: [{ http: { paths } }] } });
+  front.service(name, ports, appProtocol);
+  front.route(name, { path: `/${name}`, annotations });
 }
 
 /** Answers each connection with what `answer` does. Returns the port. */
@@ -61,36 +37,20 @@ async function rawServer(answer: (socket: Socket, count: number) => void): Promi
 }
 
 const servers: { close(): unknown }[] = [];
-let front: HttpServer;
+let front: TestProxy;
 let url: string;
-let ingress: IngressProxy;
 const upstream = new ConnectionPool();
 
 beforeAll(async () => {
   const system = createSystemWorld({ level: "error" });
   // A plan that has taken long delays the next one. With this clock, routes are in force at once on a busy machine, too.
   const world = { ...system, clock: { ...system.clock, monotonicMs: () => 0 } };
-  ingress = new IngressProxy({
-    world,
-    nodeName: "n1",
-    upstream,
-    ingresses,
-    classes,
-    services,
-    endpointSlices,
-    onCertificates: () => undefined,
-    ports: [80],
-    userOfPort: () => undefined,
-    onPorts: () => undefined,
-  });
-  await ingress.start();
-  front = listenHttp({ hostname: address, port: 0, onRequest: (client) => ingress.onRequest({ ...client, port: 80 }) });
+  front = await startTestProxy({ world, upstream });
   url = `http://${address}:${front.port}`;
 });
 
 afterAll(async () => {
-  await front.close(0);
-  ingress.stop();
+  await front[Symbol.asyncDispose]();
   upstream.close();
   for (const server of servers) server.close();
 });
@@ -273,7 +233,7 @@ describe("a limit for bodies", () => {
     expect(await post("content-length: 1024", "x".repeat(1024))).toBe("200");
     expect(await post("content-length: 1025", "")).toBe("413");
     expect([await chunked(1024), await chunked(1025)]).toEqual(["200", "413"]);
-    const text = () => ingress.metrics.format({ connections: 0, unsentBytes: 0, terminated: 0 });
+    const text = () => front.proxy.metrics.format({ connections: 0, heldBytes: 0, terminated: 0 });
     const labels = 'kind="Ingress",namespace="default",name="limited"';
     expect(text()).toContain(`kubun_ingress_requests_total{${labels},code="200"} 2\n`);
     expect(text()).toContain(`kubun_ingress_requests_total{${labels},code="413"} 2\n`);
@@ -301,8 +261,8 @@ describe("endpoints that fail", () => {
       if (count === 1) return void socket.resume();
       if (count > 1) return void socket.resume().on("close", () => first!.write("HTTP/1.1 204 No Content\r\n\r\n"));
       first = socket.once("data", () => {
-        const slice = endpointSlices.get(`default/draining-${port}`)!;
-        endpointSlices.put({ ...slice, endpoints: [] });
+        const slice = front.endpointSlices.get(`default/draining-${port}`)!;
+        front.endpointSlices.put({ ...slice, endpoints: [] });
       });
     });
     serve("draining", [port]);
@@ -350,4 +310,65 @@ describe("endpoints that fail", () => {
     const status = async (method: string) => (await fetch(`${url}/moody`, { method })).status;
     expect([await status("GET"), await status("GET"), await status("POST"), posts]).toEqual([200, 200, 502, 1]);
   });
+});
+
+describe("what one client does", () => {
+  /** Returns a socket, and a function that returns all that it has received. */
+  function open(text: string): readonly [Socket, () => string] {
+    let received = "";
+    const socket = connect(front.port, address).on("data", (bytes: Buffer) => (received += bytes.toString()));
+    socket.on("error", () => undefined).write(text);
+    return [socket, () => received];
+  }
+
+  test("its backend learns at once that it has gone", async () => {
+    const sockets: Socket[] = [];
+    serve("poll", [await rawServer((socket) => void sockets.push(socket.resume()))]);
+    const [client] = open("GET /poll HTTP/1.1\r\nhost: a\r\n\r\n");
+    await until(() => sockets.length === 1);
+    client.end();
+    await until(() => sockets[0]!.readableEnded || sockets[0]!.destroyed);
+  });
+
+  test("it gets 100 Continue only for a body that is wanted, and the early hints of the backend", async () => {
+    const answer = "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n";
+    const port = await rawServer((socket) =>
+      socket.on("data", (bytes) => String(bytes).endsWith("body") && socket.write(answer)),
+    );
+    serve("wanted", [port], { annotations: { "kubun.dev/max-body-size": "4" } });
+    const post = (length: number) =>
+      `\r\nPOST /wanted HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\ncontent-length: ${length}\r\n\r\n`;
+    const [[client, accepted], [, refused]] = [open(post(4)), open(post(5))];
+    await until(() => accepted() !== "" && refused() !== "");
+    client.write("body");
+    await until(() => accepted().includes(" 204 "));
+    client.destroy();
+    expect(
+      [accepted, refused].map((each) =>
+        each()
+          .match(/(?<=HTTP\/1.1 )\d+/g)
+          ?.join(),
+      ),
+    ).toEqual(["100,103,204", "413"]);
+  });
+
+  test("sockets that do not read stop no other stream to a backend with HTTP/2", async () => {
+    let asked = 0;
+    const large = Buffer.alloc(20_000_000);
+    const server = createHttp2Server({ maxSessionMemory: 10_000 }).on(
+      "stream",
+      (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+        asked++;
+        stream.on("error", () => undefined).respond({ ":status": 200 });
+        stream.end(headers[":path"] === "/shared/large" ? large : "small");
+      },
+    );
+    await new Promise<void>((resolve) => server.listen(0, address, resolve));
+    servers.push(server);
+    serve("shared", [(server.address() as AddressInfo).port], { appProtocol: "kubernetes.io/h2c" });
+    const idle = Array.from({ length: 40 }, () => open("GET /shared/large HTTP/1.1\r\nhost: a\r\n\r\n")[0].pause());
+    await until(() => asked === idle.length && front.limits.usage.heldBytes > idle.length * 64 * 1024);
+    expect(await (await fetch(`${url}/shared/small`)).text()).toBe("small");
+    for (const socket of idle) socket.destroy();
+  }, 60_000);
 });

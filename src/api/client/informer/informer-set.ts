@@ -11,7 +11,10 @@ export interface InformerSet {
    */
   informer<T extends KubeObject>(
     resource: ResourceReference<T>,
-    selection?: Pick<InformerOptions<T>, "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly">,
+    selection?: Pick<
+      InformerOptions<T>,
+      "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly" | "isOptional"
+    >,
   ): Informer<T>;
   /**
    * Removes the informers of a kind that is no longer served. They stop when the server ends their watches, so that no
@@ -30,7 +33,10 @@ export function createInformerSet(options: { readonly client: Client; readonly w
   return {
     informer<T extends KubeObject>(
       resource: ResourceReference<T>,
-      selection: Pick<InformerOptions<T>, "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly"> = {},
+      selection: Pick<
+        InformerOptions<T>,
+        "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly" | "isOptional"
+      > = {},
     ) {
       const { namespace = "", labelSelector = "", fieldSelector = "", metadataOnly = false } = selection;
       const { group, version, plural } = resource;

@@ -19,6 +19,8 @@ export interface InformerOptions<T extends KubeObject> {
   readonly fieldSelector?: string;
   /** The server sends, and the informer keeps, only metadata (PartialObjectMetadata). */
   readonly metadataOnly?: boolean;
+  /** A kind that is not served counts as one without objects. */
+  readonly isOptional?: boolean;
   /** Replaces each object before it is kept, e.g. with one that has only the needed fields. */
   readonly transform?: (object: T) => T;
   readonly indexes?: Readonly<Record<string, (object: T) => readonly string[]>>;
@@ -77,7 +79,15 @@ export function createInformer<T extends KubeObject>(options: InformerOptions<T>
   }
 
   const scope = { namespace, labelSelector, fieldSelector, metadataOnly };
-  const reflector = new Reflector<T>({ client, world, resource, scope, onList, onEvent });
+  const reflector = new Reflector<T>({
+    client,
+    world,
+    resource,
+    scope,
+    onList,
+    onEvent,
+    isOptional: options.isOptional,
+  });
 
   return {
     get: (key) => cache.get(key),

@@ -12,6 +12,7 @@ export interface ReflectorOptions<T extends KubeObject> {
   readonly world: World;
   readonly resource: ResourceReference<T>;
   readonly scope: Pick<ListOptions, "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly">;
+  readonly isOptional?: boolean | undefined;
   /** Receives a complete list. The reflector waits for the promise before it watches. */
   readonly onList: (objects: readonly T[], resourceVersion: string) => Promise<void>;
   readonly onEvent: (event: WatchEvent<T>) => void;
@@ -93,6 +94,7 @@ export class Reflector<T extends KubeObject> {
       if (!this.#isStopped) await onList(items, resourceVersion);
       return { type: "listed", resourceVersion, nowMs: world.clock.monotonicMs() };
     } catch (error) {
+      if (this.#of.isOptional && isReason(error, "NotFound") && !this.#isStopped) await onList([], "");
       return this.#failed("list failed", error);
     }
   }

@@ -2,8 +2,9 @@
 import type { Event, Pod, Service } from "../../types/core.v1.ts";
 import type { ObjectMeta } from "../../types/meta.v1.ts";
 import type { Ingress } from "../../types/networking.v1.ts";
-import { described, type Finding, identityOf, lastSeen, type RuleContext, subjectOf } from "../problem.ts";
+import { commandFor, described, type Finding, identityOf, lastSeen, type RuleContext, subjectOf } from "../problem.ts";
 import type { ClusterState } from "../state.ts";
+import type { ProblemCode } from "../texts.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -72,22 +73,9 @@ const keyOf = ({ metadata }: { readonly metadata: ObjectMeta }): string => `${me
 
 export function* ingressProblems({ ingresses = [], services }: ClusterState, context: RuleContext): Iterable<Finding> {
   const byKey = new Map(services?.map((service) => [keyOf(service), service]));
-  const owners = new Map<string, string | undefined>();
-  const ageMs = ({ metadata }: Ingress) => context.ageMs(metadata.creationTimestamp);
-  for (const ingress of ingresses.toSorted(
-    (a, b) => ageMs(b) - ageMs(a) || (a.metadata.namespace! < b.metadata.namespace! ? -1 : 1),
-  )) {
-    const { metadata, spec } = ingress;
+  for (const ingress of ingresses) {
+    const { metadata } = ingress;
     const common = { severity: "critical", ...described("Ingress", metadata) } as const;
-    // Other ingress controllers have other rules for hosts.
-    for (const { host } of (spec?.ingressClassName ?? "kubun") === "kubun" ? (spec?.rules ?? []) : []) {
-      if (!host) continue;
-      const owner = owners.get(host) ?? metadata.namespace ?? "";
-      owners.set(host, owner);
-      if (owner === metadata.namespace) continue;
-      const since = metadata.creationTimestamp;
-      yield { code: "IngressHostTaken", ...common, since, part: host, parameters: { host, owner } };
-    }
     if (services === undefined || !context.isOverdue(metadata.creationTimestamp)) continue;
     for (const { name: service = "", port: wanted } of backendsOf(ingress)) {
       const found = byKey.get(`${metadata.namespace}/${service}`);
@@ -98,6 +86,48 @@ export function* ingressProblems({ ingresses = [], services }: ClusterState, con
       }
     }
   }
+}
+
+/** The keys are the reasons in RouteReports. All others have the code `RouteIncomplete`. */
+const reportedCodes: Readonly<Record<string, ProblemCode>> = {
+  AnnotationRefused: "RouteAnnotationRefused",
+  DataUnusable: "RouteDataUnusable",
+  HostConflict: "IngressHostTaken",
+  ClassUnserved: "IngressClassUnserved",
+  ClassMissing: "IngressClassMissing",
+  PortTaken: "RoutePortTaken",
+};
+/** Such a problem does not end by itself while the objects of an application are being created. */
+const immediateReasons = new Set(["AnnotationRefused", "DataUnusable", "HostConflict", "ClassUnserved", "InvalidPath"]);
+
+export function* routeProblems({ routeReports = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
+  for (const { metadata, spec } of routeReports) {
+    const common = described(spec.kind, { ...metadata, name: spec.name });
+    for (const { reason, message: detail, subject = "", since } of spec.problems ?? []) {
+      if (!immediateReasons.has(reason) && !context.isOverdue(since)) continue;
+      const code = reportedCodes[reason] ?? "RouteIncomplete";
+      const severity = code === "RouteIncomplete" || code.startsWith("IngressClass") ? "warning" : "critical";
+      yield {
+        ...common,
+        code,
+        severity,
+        since,
+        detail,
+        part: detail,
+        parameters: { subject },
+        ...remedyOf(code, subject, common.object),
+      };
+    }
+  }
+}
+
+/** A tenant has chosen the name of the class, and an administrator may paste the command. */
+function remedyOf(code: ProblemCode, subject: string, object: Finding["object"]): Pick<Finding, "command"> {
+  if (code === "IngressClassUnserved" && /^[-.a-z0-9]+$/.test(subject)) {
+    return { command: `agent annotate ingressclass kubun kubun.dev/also-serves=${subject}` };
+  }
+  if (code !== "IngressClassMissing") return {};
+  return { command: commandFor(object, `patch ingress ${object.name} -p '{"spec":{"ingressClassName":"kubun"}}'`) };
 }
 
 function backendsOf({ spec }: Ingress) {

@@ -1,4 +1,5 @@
 import {
+  type BackendTlsPolicy,
   type Gateway,
   type GatewayClass,
   gatewayGroup,
@@ -12,7 +13,8 @@ import {
 import type { KubeObject } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { automaticSuffix } from "../certificates.ts";
-import type { HostOwner } from "../route.ts";
+import { nameOfReference } from "../references.ts";
+import type { DataReference } from "../route.ts";
 
 /** `Objects` holds the objects of a kind, by `namespace/name`. */
 interface Objects<T> {
@@ -26,6 +28,8 @@ export interface GatewayObjects {
   readonly gateways: Objects<Gateway>;
   readonly httpRoutes: Objects<GatewayRoute<HttpRouteRule>>;
   readonly grpcRoutes: Objects<GatewayRoute<GrpcRouteRule>>;
+  readonly tlsRoutes: Objects<GatewayRoute<GrpcRouteRule>>;
+  readonly tlsPolicies: Objects<BackendTlsPolicy>;
   readonly grants: Objects<ReferenceGrant>;
   readonly namespaces: Objects<KubeObject>;
   readonly services: Pick<Objects<Service>, "get">;
@@ -34,10 +38,20 @@ export interface GatewayObjects {
 export interface GatewayFacts extends GatewayObjects {
   /** Returns what already uses a port of the nodes: `HTTP` and `HTTPS` can be shared. */
   readonly userOfPort: (port: number) => string | undefined;
-  /** Says why the Secret has no certificate. Returns undefined if it has one. */
-  readonly problemOfSecret: (key: string) => string | undefined;
-  /** Returns the owner of a host among Ingresses. */
-  readonly ownerOfHost: (host: string) => HostOwner | undefined;
+  /** Says why a Secret or ConfigMap cannot be used. Returns undefined if it can. */
+  readonly problemOfData: (reference: DataReference) => string | undefined;
+}
+
+export type RouteKindName = "HTTPRoute" | "GRPCRoute" | "TLSRoute";
+
+export function routesOf(objects: Pick<GatewayObjects, "httpRoutes" | "grpcRoutes" | "tlsRoutes">) {
+  const of = (kind: RouteKindName, routes: Objects<GatewayRoute>) =>
+    [...routes.list()].map((route) => ({ kind, route }));
+  return [
+    ...of("HTTPRoute", objects.httpRoutes),
+    ...of("GRPCRoute", objects.grpcRoutes),
+    ...of("TLSRoute", objects.tlsRoutes),
+  ];
 }
 
 /** `gatewayController` is the `spec.controllerName` of the GatewayClasses that kubun serves. */
@@ -81,25 +95,66 @@ export const finding = (type: string, isTrue: boolean, reason: string, message =
   message,
 });
 
-/** Conditions of kubun's own are there only while something is wrong. */
+/** These conditions are there only while something is wrong. */
+export const isPresentOnlyIfTrue = (type: string): boolean =>
+  type === "InsecureFrontendValidationMode" || type.startsWith("kubun.dev/");
+
 export const isProblem = ({ type, status }: Pick<Finding, "type"> & { readonly status: string }): boolean =>
-  (status === "True") === (type === "Conflicted" || type.startsWith("kubun.dev/"));
+  (status === "True") === (type === "Conflicted" || isPresentOnlyIfTrue(type));
 
 /** Returns whether the cluster gets the certificates for the hosts of the listener's routes. */
 export const hasAutomaticCertificates = ({ protocol, tls }: GatewayListener): boolean =>
   protocol === "HTTPS" && tls?.mode !== "Passthrough" && (tls?.certificateRefs ?? []).length === 0;
 
-/** Returns whether a listener may use the Secret. The nodes may then read it. */
-export function isCertificateOf(
-  { metadata: { namespace = "" }, spec: { listeners } }: Gateway,
+/** Returns undefined if the reference is to another kind than ConfigMaps and Secrets. */
+export function authorityOf({
+  group = "",
+  kind,
+  namespace,
+  name,
+}: ObjectReference & { readonly namespace: string }): DataReference | undefined {
+  return group === "" && (kind === "ConfigMap" || kind === "Secret")
+    ? { kind, namespace, name, use: "authority" }
+    : undefined;
+}
+
+/** Returns the Secrets and ConfigMaps that a Gateway names, whether or not it may. */
+export function referencesOfGateway({ metadata, spec }: Gateway): readonly DataReference[] {
+  const placed = (reference: ObjectReference) => ({
+    ...reference,
+    namespace: reference.namespace ?? metadata.namespace ?? "",
+  });
+  const { default: forAll, perPort = [] } = spec.tls?.frontend ?? {};
+  const certificates = [
+    ...spec.listeners.flatMap(({ tls }) => tls?.certificateRefs ?? []),
+    spec.tls?.backend?.clientCertificateRef ?? [],
+  ];
+  return [
+    ...certificates
+      .flat()
+      .map(placed)
+      .map(({ namespace, name }) => ({ kind: "Secret", namespace, name, use: "certificate" }) as const),
+    ...[forAll, ...perPort.map(({ tls }) => tls)]
+      .flatMap((each) => each?.validation?.caCertificateRefs ?? [])
+      .flatMap((each) => authorityOf(placed(each)) ?? []),
+  ];
+}
+
+export const referencesOfPolicy = ({
+  metadata: { namespace = "" },
+  spec,
+}: BackendTlsPolicy): readonly DataReference[] =>
+  (spec.validation.caCertificateRefs ?? []).flatMap((each) => authorityOf({ ...each, namespace }) ?? []);
+
+/** Returns whether the Gateway may use the Secret or ConfigMap. The proxies may then read it. */
+export function isReferenceOf(
+  gateway: Gateway,
   grants: Pick<Objects<ReferenceGrant>, "list">,
-  secret: { readonly namespace: string; readonly name: string },
+  to: Omit<DataReference, "use">,
 ): boolean {
-  const isAutomatic = secret.namespace === namespace && secret.name.endsWith(automaticSuffix);
-  if (isAutomatic && listeners.some(hasAutomaticCertificates)) return true;
-  const isNamed = listeners
-    .flatMap(({ tls }) => tls?.certificateRefs ?? [])
-    .some((each) => each.name === secret.name && (each.namespace ?? namespace) === secret.namespace);
-  const from = { group: gatewayGroup, kind: "Gateway", namespace };
-  return isNamed && isGranted(grants, from, { group: "", kind: "Secret", ...secret });
+  const { namespace = "" } = gateway.metadata;
+  const isAutomatic = to.kind === "Secret" && to.namespace === namespace && to.name.endsWith(automaticSuffix);
+  if (isAutomatic && gateway.spec.listeners.some(hasAutomaticCertificates)) return true;
+  const isNamed = referencesOfGateway(gateway).some((each) => nameOfReference(each) === nameOfReference(to));
+  return isNamed && isGranted(grants, { group: gatewayGroup, kind: "Gateway", namespace }, to);
 }

@@ -15,9 +15,9 @@ import type { Service } from "#api/types/core.v1.ts";
 import { TooMuchWorkError } from "../pattern.ts";
 import { planRouting } from "../plan.ts";
 import { RouteTable } from "../table.ts";
-import { type Finding, gatewayController, type GatewayFacts, isCertificateOf, isProblem } from "./facts.ts";
+import { type Finding, gatewayController, type GatewayFacts, isProblem, isReferenceOf } from "./facts.ts";
 import { ownService } from "./own-address.ts";
-import { type GatewayPlan, planGateways } from "./plan.ts";
+import type { GatewayPlan } from "./plan.ts";
 
 const metadata = (key: string, created = "2026-01-01T00:00:00Z") => {
   const [namespace, name] = key.split("/");
@@ -46,7 +46,8 @@ const service = (key: string): Service => ({ metadata: metadata(key), spec: { po
 
 type Objects = { gateways: Gateway[]; httpRoutes?: GatewayRoute<HttpRouteRule>[]; grants?: ReferenceGrant[] };
 
-const plan = (objects: Objects, more: Partial<GatewayFacts> = {}): GatewayPlan => planGateways(factsOf(objects, more));
+const plan = (objects: Objects, more: Partial<GatewayFacts> = {}): GatewayPlan =>
+  planRouting([], factsOf(objects, more)).gateways!;
 
 function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Partial<GatewayFacts> = {}): GatewayFacts {
   const classes: GatewayClass[] = [
@@ -62,8 +63,9 @@ function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Part
     namespaces: collection({ metadata: { name: "b", labels: { team: "b" } } }),
     services: collection(service("a/web"), service("b/web")),
     userOfPort: () => undefined,
-    problemOfSecret: () => undefined,
-    ownerOfHost: () => undefined,
+    problemOfData: () => undefined,
+    tlsRoutes: collection(),
+    tlsPolicies: collection(),
     ...more,
   };
 }
@@ -235,7 +237,8 @@ describe("rules", () => {
     const many = Array.from({ length: 20 }, () => "a{400}");
     for (const values of [["a)|(b"], ["(a{100}){100}"], ["(?=a)"], many]) {
       const found = withRules({ matches: values.map((value) => ({ path: expression(value) })) });
-      expect([ofRoute(found), found.ports.get(80)!.routes]).toEqual([[["Accepted=False:UnsupportedValue"]], []]);
+      const refusals = new Set(found.ports.get(80)!.routes.map(({ isRefused }) => isRefused));
+      expect([ofRoute(found), refusals]).toEqual([[["Accepted=False:UnsupportedValue"]], new Set([true])]);
     }
   });
 
@@ -299,19 +302,32 @@ describe("Gateways that share the nodes", () => {
     return route(key, { parentRefs: [{ name: "g", namespace }], hostnames: ["shop.test"], rules });
   };
 
-  test("a host belongs to the Gateway that has a route for it first", () => {
+  test("a host belongs to the namespace that has a route for it first", () => {
     const found = plan({ gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] });
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[[]], [["Accepted=False:HostConflict"]]]);
     expect(found.ports.get(80)!.routes.map(({ owner }) => owner)).toEqual(["HTTPRoute a/r"]);
   });
 
-  test("a host of an Ingress belongs to its namespace", () => {
-    const ownerOfHost = () => ({ namespace: "b", since: "2026-01-01T00:00:00Z" });
-    const found = plan(
-      { gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] },
-      { ownerOfHost },
-    );
+  test("a stored claim comes before the age of the routes", () => {
+    const claims = [{ metadata: { name: "shop" }, spec: { host: "shop.test", namespace: "b" } }];
+    const facts = factsOf({ gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] });
+    const found = planRouting([], facts, claims).gateways!;
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[["Accepted=False:HostConflict"]], [[]]]);
+  });
+
+  test("namespaces of one Gateway share a host only if its listener names it", () => {
+    const outcome = (hostname: string) => {
+      const listener = { ...http, hostname, allowedRoutes: { namespaces: { from: "All" } } };
+      const httpRoutes = ["a/r", "b/r"].map((key, at) =>
+        route(key, {
+          parentRefs: [{ name: "g", namespace: "infra" }],
+          hostnames: ["shop.test"],
+          rules: [{ matches: [{ path: { value: `/${at}` } }] }],
+        }),
+      );
+      return ofRoute(plan({ gateways: [gateway("infra/g", listener)], httpRoutes }), 1);
+    };
+    expect([outcome("*.test"), outcome("shop.test")]).toEqual([[["Accepted=False:HostConflict"]], [[]]]);
   });
 
   test("a newer Ingress of another namespace does not take the host of a route", () => {
@@ -328,7 +344,7 @@ describe("Gateways that share the nodes", () => {
   });
 });
 
-test("Gateways with addresses of their own share nothing", () => {
+test("Gateways with addresses of their own share no port", () => {
   const listener: GatewayListener = { ...http, port: 443 };
   const gateways = ["a/g", "b/g"].map((key): Gateway => {
     const { metadata: known, ...rest } = gateway(key, http, { ...listener, name: "odd" });
@@ -340,7 +356,7 @@ test("Gateways with addresses of their own share nothing", () => {
     return { ...wanted, spec: { ...wanted.spec, ports } };
   });
   const rules = [{ backendRefs: [backend("web")] }];
-  const httpRoutes = ["a/r", "b/r"].map((key) => route(key, { hostnames: ["shop.test"], rules }));
+  const httpRoutes = ["a/r", "b/r"].map((key) => route(key, { rules }));
   const found = plan(
     { gateways, httpRoutes },
     { services: collection(service("a/web"), service("b/web"), ...services), userOfPort: () => "the cluster" },
@@ -367,7 +383,7 @@ describe("a listener for HTTPS that names no certificate", () => {
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[[]], [["kubun.dev/CertificateMissing=True:NoHostnames"]]]);
     const mayRead = (key: string, listener = https) => {
       const [namespace = "", name = ""] = key.split("/");
-      return isCertificateOf(gateway("a/g", listener), collection(), { namespace, name });
+      return isReferenceOf(gateway("a/g", listener), collection(), { kind: "Secret", namespace, name });
     };
     expect(["a/a.test-kubun-tls", "a/password", "b/a.test-kubun-tls"].map((key) => mayRead(key))).toEqual([
       true,
@@ -384,6 +400,6 @@ describe("a listener for HTTPS that names no certificate", () => {
     const httpRoutes = ["a/r", "b/r"].map((key) => route(key, { hostnames: ["a.test"] }));
     const found = plan({ gateways: [gateway("a/g", https), thief], httpRoutes }, { services });
     expect(secretsOf(found)).toEqual(["a/a.test-kubun-tls"]);
-    expect(ofRoute(found, 1)).toEqual([["kubun.dev/CertificateMissing=True:HostConflict"]]);
+    expect(ofRoute(found, 1)).toEqual([["Accepted=False:HostConflict"]]);
   });
 });

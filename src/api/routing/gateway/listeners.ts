@@ -1,8 +1,9 @@
 /** Which listeners of a Gateway work, and what is wrong with the others. Pure. */
 import { type Gateway, type GatewayListener, gatewayGroup, type RouteKind } from "#api/bundled/index.ts";
 import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
-import type { RouteCertificate } from "../route.ts";
-import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts";
+import { nameOfReference } from "../references.ts";
+import type { ClientCertificates, DataReference, RouteCertificate } from "../route.ts";
+import { authorityOf, type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts";
 
 export interface JudgedListener {
   readonly gateway: Gateway;
@@ -14,10 +15,19 @@ export interface JudgedListener {
   /** It gets requests. */
   readonly isProgrammed: boolean;
   readonly certificates: readonly RouteCertificate[];
+  readonly clientCertificates: ClientCertificates | undefined;
 }
 
-const protocols: ReadonlySet<string> = new Set(["HTTP", "HTTPS"]);
-const routeKinds = ["HTTPRoute", "GRPCRoute"].map((kind): RouteKind => ({ group: gatewayGroup, kind }));
+/** The keys are the protocols. HTTPS and TLS can share a port, because a handshake names its host. */
+const routeKindsOf: Readonly<Record<string, readonly string[]>> = {
+  HTTP: ["HTTPRoute", "GRPCRoute"],
+  HTTPS: ["HTTPRoute", "GRPCRoute"],
+  TLS: ["TLSRoute"],
+};
+const protocols: ReadonlySet<string> = new Set(Object.keys(routeKindsOf));
+
+/** Returns what the port of a listener is used for: `HTTP`, or `HTTPS` for all that begins with a handshake. */
+export const portUseOf = ({ protocol }: GatewayListener): string => (protocol === "TLS" ? "HTTPS" : protocol);
 
 /** `userOfPort` says what others use the port of the nodes for. */
 export function judgeListeners(
@@ -27,24 +37,29 @@ export function judgeListeners(
 ): readonly JudgedListener[] {
   const { listeners } = gateway.spec;
   return listeners.map((listener) => {
-    const { port, protocol } = listener;
-    const isSupported = protocols.has(protocol);
-    const others = listeners.filter((each) => each !== listener && each.port === port && protocols.has(each.protocol));
-    const used = others.find((each) => each.protocol !== protocol)?.protocol ?? userOfPort(port) ?? protocol;
-    const conflict = isSupported ? conflictOf(listener, used, others) : undefined;
-    const { kinds, problem } = kindsOf(listener, isSupported);
+    const { port } = listener;
+    const unsupported = unsupportedOf(listener);
+    const others = listeners.filter((each) => each !== listener && each.port === port && !unsupportedOf(each));
+    const use = portUseOf(listener);
+    const used = others.map(portUseOf).find((each) => each !== use) ?? userOfPort(port) ?? use;
+    const conflict = unsupported ? undefined : conflictOf(listener, used, others);
+    const { kinds, problem } = kindsOf(listener, unsupported === undefined);
     const { certificates, problem: problemOfTls } = certificatesOf(gateway, listener, facts);
-    const resolved = problem ?? problemOfTls ?? finding("ResolvedRefs", true, "ResolvedRefs");
-    const isAccepted = isSupported && conflict === undefined;
+    const { clientCertificates, problem: problemOfClients } = clientCertificatesOf(gateway, listener, facts);
+    const resolved = problem ?? problemOfTls ?? problemOfClients ?? finding("ResolvedRefs", true, "ResolvedRefs");
+    const refusal =
+      unsupported ??
+      (conflict && finding("Accepted", false, conflict.reason, conflict.message)) ??
+      (problemOfClients && finding("Accepted", false, "NoValidCACertificate"));
+    const accepted = refusal ?? finding("Accepted", true, "Accepted");
+    const isAccepted = refusal === undefined;
     const isProgrammed = isAccepted && problemOfTls === undefined && kinds.length > 0;
-    const accepted = isSupported
-      ? finding("Accepted", isAccepted, conflict?.reason ?? "Accepted", conflict?.message)
-      : finding("Accepted", false, "UnsupportedProtocol", `${protocol} is not supported; HTTP and HTTPS are`);
     return {
       gateway,
       listener,
       kinds,
       certificates,
+      clientCertificates,
       isAccepted,
       isProgrammed,
       findings: [
@@ -57,20 +72,26 @@ export function judgeListeners(
   });
 }
 
-function conflictOf(
-  { hostname = "", port, protocol }: GatewayListener,
-  user: string,
-  others: readonly GatewayListener[],
-): Finding | undefined {
+function unsupportedOf({ protocol, tls }: GatewayListener): Finding | undefined {
+  if (!protocols.has(protocol)) {
+    return finding("Accepted", false, "UnsupportedProtocol", `${protocol} is not supported; HTTP, HTTPS and TLS are`);
+  }
+  if (protocol !== "TLS" || tls?.mode === "Passthrough") return undefined;
+  return finding("Accepted", false, "UnsupportedValue", "a listener for TLS must have the mode Passthrough");
+}
+
+function conflictOf(listener: GatewayListener, user: string, others: readonly GatewayListener[]): Finding | undefined {
+  const { hostname = "", port } = listener;
   const message = `the nodes use port ${port} for ${user}`;
   if (!protocols.has(user)) return finding("Accepted", false, "PortUnavailable", message);
-  if (user !== protocol) return finding("Conflicted", true, "ProtocolConflict", message);
+  if (user !== portUseOf(listener)) return finding("Conflicted", true, "ProtocolConflict", message);
   if (others.every((each) => (each.hostname ?? "") !== hostname)) return undefined;
   return finding("Conflicted", true, "HostnameConflict", "another listener has the same port and hostname");
 }
 
-function kindsOf({ allowedRoutes }: GatewayListener, isSupported: boolean) {
+function kindsOf({ protocol, allowedRoutes }: GatewayListener, isSupported: boolean) {
   if (!isSupported) return { kinds: [], problem: undefined };
+  const routeKinds = routeKindsOf[protocol]!.map((kind): RouteKind => ({ group: gatewayGroup, kind }));
   const wanted = allowedRoutes?.kinds ?? [];
   if (wanted.length === 0) return { kinds: routeKinds, problem: undefined };
   const isKnown = ({ group = gatewayGroup, kind }: RouteKind): boolean =>
@@ -102,7 +123,7 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
     if (!isGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, to)) {
       return none("RefNotPermitted", `no ReferenceGrant permits the use of Secret ${key}`);
     }
-    const problem = facts.problemOfSecret(key);
+    const problem = facts.problemOfData({ ...to, kind: "Secret", use: "certificate" });
     if (problem !== undefined) return none("InvalidCertificateRef", `Secret ${key}: ${problem}`);
     certificates.push({
       owner: `Gateway ${namespace}/${gatewayName}`,
@@ -110,10 +131,60 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
       isImplicit: false,
       isOfGateway: true,
       namespace: to.namespace,
+      ownerNamespace: namespace,
       secret: to.name,
     });
   }
   return { certificates, problem: undefined };
+}
+
+/** Reads `spec.tls.frontend` (GEP-91). The entry for the port of the listener replaces the default. */
+function clientCertificatesOf(
+  gateway: Gateway,
+  { port, protocol }: GatewayListener,
+  facts: GatewayFacts,
+): { readonly clientCertificates?: ClientCertificates; readonly problem?: Finding } {
+  const { default: forAll, perPort = [] } = gateway.spec.tls?.frontend ?? {};
+  const validation = (perPort.find((each) => each.port === port)?.tls ?? forAll)?.validation;
+  if (protocol !== "HTTPS" || validation === undefined) return {};
+  const { namespace = "" } = gateway.metadata;
+  const failed = (reason: string, message: string) => ({ problem: finding("ResolvedRefs", false, reason, message) });
+  const authorities: DataReference[] = [];
+  for (const reference of validation.caCertificateRefs) {
+    const authority = authorityOf({ ...reference, namespace: reference.namespace ?? namespace });
+    if (authority === undefined) {
+      return failed("InvalidCACertificateKind", `${reference.kind} ${reference.name} is no ConfigMap or Secret`);
+    }
+    if (!isGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, authority)) {
+      return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(authority)}`);
+    }
+    const problem = facts.problemOfData(authority);
+    if (problem !== undefined) return failed("InvalidCACertificateRef", `${nameOfReference(authority)}: ${problem}`);
+    authorities.push(authority);
+  }
+  const mode = validation.mode === "AllowInsecureFallback" ? "unverified" : "handshake";
+  return { clientCertificates: { authorities, mode } };
+}
+
+/** Reads `spec.tls.backend` (GEP-3155). With a `problem`, backends that need TLS get no requests. */
+export function backendCertificateOf(
+  { metadata: { namespace = "" }, spec }: Gateway,
+  facts: GatewayFacts,
+): { readonly certificate?: DataReference; readonly problem?: Finding } {
+  const reference = spec.tls?.backend?.clientCertificateRef;
+  if (reference === undefined) return {};
+  const failed = (reason: string, message: string) => ({ problem: finding("ResolvedRefs", false, reason, message) });
+  const { group = "", kind = "Secret", name } = reference;
+  if (group !== "" || kind !== "Secret")
+    return failed("InvalidClientCertificateRef", `${kind} ${name} is not a Secret`);
+  const certificate: DataReference = { kind, namespace: reference.namespace ?? namespace, name, use: "certificate" };
+  if (!isGranted(facts.grants, { group: gatewayGroup, kind: "Gateway", namespace }, certificate)) {
+    return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(certificate)}`);
+  }
+  const problem = facts.problemOfData(certificate);
+  return problem
+    ? failed("InvalidClientCertificateRef", `${nameOfReference(certificate)}: ${problem}`)
+    : { certificate };
 }
 
 /** Returns whether `allowedRoutes` of the listener includes routes of the namespace. */

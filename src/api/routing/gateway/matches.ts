@@ -1,20 +1,19 @@
 /** Which requests the rules of HTTPRoutes and GRPCRoutes are for. Pure. */
 import type { GatewayRoute, GrpcRouteRule, HttpRouteRule, NamedValueMatch } from "#api/bundled/index.ts";
 import { PatternError } from "#api/cel/index.ts";
-import { Pattern } from "../pattern.ts";
+import { type Pattern, patternCompiler } from "../pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "../route.ts";
+import type { RouteKindName } from "./facts.ts";
 import { Unsupported } from "./unsupported.ts";
 
 type Match = Pick<Route, "path" | "method" | "headers" | "query">;
 type Compile = (text: string) => Pattern;
 
-/** The limit applies to all regular expressions of one object together. It allows some hundred usual ones. */
-const costMax = 50_000;
 /** Plans are made often, and most objects are the same as in the last one. */
 const known = new WeakMap<GatewayRoute, readonly (readonly Match[])[] | Unsupported>();
 
 /** Returns the matches of each rule. Throws Unsupported. */
-export function matchesOf(kind: "HTTPRoute" | "GRPCRoute", object: GatewayRoute): readonly (readonly Match[])[] {
+export function matchesOf(kind: RouteKindName, object: GatewayRoute): readonly (readonly Match[])[] {
   const result = known.get(object) ?? tryMatchesOf(kind, object);
   known.set(object, result);
   if (result instanceof Unsupported) throw result;
@@ -22,13 +21,7 @@ export function matchesOf(kind: "HTTPRoute" | "GRPCRoute", object: GatewayRoute)
 }
 
 function tryMatchesOf(kind: string, { spec: { rules = [] } }: GatewayRoute) {
-  let cost = 0;
-  const compile: Compile = (text) => {
-    const pattern = new Pattern(text);
-    cost += pattern.cost;
-    if (cost > costMax) throw unsupported("so many regular expressions in one route");
-    return pattern;
-  };
+  const compile = patternCompiler();
   try {
     return rules.map((rule) =>
       kind === "HTTPRoute" ? httpMatches(rule as HttpRouteRule, compile) : grpcMatches(rule as GrpcRouteRule, compile),

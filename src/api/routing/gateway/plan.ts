@@ -1,34 +1,39 @@
 /** Routes of Gateways, and what the status of each object says. Pure. */
-import {
-  type Gateway,
-  gatewayGroup,
-  type GatewayRoute,
-  type ParentReference,
-  type RouteKind,
-} from "#api/bundled/index.ts";
+import type { Gateway, GatewayRoute, ParentReference, RouteKind } from "#api/bundled/index.ts";
 import { keyOf } from "#api/index.ts";
 import { byAge } from "../age.ts";
 import { secretForHost } from "../certificates.ts";
-import type { HostOwner, Route, RouteCertificate } from "../route.ts";
-import { type Finding, finding, type GatewayFacts, hasAutomaticCertificates, isServedGateway } from "./facts.ts";
-import { HostClaims } from "./host-claims.ts";
-import { admitsNamespace, type JudgedListener, judgeListeners } from "./listeners.ts";
+import { conflictMessage, type HostOwners } from "../hosts.ts";
+import type { Route, RouteBackend, RouteCertificate } from "../route.ts";
+import { BackendTlsPolicies, type PlannedPolicy } from "./backend-tls.ts";
+import {
+  type Finding,
+  finding,
+  type GatewayFacts,
+  hasAutomaticCertificates,
+  isServedGateway,
+  type RouteKindName,
+  routesOf,
+} from "./facts.ts";
+import { claimantsOf, gatewayKeyOf, hostsOf, isNamed } from "./host-uses.ts";
+import { admitsNamespace, backendCertificateOf, type JudgedListener, judgeListeners, portUseOf } from "./listeners.ts";
 import { ownPortsOf, ownServiceOf } from "./own-address.ts";
-import { type JudgedRules, judgeRules, type RouteKindName, type RuleRoute } from "./rules.ts";
+import { type JudgedRules, judgeRules, type RuleRoute } from "./rules.ts";
 
 export interface GatewayPlan {
   /** `ports` holds what the nodes listen on, by port. */
   readonly ports: ReadonlyMap<number, PlannedPort>;
-  /** `owners` holds the hosts that Gateways have on the addresses of the nodes. */
-  readonly owners: ReadonlyMap<string, HostOwner>;
   readonly gateways: readonly PlannedGateway[];
   readonly routes: readonly PlannedRoute[];
+  readonly policies: readonly PlannedPolicy[];
 }
 
 export interface PlannedPort {
   /** This is the port of the listener. It differs from that of the nodes for a Gateway with an address of its own. */
   readonly port: number;
   readonly isSecure: boolean;
+  /** Some listener of the port does not pass TLS through. */
+  readonly speaksHttp: boolean;
   readonly routes: readonly Route[];
   /** If two certificates are for the same host, the first counts. */
   readonly certificates: readonly RouteCertificate[];
@@ -53,21 +58,20 @@ export interface PlannedRoute {
   readonly parents: readonly { readonly parentRef: ParentReference; readonly findings: readonly Finding[] }[];
 }
 
-export function planGateways(facts: GatewayFacts): GatewayPlan {
-  const planner = new Planner(facts);
+/** The plan tells `owners` which Gateways they have attached routes to. */
+export function planGateways(facts: GatewayFacts, owners: HostOwners): GatewayPlan {
+  const planner = new Planner(facts, owners);
   const served = [...facts.gateways.list()].filter((each) => isServedGateway(each, facts.classes)).toSorted(byAge);
   for (const gateway of served) planner.addGateway(gateway);
-  const routes = [
-    ...[...facts.httpRoutes.list()].map((route) => ({ kind: "HTTPRoute" as const, route })),
-    ...[...facts.grpcRoutes.list()].map((route) => ({ kind: "GRPCRoute" as const, route })),
-  ]
+  const routes = routesOf(facts)
     .toSorted((a, b) => byAge(a.route, b.route))
     .map(({ kind, route }) => planner.addRoute(kind, route));
-  const { ports, claims } = planner;
-  return { ports, routes, gateways: served.map((each) => planner.summarize(each)), owners: claims.owners };
+  const gateways = served.map((each) => planner.summarize(each));
+  return { ports: planner.ports, routes, gateways, policies: planner.policies.list() };
 }
 
 interface OpenPort extends PlannedPort {
+  speaksHttp: boolean;
   readonly routes: Route[];
   readonly certificates: RouteCertificate[];
 }
@@ -75,14 +79,15 @@ interface OpenPort extends PlannedPort {
 interface Listener extends JudgedListener {
   /** `open` is undefined if the listener gets no requests, or the Service of its Gateway is too new. */
   readonly open: OpenPort | undefined;
-  readonly hasOwnAddress: boolean;
+  readonly backendCertificate: ReturnType<typeof backendCertificateOf>;
   attachedRoutes: number;
 }
 
 /** Takes all Gateways and then all routes, each in the order of their age. */
 class Planner {
   readonly ports = new Map<number, OpenPort>();
-  readonly claims: HostClaims;
+  readonly policies: BackendTlsPolicies;
+  readonly #owners: HostOwners;
   readonly #facts: GatewayFacts;
   /** The key is that of the Gateway. */
   readonly #listeners = new Map<string, readonly Listener[]>();
@@ -92,9 +97,10 @@ class Planner {
   /** `#matches` holds the first route with each match, by port, host and match. */
   readonly #matches = new Map<string, string>();
 
-  constructor(facts: GatewayFacts) {
+  constructor(facts: GatewayFacts, owners: HostOwners) {
     this.#facts = facts;
-    this.claims = new HostClaims(facts.ownerOfHost);
+    this.#owners = owners;
+    this.policies = new BackendTlsPolicies(facts);
   }
 
   addGateway(gateway: Gateway): void {
@@ -103,10 +109,10 @@ class Planner {
     const ownPorts = service && ownPortsOf(service);
     const userOfPort = (port: number) => (ownPorts ? undefined : (facts.userOfPort(port) ?? this.#protocols.get(port)));
     const listeners = judgeListeners(gateway, facts, userOfPort).map((judged): Listener => {
-      const { port, protocol } = judged.listener;
-      if (judged.isAccepted && !ownPorts) this.#protocols.set(port, protocol);
+      const { port } = judged.listener;
+      if (judged.isAccepted && !ownPorts) this.#protocols.set(port, portUseOf(judged.listener));
       const open = this.#open(judged, ownPorts ? ownPorts.get(port) : port);
-      return { ...judged, open, hasOwnAddress: ownPorts !== undefined, attachedRoutes: 0 };
+      return { ...judged, open, backendCertificate: backendCertificateOf(gateway, facts), attachedRoutes: 0 };
     });
     this.#listeners.set(keyOf(gateway), listeners);
   }
@@ -114,7 +120,14 @@ class Planner {
   /** `at` says where the nodes listen. */
   #open({ isProgrammed, listener: { port, protocol }, certificates }: JudgedListener, at: number | undefined) {
     if (!isProgrammed || at === undefined) return undefined;
-    const open = this.ports.get(at) ?? { port, isSecure: protocol === "HTTPS", routes: [], certificates: [] };
+    const open = this.ports.get(at) ?? {
+      port,
+      isSecure: protocol !== "HTTP",
+      speaksHttp: false,
+      routes: [],
+      certificates: [],
+    };
+    open.speaksHttp ||= protocol !== "TLS";
     open.certificates.push(...certificates);
     this.ports.set(at, open);
     return open;
@@ -136,37 +149,45 @@ class Planner {
     parent: ParentReference,
     rules: JudgedRules,
   ): readonly Finding[] | undefined {
-    const listeners = this.#listeners.get(`${parent.namespace ?? route.metadata.namespace}/${parent.name}`);
-    const { group = gatewayGroup, kind: parentKind = "Gateway", sectionName, port } = parent;
-    if (listeners === undefined || group !== gatewayGroup || parentKind !== "Gateway") return undefined;
+    const listeners = this.#listeners.get(gatewayKeyOf(route, parent) ?? "");
+    if (listeners === undefined) return undefined;
     const refuse = (reason: string, message: string) => [finding("Accepted", false, reason, message)];
-    const named = listeners.filter(
-      ({ listener }) =>
-        (sectionName === undefined || sectionName === listener.name) && (port === undefined || port === listener.port),
-    );
+    const named = listeners.filter(({ listener }) => isNamed(listener, parent));
     if (named.length === 0) return refuse("NoMatchingParent", "the Gateway has no such listener");
     const allowed = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, this.#facts));
     if (allowed.length === 0) return refuse("NotAllowedByListeners", "the Gateway does not allow this route");
     const hostsAt = ({ listener }: Listener) => hostsOf(listener.hostname, route.spec.hostnames ?? []);
     const fitting = allowed.filter((each) => hostsAt(each).length > 0);
     if (fitting.length === 0) return refuse("NoMatchingListenerHostname", "no listener has one of the hostnames");
+    const problems = fitting.flatMap((each) => hostsAt(each).flatMap((host) => this.#serve(each, host, route, rules)));
     if (rules.refusal) return [rules.refusal];
     for (const each of fitting) each.attachedRoutes++;
-    const problems = fitting.flatMap((each) => hostsAt(each).flatMap((host) => this.#serve(each, host, route, rules)));
     const findings = [finding("Accepted", true, "Accepted"), ...problems];
     return [...new Map(findings.map((each) => [each.type, each])).values()];
   }
 
   /** Returns what is wrong. */
   #serve(at: Listener, host: string, route: GatewayRoute, rules: JudgedRules): readonly Finding[] {
-    const rival = this.claims.claim(host, at.gateway, route, at.hasOwnAddress);
-    if (rival !== undefined)
-      return [finding("Accepted", false, "HostConflict", `the host ${host} belongs to ${rival}`)];
-    return [...rules.routes.flatMap((each) => this.#addRule(at, host, each)), ...this.#certify(at, host, route)];
+    const claimants = claimantsOf(host, at, route);
+    const namespace = claimants.find((each) => this.#owners.rivalOf(host, each) === undefined);
+    if (namespace === undefined) {
+      return [
+        finding("Accepted", false, "HostConflict", conflictMessage(host, this.#owners.rivalOf(host, claimants[0])!)),
+      ];
+    }
+    this.#owners.trust(host, at.gateway.metadata.namespace!);
+    return [
+      ...rules.routes.flatMap((each) => this.#addRule(at, host, { ...each, namespace })),
+      ...this.#certify(at, host),
+    ];
   }
 
-  #addRule({ open, gateway, listener }: Listener, host: string, rule: RuleRoute): readonly Finding[] {
-    open?.routes.push({ ...rule, host: deep(host), needsTls: false });
+  #addRule(at: Listener, host: string, rule: RuleRoute & Pick<Route, "namespace">): readonly Finding[] {
+    const { open, gateway, listener, clientCertificates } = at;
+    const secure = <T extends RouteBackend>(backend: T): T =>
+      rule.isPassthrough ? backend : this.#withTls(backend, at);
+    const filters = { ...rule.filters, clientCertificates, mirrors: rule.filters?.mirrors?.map(secure) };
+    open?.routes.push({ ...rule, host: deep(host), needsTls: false, backends: rule.backends.map(secure), filters });
     const { path, method, headers, query, owner } = rule;
     const key = JSON.stringify([keyOf(gateway), listener.port, host, path, method, headers, query]);
     const first = this.#matches.get(key) ?? owner;
@@ -176,7 +197,15 @@ class Planner {
     return [finding("kubun.dev/Shadowed", true, "MatchConflict", message)];
   }
 
-  #certify({ open, gateway, listener }: Listener, host: string, route: GatewayRoute): readonly Finding[] {
+  #withTls<T extends RouteBackend>(plain: T, { gateway, backendCertificate: { certificate, problem } }: Listener): T {
+    const backend = this.policies.apply(plain, gateway);
+    if (backend.tls === undefined) return backend;
+    return problem
+      ? { ...backend, isInvalid: true }
+      : { ...backend, tls: { ...backend.tls, clientCertificate: certificate } };
+  }
+
+  #certify({ open, gateway, listener }: Listener, host: string): readonly Finding[] {
     if (!hasAutomaticCertificates(listener)) return [];
     const none = (reason: string, why: string) => [
       finding(
@@ -187,10 +216,10 @@ class Planner {
       ),
     ];
     if (host === "") return none("NoHostnames", "give the route hostnames");
-    if (!this.claims.mayCertify(host, gateway, route)) return none("HostConflict", `another namespace has ${host}`);
     open?.certificates.push({
       owner: `Gateway ${keyOf(gateway)}`,
       namespace: gateway.metadata.namespace!,
+      ownerNamespace: gateway.metadata.namespace!,
       secret: secretForHost(host),
       hosts: [host],
       isImplicit: true,
@@ -203,7 +232,7 @@ class Planner {
     const listeners = this.#listeners.get(keyOf(gateway))!;
     return {
       gateway,
-      findings: [acceptedOf(listeners)],
+      findings: [acceptedOf(listeners), ...findingsOfTls(listeners)],
       listeners: listeners.map(({ listener: { name }, kinds: supportedKinds, findings, attachedRoutes }) => ({
         name,
         supportedKinds,
@@ -225,20 +254,15 @@ function acceptedOf(listeners: readonly JudgedListener[]): Finding {
   );
 }
 
-const isAllowed = (at: JudgedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
-  at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", facts.namespaces);
-
-/** Returns the hosts that both the listener and the route name. */
-export function hostsOf(listener = "", hostnames: readonly string[]): readonly string[] {
-  if (hostnames.length === 0) return [listener];
-  return hostnames.flatMap((host) => {
-    if (listener === "" || listener === host || isBelow(host, listener)) return [host];
-    return isBelow(listener, host) ? [listener] : [];
-  });
+function findingsOfTls(listeners: readonly Listener[]): readonly Finding[] {
+  const isLenient = listeners.some(({ clientCertificates }) => clientCertificates?.mode === "unverified");
+  return [
+    listeners[0]?.backendCertificate.problem ?? finding("ResolvedRefs", true, "ResolvedRefs"),
+    ...(isLenient ? [finding("InsecureFrontendValidationMode", true, "ConfigurationChanged")] : []),
+  ];
 }
 
-/** Returns whether the wildcard covers `host`, which may be a more specific wildcard. */
-const isBelow = (host: string, wildcard: string): boolean =>
-  wildcard.startsWith("*.") && host.replace(/^\*/, "x").endsWith(wildcard.slice(1)) && host !== wildcard;
+const isAllowed = (at: JudgedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
+  at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", facts.namespaces);
 
 const deep = (host: string): string => (host.startsWith("*") ? `*${host}` : host);

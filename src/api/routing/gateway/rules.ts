@@ -10,58 +10,91 @@ import {
   type HttpRouteRule,
   type PathModifier,
 } from "#api/bundled/index.ts";
-import { bodyLimitOf } from "../body-limit.ts";
-import type { HeaderChange, PathChange, Route, RouteFilters, ValueMatch, WeightedBackend } from "../route.ts";
-import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts";
+import { annotationsOfRoute, needsRequests } from "../annotations/read.ts";
+import { verdictMessage } from "../annotations/reader.ts";
+import { literalStartOf } from "../pattern.ts";
+import type { Cors, HeaderChange, PathChange, Route, RouteFilters, ValueMatch, WeightedBackend } from "../route.ts";
+import { type Finding, finding, type GatewayFacts, isGranted, type RouteKindName } from "./facts.ts";
 import { matchesOf } from "./matches.ts";
 import { Unsupported } from "./unsupported.ts";
 
 /** A RuleRoute is a route without the fields that the listener decides. */
-export type RuleRoute = Omit<Route, "host" | "needsTls">;
+export type RuleRoute = Omit<Route, "host" | "namespace" | "needsTls">;
 
 export interface JudgedRules {
   readonly routes: readonly RuleRoute[];
   /** The finding is about the references to Services. */
   readonly resolved: Finding;
-  /** `refusal` says why none of the rules can be used. */
+  /** `refusal` says why none of the rules can be used. The routes then answer 503. */
   readonly refusal: Finding | undefined;
 }
 
-export type RouteKindName = "HTTPRoute" | "GRPCRoute";
-
 export function judgeRules(kind: RouteKindName, object: GatewayRoute, facts: GatewayFacts): JudgedRules {
   const { namespace = "", name = "" } = object.metadata;
+  const owner = `${kind} ${namespace}/${name}`;
   const problems: Finding[] = [];
   const report = (reason: string, message: string): void =>
     void problems.push(finding("ResolvedRefs", false, reason, message));
   const resolve = (reference: BackendReference): WeightedBackend =>
     backendOf(reference, { kind, namespace, facts, report });
+  const resolved = () => problems[0] ?? finding("ResolvedRefs", true, "ResolvedRefs");
   const rules = (object.spec.rules ?? []) as readonly (HttpRouteRule & GrpcRouteRule)[];
+  const isPassthrough = kind === "TLSRoute";
   try {
-    const bodyBytesMax = bodyLimitOf(object.metadata.annotations, (message) => {
-      throw new Unsupported("UnsupportedValue", message);
-    });
+    const annotated = filtersOfAnnotations(object, isPassthrough);
     const matches = matchesOf(kind, object);
     const routes = rules.flatMap((rule, index): readonly RuleRoute[] => {
       const { backendRefs = [], timeouts } = rule;
-      const common = {
-        owner: `${kind} ${namespace}/${name}`,
-        backends: backendRefs.map((each) => ({ ...resolve(each), ...headerFiltersOf(each) })),
-        filters: filtersOf(rule.filters, resolve),
-        timeoutMs: timeoutOf(timeouts?.request, timeouts?.backendRequest),
-        bodyBytesMax,
-      };
-      const change = common.filters?.rewrite?.path ?? common.filters?.redirect?.path;
+      const backends = backendRefs.map((each) => ({ ...resolve(each), ...headerFiltersOf(each) }));
+      const responseMs = timeoutOf(timeouts?.request, timeouts?.backendRequest);
+      const filters = { ...annotated, ...filtersOf(rule.filters, resolve), timeouts: { responseMs } };
+      const change = filters.rewrite?.path ?? filters.redirect?.path;
       if (change?.type === "prefix" && matches[index]!.some(({ path }) => path.type !== "prefix")) {
         throw new Unsupported("IncompatibleFilters", "ReplacePrefixMatch for a path that is no PathPrefix");
       }
-      return matches[index]!.map((match) => ({ ...match, ...common }));
+      return matches[index]!.map((match) => ({ ...match, owner, backends, filters, isPassthrough }));
     });
-    return { routes, resolved: problems[0] ?? finding("ResolvedRefs", true, "ResolvedRefs"), refusal: undefined };
+    return { routes, resolved: resolved(), refusal: undefined };
   } catch (error) {
     if (!(error instanceof Unsupported)) throw error;
-    const refusal = finding("Accepted", false, error.reason, `not supported: ${error.message}`);
-    return { routes: [], resolved: problems[0] ?? finding("ResolvedRefs", true, "ResolvedRefs"), refusal };
+    const routes = matchesOfRefused(kind, object).map((match) => ({
+      ...match,
+      owner,
+      backends: [],
+      isPassthrough,
+      isRefused: true,
+    }));
+    return {
+      routes,
+      resolved: resolved(),
+      refusal: finding("Accepted", false, error.reason, `not supported: ${error.message}`),
+    };
+  }
+}
+
+/** Throws Unsupported. */
+function filtersOfAnnotations(object: GatewayRoute, isPassthrough: boolean): RouteFilters {
+  const { filters, verdicts } = annotationsOfRoute(object);
+  const refused = verdicts.find(({ outcome }) => outcome === "refused");
+  if (refused) throw new Unsupported("UnsupportedValue", verdictMessage(refused));
+  if (isPassthrough && needsRequests(filters)) {
+    throw new Unsupported("UnsupportedValue", "annotations that need to see the requests of a TLSRoute");
+  }
+  return filters;
+}
+
+/** Returns at least the requests that the route was meant for, also if its expressions cannot be read. */
+function matchesOfRefused(kind: RouteKindName, object: GatewayRoute): readonly Pick<Route, "path">[] {
+  try {
+    return matchesOf(kind, object).flat();
+  } catch (error) {
+    if (!(error instanceof Unsupported)) throw error;
+    const paths = (object.spec.rules as readonly HttpRouteRule[]).flatMap(({ matches = [{}] }) =>
+      matches.map(({ path }) => path),
+    );
+    return paths.map(({ type, value = "/" } = {}) => ({
+      path: { type: "start", value: type === "RegularExpression" ? literalStartOf(value) : value },
+    }));
   }
 }
 
@@ -98,6 +131,7 @@ function filtersOf(filters: readonly HttpRouteFilter[] = [], resolve: Resolve): 
       port: to.port,
       path: pathChange(to.path),
     },
+    cors: corsOf(find("CORS")?.cors),
     rewrite: changed && { host: changed.hostname, path: pathChange(changed.path) },
     mirrors: filters.flatMap(({ requestMirror: mirror }) => {
       if (mirror === undefined) return [];
@@ -108,7 +142,27 @@ function filtersOf(filters: readonly HttpRouteFilter[] = [], resolve: Resolve): 
 }
 
 const headerFilters: readonly string[] = ["RequestHeaderModifier", "ResponseHeaderModifier"];
-const filterTypes: ReadonlySet<string> = new Set([...headerFilters, "RequestRedirect", "URLRewrite", "RequestMirror"]);
+const filterTypes: ReadonlySet<string> = new Set([
+  ...headerFilters,
+  "RequestRedirect",
+  "URLRewrite",
+  "RequestMirror",
+  "CORS",
+]);
+
+function corsOf(given: HttpRouteFilter["cors"]): Cors | undefined {
+  return (
+    given && {
+      dialect: "gateway",
+      origins: (given.allowOrigins ?? []).map((each) => each.toLowerCase()),
+      methods: given.allowMethods?.join(", ") ?? "",
+      headers: given.allowHeaders?.join(", ") ?? "",
+      exposedHeaders: given.exposeHeaders?.join(", ") ?? "",
+      allowsCredentials: given.allowCredentials ?? false,
+      maxAgeSeconds: given.maxAge ?? 5,
+    }
+  );
+}
 
 function headersOf(modifier: HeaderModifier | undefined): HeaderChange | undefined {
   if (modifier === undefined) return undefined;

@@ -1,14 +1,15 @@
 /**
- * IngressHosts: refuses a write by which an Ingress or a route would take a host from a younger one of another namespace. A new
- * Ingress or route is the youngest, and only gets an Event or a condition. A new Gateway can have old routes.
+ * IngressHosts: warns of a host that belongs to another namespace, and refuses a change that adds such a host to an older object.
+ * Until the cluster has stored the owner of a host, the oldest object has it, so that change could take it.
  */
-import { forbidden, type Gateway, gatewayGroup, type KubeObject } from "#api/index.ts";
+import { forbidden, gatewayGroup, type HostClaim, hostClaims, keyOf, type KubeObject } from "#api/index.ts";
 import {
-  addedClaims,
-  claimsOf,
-  displacedClaim,
-  type HostObjects,
-  isServedGateway,
+  conflictMessage,
+  HostOwners,
+  type HostUse,
+  type HostUseFacts,
+  hostUsesOf,
+  hostUsesOfRoutes,
   servedIngresses,
 } from "#api/routing/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
@@ -16,54 +17,69 @@ import { resourceName } from "../../registry/keys.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 
 const networking = "networking.k8s.io";
-const guarded = {
+export const routingResources = {
   ingresses: { group: networking, resource: "ingresses" },
   gateways: { group: gatewayGroup, resource: "gateways" },
   httproutes: { group: gatewayGroup, resource: "httproutes" },
   grpcroutes: { group: gatewayGroup, resource: "grpcroutes" },
+  tlsroutes: { group: gatewayGroup, resource: "tlsroutes" },
 };
-type Guarded = keyof typeof guarded;
+type Guarded = keyof typeof routingResources;
 
 export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
-  const all = (plural: Guarded) => list(guarded[plural], "") as readonly KubeObject[];
+  const all = (plural: Guarded) => list(routingResources[plural], "") as readonly KubeObject[];
   const byName = (group: string, resource: string) => ({
     get: (name: string) => get({ group, resource }, { namespace: "", name }) as never,
+    list: () => [],
   });
-  const claimsAmong = (objectsOf: typeof all) =>
-    claimsOf({
-      ingresses: servedIngresses(
-        { list: () => objectsOf("ingresses") as readonly Ingress[] },
-        byName(networking, "ingressclasses"),
-      ),
-      gateways: (objectsOf("gateways") as readonly Gateway[]).filter((each) =>
-        isServedGateway(each, byName(gatewayGroup, "gatewayclasses")),
-      ),
-      routes: [...objectsOf("httproutes"), ...objectsOf("grpcroutes")] as unknown as HostObjects["routes"],
+  const usesAmong = (objectsOf: typeof all): readonly HostUse[] => {
+    const collection = (plural: Guarded) => {
+      const objects = new Map(objectsOf(plural).map((each) => [keyOf(each), each]));
+      return { list: () => objects.values(), get: (key: string) => objects.get(key) };
+    };
+    const ingresses = { list: () => objectsOf("ingresses") as readonly Ingress[] };
+    const facts = {
+      gateways: collection("gateways"),
+      httpRoutes: collection("httproutes"),
+      grpcRoutes: collection("grpcroutes"),
+      tlsRoutes: collection("tlsroutes"),
+      classes: byName(gatewayGroup, "gatewayclasses"),
       namespaces: byName("", "namespaces"),
-    });
-  /** Returns the claims that depend on one object: a route needs the Gateways, and a Gateway the routes. */
-  const claimsThrough = (plural: Guarded, object: KubeObject | undefined) =>
-    claimsAmong((other) => {
+    };
+    return [
+      ...servedIngresses(ingresses, byName(networking, "ingressclasses")).flatMap(hostUsesOf),
+      ...hostUsesOfRoutes(facts as unknown as HostUseFacts),
+    ];
+  };
+  /** Returns the uses that depend on one object: a route needs the Gateways, and a Gateway the routes. */
+  const usesThrough = (plural: Guarded, object: KubeObject | undefined) =>
+    usesAmong((other) => {
       if (other === plural) return object === undefined ? [] : [object];
       const isNeeded = plural === "gateways" ? other !== "ingresses" : plural !== "ingresses" && other === "gateways";
       return isNeeded ? all(other) : [];
     });
-  const matchers = Object.values(guarded).map((each) => forResource(each));
+  const matchers = Object.values(routingResources).map((each) => forResource(each));
   return {
     name: "IngressHosts",
     operations: ["CREATE", "UPDATE"],
     matches: (request) => matchers.some((matches) => matches(request)),
-    validate({ operation, definition, name, object, old }) {
+    validate({ operation, definition, name, object, old, warn }) {
       const plural = definition.plural as Guarded;
-      if (operation === "CREATE" && plural !== "gateways") return;
-      const added = addedClaims(claimsThrough(plural, old as KubeObject | undefined), claimsThrough(plural, object));
-      const loser = added.length === 0 ? undefined : displacedClaim(claimsAmong(all), added);
-      if (loser === undefined) return;
-      throw forbidden(
-        resourceName(definition),
-        name,
-        `the host ${loser.host} belongs to the namespace ${loser.namespace}`,
-      );
+      const before = new Set(usesThrough(plural, old).map((each) => JSON.stringify(each)));
+      const added = usesThrough(plural, object).filter((each) => each.host !== "" && !before.has(JSON.stringify(each)));
+      if (added.length === 0) return;
+      // A new Ingress or route is the youngest object. A new Gateway can have old routes.
+      const isYoungest = operation === "CREATE" && plural !== "gateways";
+      const claims = list({ group: hostClaims.group, resource: hostClaims.plural }, "") as readonly HostClaim[];
+      const owners = new HostOwners(claims, isYoungest ? [] : usesAmong(all));
+      for (const { host, namespace } of added) {
+        const rival = owners.rivalOf(host, namespace);
+        if (rival === undefined) continue;
+        // A Gateway is not refused for the route of a tenant, unless that could take the host.
+        const isRefused = !isYoungest && (plural !== "gateways" || rival.claim === undefined);
+        if (isRefused) throw forbidden(resourceName(definition), name, conflictMessage(host, rival));
+        warn(`${conflictMessage(host, rival)}, so this object gets no requests for it`);
+      }
     },
   };
 }

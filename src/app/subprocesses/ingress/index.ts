@@ -1,34 +1,35 @@
-/** The subprocess of the HTTP proxy for Ingresses. */
-import { serviceTraffic } from "#api/index.ts";
+/** The subprocess of the HTTP proxy for Ingresses. It gives up root before it reads a byte of a client or of a tenant. */
+import { hostClaims, serviceTraffic } from "#api/index.ts";
 import { createInformerSet, GatewayInformers, resourceReferences } from "#api/client/index.ts";
-import { sleep, type World } from "#lib/base/index.ts";
-import { ConnectionPool, createClientLimits, type HttpServer, loadTlsContext } from "#lib/http/io.ts";
-import { LogFile, standardOutput } from "#lib/log-file/index.ts";
+import { errorMessage, within } from "#lib/base/index.ts";
+import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
+import { confineProcess, limitReceiveBuffer } from "#lib/linux/io.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
-import {
-  AccessLog,
-  followTlsChallenge,
-  type GatewayPort,
-  HostCertificates,
-  IngressProxy,
-  MeasuredServices,
-} from "#node/ingress/index.ts";
-import { acceptConnections } from "#node/ingress/io.ts";
+import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, watchWith } from "#node/ingress/index.ts";
+import { acceptConnections, machineParts } from "#node/ingress/io.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
-import { defineComponent, defineSlot, type Environment, type Started, started } from "../../components/component.ts";
+import {
+  defineComponent,
+  defineSlot,
+  type Environment,
+  type Problem,
+  type Started,
+  started,
+} from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
-import { bindAddress } from "../../config/addresses.ts";
 import { portUser } from "../../config/cluster-ports.ts";
-import type { NodeConfig } from "../../config/node-config.ts";
-import { checkPort } from "../../preflight/check-port.ts";
+import { type AgentLink, agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
-import { proofFor, serveIngressSocket } from "../ingress-socket.ts";
+import { type IngressState, proofFor, serveIngressSocket } from "../ingress-socket.ts";
 import type { IngressSetup, SubprocessMethods } from "../protocol.ts";
 import { OpenPorts } from "./open-ports.ts";
 
 const ingressSetup = defineSlot<IngressSetup>("the setup of the HTTP proxy");
 
-const closeMsMax = 10_000;
+/** The proxy runs as this user and group. Neither Debian, Red Hat nor systemd gives the number to anybody. */
+const proxyId = 60_800;
+/** When a successor has taken over, downloads and WebSockets have this long. */
+const finishMsMax = 3_600_000;
 const gatewaysMsMax = 5_000;
 
 export const ingressMethods = (runner: ComponentRunner): SubprocessMethods["ingress"] => ({
@@ -41,77 +42,74 @@ export const ingressMethods = (runner: ComponentRunner): SubprocessMethods["ingr
 const httpProxy = defineComponent({
   name: "HTTP proxy",
   runsIn: "ingress",
-  needs: { setup: ingressSetup },
-  start: ({ world, config, paths, setup }) => startHttpProxy(setup, { world, config, paths }),
-  health: (ports) => ports.problem,
+  needs: { setup: ingressSetup, agent: agentLink },
+  start: (context) => startHttpProxy(context),
+  health: (findProblem) => findProblem(),
 });
 
-async function startHttpProxy(
-  { proxy, kubelet }: IngressSetup,
-  { world, config, paths }: Omit<Environment, "print">,
-): Promise<Started<OpenPorts>> {
-  const client = connectToApi(proxy, "ingress");
+async function startHttpProxy({
+  world,
+  config,
+  paths,
+  setup: { api, address },
+  agent,
+}: Environment & { readonly setup: IngressSetup; readonly agent: AgentLink }): Promise<Started<() => Problem>> {
+  const secret = world.random.uuid();
+  const limits = createClientLimits();
+  const report = { metrics: () => "", state: (): IngressState => ({ ports: [], secret }) };
+  serveIngressSocket(paths.ingressSocket, report);
+  confine();
+
+  const client = connectToApi(api, "ingress");
   const informers = createInformerSet({ client, world });
   const reporter = new TrafficReporter({ world, client, name: `${config.nodeName}/ingress` });
   const classes = informers.informer(resourceReferences.ingressClasses);
   const gateways = new GatewayInformers(informers);
-  const certificates = new HostCertificates({ world, client: connectToApi(kubelet, "ingress"), load: loadTlsContext });
-  const findChallenge = followTlsChallenge({
-    log: world.log,
-    classes,
-    async certify(host, keyAuthorization) {
-      const { certificate, key } = await createChallengeCertificate({
-        host,
-        keyAuthorization,
-        nowMs: world.clock.now(),
-      });
-      return loadTlsContext({ cert: certificate, key });
-    },
-  });
-  const upstream = new ConnectionPool();
-  const limits = createClientLimits();
-  const accessLog = openAccessLog(world, config);
-  const tls = { ...(await ownCertificate(world.clock.now())), findChallenge };
-  const open = (localPort: number, { port, isSecure }: GatewayPort): HttpServer =>
-    acceptConnections(ingress, {
-      hostname: bindAddress(config),
-      localPort,
-      port,
-      limits,
-      tls: isSecure ? { ...tls, find: (name) => certificates.find(name, localPort) } : undefined,
-    });
+  const accessLog =
+    config.accessLogPath === undefined
+      ? undefined
+      : new AccessLog(world, { write: (lines) => agent.call("writeAccessLog", lines), close: async () => undefined });
   const webPorts = [
     [config.httpPort, { port: config.httpPort, isSecure: false }],
     [config.httpsPort, { port: config.httpsPort, isSecure: true }],
   ] as const;
-  const flags = { [config.httpPort]: "--http-port", [config.httpsPort]: "--https-port" };
   const ports = new OpenPorts(world, {
-    open(port, wanted) {
-      checkPort({
-        address: bindAddress(config),
-        port,
-        flag: flags[port] ?? "the listener of the Gateway",
-        needs: "the HTTP proxy",
-      });
-      return open(port, wanted);
+    async open(port, wanted) {
+      const { fd } = await agent.openSocket({ protocol: "tcp", address, port });
+      return acceptConnections(ingress, { ...wanted, at: { fd }, localPort: port, limits });
     },
-    close: (server) => server.close(closeMsMax),
+    release: (port) => agent.call("closeSocket", { protocol: "tcp", address, port }),
   });
-  const secret = world.random.uuid();
-  const ingress = new IngressProxy({
+  const ingress: IngressProxy = new IngressProxy({
+    ...machineParts,
     world,
-    upstream,
+    upstream: new ConnectionPool({ limitReceiveBuffer }),
     classes,
     gateways,
     nodeName: config.nodeName,
+    clusterDomain: config.clusterDomain,
     ingresses: informers.informer(resourceReferences.ingresses),
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
+    claims: informers.informer(hostClaims),
+    watch: watchWith(world, client),
+    defaultCertificate: await ownCertificate(world.clock.now()),
+    findChallenge: followTlsChallenge({
+      log: world.log,
+      classes,
+      async certify(host, keyAuthorization) {
+        const { certificate, key } = await createChallengeCertificate({
+          host,
+          keyAuthorization,
+          nowMs: world.clock.now(),
+        });
+        return loadTlsContext({ cert: certificate, key });
+      },
+    }),
     ports: [config.httpPort, config.httpsPort],
     userOfPort: (port) => portUser(config, port),
     measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
-    proofForProbe: (client) => proofFor({ secret, client }),
-    onCertificates: (wanted) => certificates.follow(wanted),
+    proofForProbe: (prober) => proofFor({ secret, client: prober }),
     onPorts(ofGateways, hasIngresses) {
       const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));
       ports.follow(new Map([...ofGateways, ...wanted]));
@@ -119,28 +117,33 @@ async function startHttpProxy(
     onRecord: accessLog && ((record) => accessLog.add(record)),
   });
   // Without the definitions of the Gateway API, there is nothing to wait for.
-  await Promise.race([gateways.synced(), sleep(world.clock, gatewaysMsMax)]);
+  await within(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined });
   await ingress.start();
-  const socket = serveIngressSocket(paths.ingressSocket, {
-    metrics: () => ingress.metrics.format(limits.usage),
-    state: () => ({ ports: ports.list(), secret }),
-  });
-  return started(ports, async () => {
+  await ports.settled;
+  report.metrics = () => ingress.metrics.format(limits.usage);
+  report.state = () => ({ ports: ports.list(), secret });
+  await agent.call("completeHandover");
+  const findProblem = (): Problem => [ports.problem ?? [], ingress.problems()].flat().join("\n") || undefined;
+  return started(findProblem, async () => {
     ingress.stop();
-    await Promise.all([ports.close(), socket.stop()]);
     reporter.stop();
-    certificates.stop();
     informers.stop();
-    upstream.close();
+    await ports.stop();
     await accessLog?.close();
+    if (ports.list().length > 0) await agent.finishServing(() => ports.close(finishMsMax));
   });
 }
 
-/** The file is opened by the first write, so a path that cannot be written stops no request. */
-function openAccessLog(world: World, { accessLogPath: path }: NodeConfig): AccessLog | undefined {
-  if (path === undefined) return undefined;
-  const rotation = { bytesMax: 100 * 1024 * 1024, backupsMax: 4, ageMaxMs: 0, compresses: false };
-  return new AccessLog(world, path === "-" ? standardOutput : new LogFile({ path, ...rotation, log: world.log }));
+function confine(): void {
+  try {
+    confineProcess(proxyId);
+  } catch (error) {
+    const remedy = `The kernel needs seccomp filters, and a container needs the user ${proxyId}.`;
+    throw new Error(
+      `the proxy serves nothing, because it cannot give up its rights: ${errorMessage(error)}. ${remedy}`,
+      { cause: error },
+    );
+  }
 }
 
 /** Makes the certificate for hosts that have none. Browsers warn of it. */

@@ -4,24 +4,30 @@ import type { HttpServer } from "#lib/http/io.ts";
 import type { GatewayPort } from "#node/ingress/index.ts";
 import type { IngressPort } from "../ingress-socket.ts";
 
+export interface OpenPortsOptions {
+  readonly open: (port: number, wanted: GatewayPort) => Promise<HttpServer>;
+  /** The port is not wanted any more, while the proxy goes on. */
+  readonly release: (port: number) => Promise<void>;
+}
+
 /** While another program has a port, the proxy tries again at this interval. */
 const retryMs = 3_000;
+/** The requests of a port that is no longer wanted have this long. */
+const closeMsMax = 10_000;
 
 export class OpenPorts {
   readonly #world: Pick<World, "clock" | "log">;
-  readonly #open: (port: number, wanted: GatewayPort) => HttpServer;
-  readonly #close: (server: HttpServer) => Promise<void>;
+  readonly #options: OpenPortsOptions;
   readonly #servers = new Map<number, { readonly wanted: GatewayPort; readonly server: HttpServer }>();
+  /** `#wanted` is undefined before the first call of `follow`, and after `stop`. */
+  #wanted: ReadonlyMap<number, GatewayPort> | undefined;
+  #changes = Promise.resolve();
   #cancelRetry: Cancel | undefined;
   #problem: string | undefined;
 
-  constructor(
-    world: Pick<World, "clock" | "log">,
-    { open, close }: { open(port: number, wanted: GatewayPort): HttpServer; close(server: HttpServer): Promise<void> },
-  ) {
+  constructor(world: Pick<World, "clock" | "log">, options: OpenPortsOptions) {
     this.#world = world;
-    this.#open = open;
-    this.#close = close;
+    this.#options = options;
   }
 
   /** `problem` names the ports that could not be opened. */
@@ -29,36 +35,53 @@ export class OpenPorts {
     return this.#problem;
   }
 
+  /** `settled` resolves when each port of the last `follow` has been tried. */
+  get settled(): Promise<void> {
+    return this.#changes;
+  }
+
   list(): readonly IngressPort[] {
     return Array.from(this.#servers, ([port, { wanted }]) => ({ port, isSecure: wanted.isSecure }));
   }
 
   follow(wanted: ReadonlyMap<number, GatewayPort>): void {
+    this.#wanted = wanted;
+    this.#changes = this.#changes.then(() => this.#change());
+  }
+
+  /** The ports stay as they are. */
+  async stop(): Promise<void> {
+    this.#wanted = undefined;
+    await this.#changes;
     this.#cancelRetry?.();
+  }
+
+  /** Accepts no more connections, and lets requests finish for as long as `graceMs`. */
+  async close(graceMs: number): Promise<void> {
+    await Promise.all(Array.from(this.#servers.values(), ({ server }) => server.close(graceMs)));
+  }
+
+  async #change(): Promise<void> {
+    const wanted = this.#wanted;
+    if (wanted === undefined) return;
+    this.#cancelRetry?.();
+    const problems: string[] = [];
+    const report = (error: unknown): void => void problems.push(errorMessage(error));
     for (const [port, { wanted: before, server }] of this.#servers) {
       const next = wanted.get(port);
       if (next?.isSecure === before.isSecure && next.port === before.port) continue;
       this.#servers.delete(port);
-      void this.#close(server);
+      void server.close(closeMsMax);
+      if (next === undefined) await this.#options.release(port).catch(report);
     }
-    const problems: string[] = [];
     for (const [port, each] of wanted) {
       if (this.#servers.has(port)) continue;
-      try {
-        this.#servers.set(port, { wanted: each, server: this.#open(port, each) });
-      } catch (error) {
-        problems.push(errorMessage(error));
-      }
+      await this.#options.open(port, each).then((server) => this.#servers.set(port, { wanted: each, server }), report);
     }
     const problem = problems.join("\n") || undefined;
     if (problem !== undefined && problem !== this.#problem) this.#world.log.warn(problem);
     this.#problem = problem;
-    this.#cancelRetry =
-      this.#problem === undefined ? undefined : this.#world.clock.after(retryMs, () => this.follow(wanted));
-  }
-
-  async close(): Promise<void> {
-    this.#cancelRetry?.();
-    await Promise.all([...this.#servers.values()].map(({ server }) => this.#close(server)));
+    if (problem !== undefined)
+      this.#cancelRetry = this.#world.clock.after(retryMs, () => this.#wanted && this.follow(this.#wanted));
   }
 }

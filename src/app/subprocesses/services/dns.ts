@@ -1,9 +1,11 @@
 /** The cluster's DNS server on this node. */
+import { closeSync } from "node:fs";
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { dnsConfigs } from "#api/index.ts";
 import { createDns } from "#node/dns/index.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { hasDns } from "../../config/features.ts";
+import { agentLink } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
 import { sharedNodes } from "./proxy.ts";
 
@@ -13,9 +15,9 @@ export const clusterDns = defineComponent({
   name: "DNS",
   runsIn: "services",
   isEnabled: hasDns,
-  needs: { api: dnsAccess, nodes: sharedNodes },
+  needs: { api: dnsAccess, nodes: sharedNodes, agent: agentLink },
   onError: "restart",
-  async start({ world, config, print, api, nodes }) {
+  async start({ world, config, print, api, nodes, agent }) {
     const { dnsAddress: address, clusterDomain: domain } = config;
     await using stack = new AsyncDisposableStack();
     const informers = createInformerSet({ client: connectToApi(api, "dns"), world });
@@ -29,8 +31,16 @@ export const clusterDns = defineComponent({
       address,
       domain,
       networks: [config.podCidr, config.serviceCidr].flatMap((ranges) => ranges.split(",")),
+      sockets: {
+        open: (at) => agent.openSocket(at),
+        close: closeSync,
+        onServing: () => agent.call("completeHandover"),
+      },
     });
-    stack.defer(() => dns.stop());
+    stack.defer(() => {
+      dns.stopRepairs();
+      return dns.isServing ? agent.finishServing(() => dns.stop()) : dns.stop();
+    });
     await dns.start();
     print("dns", `${address} for ${domain}`);
     return started(dns, stack.move());

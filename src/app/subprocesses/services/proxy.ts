@@ -3,6 +3,7 @@ import { serviceTraffic } from "#api/index.ts";
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
+import { listenersOf } from "#node/network/io.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
@@ -58,6 +59,8 @@ export const serviceProxy = defineComponent({
       endpointSlices: informers.informer(resourceReferences.endpointSlices),
       nodeName,
       dataplanes,
+      // Without rules in the kernel, the proxy opens the ports itself, and learns then that one is taken.
+      listenersOf: mode === "userspace" ? undefined : listenersOf,
       // Without DNS of this node, the address may belong to a Service with another DNS server.
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
       healthChecks: new HealthCheckPorts(world.log),

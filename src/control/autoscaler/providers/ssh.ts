@@ -22,6 +22,7 @@ export function sshProvider(settings: ProviderSettings): Provider {
       "-l",
       user,
       ...[...options, `UserKnownHostsFile=${join(settings.folder, "known_hosts")}`].flatMap((each) => ["-o", each]),
+      "--",
       machine.host!,
       user === "root" ? "sh -e" : "sudo -n sh -e",
     ];

@@ -1,60 +1,76 @@
 /** Tells in the status of Gateways and their routes by which addresses they are reached, and what is wrong with them. */
 import {
   addressPools,
+  type BackendTlsPolicy,
   formatTime,
+  type Gateway,
   gatewayDefinitions,
   gatewayGroup,
-  type Gateway,
   gatewayResources,
   type GatewayRoute,
+  isBundledDefinition,
+  isOutdatedDefinition,
   isReason,
-  type KubeObject,
 } from "#api/index.ts";
 import { type ResourceReference, resourceReferences } from "#api/client/index.ts";
-import { gatewayController as controllerName, isServedGateway, ownClassName } from "#api/routing/index.ts";
-import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
-import { pairOf } from "../ingress/certificate-secrets.ts";
+import {
+  gatewayController as controllerName,
+  isServedGateway,
+  ownClassName,
+  referencesOfGateway,
+  referencesOfPolicy,
+} from "#api/routing/index.ts";
+import { catchUpMs, type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
 import { addressesOf, concernsAddresses, isEligible } from "../load-balancer/node-addresses.ts";
+import { ReferenceChecks, referencePermission } from "../shared/reference-checks.ts";
 import { followRouting } from "../shared/routing.ts";
-import { createIfAbsent, ifFound, writeStatus } from "../shared/writes.ts";
+import { createIfAbsent, ifFound, writeAll, writeStatus } from "../shared/writes.ts";
 import { OwnAddresses } from "./own-addresses.ts";
-import { newProblems, statusOfClass, statusOfGateway, statusOfRoute } from "./status.ts";
+import { newProblems, statusOfClass, statusOfGateway, statusOfPolicy, statusOfRoute } from "./status.ts";
 
 const resources = resourceReferences;
 /** `all` is the key of the queue. Ports and hosts are shared, so all Gateways are planned together. */
 const all = "all";
 /** While the definitions of the Gateway API are new, or replaced. */
 const definitionsMs = 1_000;
+const routeResources = {
+  HTTPRoute: gatewayResources.httpRoutes,
+  GRPCRoute: gatewayResources.grpcRoutes,
+  TLSRoute: gatewayResources.tlsRoutes,
+};
 
 export const gatewayController: ControllerDescriptor = {
   name: "gateway-controller",
   concurrency: 1,
   permissions: [
-    { apiGroups: ["apiextensions.k8s.io"], resources: ["customresourcedefinitions"], verbs: ["create"] },
+    {
+      apiGroups: ["apiextensions.k8s.io"],
+      resources: ["customresourcedefinitions"],
+      verbs: ["create", "get", "update"],
+    },
     { apiGroups: [gatewayGroup], resources: ["gatewayclasses"], verbs: ["create"] },
     {
       apiGroups: [gatewayGroup],
-      resources: ["gatewayclasses/status", "gateways/status", "httproutes/status", "grpcroutes/status"],
+      resources: ["backendtlspolicies", "gatewayclasses", "gateways", "grpcroutes", "httproutes", "tlsroutes"].map(
+        (plural) => `${plural}/status`,
+      ),
       verbs: ["update"],
     },
-    { apiGroups: [""], resources: ["secrets"], verbs: ["get"] },
+    referencePermission,
     { apiGroups: [""], resources: ["services"], verbs: ["create", "update"] },
     { apiGroups: ["discovery.k8s.io"], resources: ["endpointslices"], verbs: ["create", "update"] },
     eventPermission,
   ],
-  setUp({ client, informers, recorder, world, options }) {
-    const { ingress, hostCertificates } = options;
-    const { source, gateways, services, watch: routing } = followRouting(informers, [all], { withStatus: true });
+  setUp(context) {
+    const { client, informers, recorder, world } = context;
+    const { ingress } = context.options;
+    const { source, gateways, services, watch: routing } = followRouting(context, [all], { withStatus: true });
     const nodes = informers.informer(resources.nodes);
     const pools = informers.informer(addressPools);
     const slices = informers.informer(resources.endpointSlices);
     const addresses = new OwnAddresses({ client, pools, services, slices });
-    const secrets = informers.informer(resources.secrets, { metadataOnly: true });
-    /** The key is `namespace/name` of the Secret. */
-    const certificates = new Map<
-      string,
-      { readonly version: string | undefined; readonly problem: string | undefined }
-    >();
+    const checks = new ReferenceChecks(context, all);
+    let hasDefinitions = false;
     let hasClass = false;
 
     async function createClass(): Promise<void> {
@@ -65,37 +81,43 @@ export const gatewayController: ControllerDescriptor = {
       hasClass = true;
     }
 
-    async function judgeSecrets(found: Iterable<Gateway>): Promise<void> {
-      const named = [...found].flatMap(({ metadata, spec }) =>
-        spec.listeners.flatMap(({ tls }) =>
-          (tls?.certificateRefs ?? []).map(({ namespace = metadata.namespace!, name }) => ({ namespace, name })),
-        ),
+    /** Definitions that a user has installed stay as they are, and get no further ones of another version beside them. */
+    async function keepDefinitions(): Promise<void> {
+      const definitions = resources.customResourceDefinitions;
+      const bundled = gatewayDefinitions();
+      const present = await Promise.all(
+        bundled.map(({ metadata }) => ifFound(client.get(definitions, { name: metadata.name! }))),
       );
-      const keys = new Set(named.map(({ namespace, name }) => `${namespace}/${name}`));
-      for (const key of certificates.keys()) if (!keys.has(key)) certificates.delete(key);
-      for (const { namespace, name } of named) {
-        const key = `${namespace}/${name}`;
-        const version = secrets.get(key)?.metadata.resourceVersion;
-        if (certificates.has(key) && certificates.get(key)!.version === version) continue;
-        const secret =
-          version === undefined ? undefined : await ifFound(client.get(resources.secrets, { namespace, name }));
-        const problem = secret === undefined ? "does not exist" : hostCertificates?.problemOf(pairOf(secret), []);
-        certificates.set(key, { version, problem });
+      hasDefinitions = present.some((each) => each && !isBundledDefinition(each));
+      for (const [index, wanted] of hasDefinitions ? [] : bundled.entries()) {
+        const before = present[index];
+        if (before === undefined) await createIfAbsent(client, definitions, wanted);
+        else if (isOutdatedDefinition(before, wanted)) {
+          await client.update(definitions, {
+            ...before,
+            metadata: { ...before.metadata, ...wanted.metadata },
+            spec: wanted.spec,
+          });
+        }
       }
+      hasDefinitions = true;
     }
 
     /** Writes the status, and an Event for each condition that has become a problem. */
-    async function report<T extends Gateway | GatewayRoute>(resource: ResourceReference<T>, before: T, next: T) {
+    async function report<T extends Gateway | GatewayRoute | BackendTlsPolicy>(
+      resource: ResourceReference<T>,
+      before: T,
+      next: T,
+    ) {
       if ((await writeStatus(client, resource, before, next.status)) === undefined) return;
       for (const problem of newProblems(before, next)) recorder.event(before, { type: "Warning", ...problem });
     }
 
     const hasAny = (): boolean => gateways.objects !== undefined;
-    const isNamed = ({ metadata }: KubeObject): boolean => certificates.has(`${metadata.namespace}/${metadata.name}`);
     return {
       watches: [
         routing,
-        watch(secrets, (secret) => (isNamed(secret) ? [all] : [])),
+        ...checks.watches,
         watchChanges(nodes, (change, enqueue) => {
           if (!hasAny()) return;
           if (concernsAddresses(change)) enqueue(all);
@@ -103,14 +125,12 @@ export const gatewayController: ControllerDescriptor = {
       ],
       async reconcile() {
         if (ingress === undefined) return undefined;
+        if (!hasDefinitions) await keepDefinitions();
         if (!hasClass) {
           try {
             await createClass();
           } catch (error) {
             if (!isReason(error, "NotFound")) throw error;
-            // Definitions that a user has installed stay.
-            for (const each of gatewayDefinitions())
-              await createIfAbsent(client, resources.customResourceDefinitions, each);
             return { requeueAfterMs: definitionsMs };
           }
         }
@@ -123,10 +143,13 @@ export const gatewayController: ControllerDescriptor = {
         if (objects === undefined) return undefined;
         const eligible = [...nodes.list()].filter(isEligible);
         const own = [...objects.gateways.list()].filter((each) => isServedGateway(each, objects.classes));
-        await judgeSecrets(own);
+        await checks.update([
+          ...own.flatMap(referencesOfGateway),
+          ...[...objects.tlsPolicies.list()].flatMap(referencesOfPolicy),
+        ]);
         const kept = await Promise.all(own.map((each) => addresses.keep(each, eligible)));
         if (kept.includes(false)) return { requeueAfterMs: catchUpMs };
-        const plan = source.plan({ ...ingress, problemOfSecret: (key) => certificates.get(key)?.problem }).gateways;
+        const plan = source.plan({ ...ingress, problemOfData: checks.problemOf }).gateways;
         if (plan === undefined) return undefined;
         const shared = addressesOf(eligible);
         // One that is newer than these may get an address of its own.
@@ -135,19 +158,14 @@ export const gatewayController: ControllerDescriptor = {
           const next = statusOfGateway(each, { now, addresses: addresses.of(each.gateway) ?? shared });
           return report(gatewayResources.gateways, each.gateway, next);
         });
-        await writeAll(plan.routes, (each) => {
-          const resource = each.kind === "HTTPRoute" ? gatewayResources.httpRoutes : gatewayResources.grpcRoutes;
-          return report<GatewayRoute>(resource, each.route, statusOfRoute(each, now));
-        });
+        await writeAll(plan.routes, (each) =>
+          report<GatewayRoute>(routeResources[each.kind], each.route, statusOfRoute(each, now)),
+        );
+        await writeAll(plan.policies, (each) =>
+          report(gatewayResources.tlsPolicies, each.policy, statusOfPolicy(each, now)),
+        );
         return undefined;
       },
     };
   },
 };
-
-/** An object whose status cannot be written does not hold up the others. */
-async function writeAll<T>(objects: readonly T[], write: (object: T) => Promise<unknown>): Promise<void> {
-  const results = await Promise.allSettled(objects.map(write));
-  const failed = results.find((each) => each.status === "rejected");
-  if (failed) throw failed.reason;
-}

@@ -1,13 +1,22 @@
 /** The status of Gateways and their routes, from what the planner has found. Pure. */
 import {
+  type BackendTlsPolicy,
   type Gateway,
   type GatewayClass,
+  gatewayGroup,
   type GatewayRoute,
   type KubeObject,
   type RouteParentStatus,
   setCondition,
 } from "#api/index.ts";
-import { type Finding, finding, gatewayController, type GatewayPlan, isProblem } from "#api/routing/index.ts";
+import {
+  type Finding,
+  finding,
+  gatewayController,
+  type GatewayPlan,
+  isPresentOnlyIfTrue,
+  isProblem,
+} from "#api/routing/index.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
 
@@ -20,15 +29,24 @@ export interface StatusContext {
 
 /** The names and their order are those of the Gateway API. */
 const features = [
+  "BackendTLSPolicy",
+  "BackendTLSPolicySANValidation",
   "GRPCRoute",
   "GRPCRouteNamedRouteRule",
   "Gateway",
+  "GatewayBackendClientCertificate",
+  "GatewayFrontendClientCertificateValidation",
+  "GatewayFrontendClientCertificateValidationInsecureFallback",
   "GatewayPort8080",
   "HTTPRoute",
+  "HTTPRoute303RedirectStatusCode",
+  "HTTPRoute307RedirectStatusCode",
+  "HTTPRoute308RedirectStatusCode",
   "HTTPRouteBackendProtocolH2C",
   "HTTPRouteBackendProtocolWebSocket",
   "HTTPRouteBackendRequestHeaderModification",
   "HTTPRouteBackendTimeout",
+  "HTTPRouteCORS",
   "HTTPRouteDestinationPortMatching",
   "HTTPRouteHostRewrite",
   "HTTPRouteMethodMatching",
@@ -45,6 +63,7 @@ const features = [
   "HTTPRouteResponseHeaderModification",
   "HTTPRouteSchemeRedirect",
   "ReferenceGrant",
+  "TLSRoute",
 ].map((name) => ({ name }));
 
 export function statusOfClass(object: GatewayClass, now: string): GatewayClass {
@@ -93,10 +112,33 @@ export function statusOfRoute(planned: GatewayPlan["routes"][number], now: strin
   return all.length === 0 && route.status === undefined ? route : { ...route, status: { parents: all } };
 }
 
-const isOwn = ({ controllerName }: RouteParentStatus): boolean => controllerName === gatewayController;
+/** The API allows as many ancestors as a Gateway has addresses. */
+export function statusOfPolicy(
+  { policy, findings, ancestors }: GatewayPlan["policies"][number],
+  now: string,
+): BackendTlsPolicy {
+  const before = policy.status?.ancestors ?? [];
+  const own = ancestors.map(({ metadata: { namespace = "", name = "" } }) => {
+    const ancestorRef = { group: gatewayGroup, kind: "Gateway", namespace, name };
+    const old = before.find((each) => isOwn(each) && equalJson(each.ancestorRef, ancestorRef));
+    return {
+      ancestorRef,
+      controllerName: gatewayController,
+      conditions: merge(old?.conditions, findings, policy, now),
+    };
+  });
+  const all = [...before.filter((each) => !isOwn(each)), ...own].slice(0, addressesMax);
+  return all.length === 0 && policy.status === undefined ? policy : { ...policy, status: { ancestors: all } };
+}
+
+const isOwn = ({ controllerName }: Pick<RouteParentStatus, "controllerName">): boolean =>
+  controllerName === gatewayController;
 
 /** Returns the problems that the status of `next` has and that of `before` did not have. */
-export function newProblems<T extends Gateway | GatewayRoute>(before: T, next: T): readonly Problem[] {
+export function newProblems<T extends Gateway | GatewayRoute | BackendTlsPolicy>(
+  before: T,
+  next: T,
+): readonly Problem[] {
   const known = problemsOf(before);
   return [...problemsOf(next)].flatMap(([key, problem]) => (known.has(key) ? [] : [problem]));
 }
@@ -104,9 +146,11 @@ export function newProblems<T extends Gateway | GatewayRoute>(before: T, next: T
 type Problem = Pick<Condition, "reason" | "message">;
 
 /** Conditions without a message only follow from others. */
-function problemsOf({ status = {} }: Gateway | GatewayRoute): ReadonlyMap<string, Problem> {
+export function problemsOf({ status = {} }: Gateway | GatewayRoute | BackendTlsPolicy): ReadonlyMap<string, Problem> {
   const { conditions = [], listeners = [] } = status as NonNullable<Gateway["status"]>;
-  const { parents = [] } = status as Partial<NonNullable<GatewayRoute["status"]>>;
+  const { parents = [], ancestors = [] } = status as Partial<
+    NonNullable<GatewayRoute["status"] & BackendTlsPolicy["status"]>
+  >;
   const of = (found: readonly Condition[], prefix = "") =>
     found
       .filter((each) => each.message && isProblem(each))
@@ -114,7 +158,7 @@ function problemsOf({ status = {} }: Gateway | GatewayRoute): ReadonlyMap<string
   return new Map([
     ...of(conditions),
     ...listeners.flatMap((each) => of(each.conditions, `listener ${each.name}: `)),
-    ...parents.filter(isOwn).flatMap((each) => of(each.conditions)),
+    ...[...parents, ...ancestors].filter(isOwn).flatMap((each) => of(each.conditions)),
   ]);
 }
 
@@ -125,7 +169,7 @@ function merge(
   now: string,
 ): readonly Condition[] {
   let conditions: readonly Condition[] = before.filter(
-    ({ type }) => !type.startsWith("kubun.dev/") || findings.some((each) => each.type === type),
+    ({ type }) => !isPresentOnlyIfTrue(type) || findings.some((each) => each.type === type),
   );
   for (const each of findings) {
     conditions = setCondition(conditions, { ...each, observedGeneration, lastTransitionTime: now }, now);

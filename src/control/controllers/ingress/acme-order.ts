@@ -44,6 +44,7 @@ export async function orderCertificate(
     );
   const { data } = await keepSecret(client, accountName, async () => ({ key: await issuer.createAccount() }));
   const account = atob(data!["key"]!);
+  if (challenge === "dns-01") return issuer.order(acme, account, hosts, { type: challenge, publish: issuer.publish });
   const thumbprint = await issuer.thumbprint(account);
   if (thumbprint !== acme.thumbprint) await annotate(annotations.thumbprint, thumbprint);
   if (challenge === "http-01") {

@@ -7,7 +7,7 @@ import { keyOf, type KubeObject, nodeAddressOf } from "#api/index.ts";
 import { createOwnWrites, type ReconcileResult, resourceReferences } from "#api/client/index.ts";
 import { keyOfOwner, ownClassName, type RouteCertificate } from "#api/routing/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { errorMessage, within } from "#lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { catchUpMs, type ControllerContext, type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
 import { isEligible } from "../load-balancer/node-addresses.ts";
 import { followRouting } from "../shared/routing.ts";
@@ -19,9 +19,11 @@ import {
   acmeSettings,
   annotations,
   type AskedNode,
+  challengesFor,
   type HostCertificateIssuer,
   type IssuedCertificate,
   type Issuer,
+  isWildcard,
   neededCertificates,
 } from "./host-certificates.ts";
 
@@ -33,12 +35,10 @@ const authorityName = "kubun-ingress-ca";
 const periodMs = 3_600_000;
 /** This interval applies while an Ingress waits for a Secret of its user. */
 const soonMs = 10_000;
-/** Without the definitions of the Gateway API, there is nothing to wait for. */
-const gatewaysMsMax = 5_000;
 /** At most this many nodes are asked before a validation. Other nodes learn of a challenge at about the same time. */
 const askedNodesMax = 100;
 /**
- * `failureMs` holds the delays after failures. Orders take turns with the two challenges, and the first ones often fail
+ * `failureMs` holds the delays after failures. Orders take turns with the challenges, and the first ones often fail
  * because the DNS entry is too new. Let's Encrypt allows five failures for a host in an hour.
  */
 const failureMs = [0, 120_000, 480_000, 1_800_000, 3_600_000] as const;
@@ -66,9 +66,10 @@ class Certificates {
   readonly #nodes;
   readonly #secrets;
   readonly #written;
-  #gatewaysKnown: Promise<void> | undefined;
   /** `#used` holds the keys of the Secrets that routes use. */
   #used: ReadonlySet<string> = new Set();
+  /** `#obstacles` says why the certificate of a Secret may not be issued. */
+  #obstacles: ReadonlyMap<string, string | undefined> = new Map();
   /** The key is that of the Secret. */
   readonly #failures = { cluster: new Map<string, Failure>(), acme: new Map<string, Failure>() };
   /** `#checked` holds the versions of users' Secrets whose certificates were looked at. */
@@ -76,7 +77,7 @@ class Certificates {
 
   constructor(context: ControllerContext) {
     this.#context = context;
-    this.#routing = followRouting(context.informers, issuers);
+    this.#routing = followRouting(context, issuers);
     this.#nodes = context.informers.informer(resourceReferences.nodes);
     this.#secrets = context.informers.informer(resourceReferences.secrets, { metadataOnly: true });
     this.#written = createOwnWrites(this.#secrets);
@@ -88,13 +89,12 @@ class Certificates {
   }
 
   async reconcile(issuer: Issuer): Promise<ReconcileResult> {
-    const { world, options } = this.#context;
+    const { options } = this.#context;
     const { source, classes, gateways } = this.#routing;
     const { hostCertificates: by, ingress } = options;
     if (by === undefined || ingress === undefined) return undefined;
     if (source.served.length === 0 && gateways.objects === undefined) return undefined;
-    // A host may belong to a Gateway.
-    await (this.#gatewaysKnown ??= within(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined }));
+    await this.#routing.gatewaysKnown();
     // ACME servers sign the same hosts only some times a week.
     if (!this.#written.isCaughtUp(all)) return { requeueAfterMs: catchUpMs };
     const acme = acmeSettings(classes.get(ownClassName)?.metadata ?? {});
@@ -113,7 +113,7 @@ class Certificates {
   /** In the result, `needed` holds the certificates that `issuer` has to sign. */
   #plan(issuer: Issuer, acme: AcmeSettings | undefined) {
     const { world, options } = this.#context;
-    const { ingresses, gateways } = this.#routing.source.plan(options.ingress!);
+    const { ingresses, gateways, owners } = this.#routing.source.plan(options.ingress!);
     const ofGateways = [...(gateways?.ports.values() ?? [])].flatMap((port) => port.certificates);
     const certificates = [...ingresses.certificates, ...ofGateways.filter(({ isImplicit }) => isImplicit)];
     this.#used = new Set(certificates.map(secretKey));
@@ -126,11 +126,14 @@ class Certificates {
       certificates,
       secret,
       owner,
+      owners,
       hasAcme: acme !== undefined,
+      obstacleOfDns: (host, namespace) => options.hostCertificates!.obstacleOfDns(host, namespace),
       nowMs: world.clock.now(),
     });
     // Until the ACME server signs one, the cluster does.
     const own = needs.filter((need) => issuer === (secret(secretKey(need.certificate)) ? need.issuer : "cluster"));
+    this.#obstacles = new Map(needs.map(({ certificate, obstacle }) => [secretKey(certificate), obstacle]));
     return { certificates, needed: own.map(({ certificate }) => certificate) };
   }
 
@@ -154,10 +157,12 @@ class Certificates {
 
   #order(by: HostCertificateIssuer, acme: AcmeSettings, certificate: RouteCertificate): Promise<void> {
     const failures = this.#failures.acme.get(secretKey(certificate))?.count ?? 0;
-    const challenge = failures % 2 === 0 ? "http-01" : "tls-alpn-01";
+    const { hosts, ownerNamespace } = certificate;
+    const hasZones = hosts.every((host) => by.obstacleOfDns(host, ownerNamespace) === undefined);
+    const challenges = challengesFor({ hasZones, hasWildcard: hosts.some(isWildcard) });
+    const challenge = challenges[failures % challenges.length]!;
     const nodes = [...this.#nodes.list()].filter(isEligible).slice(0, askedNodesMax).flatMap(askedNode);
-    const sign = () =>
-      orderCertificate(this.#context, { issuer: by, acme, hosts: certificate.hosts, challenge, nodes });
+    const sign = () => orderCertificate(this.#context, { issuer: by, acme, hosts, challenge, nodes });
     const signer = URL.parse(acme.server)?.host ?? acme.server;
     return this.#issue(certificate, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
   }
@@ -171,6 +176,8 @@ class Certificates {
     const failures = this.#failures[issuer];
     if (owner === undefined) return;
     try {
+      const obstacle = this.#obstacles.get(key);
+      if (obstacle !== undefined) throw new Error(obstacle);
       const issued = await sign();
       const saved = await writeCertificate(client, { certificate, owner, issuer, issued, nowMs: world.clock.now() });
       failures.delete(key);

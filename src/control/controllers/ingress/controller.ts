@@ -1,4 +1,4 @@
-/** Tells in the status of each Ingress by which addresses it is reached, and in Events which of its rules are not served. */
+/** Tells in the status of each Ingress by which addresses it is reached, and in Events which of its Services are missing. */
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { isReason, keyOf } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
@@ -22,8 +22,9 @@ export const ingressController: ControllerDescriptor = {
     { apiGroups: ["networking.k8s.io"], resources: ["ingressclasses"], verbs: ["create"] },
     eventPermission,
   ],
-  setUp({ client, informers, recorder, options }) {
-    const { source, classes, watch } = followRouting(informers, [all], { withStatus: true });
+  setUp(context) {
+    const { client, informers, recorder, options } = context;
+    const { source, classes, watch } = followRouting(context, [all], { withStatus: true });
     const nodes = informers.informer(resources.nodes);
     /** Each problem is reported once, until it is gone. */
     let reported: ReadonlySet<string> = new Set();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import type { RouteCertificate } from "#api/routing/index.ts";
+import { HostOwners, type RouteCertificate } from "#api/routing/index.ts";
 import {
   acmeSettings,
   annotations,
@@ -14,6 +14,7 @@ const nowMs = Date.parse("2026-06-01T00:00:00Z");
 const named = (...hosts: string[]): RouteCertificate => ({
   owner: "Ingress n/web",
   namespace: "n",
+  ownerNamespace: "n",
   secret: "own",
   hosts,
   isImplicit: false,
@@ -21,6 +22,7 @@ const named = (...hosts: string[]): RouteCertificate => ({
 const implicit = (host: string): RouteCertificate => ({
   owner: "Ingress n/web",
   namespace: "n",
+  ownerNamespace: "n",
   secret: `${host}-kubun-tls`,
   hosts: [host],
   isImplicit: true,
@@ -31,15 +33,26 @@ const madeBy = (issuer: string, notAfter: string, ...hosts: string[]): ObjectMet
 
 function needs(certificates: RouteCertificate[], secret?: ObjectMeta, facts: Partial<CertificateFacts> = {}) {
   const ingress: ObjectMeta = { creationTimestamp: "2026-05-31T00:00:00Z" };
-  const all = { certificates, secret: () => secret, hasAcme: false, owner: () => ingress, nowMs, ...facts };
-  return neededCertificates(all).map(({ certificate, issuer }) => `${certificate.hosts.join()} ${issuer}`);
+  const all = {
+    certificates,
+    secret: () => secret,
+    hasAcme: false,
+    owner: () => ingress,
+    nowMs,
+    owners: new HostOwners([], []),
+    obstacleOfDns: () => undefined,
+    ...facts,
+  };
+  return neededCertificates(all).map(
+    ({ certificate, issuer, obstacle }) => `${certificate.hosts.join()} ${obstacle ?? issuer}`,
+  );
 }
 
 describe("a certificate is made", () => {
   test("for a host without one, by the ACME server if there is one", () => {
     expect(needs([implicit("a.test")])).toEqual(["a.test cluster"]);
     expect(needs([implicit("a.test")], undefined, { hasAcme: true })).toEqual(["a.test acme"]);
-    expect(needs([named("*.a.test")], undefined, { hasAcme: true })).toEqual(["*.a.test cluster"]);
+    expect(needs([named("*.a.test")], undefined, { hasAcme: true })).toEqual(["*.a.test acme"]);
   });
 
   test("again 30 days before its end, for further hosts, and when ACME is switched on", () => {
@@ -70,6 +83,21 @@ describe("no certificate is made", () => {
       creationTimestamp: "2026-01-01T00:00:00Z",
     };
     expect(needs([named("a.test")], undefined, { owner: () => marked })).toEqual([]);
+  });
+
+  test("for a wildcard whose key would be valid for the host of another namespace", () => {
+    const owners = new HostOwners([], [{ host: "shop.a.test", namespace: "shop", since: "" }]);
+    expect(needs([named("*.a.test")], undefined, { owners })).toEqual([
+      expect.stringContaining("valid for shop.a.test of the namespace shop"),
+    ]);
+  });
+
+  test("by the cluster in place of a wildcard of an ACME server, when the leader lacks the zone", () => {
+    const facts = { hasAcme: true, obstacleOfDns: () => "no zone" };
+    expect(needs([named("*.a.test")], madeBy("acme", "2026-08-01T00:00:00Z", "*.a.test"), facts)).toEqual([]);
+    expect(needs([named("*.a.test")], madeBy("acme", "2026-06-02T00:00:00Z", "*.a.test"), facts)).toEqual([
+      "*.a.test no zone",
+    ]);
   });
 
   test("for a host that a wildcard covers", () => {

@@ -1,7 +1,13 @@
 /** Which certificates of hosts are missing or have to be renewed. Pure. */
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import { challengeAnnotation, type RouteCertificate, thumbprintAnnotation, wildcardOf } from "#api/routing/index.ts";
-import type { Challenge } from "#lib/acme/index.ts";
+import {
+  challengeAnnotation,
+  type HostOwners,
+  type RouteCertificate,
+  thumbprintAnnotation,
+  wildcardOf,
+} from "#api/routing/index.ts";
+import type { Challenge, TxtRecord } from "#lib/acme/index.ts";
 
 /**
  * The issuer signs certificates of hosts. It is implemented outside, because it needs keys, random numbers and
@@ -13,6 +19,12 @@ export interface HostCertificateIssuer {
   sign(authority: CertificatePair, hosts: readonly string[]): Promise<IssuedCertificate>;
   /** Returns what is wrong with a certificate for these hosts, or undefined if nothing is. */
   problemOf(pair: CertificatePair, hosts: readonly string[]): string | undefined;
+  /** Returns what is wrong with authorities and their list of revoked certificates, in PEM, or undefined if nothing is. */
+  problemOfAuthority(pem: { readonly ca: string; readonly crl: string | undefined }): string | undefined;
+  /** Returns why this server cannot prove the host by DNS-01 for the namespace, or undefined if it can. */
+  obstacleOfDns(host: string, namespace: string): string | undefined;
+  /** Writes the records of DNS-01, and resolves when name servers have them. Disposing of the result deletes them. */
+  readonly publish: (records: readonly TxtRecord[]) => Promise<AsyncDisposable>;
   /** Returns the key of a new ACME account, as text. */
   createAccount(): Promise<string>;
   /** Resolves with what proves to an ACME server that a machine belongs to the account. The thumbprint is public. */
@@ -35,7 +47,7 @@ export interface AskedNode {
 
 /** A ChallengeQuestion holds what an ACME server asks a node, and the thumbprint that the answer must have. */
 export interface ChallengeQuestion {
-  readonly type: Challenge["type"];
+  readonly type: Exclude<Challenge["type"], "dns-01">;
   readonly host: string;
   readonly token: string;
   readonly thumbprint: string;
@@ -88,7 +100,9 @@ export interface CertificateFacts {
   readonly certificates: readonly RouteCertificate[];
   /** Returns the metadata of the Secret `namespace/name`. */
   readonly secret: (key: string) => ObjectMeta | undefined;
+  readonly owners: HostOwners;
   readonly hasAcme: boolean;
+  readonly obstacleOfDns: HostCertificateIssuer["obstacleOfDns"];
   /** Returns the metadata of the Ingress or Gateway. */
   readonly owner: (certificate: RouteCertificate) => ObjectMeta | undefined;
   readonly nowMs: number;
@@ -97,6 +111,8 @@ export interface CertificateFacts {
 export interface Need {
   readonly certificate: RouteCertificate;
   readonly issuer: Issuer;
+  /** With an obstacle, the certificate may not be issued, and its owner is told why. */
+  readonly obstacle?: string | undefined;
 }
 
 const dayMs = 86_400_000;
@@ -113,22 +129,57 @@ const otherPrograms = ["cert-manager.io/", "kubernetes.io/tls-acme", "acme.cert-
 export const renewalTimeMs = (notAfterMs: number, nowMs: number): number =>
   notAfterMs - Math.min(renewBeforeMs, (notAfterMs - nowMs) / 3);
 
+export const isWildcard = (host: string): boolean => host.startsWith("*");
+
+/** Returns the challenges with which orders take turns. Only DNS-01 proves a wildcard. */
+export function challengesFor({
+  hasZones,
+  hasWildcard,
+}: Readonly<Record<"hasZones" | "hasWildcard", boolean>>): readonly Challenge["type"][] {
+  if (hasWildcard) return ["dns-01"];
+  return hasZones ? ["dns-01", "http-01", "dns-01", "tls-alpn-01"] : ["http-01", "tls-alpn-01"];
+}
+
 /** `facts.certificates` has none that listeners name: the Gateway API wants a missing one to be reported. */
 export function neededCertificates(facts: CertificateFacts): readonly Need[] {
-  const { certificates, hasAcme } = facts;
-  const named = new Set(certificates.filter(({ isImplicit }) => !isImplicit).flatMap(({ hosts }) => hosts));
-  const isCovered = (host: string): boolean => named.has(host) || named.has(wildcardOf(host));
+  const { certificates, hasAcme, owners, obstacleOfDns } = facts;
+  const named = Map.groupBy(
+    certificates
+      .filter(({ isImplicit }) => !isImplicit)
+      .flatMap(({ hosts, ownerNamespace }) => hosts.map((host) => ({ host, ownerNamespace }))),
+    ({ host }) => host,
+  );
+  const isCovered = (host: string): boolean =>
+    [host, wildcardOf(host)].some((name) =>
+      named.get(name)?.some(({ ownerNamespace }) => owners.mayServe(host, ownerNamespace)),
+    );
   const seen = new Set<string>();
   return certificates.flatMap((certificate): readonly Need[] => {
-    const { hosts, isImplicit, isOfGateway, namespace, secret } = certificate;
+    const { hosts, isImplicit, isOfGateway, namespace, ownerNamespace, secret } = certificate;
     const key = `${namespace}/${secret}`;
-    const isPlain = hosts.every((host) => host !== "" && !host.startsWith("*"));
     if (seen.has(key) || hosts.includes("") || (isImplicit && !isOfGateway && hosts.every(isCovered))) return [];
     seen.add(key);
-    // Wildcards need another kind of proof.
-    const issuer: Issuer = hasAcme && isPlain ? "acme" : "cluster";
-    return isNeeded(certificate, issuer, facts) ? [{ certificate, issuer }] : [];
+    const wildcards = hosts.filter(isWildcard);
+    const issuer: Issuer = hasAcme ? "acme" : "cluster";
+    if (!isNeeded(certificate, issuer, facts)) return [];
+    // Without its Secret, a certificate comes from the cluster first.
+    const isOrdered = hasAcme && facts.secret(key) !== undefined;
+    const obstacles = isOrdered
+      ? (wildcards.length > 0 ? hosts : []).map((host) => obstacleOfDns(host, ownerNamespace))
+      : wildcards.map((host) => obstacleOfWildcard(host, ownerNamespace, facts));
+    return [{ certificate, issuer, obstacle: obstacles.find(Boolean) }];
   });
+}
+
+/** The key of a wildcard is valid for the hosts of others, so the cluster signs one only with the consent of an administrator. */
+function obstacleOfWildcard(
+  host: string,
+  namespace: string,
+  { owners, hasAcme, obstacleOfDns }: CertificateFacts,
+): string | undefined {
+  const rival = owners.rivalOf(host, namespace) ?? owners.rivalBelow(host, namespace);
+  if (rival === undefined || (hasAcme && obstacleOfDns(host, namespace) === undefined)) return undefined;
+  return `it would be valid for ${rival.host} of the namespace ${rival.namespace}; an administrator can give ${host} a HostClaim`;
 }
 
 function isNeeded(certificate: RouteCertificate, issuer: Issuer, facts: CertificateFacts): boolean {

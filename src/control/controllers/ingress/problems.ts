@@ -1,27 +1,24 @@
-/** What is wrong with the rules of Ingresses, in words for their owners. Pure. */
+/** Which Services and ports of Ingresses are missing, in words for their owners. Pure. */
 import type { Service } from "#api/types/core.v1.ts";
-import { keyOfOwner, type RouteBackend, type RouteProblem, type Routes } from "#api/routing/index.ts";
+import { keyOfOwner, type RouteBackend, type Routes } from "#api/routing/index.ts";
 
 export interface Problem {
   /** `key` is the `namespace/name` of the Ingress. */
   readonly key: string;
-  readonly reason: RouteProblem["reason"] | "ServiceNotFound" | "PortNotFound";
+  readonly reason: "ServiceNotFound" | "PortNotFound";
   readonly message: string;
 }
 
 /** The key is `namespace/name`. */
 export type FindService = (key: string) => Service | undefined;
 
-export function findProblems({ routes, problems }: Routes, find: FindService): readonly Problem[] {
-  return [
-    ...problems,
-    ...routes.flatMap(({ owner, backends }) =>
-      backends.flatMap((backend) => {
-        const problem = problemOf(backend, find);
-        return problem === undefined ? [] : [{ key: keyOfOwner(owner), ...problem }];
-      }),
-    ),
-  ];
+export function findProblems({ routes }: Routes, find: FindService): readonly Problem[] {
+  return routes.flatMap(({ owner, backends }) =>
+    backends.flatMap((backend) => {
+      const problem = problemOf(backend, find);
+      return problem === undefined ? [] : [{ key: keyOfOwner(owner), ...problem }];
+    }),
+  );
 }
 
 function problemOf(backend: RouteBackend, find: FindService): Omit<Problem, "key"> | undefined {

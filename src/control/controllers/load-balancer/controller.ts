@@ -3,13 +3,15 @@
  * together, from one state.
  */
 import { addressPools } from "#api/index.ts";
+import { settingsOf } from "#api/routing/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
 import { serviceNameLabel } from "../endpointslice/plan.ts";
-import { unlessChanged } from "../shared/writes.ts";
-import type { PoolFacts } from "./facts.ts";
+import { followRouting } from "../shared/routing.ts";
+import { unlessChanged, writeAll } from "../shared/writes.ts";
+import type { PoolFacts, ProxyPorts } from "./facts.ts";
 import { concernsAddresses } from "./node-addresses.ts";
 import { planBalances } from "./plan.ts";
 import { planPoolStatus } from "./pool-status.ts";
@@ -29,7 +31,10 @@ export const loadBalancerController: ControllerDescriptor = {
     { apiGroups: [addressPools.group], resources: [`${addressPools.plural}/status`], verbs: ["update"] },
     eventPermission,
   ],
-  setUp({ client, world, informers, recorder, options: { loadBalancer: settings } }) {
+  setUp(context) {
+    const { client, world, informers, recorder } = context;
+    const { loadBalancer: settings, ingress } = context.options;
+    const routing = followRouting(context, [all]);
     const services = informers.informer(resources.services);
     const nodes = informers.informer(resources.nodes);
     const slices = informers.informer(resources.endpointSlices);
@@ -46,6 +51,14 @@ export const loadBalancerController: ControllerDescriptor = {
           .flatMap(({ nodeName, conditions }) => (nodeName && conditions?.ready !== false ? [nodeName] : [])),
       );
 
+    function proxyPorts(): ProxyPorts | undefined {
+      if (ingress === undefined) return undefined;
+      const ofGateways = routing.gateways.objects ? [...routing.source.plan(ingress).gateways!.ports.keys()] : [];
+      const hasIngresses = routing.source.served.length > 0;
+      const web = ingress.ports.filter((port) => hasIngresses || ofGateways.includes(port));
+      return { web, ofGateways, yieldsTo: settingsOf(routing.classes).yieldsTo };
+    }
+
     function planChanges(usable: PoolFacts | undefined): readonly ServiceChange[] {
       const groups = Map.groupBy(services.list(), (service) => responsibilityFor(service, isOn));
       const balanced = groups.get("balance") ?? [];
@@ -55,6 +68,7 @@ export const loadBalancerController: ControllerDescriptor = {
             nodes: [...nodes.list()],
             nodesWithEndpoints,
             reserved: settings,
+            proxy: balanced.length === 0 ? undefined : proxyPorts(),
             pools: usable,
           })
         : new Map<string, never>();
@@ -97,6 +111,7 @@ export const loadBalancerController: ControllerDescriptor = {
         // Load balancing starts when the pools are known. Other controllers do not wait for them.
         { ...watch(pools, () => [all]), synced: Promise.resolve() },
         watch(services, (service) => (responsibilityFor(service, isOn) === "none" ? [] : [all])),
+        routing.watch,
         watch(slices, (slice) => (isLocal(slice) ? [all] : [])),
         watchChanges(nodes, (change, enqueue) => {
           if (concernsAddresses(change)) enqueue(all);
@@ -106,9 +121,7 @@ export const loadBalancerController: ControllerDescriptor = {
         // A decision from a state without the own last writes could give a port to two Services.
         if (!written.isCaughtUp(all) || !pools.hasSynced) return { requeueAfterMs: catchUpMs };
         const usable = await judgePools();
-        const results = await Promise.allSettled(planChanges(usable).map(write));
-        const failed = results.find((each) => each.status === "rejected");
-        if (failed) throw failed.reason;
+        await writeAll(planChanges(usable), write);
         return undefined;
       },
     };

@@ -13,8 +13,20 @@ export interface BalancerFacts {
    */
   readonly nodesWithEndpoints: (service: Service) => ReadonlySet<string>;
   readonly reserved: ReservedPorts;
+  /** `proxy` is undefined if the nodes serve no Ingresses. */
+  readonly proxy?: ProxyPorts | undefined;
   /** `pools` is undefined if there is no address pool. */
   readonly pools: PoolFacts | undefined;
+}
+
+/** A Service on a TCP port of the HTTP proxy would get the requests for the hosts of all namespaces. */
+export interface ProxyPorts {
+  /** Routes use these ports for HTTP and HTTPS. A Service loses them, also if it was there first. */
+  readonly web: readonly number[];
+  /** A Service keeps such a port if it has it, because any tenant can create a Gateway. */
+  readonly ofGateways: readonly number[];
+  /** An administrator lets these Services take the ports. */
+  readonly yieldsTo: readonly string[];
 }
 
 export interface PoolFacts {

@@ -14,6 +14,7 @@ import {
   ingressOf,
   nodesFor,
   noNodes,
+  type ProxyPorts,
   type ReservedPorts,
 } from "./facts.ts";
 import { addressesOf } from "./node-addresses.ts";
@@ -24,7 +25,11 @@ const sshPort = 22;
 const portInUse = "kubun.dev/PortInUse";
 
 export function balanceOnNodes(services: readonly Service[], facts: BalancerFacts): Balances {
-  const grants = grantPorts(services.map(claimOf), reservedFor(facts.reserved));
+  const reserved = reservedFor(facts.reserved);
+  const grants = grantPorts(
+    services.map(claimOf),
+    (port, claim) => reserved(port) ?? proxyOn(port, claim, facts.proxy),
+  );
   const ofAll = addressesOf(facts.eligible);
   return services.map((service) => {
     const key = keyOf(service);
@@ -60,8 +65,16 @@ function claimOf(service: Service): PortClaim {
   };
 }
 
-/** Only keys of Services contain a slash. */
-const ownerText = (owner: string): string => (owner.includes("/") ? `the Service ${owner}` : owner);
+/** Only keys of Services are one word with a slash. */
+const ownerText = (owner: string): string => (/^\S+\/\S+$/.test(owner) ? `the Service ${owner}` : owner);
+
+function proxyOn(port: string, { service, held }: PortClaim, proxy: ProxyPorts | undefined): string | undefined {
+  if (proxy === undefined || !port.endsWith("/TCP") || proxy.yieldsTo.includes(service)) return undefined;
+  const number = parseInt(port, 10);
+  if (!proxy.web.includes(number) && (held.has(port) || !proxy.ofGateways.includes(number))) return undefined;
+  const command = `kubectl annotate ingressclass kubun kubun.dev/yields-to=${service}`;
+  return `the Ingresses and Gateways; give the Service an Ingress or another port, or cut those off with "${command}"`;
+}
 
 function reservedFor({ cluster, nodePorts: { first, last } }: ReservedPorts): (port: string) => string | undefined {
   const byPort = new Map([

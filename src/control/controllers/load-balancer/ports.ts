@@ -22,23 +22,25 @@ export interface PortGrant {
  * A Service keeps the ports that it has. A free port goes to the oldest Service that wants it. A Service without any
  * port gets either all that it wants or none, because most programs are of no use with half of their ports.
  *
- * `reservedFor` names the owner of ports that no Service can have.
+ * `reservedFor` names the owner of ports that a Service cannot have.
  */
 export function grantPorts(
   claims: readonly PortClaim[],
-  reservedFor: (port: string) => string | undefined,
+  reservedFor: (port: string, claim: PortClaim) => string | undefined,
 ): ReadonlyMap<string, PortGrant> {
   const byAge = claims.toSorted((a, b) => compare(a.createdAt, b.createdAt) || compare(a.service, b.service));
   const owners = new Map<string, string>();
-  const ownerOf = (port: string) => reservedFor(port) ?? owners.get(port);
-  for (const { service, ports, held } of byAge) {
-    for (const port of ports) if (held.has(port) && ownerOf(port) === undefined) owners.set(port, service);
+  const ownerOf = (port: string, claim: PortClaim) => reservedFor(port, claim) ?? owners.get(port);
+  for (const claim of byAge) {
+    const { service, ports, held } = claim;
+    for (const port of ports) if (held.has(port) && ownerOf(port, claim) === undefined) owners.set(port, service);
   }
   return new Map(
-    byAge.map(({ service, ports }) => {
+    byAge.map((claim) => {
+      const { service, ports } = claim;
       const refused = new Map(
         ports.flatMap((port) => {
-          const owner = ownerOf(port);
+          const owner = ownerOf(port, claim);
           return owner === undefined || owner === service ? [] : [[port, owner] as const];
         }),
       );

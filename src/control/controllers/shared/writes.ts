@@ -94,3 +94,10 @@ function writeFinalizers<T extends KubeObject>(
   const patch = { metadata: { uid, resourceVersion, finalizers } };
   return unlessChanged(client.patch(resource, { name, namespace }, patch, { type: "merge" }));
 }
+
+/** An object that cannot be written does not hold up the others. Rejects with the first error when all are done. */
+export async function writeAll<T>(objects: readonly T[], write: (object: T) => Promise<unknown>): Promise<void> {
+  const results = await Promise.allSettled(objects.map(write));
+  const failed = results.find((each) => each.status === "rejected");
+  if (failed) throw failed.reason;
+}

@@ -9,6 +9,7 @@ import { PodTable } from "../components/object-tables.tsx";
 import { pathOf, type Selection, useList, useObjects } from "../state/lists.ts";
 import { useMeasurements } from "../state/measurements.ts";
 import { t } from "../state/preferences.ts";
+import { RouteReport } from "./route-report.tsx";
 import { OwnProblems } from "./shared.tsx";
 import type { View, ViewProps } from "./view.ts";
 
@@ -77,7 +78,7 @@ function Backends({ service, selection }: { readonly service: Service; readonly 
   );
 }
 
-function IngressSummary({ object: ingress }: ViewProps<Ingress>) {
+function IngressSummary({ resource, object: ingress }: ViewProps<Ingress>) {
   const { namespace } = ingress.metadata;
   const services = useObjects(known.services, { namespace });
   return (
@@ -85,6 +86,7 @@ function IngressSummary({ object: ingress }: ViewProps<Ingress>) {
       {services.isComplete && (
         <OwnProblems state={{ ingresses: [ingress], services: services.items }} namespace={namespace} only="Ingress" />
       )}
+      <RouteReport resource={resource} object={ingress} />
       <Card title={t.routes} aside={<span class="muted">{outerAddresses(ingress)}</span>}>
         <ul class="entries">
           {routesOf(ingress).map(({ host, path, service, port }) => (

@@ -5,6 +5,7 @@ import { type TabName, tabNames } from "../../model/routes.ts";
 import { configMapView, secretView } from "./data.tsx";
 import { nodeView } from "./node.tsx";
 import { podView } from "./pod.tsx";
+import { reportedView } from "./route-report.tsx";
 import { ingressView, serviceView } from "./service.tsx";
 import type { View } from "./view.ts";
 import { cronJobView, workloadView } from "./workload.tsx";
@@ -16,6 +17,9 @@ const views = new Map<string, unknown>([
   ["configmaps", configMapView],
   ["secrets", secretView],
   ["ingresses.networking.k8s.io", ingressView],
+  ...["gateways", "httproutes", "grpcroutes", "tlsroutes", "backendtlspolicies"].map(
+    (plural) => [`${plural}.gateway.networking.k8s.io`, reportedView] as const,
+  ),
   ["deployments.apps", workloadView],
   ["statefulsets.apps", workloadView],
   ["daemonsets.apps", workloadView],

@@ -22,6 +22,7 @@ export const menu = (): readonly (readonly Destination[])[] => [
     { title: t.network, icon: "network", place: { page: "network" } },
     { title: t.services, icon: "services", place: listOf(known.services) },
     { title: t.ingresses, icon: "ingresses", place: listOf(known.ingresses) },
+    { title: t.hostClaims, icon: "ingresses", place: listOf(known.hostClaims) },
     { title: "DNS", icon: "search", place: { page: "dns" } },
   ],
   [

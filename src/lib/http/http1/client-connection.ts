@@ -12,7 +12,7 @@ import {
   type ResponseEvents,
 } from "../message.ts";
 import { BodyReader } from "./body-reader.ts";
-import { type BodyFormat, formatRequest } from "./format.ts";
+import { BodyFormat, formatRequest } from "./format.ts";
 import { parseResponse } from "./head.ts";
 import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
@@ -22,6 +22,8 @@ export interface Http1ClientOptions {
   /** `output`, `isPaused` or `isOver` may have changed outside of a call of the socket's owner. */
   readonly onChange: () => void;
   readonly limits?: HeadLimits;
+  /** No head is sent or expected. The first bytes of the server count as a response with status 101. */
+  readonly isTunnel?: boolean;
 }
 
 const nothing = new Uint8Array(0);
@@ -43,13 +45,15 @@ interface ClientExchange {
 export class Http1ClientConnection implements ClientConnection {
   readonly #onChange: () => void;
   readonly #limits: HeadLimits;
+  readonly #isTunnel: boolean;
   readonly #out = new OutputBuffer();
   #rest: Uint8Array = nothing;
   #exchange: ClientExchange | undefined;
   #unread = 0;
   #isOver = false;
 
-  constructor({ onChange, limits = headLimitsDefault }: Http1ClientOptions) {
+  constructor({ onChange, limits = headLimitsDefault, isTunnel = false }: Http1ClientOptions) {
+    this.#isTunnel = isTunnel;
     this.#onChange = onChange;
     this.#limits = limits;
   }
@@ -78,12 +82,12 @@ export class Http1ClientConnection implements ClientConnection {
     const exchange: ClientExchange = {
       method: head.method,
       events,
-      request: formatRequest(this.#out, head),
+      request: this.#isTunnel ? new BodyFormat({ type: "untilClose" }, false) : formatRequest(this.#out, head),
       hasSent: !head.hasBody,
       wantsUpgrade: head.upgrade !== undefined,
       body: undefined,
       isKept: true,
-      isTunnel: false,
+      isTunnel: this.#isTunnel,
       wasFull: false,
     };
     this.#exchange = exchange;
@@ -113,13 +117,17 @@ export class Http1ClientConnection implements ClientConnection {
       if (!(error instanceof HttpError)) throw error;
       this.closed(error);
     }
-    this.#rest = at === all.length || this.#isOver ? nothing : all.slice(at);
+    this.#rest = at === all.length || this.#isOver ? nothing : new Uint8Array(all.subarray(at));
   }
 
   #readSome(bytes: Uint8Array): number {
     const exchange = this.#exchange;
     if (exchange === undefined) throw new HttpError(502, "the server sends without a request");
     if (exchange.isTunnel) {
+      if (exchange.body === undefined) {
+        exchange.body = new BodyReader({ type: "untilClose" }, this.#limits);
+        exchange.events.onResponse({ status: 101, headers: [], hasBody: false });
+      }
       this.#unread += bytes.length;
       exchange.events.onData(bytes);
       return bytes.length;
@@ -138,7 +146,10 @@ export class Http1ClientConnection implements ClientConnection {
     const length = headLength(bytes, this.#limits);
     if (length === undefined) return 0;
     const { head, framing, isKept } = parseResponse(bytes.subarray(0, length), this.#limits, exchange.method);
-    if (head.status < 200 && head.status !== 101) return length;
+    if (head.status < 200 && head.status !== 101) {
+      exchange.events.onInterim?.(head);
+      return length;
+    }
     if (head.status === 101 && !exchange.wantsUpgrade) {
       throw new HttpError(502, "the server changes to a protocol without a request for it");
     }
@@ -161,16 +172,19 @@ export class Http1ClientConnection implements ClientConnection {
     this.#exchange = undefined;
     this.#unread = 0;
     this.#isOver ||= !exchange.isKept || !exchange.hasSent || !exchange.request.isKept;
+    // A server that has answered early may never read the rest, which no client would then account for.
+    if (!exchange.hasSent) this.#out.clear();
   }
 
   ended(): void {
     const exchange = this.#exchange;
-    if (exchange?.isTunnel || exchange?.body?.endsWithConnection) this.#received(exchange, []);
+    if (exchange?.body && (exchange.isTunnel || exchange.body.endsWithConnection)) this.#received(exchange, []);
     this.closed(new Error("the server closed the connection"));
   }
 
   closed(reason: Error): void {
     this.#isOver = true;
+    this.#out.clear();
     const exchange = this.#exchange;
     this.#exchange = undefined;
     exchange?.events.onAborted(reason);
@@ -203,6 +217,7 @@ export class Http1ClientConnection implements ClientConnection {
         if (this.#exchange !== exchange) return;
         this.#exchange = undefined;
         this.#isOver = true;
+        this.#out.clear();
         this.#onChange();
       },
       consume: (count) => {

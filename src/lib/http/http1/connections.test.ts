@@ -71,7 +71,6 @@ describe("requests", () => {
     const get = (path: string) => `GET ${path} HTTP/1.1\r\nhost: a\r\n\r\n`;
     connection.receive(bytes(get("/1") + get("/2")));
     expect(seen.map(({ head }) => head.target)).toEqual(["/1"]);
-    expect(connection.isPaused).toBe(true);
     for (const index of [0, 1]) {
       seen[index]!.stream.respond(ok);
       seen[index]!.stream.write(bytes("ok"));
@@ -80,6 +79,12 @@ describe("requests", () => {
     expect(seen.map(({ head }) => head.target)).toEqual(["/1", "/2"]);
     expect(output()).toBe("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok".repeat(2));
     expect([connection.isIdle, connection.isOver]).toEqual([true, false]);
+  });
+
+  test("the socket is paused while many bytes of further requests wait", () => {
+    const { connection, seen } = server();
+    connection.receive(bytes("GET / HTTP/1.1\r\nhost: a\r\n\r\n".repeat(1_000)));
+    expect([seen.length, connection.isPaused]).toEqual([1, true]);
   });
 
   // Each could be understood in two ways, or has no meaning.
@@ -200,9 +205,8 @@ describe("responses", () => {
       written += 10_000;
     }
     expect(written).toBeLessThan(400_000);
-    expect(connection.isPaused).toBe(true);
     connection.sent(connection.output.length);
-    expect([stream.isFull, connection.isPaused]).toEqual([false, false]);
+    expect<boolean>(stream.isFull).toBe(false);
   });
 });
 

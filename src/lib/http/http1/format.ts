@@ -1,5 +1,5 @@
 /** Writes heads and bodies of HTTP/1.1 messages. */
-import type { Header, RequestHead, ResponseHead } from "../message.ts";
+import type { Header, InterimHead, RequestHead, ResponseHead } from "../message.ts";
 import type { OutputBuffer } from "./output-buffer.ts";
 
 type Body = { readonly type: "none" | "chunked" | "untilClose" } | { readonly type: "length"; bytesLeft: number };
@@ -65,6 +65,10 @@ export function formatResponse(out: OutputBuffer, head: ResponseHead, context: R
   return new BodyFormat(body, isKept);
 }
 
+export function formatInterim(out: OutputBuffer, { status, headers }: InterimHead): void {
+  out.text(`HTTP/1.1 ${status} ${reasons[status] ?? ""}\r\n${linesOf(headers)}\r\n`);
+}
+
 /** Requests with these methods usually have a body. A server may want to know that this one has none. */
 const withBody: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
@@ -102,6 +106,7 @@ function linesOf(headers: readonly Header[]): string {
 const reasons: Readonly<Record<number, string>> = {
   100: "Continue",
   101: "Switching Protocols",
+  103: "Early Hints",
   200: "OK",
   201: "Created",
   202: "Accepted",

@@ -30,7 +30,7 @@ export interface ParsedResponse extends ParsedHead {
 /** Returns the length of the head with its empty line, or undefined if the head is not complete. */
 export function headLength(bytes: Uint8Array, { bytesMax }: HeadLimits): number | undefined {
   const end = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf("\r\n\r\n");
-  if (end > bytesMax || (end < 0 && bytes.length > bytesMax)) throw new HttpError(431, "the headers are too long");
+  if (end > bytesMax || (end < 0 && bytes.length > bytesMax + 3)) throw new HttpError(431, "the headers are too long");
   return end < 0 ? undefined : end + 4;
 }
 

@@ -20,8 +20,6 @@ export interface ReceivedHead<Head> {
   readonly framing: Framing;
   /** The connection can carry another exchange after this one. */
   readonly isKept: boolean;
-  /** The client waits for `100 Continue` before it sends the body. */
-  readonly expectsContinue: boolean;
 }
 
 export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHead<RequestHead> {
@@ -42,11 +40,11 @@ export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHea
       headers: fields.headers,
       hasBody: framing.type !== "none",
       upgrade: minor === 1 && fields.connection.has("upgrade") ? upgradeOf(fields) : undefined,
+      expectsContinue: minor === 1 && fields.expectsContinue && framing.type !== "none" ? true : undefined,
     },
     framing,
     minor,
     isKept: minor === 1 ? !fields.connection.has("close") : fields.connection.has("keep-alive"),
-    expectsContinue: minor === 1 && fields.expectsContinue,
   };
 }
 
@@ -67,7 +65,6 @@ export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: str
     framing,
     minor,
     isKept: isPersistent && framing.type !== "untilClose",
-    expectsContinue: false,
   };
 }
 
@@ -105,24 +102,24 @@ const noOptions: ReadonlySet<string> = new Set();
 /** Separates the hop-by-hop headers from those that are passed on. */
 function sortFields(fields: readonly Header[]): Fields {
   const headers: Header[] = [];
-  const special = new Map<string, string[]>();
+  const lengths: string[] = [];
+  const special: Partial<Record<string, string[]>> = {};
   for (const field of fields) {
     const name = field[0];
-    if (hopByHop.has(name)) special.set(name, [...(special.get(name) ?? []), field[1]]);
+    if (hopByHop.has(name)) (special[name] ??= []).push(field[1]);
     else headers.push(field);
+    if (name === "content-length") lengths.push(field[1]);
   }
-  const lengths = headers.filter(([name]) => name === "content-length").map(([, value]) => value);
-  const connection = special.has("connection") ? optionsOf(special.get("connection")!) : noOptions;
-  const hosts = special.get("host") ?? [];
+  const connection = special["connection"] ? optionsOf(special["connection"]) : noOptions;
   return {
     headers: connection.size === 0 ? headers : headers.filter(([name]) => !connection.has(name)),
     connection,
     lengths,
-    host: hosts[0],
-    hosts: hosts.length,
-    upgrade: special.get("upgrade")?.[0],
-    expectsContinue: special.get("expect")?.[0]?.toLowerCase() === "100-continue",
-    transferEncodings: special.get("transfer-encoding") ?? [],
+    host: special["host"]?.[0],
+    hosts: special["host"]?.length ?? 0,
+    upgrade: special["upgrade"]?.[0],
+    expectsContinue: special["expect"]?.[0]?.toLowerCase() === "100-continue",
+    transferEncodings: special["transfer-encoding"] ?? [],
   };
 }
 
@@ -161,6 +158,7 @@ function sentFraming({ lengths, transferEncodings }: Fields): Framing | undefine
 }
 
 function parseTarget(uri: string, method: string): { readonly authority?: string; readonly path: string } {
+  if (method === "CONNECT") throw new HttpError(405, "this server opens no tunnels");
   if (uri.startsWith("/")) return { path: uri };
   if (uri === "*" && method === "OPTIONS") return { path: uri };
   const match = /^https?:\/\/([^/?#]+)([/?].*)?$/i.exec(uri);

@@ -1,10 +1,14 @@
-/** The buffer holds the bytes that wait for the socket. It starts with this size. */
-const bytesFirst = 16 * 1024;
-/** A larger buffer is given up when it is empty. */
-const bytesKept = 256 * 1024;
+/** Holds the bytes that wait for a socket. An empty buffer has no memory, so that an idle connection needs little. */
+
+const nothing = Buffer.alloc(0);
+const smallestBits = 12;
+/** Memory that buffers have given up is used again, by the exponent of its size. Most is needed only within one callback. */
+const spare: Buffer[][] = [];
+const spareBytesMax = 4 * 1024 * 1024;
+let spareBytes = 0;
 
 export class OutputBuffer {
-  #buffer: Buffer<ArrayBuffer> = Buffer.allocUnsafeSlow(bytesFirst);
+  #buffer: Buffer = nothing;
   #from = 0;
   #to = 0;
 
@@ -12,8 +16,13 @@ export class OutputBuffer {
     return this.#to - this.#from;
   }
 
+  get capacity(): number {
+    return this.#buffer.length;
+  }
+
+  /** The result is valid until the next change. */
   get bytes(): Uint8Array {
-    return this.#buffer.subarray(this.#from, this.#to);
+    return this.#to === 0 ? nothing : this.#buffer.subarray(this.#from, this.#to);
   }
 
   text(latin1: string): void {
@@ -29,22 +38,38 @@ export class OutputBuffer {
 
   shift(count: number): void {
     this.#from += count;
-    if (this.#from < this.#to) return;
+    if (this.#from === this.#to) this.clear();
+  }
+
+  clear(): void {
+    release(this.#buffer);
+    this.#buffer = nothing;
     this.#from = this.#to = 0;
-    if (this.#buffer.length > bytesKept) this.#buffer = Buffer.allocUnsafeSlow(bytesFirst);
   }
 
   #reserve(count: number): void {
     if (this.#to + count <= this.#buffer.length) return;
     const { length } = this;
-    const needed = length + count;
-    const next =
-      needed <= this.#buffer.length / 2
-        ? this.#buffer
-        : Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2));
-    this.#buffer.copy(next, 0, this.#from, this.#to);
+    const next = allocate(length + count);
+    if (length > 0) this.#buffer.copy(next, 0, this.#from, this.#to);
+    this.clear();
     this.#buffer = next;
-    this.#from = 0;
     this.#to = length;
   }
+}
+
+const bitsFor = (bytes: number): number => Math.max(smallestBits, 32 - Math.clz32(bytes - 1));
+
+function allocate(bytes: number): Buffer {
+  const bits = bitsFor(bytes);
+  const used = spare[bits]?.pop();
+  if (used === undefined) return Buffer.allocUnsafeSlow(2 ** bits);
+  spareBytes -= used.length;
+  return used;
+}
+
+function release(buffer: Buffer): void {
+  if (buffer === nothing || spareBytes + buffer.length > spareBytesMax) return;
+  (spare[bitsFor(buffer.length)] ??= []).push(buffer);
+  spareBytes += buffer.length;
 }

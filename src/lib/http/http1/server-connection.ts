@@ -1,6 +1,6 @@
 /**
  * The server's end of an HTTP/1.1 connection has no I/O. Requests are served one after another: bytes that arrive
- * before an exchange is over wait, and the socket is paused.
+ * before an exchange is over wait, and the socket is paused when they are many.
  *
  *   idle ──head──► exchange: request and response at the same time ──both complete──► idle
  *                     └──response 101──► both directions carry another protocol until they end
@@ -8,7 +8,9 @@
 import { concatBytes } from "#lib/base/index.ts";
 import {
   type BodyEvents,
+  exchangeBytes,
   HttpError,
+  type InterimHead,
   type OnRequest,
   type RequestHead,
   type ResponseHead,
@@ -17,7 +19,7 @@ import {
   type Header,
 } from "../message.ts";
 import { BodyReader } from "./body-reader.ts";
-import { BodyFormat, formatResponse } from "./format.ts";
+import { BodyFormat, formatInterim, formatResponse } from "./format.ts";
 import { parseRequest, type ReceivedHead } from "./head.ts";
 import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
@@ -53,7 +55,7 @@ export class Http1ServerConnection implements ServerConnection {
   #rest: Uint8Array = nothing;
   #exchange: ServerExchange | undefined;
   #unread = 0;
-  #isClosing = false;
+  #phase: "serving" | "draining" | "closing" = "serving";
   #isOver = false;
   #isReading = false;
 
@@ -67,7 +69,9 @@ export class Http1ServerConnection implements ServerConnection {
   }
 
   get isPaused(): boolean {
-    return this.#unread > unreadBytesMax || this.#isFull || (this.#exchange !== undefined && this.#rest.length > 0);
+    // While a body is being read, the rest is an incomplete line of it, and only further bytes can complete that.
+    const waitingBytes = this.#exchange?.hasReceived ? this.#rest.length : 0;
+    return this.#unread + waitingBytes > unreadBytesMax || (this.#isFull && this.#exchange === undefined);
   }
 
   get hasPartialHead(): boolean {
@@ -76,6 +80,10 @@ export class Http1ServerConnection implements ServerConnection {
 
   get unsentBytes(): number {
     return this.#out.length;
+  }
+
+  get heldBytes(): number {
+    return this.#out.capacity + this.#unread + this.#rest.length + (this.#exchange ? exchangeBytes : 0);
   }
 
   get isOver(): boolean {
@@ -102,6 +110,16 @@ export class Http1ServerConnection implements ServerConnection {
     this.#read(all);
   }
 
+  /** Treats all bytes of the connection as one exchange, without any HTTP. `head` stands for its request. */
+  openTunnel(head: RequestHead): void {
+    const framing = { type: "none" } as const;
+    const exchange = this.#begin({ head, framing, minor: 1, isKept: false });
+    exchange.response = new BodyFormat({ type: "untilClose" }, false);
+    exchange.isTunnel = true;
+    exchange.hasReceived = false;
+    exchange.events = this.#options.onRequest(head, new Stream(this, exchange));
+  }
+
   /** An exchange may end while its own bytes are read, so reading goes on in this loop and never within itself. */
   #read(bytes: Uint8Array): void {
     this.#isReading = true;
@@ -118,7 +136,7 @@ export class Http1ServerConnection implements ServerConnection {
     } finally {
       this.#isReading = false;
     }
-    this.#rest = at === bytes.length || this.#isOver ? nothing : bytes.slice(at);
+    this.#rest = at === bytes.length || this.#isOver ? nothing : new Uint8Array(bytes.subarray(at));
   }
 
   /** Returns how many bytes were used. */
@@ -136,24 +154,26 @@ export class Http1ServerConnection implements ServerConnection {
   #readHead(bytes: Uint8Array): number {
     // A client that reads no responses gets no further ones.
     if (this.#isFull) return 0;
+    // RFC 9112 §2.2: some clients send an empty line after a body.
+    if (bytes[0] === 13 && bytes[1] === 10) return 2;
     const length = headLength(bytes, this.#limits);
     if (length === undefined) return 0;
-    const request = parseRequest(bytes.subarray(0, length), this.#limits);
-    const { hasBody } = request.head;
-    const exchange: ServerExchange = {
+    const exchange = this.#begin(parseRequest(bytes.subarray(0, length), this.#limits));
+    exchange.events = this.#options.onRequest(exchange.request.head, new Stream(this, exchange));
+    return length;
+  }
+
+  #begin(request: ReceivedHead<RequestHead>): ServerExchange {
+    return (this.#exchange = {
       request,
       body: new BodyReader(request.framing, this.#limits),
       events: ignored,
       response: undefined,
       isTunnel: false,
-      hasReceived: !hasBody,
+      hasReceived: !request.head.hasBody,
       hasAnswered: false,
       wasFull: false,
-    };
-    this.#exchange = exchange;
-    if (request.expectsContinue && hasBody) this.#out.text("HTTP/1.1 100 Continue\r\n\r\n");
-    exchange.events = this.#options.onRequest(request.head, new Stream(this, exchange));
-    return length;
+    });
   }
 
   #readBody(exchange: ServerExchange, bytes: Uint8Array): number {
@@ -174,7 +194,7 @@ export class Http1ServerConnection implements ServerConnection {
     this.#exchange = undefined;
     this.#unread = 0;
     // Without the end of the request, the server cannot know where the next one begins.
-    this.#isOver ||= this.#isClosing || !exchange.hasReceived || !exchange.response!.isKept;
+    this.#isOver ||= this.#phase === "closing" || !exchange.hasReceived || !exchange.response!.isKept;
     this.#readRest();
   }
 
@@ -206,16 +226,16 @@ export class Http1ServerConnection implements ServerConnection {
     else if (exchange.isTunnel && !exchange.hasReceived) {
       exchange.hasReceived = true;
       exchange.events.onEnd([]);
-    } else if (exchange.hasReceived) {
-      // Some clients close their direction at once and still read the response.
-      this.#isClosing = true;
     } else {
-      this.closed(new Error("the client closed the connection within a request"));
+      // TCP does not tell a client that has gone from one that still reads. As in nginx, the request ends.
+      this.#isOver = true;
+      this.#abort(new Error("the client closed the connection"));
     }
   }
 
   closed(reason: Error): void {
     this.#isOver = true;
+    this.#out.clear();
     this.#abort(reason);
   }
 
@@ -225,8 +245,13 @@ export class Http1ServerConnection implements ServerConnection {
     exchange?.events.onAborted(reason);
   }
 
+  /** The next response says `Connection: close`. To close an idle connection would break a request that is on its way. */
+  drain(): void {
+    if (this.#phase === "serving") this.#phase = "draining";
+  }
+
   shutDown(): void {
-    this.#isClosing = true;
+    this.#phase = "closing";
     if (this.#exchange === undefined) this.#isOver = true;
   }
 
@@ -241,10 +266,16 @@ export class Http1ServerConnection implements ServerConnection {
     return this.#isFull;
   }
 
+  inform(exchange: ServerExchange, head: InterimHead): void {
+    if (this.#exchange !== exchange || exchange.response || exchange.request.minor === 0 || this.#isFull) return;
+    formatInterim(this.#out, head);
+    this.#changed();
+  }
+
   respond(exchange: ServerExchange, head: ResponseHead): void {
     if (this.#exchange !== exchange || exchange.response !== undefined) return;
     const { request } = exchange;
-    const isKept = request.isKept && exchange.hasReceived && !this.#isClosing;
+    const isKept = request.isKept && exchange.hasReceived && this.#phase === "serving";
     const { method } = request.head;
     exchange.response = formatResponse(this.#out, head, { minor: request.minor, method, isKept });
     if (head.status === 101) {
@@ -281,9 +312,8 @@ export class Http1ServerConnection implements ServerConnection {
 
   consume(exchange: ServerExchange, count: number): void {
     if (this.#exchange !== exchange) return;
-    const wasPaused = this.isPaused;
     this.#unread -= count;
-    if (wasPaused) this.#changed();
+    if (count > 0) this.#changed();
   }
 
   #changed(): void {
@@ -313,6 +343,10 @@ class Stream implements ServerStream {
 
   respond(head: ResponseHead): void {
     this.#connection.respond(this.#exchange, head);
+  }
+
+  inform(head: InterimHead): void {
+    this.#connection.inform(this.#exchange, head);
   }
 
   write(bytes: Uint8Array): void {

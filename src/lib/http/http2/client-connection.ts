@@ -2,6 +2,7 @@
 import {
   type BodyWriter,
   type ClientConnection,
+  ConnectionError,
   HttpError,
   type RequestHead,
   type ResponseEvents,
@@ -9,6 +10,7 @@ import {
 import { Http2Connection } from "./connection.ts";
 import type { Header } from "./hpack.ts";
 import { errorCodes } from "./http2-error.ts";
+import type { Http2Limits } from "./limits.ts";
 import { areValidFields, headersOfRequest, responseOf } from "./message-head.ts";
 
 export interface Http2ClientOptions {
@@ -16,6 +18,10 @@ export interface Http2ClientOptions {
   readonly onChange: () => void;
   readonly scheme: "http" | "https";
 }
+
+/** Servers allow at least this many streams, as a rule. So a new connection need not wait for their settings. */
+const streamsMax = 100;
+const limits: Partial<Http2Limits> = { streamWindowBytes: 128 * 1024, creditsOnReceipt: true };
 
 interface ClientExchange {
   readonly events: ResponseEvents;
@@ -30,15 +36,19 @@ export class Http2ClientConnection implements ClientConnection {
 
   constructor(options: Http2ClientOptions) {
     this.#options = options;
-    this.#http2 = new Http2Connection("client", {
-      onHeaders: (stream, headers, isEnd) => this.#onHeaders(stream, headers, isEnd),
-      onData: (stream, bytes, isEnd) => this.#onData(stream, bytes, isEnd),
-      onReset: (stream) => this.#take(stream)?.events.onAborted(new Error("the server cancelled the request")),
-      onDrained: (stream) => this.#exchanges.get(stream)?.events.onDrained(),
-      onGoAway: () => void (this.#isGoingAway = true),
-      onPong: () => undefined,
-      onError: (error) => this.closed(error),
-    });
+    this.#http2 = new Http2Connection(
+      "client",
+      {
+        onHeaders: (stream, headers, isEnd) => this.#onHeaders(stream, headers, isEnd),
+        onData: (stream, bytes, isEnd) => this.#onData(stream, bytes, isEnd),
+        onReset: (stream, code) => this.#onReset(stream, code),
+        onDrained: (stream) => this.#exchanges.get(stream)?.events.onDrained(),
+        onGoAway: () => void (this.#isGoingAway = true),
+        onPong: () => undefined,
+        onError: (error) => this.closed(error),
+      },
+      limits,
+    );
   }
 
   get output(): Uint8Array {
@@ -58,7 +68,7 @@ export class Http2ClientConnection implements ClientConnection {
   }
 
   get canRequest(): boolean {
-    return !this.#isGoingAway && this.#http2.canOpen;
+    return !this.#isGoingAway && this.#http2.canOpen && this.#http2.streamCount < streamsMax;
   }
 
   request(head: RequestHead, events: ResponseEvents): BodyWriter {
@@ -69,7 +79,7 @@ export class Http2ClientConnection implements ClientConnection {
     this.#options.onChange();
     return {
       write: (bytes) => {
-        http2.data(stream, bytes.slice());
+        http2.data(stream, new Uint8Array(bytes));
         this.#options.onChange();
       },
       end: (trailers = []) => {
@@ -117,14 +127,13 @@ export class Http2ClientConnection implements ClientConnection {
     try {
       if (exchange.hasResponse) {
         if (!areValidFields(headers)) throw new HttpError(502, "the trailers of the response are not valid");
-        this.#take(stream);
+        this.#finish(stream);
         return exchange.events.onEnd(headers);
       }
       const head = responseOf(headers, !isEnd);
-      // 100 and 103 come before the response.
-      if (head.status < 200) return;
+      if (head.status < 200) return exchange.events.onInterim?.(head);
       exchange.hasResponse = true;
-      if (isEnd) this.#take(stream);
+      if (isEnd) this.#finish(stream);
       exchange.events.onResponse(head);
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
@@ -139,8 +148,20 @@ export class Http2ClientConnection implements ClientConnection {
     if (exchange === undefined) return this.#http2.consume(stream, bytes.length);
     if (bytes.length > 0) exchange.events.onData(bytes);
     if (!isEnd) return;
-    this.#take(stream);
+    this.#finish(stream);
     exchange.events.onEnd([]);
+  }
+
+  #onReset(stream: number, code: number): void {
+    const error = new Error("the server cancelled the request");
+    const isRefused = code === errorCodes.refusedStream;
+    this.#take(stream)?.events.onAborted(isRefused ? new ConnectionError(error, "refusedStream") : error);
+  }
+
+  /** The response is complete. A request that is not would keep its stream for ever. */
+  #finish(stream: number): void {
+    this.#take(stream);
+    if (this.#http2.isSending(stream)) this.#http2.reset(stream, errorCodes.cancel);
   }
 
   #take(stream: number): ClientExchange | undefined {

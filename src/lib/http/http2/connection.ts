@@ -60,6 +60,8 @@ interface Stream {
   hasConstantEnding: boolean;
   isLocalEnded: boolean;
   isRemoteEnded: boolean;
+  /** These bytes have arrived after this end has ended the stream. */
+  unwantedBytes: number;
 }
 
 export class Http2Connection {
@@ -73,6 +75,11 @@ export class Http2Connection {
   readonly #streams = new Map<number, Stream>();
   /** The data of these streams waits for a window or the socket. */
   readonly #waiting = new Set<Stream>();
+  /** This end has reset these streams, so frames that were on their way are no error (RFC 9113 §5.1). */
+  readonly #recentlyReset = new Set<number>();
+  /** Any stream up to this one may have left `#recentlyReset`. */
+  #lastForgotten = 0;
+  #heldBytes = 0;
   #hasSettings = false;
   #lastTheirs = 0;
   #nextOurs: number;
@@ -142,9 +149,19 @@ export class Http2Connection {
     return bytes;
   }
 
+  /** `unreadBytes` counts the bytes of all streams that were received and not consumed. */
+  get unreadBytes(): number {
+    return this.#heldBytes;
+  }
+
   /** Returns how many bytes of a stream wait for a window or for the socket. */
   queuedBytes(stream: number): number {
     return this.#streams.get(stream)?.queue.length ?? 0;
+  }
+
+  /** Returns whether the stream is open, and this end has not sent its end. */
+  isSending(stream: number): boolean {
+    return this.#streams.get(stream)?.isLocalEnded === false;
   }
 
   // --- Sending. These do nothing on a stream that is closed, or that this end has ended.
@@ -200,7 +217,7 @@ export class Http2Connection {
   reset(stream: number, code: number): void {
     const state = this.#streams.get(stream);
     if (state === undefined) return;
-    this.#out.numbers(frameTypes.reset, stream, code);
+    this.#writeReset(stream, code);
     this.#remove(state);
   }
 
@@ -210,17 +227,24 @@ export class Http2Connection {
     // When a stream is removed, all its bytes are credited at once.
     if (state === undefined || count === 0) return;
     state.held -= count;
+    this.#heldBytes -= count;
     state.credit += count;
     if (state.credit >= this.#limits.streamWindowBytes / 2 && !state.isRemoteEnded) {
       this.#windowUpdate(stream, state.credit);
       state.receiveWindow += state.credit;
       state.credit = 0;
     }
-    this.#creditConnection(count);
+    if (!this.#limits.creditsOnReceipt) this.#creditConnection(count);
   }
 
   ping(): void {
     this.#out.frame(frameTypes.ping, 0, 0, pingPayload);
+  }
+
+  /** Says that `goAway` will follow. Streams that the other end has opened meanwhile are served (RFC 9113 §6.8). */
+  announceGoAway(): void {
+    if (this.#isGoingAway || this.#error !== undefined) return;
+    this.#out.numbers(frameTypes.goAway, 0, windowMax, errorCodes.noError);
   }
 
   /** Tells the other end to open no more streams; those that are open go on. */
@@ -284,8 +308,11 @@ export class Http2Connection {
         break;
       case frameTypes.pushPromise:
         throw new Http2Error(errorCodes.protocolError, "server push is not enabled");
+      case frameTypes.priority:
+        checkPriority(stream, payload);
+        break;
       default:
-        // PRIORITY and frames of unknown types are ignored.
+        // Frames of unknown types are ignored.
         break;
     }
   }
@@ -297,24 +324,43 @@ export class Http2Connection {
     }
     this.#receiveWindow -= frame.length;
     if (this.#receiveWindow < 0) throw new Http2Error(errorCodes.flowControlError, "more data than the window allows");
-    // This end has reset the stream while the data was on its way.
-    if (stream === undefined) return this.#creditConnection(frame.length);
-    if (stream.isRemoteEnded) return this.#streamError(stream, errorCodes.streamClosed);
+    if (stream === undefined || this.#limits.creditsOnReceipt) this.#creditConnection(frame.length);
+    if (stream === undefined) return this.#checkClosed(id);
     stream.receiveWindow -= frame.length;
     stream.held += frame.length;
+    this.#heldBytes += frame.length;
+    if (stream.isRemoteEnded) return this.#streamError(stream, errorCodes.streamClosed);
     if (stream.receiveWindow < 0) return this.#streamError(stream, errorCodes.flowControlError);
     const payload = withoutPadding(frame, flagBits);
     const isEnd = (flagBits & flags.endStream) !== 0;
     if (isEnd) stream.isRemoteEnded = true;
     this.consume(id, frame.length - payload.length);
+    if (stream.isLocalEnded) stream.unwantedBytes += frame.length;
     this.#events.onData(id, payload, isEnd);
-    if (isEnd) this.#removeIfEnded(stream);
+    if (stream.isLocalEnded) this.#endLocal(stream);
+  }
+
+  /** A frame has arrived for a stream that is closed. */
+  #checkClosed(id: number): void {
+    if (id <= this.#lastForgotten || this.#recentlyReset.has(id)) return;
+    throw new Http2Error(errorCodes.streamClosed, "a frame on a stream that the other end has closed");
+  }
+
+  #writeReset(id: number, code: number): void {
+    this.#out.numbers(frameTypes.reset, id, code);
+    if (this.#recentlyReset.add(id).size <= recentlyResetMax) return;
+    const [oldest = 0] = this.#recentlyReset;
+    this.#recentlyReset.delete(oldest);
+    this.#lastForgotten = Math.max(this.#lastForgotten, oldest);
   }
 
   #onHeaders(stream: number, flagBits: number, frame: Uint8Array): void {
     if (stream === 0) throw new Http2Error(errorCodes.protocolError, "headers on stream 0");
     let payload = withoutPadding(frame, flagBits);
-    if (flagBits & flags.priority) payload = payload.subarray(5);
+    if (flagBits & flags.priority) {
+      checkPriority(stream, payload.subarray(0, priorityBytes));
+      payload = payload.subarray(priorityBytes);
+    }
     this.#onHeadersComplete(this.#headerReader.begin(stream, flagBits, payload));
   }
 
@@ -323,14 +369,13 @@ export class Http2Connection {
     const { stream: id, headers, isEnd } = received;
     let stream = this.#streams.get(id);
     if (stream === undefined) {
-      if (!this.#isTheirs(id) || id <= this.#lastTheirs) {
+      if (this.#role === "client" || !this.#isTheirs(id) || id <= this.#lastTheirs) {
         if (this.#isIdle(id)) throw new Http2Error(errorCodes.protocolError, "headers on a stream that was not opened");
-        return;
+        return this.#checkClosed(id);
       }
       this.#lastTheirs = id;
       if (this.#isGoingAway || this.#streams.size >= this.#limits.streamsMax) {
-        this.#out.numbers(frameTypes.reset, id, errorCodes.refusedStream);
-        return;
+        return this.#writeReset(id, errorCodes.refusedStream);
       }
       stream = this.#addStream(id);
     } else if (stream.isRemoteEnded) {
@@ -381,8 +426,10 @@ export class Http2Connection {
       case settingIds.headerTableSize:
         if (value < tableBytesDefault) this.#headerWriter.stopIndexing();
         break;
+      case settingIds.enablePush:
+        if (value > 1) throw new Http2Error(errorCodes.protocolError, "ENABLE_PUSH is neither 0 nor 1");
+        break;
       default:
-        // ENABLE_PUSH: this end never pushes.
         break;
     }
   }
@@ -434,7 +481,7 @@ export class Http2Connection {
   }
 
   #isIdle(id: number): boolean {
-    return this.#isTheirs(id) ? id > this.#lastTheirs : id >= this.#nextOurs;
+    return id === 0 || (this.#isTheirs(id) ? id > this.#lastTheirs : id >= this.#nextOurs);
   }
 
   #addStream(id: number): Stream {
@@ -449,6 +496,7 @@ export class Http2Connection {
       hasConstantEnding: false,
       isLocalEnded: false,
       isRemoteEnded: false,
+      unwantedBytes: 0,
     };
     this.#streams.set(id, stream);
     return stream;
@@ -461,9 +509,10 @@ export class Http2Connection {
 
   #endLocal(stream: Stream): void {
     stream.isLocalEnded = true;
-    if (this.#role === "server" && !stream.isRemoteEnded) {
+    if (this.#role === "server" && !stream.isRemoteEnded && stream.unwantedBytes >= this.#limits.unwantedBytesMax) {
       // The answer is complete, so the rest of the request is not needed.
-      this.reset(stream.id, errorCodes.noError);
+      if (stream.unwantedBytes > 0) this.#streamError(stream, errorCodes.noError);
+      else this.reset(stream.id, errorCodes.noError);
     } else {
       this.#removeIfEnded(stream);
     }
@@ -478,7 +527,8 @@ export class Http2Connection {
     this.#waiting.delete(stream);
     stream.queue.clear();
     stream.isLocalEnded = true;
-    this.#creditConnection(stream.held);
+    if (!this.#limits.creditsOnReceipt) this.#creditConnection(stream.held);
+    this.#heldBytes -= stream.held;
     stream.held = 0;
   }
 
@@ -561,6 +611,8 @@ export class Http2Connection {
 }
 
 const nothing = new Uint8Array(0);
+const recentlyResetMax = 256;
+const priorityBytes = 5;
 const pingPayload = new Uint8Array(8);
 
 function withoutPadding(frame: Uint8Array, flagBits: number): Uint8Array {
@@ -570,6 +622,14 @@ function withoutPadding(frame: Uint8Array, flagBits: number): Uint8Array {
     throw new Http2Error(errorCodes.protocolError, "more padding than frame");
   }
   return frame.subarray(1, frame.length - padding);
+}
+
+/** Priorities have no effect, but must be well-formed (RFC 9113 §6.3). */
+function checkPriority(stream: number, payload: Uint8Array): void {
+  expectSize(payload, priorityBytes);
+  if (stream === 0 || (uint32At(payload, 0) & windowMax) === stream) {
+    throw new Http2Error(errorCodes.protocolError, "a priority of no stream, or a stream that depends on itself");
+  }
 }
 
 function expectSize(payload: Uint8Array, size: number): void {

@@ -34,7 +34,7 @@ export class FrameReader {
       if (!this.#onFrame(bytes[at + 3]!, bytes[at + 4]!, stream, bytes.subarray(at + frameHeadBytes, end))) return;
       at = end;
     }
-    this.#rest = at === bytes.length ? nothing : bytes.slice(at);
+    this.#rest = at === bytes.length ? nothing : new Uint8Array(bytes.subarray(at));
   }
 
   #readPreface(bytes: Uint8Array): number {

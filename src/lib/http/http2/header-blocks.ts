@@ -54,7 +54,7 @@ export class HeaderBlockReader {
       throw new Http2Error(errorCodes.enhanceYourCalm, "a header block is too long");
     }
     if (!(flagBits & flags.endHeaders)) {
-      block.parts.push(payload.slice());
+      block.parts.push(new Uint8Array(payload));
       return undefined;
     }
     this.#block = undefined;

@@ -14,6 +14,13 @@ export interface Http2Limits {
    * for it.
    */
   readonly questionsMax: number;
+  /**
+   * The window of the connection opens when bytes arrive, not when they are consumed. Only the windows of streams then slow the
+   * peer down, so that a stream that is not read stops no other one (RFC 9113 §5.2).
+   */
+  readonly creditsOnReceipt: boolean;
+  /** A server that has answered early resets the stream only after this many further bytes of the request. */
+  readonly unwantedBytesMax: number;
 }
 
 export const http2LimitsDefault: Http2Limits = {
@@ -25,4 +32,6 @@ export const http2LimitsDefault: Http2Limits = {
   outputBytesHigh: 256 * 1024,
   outputBytesMax: 16 * 1024 * 1024,
   questionsMax: Number.POSITIVE_INFINITY,
+  creditsOnReceipt: false,
+  unwantedBytesMax: 0,
 };

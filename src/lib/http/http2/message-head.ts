@@ -1,6 +1,6 @@
 /** The head of an HTTP/2 message is a list of headers in which pseudo-headers come first (RFC 9113 §8.3). */
 import { isAuthority } from "../http1/head.ts";
-import { type Header, HttpError, type RequestHead, type ResponseHead } from "../message.ts";
+import { type Header, HttpError, type InterimHead, type RequestHead, type ResponseHead } from "../message.ts";
 
 /** HTTP/2 does not have these headers. HTTP/1.1 would understand them as instructions. */
 const forbidden: ReadonlySet<string> = new Set([
@@ -20,6 +20,7 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
   const headers: Header[] = [];
   const cookies: string[] = [];
   let host: string | undefined;
+  let expectsContinue: true | undefined;
   for (const [name, value] of received) {
     if (controls.test(value)) throw new HttpError(400, "a header has a control character");
     if (name.startsWith(":")) {
@@ -27,11 +28,12 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
       if (!pseudoHeaders.has(name) || pseudo.has(name) || isMisplaced) throw invalid();
       pseudo.set(name, value);
     } else {
-      if (!isName(name)) throw invalid();
+      if (!isName(name) || (name === "te" && value !== "trailers")) throw invalid();
       // RFC 9113 §8.2.3: HTTP/1.1 has a single field for all cookies.
       if (name === "cookie") cookies.push(value);
       else if (name === "host") host = value;
-      else if (name !== "te" && name !== "expect") headers.push([name, value]);
+      else if (name === "expect") expectsContinue = (hasBody && value.toLowerCase() === "100-continue") || undefined;
+      else if (name !== "te") headers.push([name, value]);
     }
   }
   if (cookies.length > 0) headers.push(["cookie", cookies.join("; ")]);
@@ -40,10 +42,11 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
   const authority = (pseudo.get(":authority") ?? host ?? "").toLowerCase();
   const isTarget = /^\/[!-~]*$/.test(target) || (target === "*" && method === "OPTIONS");
   if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(method) || !isTarget) throw invalid();
+  if (method === "CONNECT" || !pseudo.get(":scheme")) throw invalid();
   if (authority === "" || !isAuthority(authority)) throw new HttpError(400, "the name of the host is not valid");
   // A server with HTTP/1.1 would take the next request of its connection for the missing body.
   if ((lengthOf(headers) ?? 0) > 0 && !hasBody) throw invalid();
-  return { method, authority, target, headers, hasBody };
+  return { method, authority, target, headers, hasBody, expectsContinue };
 }
 
 /** Returns the value of Content-Length. Throws HttpError if there are several, or if it is no number. */
@@ -81,7 +84,7 @@ export function responseOf(received: readonly Header[], hasBody: boolean): Respo
   return { status: Number(first[1]), headers, hasBody };
 }
 
-export const headersOfResponse = ({ status, headers }: ResponseHead): Header[] => [
+export const headersOfResponse = ({ status, headers }: InterimHead): Header[] => [
   [":status", String(status)],
   ...headers,
 ];

@@ -1,5 +1,9 @@
+import { concatBytes } from "#lib/base/index.ts";
+
+const joinedBytesMax = 256;
+
 /**
- * The queue holds bytes in the chunks in which they were added. Chunks are not copied, so one chunk can be in many
+ * The queue holds bytes in the chunks in which they were added. Only tiny chunks are copied, so one chunk can be in many
  * queues.
  */
 export class SendQueue {
@@ -24,7 +28,11 @@ export class SendQueue {
 
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
-    this.#chunks.push(chunk);
+    const last = this.#chunks.at(-1);
+    // A chunk costs some hundred bytes, however small it is.
+    const isSmall = last !== undefined && last.length + chunk.length <= joinedBytesMax;
+    if (isSmall) this.#chunks[this.#chunks.length - 1] = concatBytes([last, chunk]);
+    else this.#chunks.push(chunk);
     this.#length += chunk.length;
   }
 

@@ -1,5 +1,13 @@
 /** At the server's end of an HTTP/2 connection, each stream is one exchange. */
-import { type BodyEvents, type Header, HttpError, type OnRequest, type ServerConnection } from "../message.ts";
+import {
+  type BodyEvents,
+  exchangeBytes,
+  type Header,
+  HttpError,
+  type OnRequest,
+  type RequestHead,
+  type ServerConnection,
+} from "../message.ts";
 import { Http2Connection } from "./connection.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
 import type { Http2Limits } from "./limits.ts";
@@ -10,6 +18,11 @@ export interface Http2ServerOptions {
   /** `output`, `isPaused` or `isOver` may have changed outside of a call of the socket's owner. */
   readonly onChange: () => void;
   readonly limits?: Partial<Http2Limits>;
+  /**
+   * The connection calls `mayCancel` for each request that ends before its response has begun. If the result is false, the client
+   * only makes work (CVE-2023-44487), and loses its connection.
+   */
+  readonly mayCancel?: () => boolean;
 }
 
 const limitsDefault: Partial<Http2Limits> = {
@@ -18,23 +31,29 @@ const limitsDefault: Partial<Http2Limits> = {
   connectionWindowBytes: 1024 * 1024,
   outputBytesMax: 2 * 1024 * 1024,
   questionsMax: 100,
+  unwantedBytesMax: 64 * 1024,
 };
-/** A client that cancels more requests than it lets finish, and at least this many, only makes work. */
-const cancelledMax = 200;
+/** The tables of HPACK and the buffer for frames need this much. */
+const connectionBytes = 24 * 1024;
 
+/** An exchange stays until both its request and its response are complete. */
 interface ServerExchange {
-  readonly events: BodyEvents;
+  /** `events` is undefined when the response is complete. */
+  events: BodyEvents | undefined;
   /** This many bytes of the body remain. The count is undefined without a Content-Length. */
   bytesLeft: number | undefined;
+  hasReceived: boolean;
+  hasResponse: boolean;
 }
 
 export class Http2ServerConnection implements ServerConnection {
   readonly #options: Http2ServerOptions;
   readonly #http2: Http2Connection;
   readonly #exchanges = new Map<number, ServerExchange>();
-  #cancelled = 0;
-  #finished = 0;
+  /** `#running` counts the exchanges whose response is not complete. */
+  #running = 0;
   #isShutDown = false;
+  #isClosed = false;
 
   constructor(options: Http2ServerOptions) {
     this.#options = options;
@@ -44,7 +63,7 @@ export class Http2ServerConnection implements ServerConnection {
         onHeaders: (stream, headers, isEnd) => this.#onHeaders(stream, headers, isEnd),
         onData: (stream, bytes, isEnd) => this.#onData(stream, bytes, isEnd),
         onReset: (stream) => this.#onReset(stream),
-        onDrained: (stream) => this.#exchanges.get(stream)?.events.onDrained(),
+        onDrained: (stream) => this.#exchanges.get(stream)?.events?.onDrained(),
         onGoAway: () => undefined,
         onPong: () => undefined,
         onError: (error) => this.closed(error),
@@ -63,11 +82,11 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   get isOver(): boolean {
-    return this.#http2.error !== undefined || (this.#isShutDown && this.isIdle);
+    return this.#isClosed || (this.#isShutDown && this.isIdle);
   }
 
   get isIdle(): boolean {
-    return this.#http2.streamCount === 0;
+    return this.#running === 0 && this.#http2.unsentBytes === this.#http2.output.length;
   }
 
   get hasPartialHead(): boolean {
@@ -76,6 +95,10 @@ export class Http2ServerConnection implements ServerConnection {
 
   get unsentBytes(): number {
     return this.#http2.unsentBytes;
+  }
+
+  get heldBytes(): number {
+    return connectionBytes + this.#http2.unsentBytes + this.#http2.unreadBytes + this.#running * exchangeBytes;
   }
 
   sent(count: number): void {
@@ -91,10 +114,12 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   closed(reason: Error): void {
-    const exchanges = [...this.#exchanges.values()];
-    this.#exchanges.clear();
-    this.#isShutDown = true;
-    for (const { events } of exchanges) events.onAborted(reason);
+    this.#isClosed = true;
+    for (const stream of [...this.#exchanges.keys()]) this.#take(stream)?.onAborted(reason);
+  }
+
+  drain(): void {
+    this.#http2.announceGoAway();
   }
 
   shutDown(): void {
@@ -104,77 +129,97 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   #onHeaders(stream: number, headers: readonly Header[], isEnd: boolean): void {
-    const running = this.#exchanges.get(stream);
-    if (running !== undefined) {
-      if (isEnd && !running.bytesLeft && areValidFields(headers)) running.events.onEnd(headers);
+    const exchange = this.#exchanges.get(stream);
+    if (exchange !== undefined) {
+      if (isEnd && !exchange.bytesLeft && areValidFields(headers)) this.#onRequestEnd(stream, exchange, headers);
       else this.#refuse(stream);
       return;
     }
     try {
-      this.#open(stream, headers, isEnd);
+      this.#open(stream, requestOf(headers, !isEnd));
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
-      this.#http2.trailers(stream, [[":status", String(error.status)]]);
+      this.#refuse(stream);
     }
   }
 
-  #open(stream: number, headers: readonly Header[], isEnd: boolean): void {
+  #open(stream: number, head: RequestHead): void {
     const http2 = this.#http2;
-    const head = requestOf(headers, !isEnd);
-    let isOpen = true;
-    const close = (): void => {
-      isOpen = false;
-      this.#finished++;
-      this.#exchanges.delete(stream);
+    const { onChange } = this.#options;
+    const exchange: ServerExchange = {
+      events: starting,
+      bytesLeft: lengthOf(head.headers),
+      hasReceived: !head.hasBody,
+      hasResponse: false,
     };
+    this.#exchanges.set(stream, exchange);
+    this.#running++;
+    const isOpen = (): boolean => exchange.events !== undefined;
     const events = this.#options.onRequest(head, {
+      inform: (interim) => {
+        if (!isOpen() || exchange.hasResponse || http2.output.length > interimBytesMax) return;
+        http2.headers(stream, headersOfResponse(interim));
+        onChange();
+      },
       respond: (response) => {
-        if (!isOpen) return;
-        if (response.hasBody) http2.headers(stream, headersOfResponse(response));
-        else {
-          close();
-          http2.trailers(stream, headersOfResponse(response));
-        }
-        this.#options.onChange();
+        if (!isOpen()) return;
+        exchange.hasResponse = true;
+        if (response.hasBody && head.method !== "HEAD") http2.headers(stream, headersOfResponse(response));
+        else this.#end(stream, exchange, headersOfResponse(response));
+        onChange();
       },
       write: (bytes) => {
-        if (!isOpen) return;
-        http2.data(stream, bytes.slice());
-        this.#options.onChange();
+        if (!isOpen()) return;
+        http2.data(stream, new Uint8Array(bytes));
+        onChange();
       },
       end: (trailers = []) => {
-        if (!isOpen) return;
-        close();
-        if (trailers.length > 0) http2.trailers(stream, trailers);
-        else http2.data(stream, nothing, true);
-        this.#options.onChange();
+        if (!isOpen()) return;
+        this.#end(stream, exchange, trailers);
+        onChange();
       },
       abort: () => {
-        if (!isOpen) return;
-        close();
+        if (!isOpen()) return;
+        this.#take(stream);
         http2.reset(stream, errorCodes.internalError);
-        this.#options.onChange();
+        onChange();
       },
       consume: (count) => {
         http2.consume(stream, count);
-        this.#options.onChange();
+        onChange();
       },
       get isFull() {
         return http2.queuedBytes(stream) > 0;
       },
     });
-    if (isOpen) this.#exchanges.set(stream, { events, bytesLeft: lengthOf(head.headers) });
+    if (isOpen()) exchange.events = events;
+  }
+
+  /** Ends the response. */
+  #end(stream: number, exchange: ServerExchange, trailers: readonly Header[]): void {
+    exchange.events = undefined;
+    this.#running--;
+    if (exchange.hasReceived) this.#exchanges.delete(stream);
+    if (trailers.length > 0) this.#http2.trailers(stream, trailers);
+    else this.#http2.data(stream, nothing, true);
   }
 
   #onData(stream: number, bytes: Uint8Array, isEnd: boolean): void {
     const exchange = this.#exchanges.get(stream);
-    if (exchange === undefined) return this.#http2.consume(stream, bytes.length);
+    if (exchange?.events === undefined) this.#http2.consume(stream, bytes.length);
+    if (exchange === undefined) return;
     if (exchange.bytesLeft !== undefined) {
       exchange.bytesLeft -= bytes.length;
       if (exchange.bytesLeft < 0 || (isEnd && exchange.bytesLeft > 0)) return this.#refuse(stream);
     }
-    if (bytes.length > 0) exchange.events.onData(bytes);
-    if (isEnd) exchange.events.onEnd([]);
+    if (bytes.length > 0) exchange.events?.onData(bytes);
+    if (isEnd) this.#onRequestEnd(stream, exchange, []);
+  }
+
+  #onRequestEnd(stream: number, exchange: ServerExchange, trailers: readonly Header[]): void {
+    exchange.hasReceived = true;
+    if (exchange.events === undefined) this.#exchanges.delete(stream);
+    else exchange.events.onEnd(trailers);
   }
 
   /** The request is malformed (RFC 9113 §8.1.1). */
@@ -184,14 +229,28 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   #onReset(stream: number): void {
-    const events = this.#exchanges.get(stream)?.events;
-    this.#exchanges.delete(stream);
-    this.#cancelled++;
-    events?.onAborted(new Error("the client cancelled the request"));
-    if (this.#cancelled > cancelledMax + this.#finished) {
-      throw new Http2Error(errorCodes.enhanceYourCalm, "the client cancels most of its requests");
+    const isEarly = this.#exchanges.get(stream)?.hasResponse === false;
+    this.#take(stream)?.onAborted(cancelled);
+    if (isEarly && this.#options.mayCancel?.() === false) {
+      throw new Http2Error(errorCodes.enhanceYourCalm, "the client cancels too many requests");
     }
+  }
+
+  /** Removes the exchange. Returns its events if its response was not complete. */
+  #take(stream: number): BodyEvents | undefined {
+    const exchange = this.#exchanges.get(stream);
+    this.#exchanges.delete(stream);
+    const events = exchange?.events;
+    if (events === undefined) return undefined;
+    exchange!.events = undefined;
+    this.#running--;
+    return events;
   }
 }
 
+const cancelled = new Error("the client cancelled the request");
+/** Interim responses have no flow control, so they are dropped while this much waits for the client. */
+const interimBytesMax = 64 * 1024;
+/** An exchange has these events until `onRequest` has returned. */
+const starting: BodyEvents = { onData() {}, onEnd() {}, onDrained() {}, onAborted() {} };
 const nothing = new Uint8Array(0);

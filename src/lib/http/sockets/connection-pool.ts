@@ -1,37 +1,61 @@
 /** The pool opens connections to upstream servers, and keeps them for further requests. */
 import type { Socket } from "bun";
 import { connect } from "node:net";
+import { alpnList } from "#lib/socket/io.ts";
 import { Http1ClientConnection } from "../http1/client-connection.ts";
 import { Http2ClientConnection } from "../http2/client-connection.ts";
 import {
   type BodyWriter,
   type ClientConnection,
   ConnectionError,
+  type ConnectionFailure,
   type RequestHead,
   type ResponseEvents,
   type Server,
+  type ServerTls,
+  type TlsContext,
 } from "../message.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 interface UpstreamConnection {
   readonly key: string;
+  /** `address` has the port, too. */
+  readonly address: string;
   readonly codec: ClientConnection;
   readonly http: HttpSocket;
   /** The socket is undefined until it is connected. */
   socket: Socket<UpstreamConnection> | undefined;
+  /** An end of the connection in this stage is a failure of this kind. It is undefined once requests are being sent. */
+  failure: ConnectionFailure | undefined;
 }
 
-/** Servers close idle connections after 60 seconds or more. The pool closes them earlier. */
-const idleTimeoutSeconds = 30;
-const idleConnectionsMax = 256;
+/** Servers close idle connections after 60 seconds or more. The pool closes them after two of these periods at most. */
+const idleTimeoutSeconds = 16;
+const idleConnectionsMax = { ofServer: 256, inAll: 1_024 };
 const connectTimeoutMs = 2_000;
+const slowBufferBytes = 32 * 1024;
+
+export interface ConnectionPoolOptions {
+  /**
+   * The pool calls this with the descriptor of a socket whose bytes come faster than they are passed on. Bun reads all that the
+   * kernel has, up to 512 KiB, so a small buffer there keeps the memory of a slow client small.
+   */
+  readonly limitReceiveBuffer?: (fd: number, bytes: number) => void;
+}
 
 export class ConnectionPool {
   /** These connections can take a request. The newest is last and is used first, so that surplus ones end. */
   readonly #free = new Map<string, UpstreamConnection[]>();
 
-  /** This map has all connections, also those with a request. */
+  /** This map has all connections by their address, also those with a request. */
   readonly #open = new Map<string, Set<UpstreamConnection>>();
+
+  readonly #options: ConnectionPoolOptions;
+  #freeCount = 0;
+
+  constructor(options: ConnectionPoolOptions = {}) {
+    this.#options = options;
+  }
 
   request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter {
     const key = keyOf(server);
@@ -41,8 +65,9 @@ export class ConnectionPool {
     let hasResponse = false;
     const release = (): void => this.#release(connection);
     // A connection with HTTP/2 takes further requests at once.
-    if (server.isHttp2) queueMicrotask(release);
+    if (server.protocol === "h2") release();
     return connection.codec.request(head, {
+      onInterim: (interim) => events.onInterim?.(interim),
       onResponse(response) {
         hasResponse = true;
         if (!response.hasBody && response.status !== 101) release();
@@ -55,13 +80,8 @@ export class ConnectionPool {
       },
       onDrained: () => events.onDrained(),
       onAborted(reason) {
-        const isStale = isReused && !hasResponse;
-        events.onAborted(
-          new ConnectionError(
-            reason,
-            connection.socket === undefined ? "connectFailure" : isStale ? "staleConnection" : "reset",
-          ),
-        );
+        const failure = connection.failure ?? (isReused && !hasResponse ? "staleConnection" : "reset");
+        events.onAborted(reason instanceof ConnectionError ? reason : new ConnectionError(reason, failure));
       },
     });
   }
@@ -70,8 +90,8 @@ export class ConnectionPool {
    * Ends all connections to the server if its machine is gone. They would otherwise wait for minutes, because a machine
    * that has died closes nothing. A server that accepts or refuses a new connection can still finish its requests.
    */
-  async closeIfUnreachable(server: Server): Promise<void> {
-    const before = [...(this.#open.get(keyOf(server)) ?? [])];
+  async closeIfUnreachable(server: Address): Promise<void> {
+    const before = [...(this.#open.get(addressOf(server)) ?? [])];
     if (before.length === 0 || (await isReachable(server))) return;
     for (const connection of before) connection.socket?.terminate();
   }
@@ -79,6 +99,7 @@ export class ConnectionPool {
   close(): void {
     for (const connections of this.#free.values()) for (const connection of connections) connection.socket?.end();
     this.#free.clear();
+    this.#freeCount = 0;
   }
 
   #take(key: string): UpstreamConnection | undefined {
@@ -86,71 +107,149 @@ export class ConnectionPool {
     for (;;) {
       const connection = connections?.pop();
       if (connection === undefined) return undefined;
-      connection.socket?.timeout(0);
+      this.#freeCount--;
       if (connection.codec.canRequest) return connection;
     }
   }
 
   #release(connection: UpstreamConnection): void {
     const connections = this.#free.get(connection.key) ?? [];
-    if (connection.codec.isIdle) connection.socket?.timeout(idleTimeoutSeconds);
     if (!connection.codec.canRequest || connections.includes(connection)) return;
-    if (connections.length >= idleConnectionsMax) return void connection.socket?.end();
+    const isSurplus = connections.length >= idleConnectionsMax.ofServer || this.#freeCount >= idleConnectionsMax.inAll;
+    if (isSurplus && connection.codec.isIdle && connection.socket) return void connection.socket.end();
     connections.push(connection);
+    this.#freeCount++;
     this.#free.set(connection.key, connections);
   }
 
   #remove(connection: UpstreamConnection): void {
-    const open = this.#open.get(connection.key);
-    if (open?.delete(connection) && open.size === 0) this.#open.delete(connection.key);
+    const open = this.#open.get(connection.address);
+    if (open?.delete(connection) && open.size === 0) this.#open.delete(connection.address);
     const connections = this.#free.get(connection.key);
     const at = connections?.indexOf(connection) ?? -1;
-    if (at >= 0) connections!.splice(at, 1);
+    if (at >= 0) this.#freeCount -= connections!.splice(at, 1).length;
     if (connections?.length === 0) this.#free.delete(connection.key);
   }
 
-  #connect({ address, port, isHttp2 }: Server, key: string): UpstreamConnection {
+  #connect(server: Server, key: string): UpstreamConnection {
+    const { address, port, protocol, tls } = server;
     const onChange = (): void => connection.http.changed();
-    const codec = isHttp2
-      ? new Http2ClientConnection({ onChange, scheme: "http" })
-      : new Http1ClientConnection({ onChange });
-    const connection: UpstreamConnection = { key, codec, http: new HttpSocket(codec), socket: undefined };
-    this.#open.set(key, (this.#open.get(key) ?? new Set()).add(connection));
+    const codec =
+      protocol === "h2"
+        ? new Http2ClientConnection({ onChange, scheme: tls ? "https" : "http" })
+        : new Http1ClientConnection({ onChange, isTunnel: protocol === "tcp" });
+    let isLimited = false;
+    let writtenBytesAtCheck = 0;
+    const http = new HttpSocket(codec, () => {
+      if (isLimited || !codec.isPaused) return;
+      isLimited = true;
+      this.#options.limitReceiveBuffer?.((connection.socket as unknown as { readonly fd: number }).fd, slowBufferBytes);
+    });
+    const connection: UpstreamConnection = {
+      key,
+      address: addressOf(server),
+      codec,
+      http,
+      socket: undefined,
+      failure: "connectFailure",
+    };
+    this.#open.set(connection.address, (this.#open.get(connection.address) ?? new Set()).add(connection));
     const close = (reason: Error): void => {
       clearTimeout(timer);
       this.#remove(connection);
-      connection.http.lost(reason);
-    };
-    const timer = setTimeout(() => {
-      close(new Error("connecting took too long"));
+      http.lost(reason);
       connection.socket?.terminate();
-    }, connectTimeoutMs);
+    };
+    const timer = setTimeout(
+      () => close(new Error("connecting took too long")),
+      server.connectTimeoutMs ?? (tls ? 2 : 1) * connectTimeoutMs,
+    );
+    const begin = (socket: Socket<UpstreamConnection>): void => {
+      clearTimeout(timer);
+      connection.failure = undefined;
+      socket.timeout(idleTimeoutSeconds);
+      http.open(socket);
+      http.flush();
+    };
     const handler: Bun.SocketHandler<UpstreamConnection> = {
       open(socket) {
-        clearTimeout(timer);
-        if (codec.isOver) return void socket.terminate();
         connection.socket = socket;
-        socket.data = connection;
+        if (http.isClosed) return void socket.terminate();
         socket.setNoDelay(true);
-        connection.http.open(socket);
-        connection.http.flush();
+        if (tls === undefined) begin(socket);
+        else connection.failure = "handshakeFailure";
       },
-      data: (socket, bytes) => socket.data.http.received(bytes),
-      drain: (socket) => socket.data.http.drained(),
-      end: (socket) => socket.data.http.ended(),
-      timeout: (socket) => void socket.end(),
+      ...(tls && {
+        handshake(socket, _isAuthorized, error) {
+          const refusal = refusalOf(socket, tls, error);
+          if (refusal === undefined) begin(socket);
+          else close(new Error(refusal));
+        },
+      }),
+      data: (_, bytes) => http.received(bytes),
+      drain: () => http.drained(),
+      end: () => http.ended(),
+      // A connection ends when it has no request, and has sent nothing since the last check.
+      timeout(socket) {
+        if (codec.isIdle && http.writtenBytes === writtenBytesAtCheck) return close(serverGone);
+        writtenBytesAtCheck = http.writtenBytes;
+        socket.timeout(idleTimeoutSeconds);
+      },
       error: (_, error) => close(error),
-      close: () => close(new Error("the server closed the connection")),
+      close: () => close(serverGone),
       connectError: (_, error) => close(error),
     };
-    Bun.connect<UpstreamConnection>({ hostname: address, port, socket: handler }).catch((error: Error) => close(error));
+    // A client may cancel its request within the bytes that have brought it. The server then gets no connection.
+    queueMicrotask(() => {
+      if (codec.isOver) return close(serverGone);
+      const options = { hostname: address, port, socket: handler, ...(tls && { tls: tlsOptionsOf(tls, protocol) }) };
+      Bun.connect<UpstreamConnection>(options).catch(close);
+    });
     return connection;
   }
 }
 
-const keyOf = ({ address, port, isHttp2 }: Server): string => `${address}:${port}${isHttp2 ? "/2" : ""}`;
+const serverGone = new Error("the server closed the connection");
 
-function isReachable({ address, port }: Server): Promise<boolean> {
+const tlsOptionsOf = ({ context, serverName }: ServerTls, protocol = "http/1.1") => ({
+  // Bun has the option `secureContext` for node:tls, and does not describe it in its types.
+  ...(context && { secureContext: context }),
+  ...(serverName && { serverName }),
+  // `refusalOf` decides, because the names may differ from `serverName`.
+  rejectUnauthorized: false,
+  ALPNProtocols: alpnList(protocol),
+});
+
+/** Returns why requests must not be sent to this server, or undefined. */
+function refusalOf(socket: Socket<UpstreamConnection>, { names }: ServerTls, error: Error | null): string | undefined {
+  const certificate = socket.getPeerX509Certificate();
+  if (!certificate) return `the TLS handshake has failed: ${error?.message ?? "no certificate"}`;
+  if (names === undefined) return undefined;
+  const isOtherName = (error as NodeJS.ErrnoException | null)?.code === "ERR_TLS_CERT_ALTNAME_INVALID";
+  if (error && !isOtherName) return `its certificate is not trusted: ${error.message}`;
+  const others = certificate.subjectAltName?.split(", ") ?? [];
+  const fits = (name: string): boolean =>
+    name.includes("://") ? others.includes(`URI:${name}`) : certificate.checkHost(name) !== undefined;
+  return names.some(fits) ? undefined : `its certificate is not for ${names.join(" or ")}`;
+}
+
+const contextNumbers = new WeakMap<TlsContext, number>();
+let lastContextNumber = 0;
+
+/** Requests share a connection only if they would have verified its server in the same way. */
+function keyOf({ address, port, protocol = "http/1.1", tls }: Server): string {
+  const plain = `${address}:${port}/${protocol}`;
+  if (tls === undefined) return plain;
+  const { context, serverName, names } = tls;
+  if (context && !contextNumbers.has(context)) contextNumbers.set(context, ++lastContextNumber);
+  return JSON.stringify([plain, context && contextNumbers.get(context), serverName, names]);
+}
+
+type Address = Pick<Server, "address" | "port">;
+
+const addressOf = ({ address, port }: Address): string => `${address}:${port}`;
+
+function isReachable({ address, port }: Address): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const socket = connect({ host: address, port, timeout: connectTimeoutMs }, () => resolve(true));
   socket.on("timeout", () => resolve(false));

@@ -1,8 +1,23 @@
-/** The connection of one client to an HTTP listener, with its timeouts. */
-import type { Socket } from "bun";
-import { clientAddressOf } from "#lib/base/index.ts";
+/**
+ * The connection of one client to an HTTP listener. Its first bytes decide what it carries:
+ *
+ *     proxyHeader ──► hello ──► handshake ──► open: HTTP/1.1 or HTTP/2 within TLS
+ *          │            └───────────────────► open: a tunnel for the client's own TLS
+ *          └────────► preface ──────────────► open: HTTP/1.1 or HTTP/2
+ *
+ * Only a load balancer that must send the header of the PROXY protocol begins with `proxyHeader`.
+ */
+import type { Socket, SocketHandler } from "bun";
+import { clientAddressOf, concatBytes, networkOfClient, TokenBucket } from "#lib/base/index.ts";
+import { alpnList } from "#lib/socket/io.ts";
+import { type ClientHello, readClientHello } from "../client-hello.ts";
+import type { ClientCertificate, HttpClient, TlsChoice } from "../client.ts";
 import type { ClientLimits, LimitedConnection } from "../client-limits.ts";
-import type { ServerConnection } from "../message.ts";
+import { Http1ServerConnection } from "../http1/server-connection.ts";
+import { Http2ServerConnection } from "../http2/server-connection.ts";
+import type { OnRequest, ServerConnection } from "../message.ts";
+import { readProxyHeader } from "../proxy-protocol.ts";
+import type { FairTurns } from "./fair-turns.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 export interface DownstreamTimeouts {
@@ -14,49 +29,92 @@ export interface DownstreamTimeouts {
   readonly sendMs: number;
 }
 
+export interface DownstreamOptions {
+  readonly onRequest: (client: HttpClient) => OnRequest;
+  /** Without this function, the listener speaks plain HTTP. */
+  readonly chooseTls?: ((hello: ClientHello) => TlsChoice) | undefined;
+  /** Returns whether connections from the address must begin with the header of the PROXY protocol. */
+  readonly sendsProxyHeader?: ((address: string) => boolean) | undefined;
+  /** Returns whether the address is a proxy for many clients. */
+  readonly isShared?: ((address: string) => boolean) | undefined;
+  readonly limits: ClientLimits;
+  readonly turns: FairTurns;
+  readonly onClose: (connection: DownstreamConnection) => void;
+}
+
+const keepAliveMs = 30_000;
+/** A client with HTTP/2 sends this first. */
+const preface = "PRI * HTTP/2.0";
+/** Input is read in pieces of this size, between which the turn of the client may end. */
+const pieceBytes = 16 * 1024;
+/** The state of TLS and its buffers need this much. */
+const tlsBytes = 8 * 1024;
+/** A browser cancels all requests of a page at once, and a client of gRPC some in each second. */
+const cancelRate = { burst: 200, perSecond: 50 };
+const httpProtocols = alpnList("h2", "http/1.1");
+const challengeProtocols = alpnList("acme-tls/1");
+
+type Stage = "proxyHeader" | "hello" | "preface" | "handshake" | "open" | "closed";
+
 export class DownstreamConnection implements LimitedConnection {
-  readonly address: string;
-  /** `http` is undefined until the version of HTTP is known. */
-  http: HttpSocket | undefined;
-  /** These bytes arrived before the version of HTTP was known. */
-  early: Uint8Array | undefined;
-  /** If the client is an ACME server, this is the TLS context that answers its challenge. */
-  challenge: object | undefined;
-  readonly #socket: Socket<DownstreamConnection>;
+  address: string;
+  isShared: boolean;
+  readonly #options: DownstreamOptions;
+  #network: string;
+  #socket: Socket<DownstreamConnection>;
+  #stage: Stage;
+  /** `#tls` is set from the start of a handshake with this listener. */
+  #tls: Extract<TlsChoice, { context: unknown }> | undefined;
   #codec: ServerConnection | undefined;
+  #http: HttpSocket | undefined;
+  /** These bytes wait for the client's next turn, or for the rest of what the stage needs. */
+  #input: Uint8Array | undefined;
+  #isDeferred = false;
+  #hasInputEnded = false;
+  #isDraining = false;
   /** The phase says what the client has to do next. Each phase but `busy` has the timeout of its name. */
   #phase: "requestHead" | "idle" | "send" | "busy" = "requestHead";
   #phaseSinceMs = performance.now();
   #writtenBytesAtCheck = 0;
-  #unsentBytes = 0;
+  #heldBytes = 0;
 
-  constructor(socket: Socket<DownstreamConnection>) {
+  constructor(socket: Socket<DownstreamConnection>, options: DownstreamOptions) {
     this.#socket = socket;
+    this.#options = options;
     this.address = clientAddressOf(socket);
+    this.#network = networkOfClient(this.address);
+    const isBalancer = options.sendsProxyHeader?.(this.address) ?? false;
+    this.isShared = isBalancer || (options.isShared?.(this.address) ?? false);
+    this.#stage = isBalancer ? "proxyHeader" : this.#firstStage;
+    socket.setNoDelay(true);
+    socket.setKeepAlive(true, keepAliveMs);
   }
 
-  /** Starts to speak the version of HTTP that `codec` implements. */
-  begin(codec: ServerConnection, limits: ClientLimits): void {
-    this.#codec = codec;
-    this.http = new HttpSocket(codec, () => {
-      const { unsentBytes } = codec;
-      if (unsentBytes === this.#unsentBytes) return;
-      this.#unsentBytes = unsentBytes;
-      limits.setUnsent(this, unsentBytes);
-    });
-    this.http.open(this.#socket);
-    this.http.flush();
-    if (this.early !== undefined) this.http.received(this.early);
-    this.early = undefined;
-  }
+  /** These are the callbacks of an accepted socket. After an upgrade to TLS, it still reports the encrypted bytes. */
+  static readonly plainHandlers: SocketHandler<DownstreamConnection> = {
+    data: ({ data }, bytes) => void (data.#tls ?? data.#received(bytes)),
+    drain: ({ data }) => void (data.#tls ?? data.#http?.drained()),
+    end: ({ data }) => void (data.#tls ?? data.#ended()),
+    error: ({ data }) => void (data.#tls ?? data.terminate()),
+    close: ({ data }) => data.#closed(),
+  };
+
+  static readonly #tlsHandlers: SocketHandler<DownstreamConnection> = {
+    handshake: (socket, isComplete) => socket.data.#onHandshake(socket, isComplete),
+    data: ({ data }, bytes) => data.#received(bytes),
+    drain: ({ data }) => data.#http?.drained(),
+    end: ({ data }) => data.#ended(),
+    error: ({ data }) => data.terminate(),
+    close: ({ data }) => data.#closed(),
+  };
 
   /** Ends the connection if the client takes too long. */
   checkTimeouts(nowMs: number, timeouts: DownstreamTimeouts): void {
     const codec = this.#codec;
-    const writtenBytes = this.http?.writtenBytes ?? 0;
+    const writtenBytes = this.#http?.writtenBytes ?? 0;
     const hasWritten = writtenBytes !== this.#writtenBytesAtCheck;
     this.#writtenBytesAtCheck = writtenBytes;
-    const isStalled = this.#unsentBytes > 0 && !hasWritten;
+    const isStalled = (codec?.unsentBytes ?? 0) > 0 && !hasWritten;
     const awaitsHead = codec === undefined || codec.hasPartialHead;
     const phase = isStalled ? "send" : awaitsHead ? "requestHead" : codec.isIdle ? "idle" : "busy";
     // A connection with short requests is idle at each check.
@@ -69,13 +127,210 @@ export class DownstreamConnection implements LimitedConnection {
     else this.terminate();
   }
 
+  /** Asks the client to open another connection for its further requests. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#codec?.drain();
+    this.#http?.flush();
+  }
+
   /** Lets the running exchanges finish, and closes the connection then. */
   shutDown(): void {
     this.#codec?.shutDown();
-    this.http?.flush();
+    this.#http?.flush();
   }
 
   terminate(): void {
     this.#socket.terminate();
+    this.#closed();
   }
+
+  // --- Input
+
+  #received(bytes: Uint8Array): void {
+    if (this.#stage === "closed") return;
+    this.#input = this.#input === undefined ? bytes : concatBytes([this.#input, bytes]);
+    if (this.#isDeferred) this.#throttle();
+    else this.#read();
+  }
+
+  /** Reads the input for as long as the client has time in this turn. */
+  readonly #read = (): void => {
+    const { turns } = this.#options;
+    this.#isDeferred = false;
+    for (let goesOn = true; goesOn && this.#input !== undefined;) {
+      if (!turns.hasTime(this.#network)) {
+        this.#isDeferred = true;
+        turns.defer(this.#network, this.#read);
+        break;
+      }
+      const startMs = performance.now();
+      const network = this.#network;
+      goesOn = this.#readPiece(this.#input);
+      turns.charge(network, startMs);
+    }
+    this.#throttle();
+    if (this.#hasInputEnded && !this.#isDeferred) this.#ended();
+  };
+
+  /** Returns false if the stage needs further bytes. */
+  #readPiece(input: Uint8Array): boolean {
+    switch (this.#stage) {
+      case "open":
+        this.#http!.received(this.#take(input, pieceBytes));
+        return true;
+      case "proxyHeader":
+        return this.#readProxyHeader(input);
+      case "hello":
+        return this.#readHello(input);
+      case "preface":
+        return this.#readPreface(input);
+      case "handshake":
+      case "closed":
+        return false;
+    }
+  }
+
+  #take(input: Uint8Array, count: number): Uint8Array {
+    const isAll = count >= input.length;
+    this.#input = isAll ? undefined : input.subarray(count);
+    return isAll ? input : input.subarray(0, count);
+  }
+
+  #throttle(): void {
+    const http = this.#http;
+    const isThrottled = (this.#input?.length ?? 0) > pieceBytes;
+    if (http === undefined) return this.#account();
+    if (!isThrottled && !http.isThrottled) return;
+    http.isThrottled = isThrottled;
+    http.changed();
+  }
+
+  #ended(): void {
+    this.#hasInputEnded = this.#isDeferred;
+    if (this.#isDeferred) return;
+    if (this.#http === undefined) this.#socket.end();
+    else this.#http.ended();
+  }
+
+  #closed(): void {
+    if (this.#stage === "closed") return;
+    this.#stage = "closed";
+    this.#input = undefined;
+    this.#options.onClose(this);
+    this.#http?.lost(clientGone);
+  }
+
+  readonly #account = (): void => {
+    const bytes = (this.#codec?.heldBytes ?? 0) + (this.#input?.length ?? 0) + (this.#tls ? tlsBytes : 0);
+    if (bytes === this.#heldBytes) return;
+    this.#heldBytes = bytes;
+    this.#options.limits.setHeld(this, bytes);
+  };
+
+  // --- The stages
+
+  get #firstStage(): Stage {
+    return this.#options.chooseTls ? "hello" : "preface";
+  }
+
+  #readProxyHeader(input: Uint8Array): boolean {
+    const header = readProxyHeader(input);
+    if (header === "invalid") this.terminate();
+    if (typeof header === "string") return false;
+    this.#take(input, header.length);
+    this.#stage = this.#firstStage;
+    const { limits, isShared } = this.#options;
+    limits.delete(this);
+    this.#heldBytes = 0;
+    this.address = header.source ?? this.address;
+    this.#network = networkOfClient(this.address);
+    this.isShared = isShared?.(this.address) ?? false;
+    limits.add(this);
+    return true;
+  }
+
+  #readPreface(input: Uint8Array): boolean {
+    const start = Buffer.from(input.subarray(0, preface.length)).toString("latin1");
+    if (start !== preface && preface.startsWith(start)) return false;
+    this.#beginHttp(start === preface, { address: this.address, isSecure: false });
+    return true;
+  }
+
+  #readHello(input: Uint8Array): boolean {
+    const hello = readClientHello(input);
+    if (hello === "incomplete") return false;
+    const choice: TlsChoice = hello === "invalid" ? { type: "refuse" } : this.#options.chooseTls!(hello);
+    if (choice.type === "refuse") this.terminate();
+    else if (choice.type === "tunnel") this.#beginTunnel((hello as ClientHello).serverName);
+    else this.#beginHandshake(choice, this.#take(input, input.length));
+    return true;
+  }
+
+  #beginHandshake(choice: Extract<TlsChoice, { context: unknown }>, hello: Uint8Array): void {
+    this.#stage = "handshake";
+    this.#tls = choice;
+    // Bun has these options for node:tls, and does not describe them in its types.
+    const options = {
+      isServer: true,
+      initialData: hello,
+      data: this,
+      socket: DownstreamConnection.#tlsHandlers,
+      tls: {
+        secureContext: choice.context,
+        requestCert: choice.type === "terminate" && choice.authority !== undefined,
+        rejectUnauthorized: false,
+        ALPNProtocols: choice.type === "challenge" ? challengeProtocols : httpProtocols,
+      },
+    };
+    try {
+      [, this.#socket] = this.#socket.upgradeTLS(options);
+    } catch {
+      // The client has closed the connection while it waited for its turn.
+      this.terminate();
+    }
+  }
+
+  #onHandshake(socket: Socket<DownstreamConnection>, isComplete: boolean): void {
+    if (this.#stage !== "handshake") return;
+    this.#socket = socket;
+    const choice = this.#tls!;
+    if (!isComplete || choice.type === "challenge") return void socket.end();
+    const certificate = choice.authority === undefined ? undefined : certificateOf(socket, choice.authority);
+    if (choice.needsCertificate && certificate?.failure !== undefined) return this.terminate();
+    this.#beginHttp(socket.alpnProtocol === "h2", { address: this.address, isSecure: true, certificate });
+    this.#read();
+  }
+
+  #beginHttp(isHttp2: boolean, client: HttpClient): void {
+    const common = { onRequest: this.#options.onRequest(client), onChange: () => this.#http!.changed() };
+    if (!isHttp2) return this.#begin(new Http1ServerConnection(common));
+    const cancels = new TokenBucket(cancelRate, performance.now());
+    this.#begin(new Http2ServerConnection({ ...common, mayCancel: () => cancels.take(performance.now()) }));
+  }
+
+  #beginTunnel(serverName: string): void {
+    const onRequest = this.#options.onRequest({ address: this.address, isSecure: true });
+    const codec = new Http1ServerConnection({ onRequest, onChange: () => this.#http!.changed() });
+    this.#begin(codec);
+    codec.openTunnel({ method: "CONNECT", authority: serverName, target: "/", headers: [], hasBody: false });
+  }
+
+  #begin(codec: ServerConnection): void {
+    this.#stage = "open";
+    this.#codec = codec;
+    this.#http = new HttpSocket(codec, this.#account);
+    this.#http.open(this.#socket);
+    if (this.#isDraining) codec.drain();
+    this.#http.changed();
+  }
+}
+
+const clientGone = new Error("the client closed the connection");
+
+function certificateOf(socket: Socket<DownstreamConnection>, authority: string): ClientCertificate {
+  const presented = socket.getPeerX509Certificate() ?? undefined;
+  if (presented === undefined) return { authority, presented, failure: "no certificate" };
+  const failure = socket.authorized ? undefined : (socket.getAuthorizationError()?.message ?? "not trusted");
+  return { authority, presented, failure };
 }

@@ -21,7 +21,8 @@ export class HttpSocket extends SocketWriter {
   received(bytes: Uint8Array): void {
     if (this.isEnding) return;
     this.#connection.receive(bytes);
-    this.flush();
+    // The other side of a proxy writes first. If its socket takes all bytes, this one need not pause.
+    this.changed();
   }
 
   /** The peer has closed its direction. */

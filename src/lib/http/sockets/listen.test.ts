@@ -4,8 +4,7 @@ import { listenHttp } from "./listen.ts";
 test("clients that reset their connections before these are accepted do no harm", async () => {
   const ignore = () => undefined;
   const server = listenHttp({
-    hostname: "127.0.0.1",
-    port: 0,
+    at: { hostname: "127.0.0.1", port: 0 },
     onRequest: () => (_head, stream) => {
       stream.respond({ status: 204, headers: [], hasBody: false });
       return { onData: ignore, onEnd: ignore, onDrained: ignore, onAborted: ignore };

@@ -4,6 +4,7 @@ import {
   AT_EACCESS,
   AT_FDCWD,
   defaultPath,
+  instructionBytes,
   PR,
   SECCOMP_SET_MODE_FILTER,
   X_OK,
@@ -11,7 +12,6 @@ import {
 import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
-import { instructionBytes } from "./seccomp/program.ts";
 import { type Argument, closeAllBut, keepNoFiles, resetSignals, type Step, step, stringList } from "./steps.ts";
 
 export interface LastStepsPlan {

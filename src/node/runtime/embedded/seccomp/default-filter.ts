@@ -4,11 +4,10 @@
  * It denies what reaches into the kernel or the host and no ordinary program needs. A rule is lifted when the container
  * was given the capability that the call is about, as other runtimes do.
  */
-import type { Architecture, systemCalls } from "#lib/linux/index.ts";
-import type { Capability } from "../capabilities.ts";
 import {
   type Abi,
   abisOf,
+  type Architecture,
   buildFilter,
   ENOSYS,
   EPERM,
@@ -19,8 +18,10 @@ import {
   loadArgument,
   numberOfCall,
   returning,
+  type systemCalls,
   verdicts,
-} from "./program.ts";
+} from "#lib/linux/index.ts";
+import type { Capability } from "../capabilities.ts";
 
 type CallName = keyof typeof systemCalls;
 

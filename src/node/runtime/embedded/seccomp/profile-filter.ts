@@ -1,5 +1,4 @@
 /** Compiles a seccomp profile to a filter. */
-import type { Condition, Operator, Profile, Rule } from "./profile.ts";
 import {
   type Abi,
   AND,
@@ -15,7 +14,8 @@ import {
   numberOfCall,
   returning,
   verdicts,
-} from "./program.ts";
+} from "#lib/linux/index.ts";
+import type { Condition, Operator, Profile, Rule } from "./profile.ts";
 
 /** The limit is the kernel's BPF_MAXINSNS. */
 const instructionsMax = 4096;

@@ -3,8 +3,7 @@
  * additions `archMap`, `name`, `includes` and `excludes`.
  */
 import { getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
-import type { Architecture } from "#lib/linux/index.ts";
-import { type Abi, abisOf, verdicts } from "./program.ts";
+import { type Abi, abisOf, type Architecture, verdicts } from "#lib/linux/index.ts";
 
 export interface Profile {
   /** `abis` has the machine's own ABI, and those of its others that the profile names. */

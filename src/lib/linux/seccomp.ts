@@ -1,5 +1,6 @@
 /** Seccomp filters as programs of classic BPF (seccomp(2), <linux/filter.h>). */
-import { type Architecture, systemCalls } from "#lib/linux/index.ts";
+import type { Architecture } from "./numbers.ts";
+import { systemCalls } from "./system-calls.ts";
 
 /** The ABIs are in the order of the columns of `systemCalls`. */
 const abis = ["x64", "x86", "arm64", "arm"] as const;

@@ -1,0 +1,138 @@
+/** Reads the annotations that decide who may send what. Pure. */
+import { PatternError } from "#api/cel/index.ts";
+import { Pattern } from "../pattern.ts";
+import type { Access, ClientCertificates, Cors, ForwardAuth, RequestLimits } from "../route.ts";
+import { parseTemplate, type Template } from "../template.ts";
+import type { AnnotationReader } from "./reader.ts";
+import { nginxPrefix } from "./tables.ts";
+import * as values from "./values.ts";
+
+export function readAccess(given: AnnotationReader): Access | undefined {
+  const [allow, olderAllow] = ["allowlist", "whitelist"].map((name) =>
+    given.nginx(`${name}-source-range`, values.networks),
+  );
+  const checks = {
+    deny: given.nginx("denylist-source-range", values.networks),
+    allow: allow ?? olderAllow,
+    basicAuth: readBasicAuth(given),
+    forwardAuth: readForwardAuth(given),
+  };
+  const satisfiesAny = given.nginx("satisfy", values.oneOf({ any: true, all: false }));
+  return Object.values(checks).some((each) => each !== undefined) ? { ...checks, satisfiesAny } : undefined;
+}
+
+function readBasicAuth(given: AnnotationReader): Access["basicAuth"] {
+  if (given.nginx("auth-type", values.oneOf({ basic: true })) === undefined) return undefined;
+  const use = given.nginx("auth-secret-type", values.oneOf({ "auth-file": "userFile", "auth-map": "userMap" }));
+  const users = given.reference("auth-secret", "Secret", use ?? "userFile");
+  if (!given.has(`${nginxPrefix}auth-secret`)) given.reject(`${nginxPrefix}auth-type`, "it needs auth-secret");
+  const realm = given.nginx("auth-realm", values.matching(/^[ !#-[\]-~]*$/, "a line of ASCII without quotes")) ?? "";
+  return users && { users, realm };
+}
+
+function readForwardAuth(given: AnnotationReader): ForwardAuth | undefined {
+  const url = given.nginx("auth-url", values.url);
+  if (url === undefined) return undefined;
+  const signIn = given.nginx("auth-signin", values.urlOrPath);
+  const parameter = signIn && given.nginx("auth-signin-redirect-param", values.matching(/^[\w.-]+$/, "a name"));
+  return {
+    url,
+    method:
+      given.nginx("auth-method", values.matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/, "a method")) ?? "GET",
+    signIn: signIn && withWayBack(signIn, parameter ?? "rd"),
+    returnTo: given.nginx("auth-request-redirect", values.urlOrPath) ?? parseTemplate("$request_uri")!,
+    requestHeadersFrom: given.reference("auth-proxy-set-headers", "ConfigMap", "headers"),
+    responseHeaders: (given.nginx("auth-response-headers", values.listOf(values.token)) ?? []).map((name) =>
+      name.toLowerCase(),
+    ),
+    alwaysSetsCookies: given.nginx("auth-always-set-cookie", values.flag) ?? false,
+  };
+}
+
+/** Adds the parameter with which the page for signing in sends the client back, unless the URL has it. */
+function withWayBack(url: Template, parameter: string): Template {
+  const text = url.filter((part) => typeof part === "string").join(" ");
+  if (text.includes(`?${parameter}=`) || text.includes(`&${parameter}=`)) return url;
+  const way = `${text.includes("?") ? "&" : "?"}${parameter}=$scheme://$http_host$escaped_request_uri`;
+  return [...url, ...parseTemplate(way)!];
+}
+
+export const partPattern: values.ValueType<Pattern> = {
+  expected: "a short regular expression in RE2's syntax",
+  parse(text) {
+    try {
+      return new Pattern(text, "part");
+    } catch (error) {
+      if (error instanceof PatternError) return undefined;
+      throw error;
+    }
+  },
+};
+
+const certificateModes = { on: "required", optional: "optional", optional_no_ca: "unverified", off: "off" } as const;
+
+export function readClientCertificates(given: AnnotationReader): ClientCertificates | undefined {
+  const authority = given.reference("auth-tls-secret", "Secret", "authority");
+  if (authority === undefined) return undefined;
+  const mode = given.nginx("auth-tls-verify-client", values.oneOf(certificateModes)) ?? "required";
+  if (mode === "off") return undefined;
+  return {
+    authorities: [authority],
+    mode,
+    subject: given.nginx("auth-tls-match-cn", partPattern),
+    errorPage: given.nginx("auth-tls-error-page", values.matching(/^https?:\/\/[!-~]+$/, "a URL")),
+    isPassedOn: given.nginx("auth-tls-pass-certificate-to-upstream", values.flag),
+  };
+}
+
+export function readLimits(given: AnnotationReader): RequestLimits | undefined {
+  const counts = ["rps", "rpm", "connections"].map((name) => given.nginx(`limit-${name}`, values.count) ?? 0);
+  const [perSecond = 0, perMinute = 0, runningMax = 0] = counts;
+  const multiplier = given.nginx("limit-burst-multiplier", values.numberFrom(1, 1_000_000)) ?? 5;
+  if (counts.every((each) => each === 0)) return undefined;
+  // nginx lets one request pass besides those of the burst.
+  const rate = (count: number, seconds: number) =>
+    count === 0 ? [] : [{ perSecond: count / seconds, burst: count * multiplier + 1 }];
+  const [exempt, olderExempt] = ["allowlist", "whitelist"].map((name) => given.nginx(`limit-${name}`, values.networks));
+  return {
+    rates: [...rate(perSecond, 1), ...rate(perMinute, 60)],
+    runningMax: runningMax || undefined,
+    exempt: exempt ?? olderExempt,
+  };
+}
+
+export function readBodyLimit(given: AnnotationReader): number | undefined {
+  const ofNginx = given.nginx("proxy-body-size", values.nginxSize);
+  // Zero stands for no limit.
+  return (given.own("max-body-size", values.size) ?? ofNginx) || undefined;
+}
+
+const origin = values.matching(
+  /^(\*|null|[a-z][a-z0-9+.-]*:\/\/(\*\.)?[\w.-]+(:\d+)?)$/i,
+  "* or an origin such as https://example.com",
+);
+const headerList = values.matching(/^[\w*, -]*$/, "a list of names with commas");
+
+/** The defaults are those of ingress-nginx. */
+export function readCors(given: AnnotationReader): Cors | undefined {
+  const isOn = given.nginx("enable-cors", values.flag);
+  // Without CORS, browsers allow no other origin at all.
+  const origins = given.nginx("cors-allow-origin", values.listOf(origin)) ?? ["*"];
+  const allowsCredentials = given.nginx("cors-allow-credentials", values.flag) ?? true;
+  if (!isOn) {
+    for (const name of ["origin", "credentials"])
+      given.ignore(`${nginxPrefix}cors-allow-${name}`, "it needs enable-cors");
+    return undefined;
+  }
+  return {
+    dialect: "nginx",
+    origins: origins.map((each) => each.toLowerCase()),
+    allowsCredentials,
+    methods: given.nginx("cors-allow-methods", headerList) || "GET, PUT, POST, DELETE, PATCH, OPTIONS",
+    headers:
+      given.nginx("cors-allow-headers", headerList) ||
+      "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization",
+    exposedHeaders: given.nginx("cors-expose-headers", headerList) ?? "",
+    maxAgeSeconds: given.nginx("cors-max-age", values.count) ?? 1_728_000,
+  };
+}

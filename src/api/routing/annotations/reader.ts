@@ -1,0 +1,103 @@
+/** Reads the annotations of one object, and notes what has become of each. None is left out in silence. Pure. */
+import type { AnnotationVerdict } from "#api/index.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import type { DataReference } from "../route.ts";
+import {
+  type AnnotationGroup,
+  type AnnotationTables,
+  nginxPrefix,
+  ownPrefix,
+  protectingWords,
+  proxyPrefix,
+} from "./tables.ts";
+import type { ValueType } from "./values.ts";
+
+/** With these values, an annotation asks for nothing. */
+const nothing: ReadonlySet<string> = new Set(["", "false", "off", "0"]);
+const quotedLengthMax = 60;
+
+export class AnnotationReader {
+  readonly #namespace: string;
+  readonly #given: Readonly<Record<string, string>>;
+  readonly #tables: AnnotationTables;
+  readonly #verdicts = new Map<string, AnnotationVerdict>();
+
+  constructor({ namespace = "", annotations = {} }: ObjectMeta, tables: AnnotationTables) {
+    this.#namespace = namespace;
+    this.#given = annotations;
+    this.#tables = tables;
+  }
+
+  /** Returns undefined if the annotation is absent, or its value cannot be read. */
+  read<T>(name: string, type: ValueType<T>): T | undefined {
+    const text = this.#given[name]?.trim();
+    if (text === undefined) return undefined;
+    const value = type.parse(text);
+    if (value !== undefined) this.#verdicts.set(name, { name, outcome: "honoured" });
+    else this.reject(name, `its value must be ${type.expected}, not ${JSON.stringify(text.slice(0, quotedLengthMax))}`);
+    return value;
+  }
+
+  own<T>(name: string, type: ValueType<T>): T | undefined {
+    return this.read(ownPrefix + name, type);
+  }
+
+  nginx<T>(name: string, type: ValueType<T>): T | undefined {
+    return this.read(nginxPrefix + name, type);
+  }
+
+  /** Reads `NAME` or `NAMESPACE/NAME`. Another namespace is refused, because a tenant could use the Secrets of others. */
+  reference(name: string, kind: DataReference["kind"], use: DataReference["use"]): DataReference | undefined {
+    const namespace = this.#namespace;
+    return this.nginx(name, {
+      expected: `the name of a ${kind} in the namespace ${namespace}`,
+      parse(text) {
+        const own = text.startsWith(`${namespace}/`) ? text.slice(namespace.length + 1) : text;
+        return /^[a-z0-9][-.a-z0-9]{0,252}$/.test(own) ? { kind, namespace, name: own, use } : undefined;
+      },
+    });
+  }
+
+  has(name: string): boolean {
+    return name in this.#given;
+  }
+
+  /** The annotation cannot take effect. That refuses the object if the annotation protects, and is a warning otherwise. */
+  reject(name: string, why: string): void {
+    this.#verdicts.set(name, { name, outcome: this.#groupOf(name)?.protects ? "refused" : "ignored", why });
+  }
+
+  /** The annotation has no effect, and no protection is lost by that. */
+  ignore(name: string, why: string): void {
+    this.#verdicts.set(name, { name, outcome: "ignored", why });
+  }
+
+  /** `whyUnread` is for the annotations that kubun knows, and that were not read. The verdicts are sorted by name. */
+  verdicts(whyUnread = "it needs another annotation, which is missing"): readonly AnnotationVerdict[] {
+    const names = Object.keys(this.#given).filter((name) => proxyPrefix.test(name) || this.#groupOf(name));
+    return names.toSorted().map((name) => this.#verdicts.get(name) ?? this.#verdictOfUnread(name, whyUnread));
+  }
+
+  #verdictOfUnread(name: string, whyUnread: string): AnnotationVerdict {
+    const group = this.#groupOf(name);
+    const asksForNothing = nothing.has(this.#given[name]!.trim().toLowerCase());
+    if (group?.outcome === "ignored") return { name, outcome: "ignored", why: group.note };
+    if (group !== undefined && asksForNothing) return { name, outcome: "honoured" };
+    if (group?.outcome === "refused") return { name, outcome: "refused", why: group.note };
+    if (group !== undefined) return { name, outcome: group.protects ? "refused" : "ignored", why: whyUnread };
+    return protectingWords.test(name.slice(name.indexOf("/") + 1)) && !asksForNothing
+      ? { name, outcome: "refused", why: "kubun does not know it, and its name says that it may protect the route" }
+      : { name, outcome: "ignored", why: "kubun does not know it" };
+  }
+
+  #groupOf(name: string): AnnotationGroup | undefined {
+    const prefix = Object.keys(this.#tables).find((each) => name.startsWith(each)) ?? "";
+    return this.#tables[prefix]?.find(({ names }) => names.includes(name.slice(prefix.length)));
+  }
+}
+
+/** Returns the sentence of a warning, an Event or a problem. */
+export const verdictMessage = ({ name, outcome, why }: AnnotationVerdict): string =>
+  outcome === "refused"
+    ? `the annotation ${name} cannot be honoured, so the routes answer 503: ${why}`
+    : `the annotation ${name} has no effect: ${why}`;

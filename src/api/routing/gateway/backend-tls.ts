@@ -1,0 +1,99 @@
+/** BackendTLSPolicies (GEP-1897): how Gateways speak TLS to the ports of Services. Pure. */
+import type { BackendTlsPolicy, Gateway } from "#api/bundled/index.ts";
+import { keyOf } from "#api/index.ts";
+import { byAge } from "../age.ts";
+import type { BackendTls, DataReference, RouteBackend } from "../route.ts";
+import { authorityOf, type Finding, finding, type GatewayFacts } from "./facts.ts";
+
+export interface PlannedPolicy {
+  readonly policy: BackendTlsPolicy;
+  readonly findings: readonly Finding[];
+  /** These Gateways have a route to a Service of the policy. */
+  readonly ancestors: readonly Gateway[];
+}
+
+interface JudgedPolicy {
+  readonly policy: BackendTlsPolicy;
+  /** `tls` is undefined if the policy is not valid. Its Services then get no requests. */
+  readonly tls: BackendTls | undefined;
+  findings: readonly Finding[];
+  readonly ancestors: Set<Gateway>;
+}
+
+export class BackendTlsPolicies {
+  readonly #facts: GatewayFacts;
+  readonly #all: readonly JudgedPolicy[];
+  /** The key is `namespace/service/port name`. The policies are sorted by age, and the first one applies. */
+  readonly #byTarget = new Map<string, JudgedPolicy[]>();
+
+  constructor(facts: GatewayFacts) {
+    this.#facts = facts;
+    this.#all = [...facts.tlsPolicies.list()].toSorted(byAge).map((policy) => judge(policy, facts));
+    for (const judged of this.#all) {
+      const { metadata, spec } = judged.policy;
+      for (const { group, kind, name, sectionName = "" } of spec.targetRefs) {
+        if (group !== "" || kind !== "Service") continue;
+        const key = `${metadata.namespace}/${name}/${sectionName}`;
+        const rivals = this.#byTarget.get(key) ?? [];
+        this.#byTarget.set(key, [...rivals, judged]);
+        if (rivals[0] === undefined || rivals[0] === judged) continue;
+        const message = `the older BackendTLSPolicy ${keyOf(rivals[0].policy)} applies to the Service ${name}`;
+        judged.findings = [finding("Accepted", false, "Conflicted", message), ...judged.findings.slice(1)];
+      }
+    }
+  }
+
+  /** Returns the backend with its TLS, as `gateway` uses it. A policy for its port comes before one for the whole Service. */
+  apply<Backend extends RouteBackend>(backend: Backend, gateway: Gateway): Backend {
+    if (this.#all.length === 0 || backend.isInvalid) return backend;
+    const service = `${backend.namespace}/${backend.service}`;
+    const port = this.#facts.services.get(service)?.spec?.ports?.find((each) => each.port === backend.port);
+    const policies = [port?.name ?? "", ""].flatMap((name) => this.#byTarget.get(`${service}/${name}`) ?? []);
+    for (const { ancestors } of policies) ancestors.add(gateway);
+    if (policies[0] === undefined) return backend;
+    return policies[0].tls ? { ...backend, tls: policies[0].tls } : { ...backend, isInvalid: true };
+  }
+
+  list(): readonly PlannedPolicy[] {
+    return this.#all.map(({ policy, findings, ancestors }) => ({ policy, findings, ancestors: [...ancestors] }));
+  }
+}
+
+function judge(policy: BackendTlsPolicy, { problemOfData }: GatewayFacts): JudgedPolicy {
+  const { hostname, subjectAltNames = [], caCertificateRefs = [], wellKnownCACertificates } = policy.spec.validation;
+  const authorities: DataReference[] = [];
+  const problems = caCertificateRefs.flatMap((reference) => {
+    const authority = authorityOf({ ...reference, namespace: policy.metadata.namespace! });
+    if (authority === undefined) {
+      return finding(
+        "ResolvedRefs",
+        false,
+        "InvalidKind",
+        `${reference.kind} ${reference.name} is no ConfigMap or Secret`,
+      );
+    }
+    authorities.push(authority);
+    const problem = problemOfData(authority);
+    return problem
+      ? finding("ResolvedRefs", false, "InvalidCACertificateRef", `${authority.kind} ${authority.name}: ${problem}`)
+      : [];
+  });
+  const isValid = problems.length === 0 && (authorities.length > 0 || wellKnownCACertificates === "System");
+  const names = subjectAltNames.flatMap((each) => each.hostname ?? each.uri ?? []);
+  return {
+    policy,
+    tls: isValid ? { serverName: hostname, names: names.length > 0 ? names : [hostname], authorities } : undefined,
+    findings: [
+      isValid
+        ? finding("Accepted", true, "Accepted")
+        : finding(
+            "Accepted",
+            false,
+            "NoValidCACertificate",
+            "its Services get no requests, because it has no valid authority",
+          ),
+      problems[0] ?? finding("ResolvedRefs", true, "ResolvedRefs"),
+    ],
+    ancestors: new Set(),
+  };
+}

@@ -1,0 +1,72 @@
+/** Which hosts the routes of Gateways name, and for which namespace. Pure. */
+import {
+  type Gateway,
+  gatewayGroup,
+  type GatewayListener,
+  type GatewayRoute,
+  type ParentReference,
+} from "#api/bundled/index.ts";
+import type { HostUse } from "../hosts.ts";
+import { type GatewayObjects, isServedGateway, routesOf } from "./facts.ts";
+import { admitsNamespace } from "./listeners.ts";
+
+export type HostUseFacts = Pick<GatewayObjects, "classes" | "gateways" | "httpRoutes" | "grpcRoutes" | "tlsRoutes"> & {
+  readonly namespaces: Pick<GatewayObjects["namespaces"], "get">;
+};
+
+/** A route that its Gateway does not admit names no host: any namespace can write such a route. */
+export function hostUsesOfRoutes(facts: HostUseFacts): readonly HostUse[] {
+  return routesOf(facts).flatMap(({ route }) =>
+    (route.spec.parentRefs ?? []).flatMap((parent) => {
+      const gateway = facts.gateways.get(gatewayKeyOf(route, parent) ?? "");
+      if (gateway === undefined || !isServedGateway(gateway, facts.classes)) return [];
+      const { namespace = "", creationTimestamp: since = "" } = route.metadata;
+      return gateway.spec.listeners
+        .filter(
+          (listener) =>
+            isNamed(listener, parent) && admitsNamespace({ gateway, listener }, namespace, facts.namespaces),
+        )
+        .flatMap((listener) =>
+          hostsOf(listener.hostname, route.spec.hostnames ?? []).map((host) => ({
+            host,
+            since,
+            namespace: claimantsOf(host, { gateway, listener }, route)[0],
+          })),
+        );
+    }),
+  );
+}
+
+/**
+ * Returns the namespaces in whose name a route can serve a host, the usual one first. A listener that names the host itself lends
+ * it to all routes that it admits, as the Gateway API intends.
+ */
+export function claimantsOf(
+  host: string,
+  { gateway, listener }: { readonly gateway: Gateway; readonly listener: GatewayListener },
+  { metadata: { namespace = "" } }: GatewayRoute,
+): readonly [string, ...string[]] {
+  return host !== "" && listener.hostname === host ? [gateway.metadata.namespace ?? "", namespace] : [namespace];
+}
+
+/** Returns undefined if the parent is no Gateway. */
+export function gatewayKeyOf({ metadata }: GatewayRoute, parent: ParentReference): string | undefined {
+  const { group = gatewayGroup, kind = "Gateway", namespace = metadata.namespace, name } = parent;
+  return group === gatewayGroup && kind === "Gateway" ? `${namespace}/${name}` : undefined;
+}
+
+export const isNamed = (listener: GatewayListener, { sectionName, port }: ParentReference): boolean =>
+  (sectionName === undefined || sectionName === listener.name) && (port === undefined || port === listener.port);
+
+/** Returns the hosts that both the listener and the route name. */
+export function hostsOf(listener = "", hostnames: readonly string[]): readonly string[] {
+  if (hostnames.length === 0) return [listener];
+  return hostnames.flatMap((host) => {
+    if (listener === "" || listener === host || isBelow(host, listener)) return [host];
+    return isBelow(listener, host) ? [listener] : [];
+  });
+}
+
+/** Returns whether the wildcard covers `host`, which may be a more specific wildcard. */
+const isBelow = (host: string, wildcard: string): boolean =>
+  wildcard.startsWith("*.") && host.replace(/^\*/, "x").endsWith(wildcard.slice(1)) && host !== wildcard;

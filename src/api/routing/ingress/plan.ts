@@ -1,0 +1,215 @@
+/**
+ * Routes of Ingresses. Pure.
+ *
+ * Rules for a host of another namespace are left out. A path that two Ingresses name belongs to the older one. A rule that cannot
+ * be served keeps its place and answers 503, so that its requests do not reach a rule without its protection.
+ */
+import { keyOf } from "#api/index.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
+import { byAge } from "../age.ts";
+import { annotationsOfIngress } from "../annotations/read.ts";
+import { conflictMessage, type HostOwners, wildcardOf } from "../hosts.ts";
+import type { Route, RouteCertificate, RouteFilters, RouteProblem, Routes, WeightedBackend } from "../route.ts";
+import { parseTemplate } from "../template.ts";
+import { certificatesOf, type IngressRule, pathOf, rulesOf, wwwRedirectsOf } from "./rules.ts";
+
+/** Turns `Ingress shop/web` into `shop/web`. */
+export const keyOfOwner = (owner: string): string => owner.slice(owner.indexOf(" ") + 1);
+
+/** `ingresses` are those that kubun serves. */
+export function planIngresses(ingresses: readonly Ingress[], owners: HostOwners): Routes {
+  const planner = new Planner(owners);
+  const all = ingresses.toSorted(byAge).map((ingress) => ({ ingress, rules: planner.admit(ingress) }));
+  const isCanary = ({ ingress }: (typeof all)[number]): boolean => annotationsOfIngress(ingress).canary !== undefined;
+  const main = all.filter((each) => !isCanary(each));
+  for (const { ingress, rules } of main) planner.noteHosts(ingress, rules);
+  for (const { ingress, rules } of main) planner.addIngress(ingress, rules);
+  for (const { ingress, rules } of all.filter(isCanary)) planner.addCanary(ingress, rules);
+  for (const { ingress } of main) planner.addWwwRedirects(ingress);
+  return { routes: [...planner.routes.values()], certificates: planner.certificates, problems: planner.problems };
+}
+
+/** Some annotations of one Ingress apply to all rules of its host, as they do in nginx's `server` block. */
+interface HostRules {
+  hasPatterns?: boolean;
+  /** An Ingress that asks for client certificates is refused. */
+  isRefused?: boolean;
+  clientCertificates?: RouteFilters["clientCertificates"];
+  /** The host is in a `tls` entry of some Ingress. */
+  hasTlsEntry?: boolean;
+}
+
+const challengePrefix = "/.well-known/acme-challenge/";
+
+class Planner {
+  /** The key is the host with the path. */
+  readonly routes = new Map<string, Route>();
+  readonly certificates: RouteCertificate[] = [];
+  readonly problems: RouteProblem[] = [];
+  readonly #owners: HostOwners;
+  readonly #hosts = new Map<string, HostRules>();
+  /** The Ingress of each route has its owner as the key. */
+  readonly #ingresses = new Map<string, Ingress>();
+
+  constructor(owners: HostOwners) {
+    this.#owners = owners;
+  }
+
+  /** Returns the rules whose hosts the namespace of the Ingress may name. */
+  admit(ingress: Ingress): readonly IngressRule[] {
+    const rules = rulesOf(ingress);
+    const refused = [...new Set(rules.map(({ host }) => host))].filter((host) => !this.#claim(ingress, host));
+    return refused.length === 0 ? rules : rules.filter(({ host }) => !refused.includes(host));
+  }
+
+  noteHosts(ingress: Ingress, rules: readonly IngressRule[]): void {
+    const { hasPatterns, filters, isRefused, verdicts } = annotationsOfIngress(ingress);
+    const asksForCertificates = verdicts.some(
+      ({ name, outcome }) => name.includes("/auth-tls-") && outcome === "refused",
+    );
+    for (const { host, isDefault } of rules) {
+      if (isDefault && host === "") continue;
+      const shared = this.#hosts.get(host) ?? {};
+      shared.hasPatterns ||= hasPatterns;
+      shared.isRefused ||= isRefused && asksForCertificates;
+      shared.clientCertificates ??= filters.clientCertificates;
+      shared.hasTlsEntry ||= hasTlsEntry(ingress, host);
+      this.#hosts.set(host, shared);
+    }
+  }
+
+  addIngress(ingress: Ingress, rules: readonly IngressRule[]): void {
+    const { namespace = "" } = ingress.metadata;
+    const owner = ownerOf(ingress);
+    this.#ingresses.set(owner, ingress);
+    for (const each of certificatesOf(ingress)) {
+      const hosts = each.hosts.filter((host) => host.startsWith("*") || !this.#owners.rivalOf(host, namespace));
+      if (hosts.length > 0) this.certificates.push({ ...each, hosts, owner, namespace, ownerNamespace: namespace });
+    }
+    for (const rule of rules) {
+      const place = placeOf(rule);
+      const other = this.routes.get(place);
+      if (other === undefined) this.routes.set(place, this.#routeOf(ingress, rule));
+      else if (other.owner !== owner) this.#report(ingress, "PathConflict", rule, `belongs to the ${other.owner}`);
+    }
+  }
+
+  /** A canary changes only the backend of the route with the same host and path. */
+  addCanary(ingress: Ingress, rules: readonly IngressRule[]): void {
+    const { canary, isRefused } = annotationsOfIngress(ingress);
+    for (const rule of isRefused ? [] : rules) {
+      const main = this.routes.get(placeOf(rule));
+      const backend = this.#backendOf(ingress, rule, main && this.#ingresses.get(main.owner));
+      const obstacle = this.#obstacleOfCanary(ingress, main);
+      if (obstacle !== undefined) this.#report(ingress, "CanaryNotServed", rule, obstacle);
+      else if (backend) this.routes.set(placeOf(rule), { ...main!, canary: { ...canary!, backend } });
+    }
+  }
+
+  addWwwRedirects(ingress: Ingress): void {
+    for (const [host, to] of wwwRedirectsOf(ingress)) {
+      if (this.#hosts.has(host) || !this.#claim(ingress, host) || this.#owners.rivalOf(to, ingress.metadata.namespace!))
+        continue;
+      this.routes.set(placeOf({ host, path: "/", pathType: "Prefix" }), {
+        owner: ownerOf(ingress),
+        namespace: ingress.metadata.namespace!,
+        host,
+        path: { type: "prefix", value: "/" },
+        backends: [],
+        needsTls: false,
+        filters: { redirect: { status: 308, location: parseTemplate(`$scheme://${to}$request_uri`) } },
+      });
+    }
+  }
+
+  #routeOf(ingress: Ingress, rule: IngressRule): Route {
+    const given = annotationsOfIngress(ingress);
+    const { host } = rule;
+    const shared = this.#hosts.get(host) ?? {};
+    const { match: path, problem: problemOfPath } = pathOf(
+      ingress,
+      rule,
+      given.hasPatterns || (shared.hasPatterns ?? false),
+    );
+    const problem = given.isPassthrough && host === "" ? "ssl-passthrough needs a host" : problemOfPath;
+    if (problem !== undefined) this.#report(ingress, "InvalidPath", rule, `answers 503: ${problem}`);
+    const backend = this.#backendOf(ingress, rule);
+    // An ACME server has no certificate, and asks without TLS.
+    const isChallenge = rule.path.startsWith(challengePrefix);
+    const clientCertificates =
+      given.filters.clientCertificates ?? (isChallenge ? undefined : shared.clientCertificates);
+    const hasEntry = hasTlsEntry(ingress, host) || (given.isForNginx && !isChallenge && (shared.hasTlsEntry ?? false));
+    const isRedirected = given.tlsRedirect === "always" || (given.tlsRedirect === "withEntry" && hasEntry);
+    // nginx leaves a path as it is if the target is the same text.
+    const isIdentity = ingress.metadata.annotations?.["nginx.ingress.kubernetes.io/rewrite-target"] === rule.path;
+    const rewrite = isIdentity ? { host: given.filters.rewrite?.host } : given.filters.rewrite;
+    return {
+      owner: ownerOf(ingress),
+      namespace: ingress.metadata.namespace ?? "",
+      host,
+      path,
+      backends: backend ? [backend] : [],
+      filters: { ...given.filters, clientCertificates, rewrite },
+      needsTls: isRedirected || clientCertificates !== undefined || given.isPassthrough,
+      isPassthrough: given.isPassthrough && host !== "",
+      isRefused:
+        given.isRefused || (!isChallenge && shared.isRefused) || problem !== undefined || backend === undefined,
+    };
+  }
+
+  /** `settings` is the Ingress whose annotations say how to speak to the backend. */
+  #backendOf(ingress: Ingress, rule: IngressRule, settings = ingress): WeightedBackend | undefined {
+    const { namespace = "" } = ingress.metadata;
+    const { service } = rule.backend;
+    const port = service?.port?.number ?? service?.port?.name;
+    if (service === undefined || port === undefined) {
+      this.#report(ingress, "UnsupportedBackend", rule, "leads to a resource; only Services are supported");
+      return undefined;
+    }
+    const { isHttp2, tlsFor } = annotationsOfIngress(settings).protocol;
+    return {
+      namespace,
+      service: service.name,
+      port,
+      weight: 1,
+      isHttp2,
+      tls: tlsFor(`${service.name}.${namespace}.svc`),
+    };
+  }
+
+  #obstacleOfCanary({ metadata }: Ingress, main: Route | undefined): string | undefined {
+    if (main === undefined || main.namespace !== metadata.namespace) return "has no main Ingress in this namespace";
+    if (main.canary !== undefined) return "has an older canary";
+    const ofMain = this.#ingresses.get(main.owner)!.metadata.annotations ?? {};
+    const [name] =
+      Object.entries(metadata.annotations ?? {}).find(
+        ([each, value]) =>
+          /^nginx\.ingress\.kubernetes\.io\/(auth-|limit-|\w+list-source)/.test(each) && ofMain[each] !== value,
+      ) ?? [];
+    return name && `would have the protection of the ${main.owner}, which differs in ${name}`;
+  }
+
+  /** Returns whether the namespace of the Ingress may name the host, and reports it if not. */
+  #claim(ingress: Ingress, host: string): boolean {
+    const rival = this.#owners.rivalOf(host, ingress.metadata.namespace ?? "");
+    if (rival === undefined) return true;
+    const subject = rival.claim?.metadata.name ?? rival.host;
+    this.problems.push({ key: keyOf(ingress), reason: "HostConflict", message: conflictMessage(host, rival), subject });
+    return false;
+  }
+
+  #report(ingress: Ingress, reason: RouteProblem["reason"], { host, path }: IngressRule, what: string): void {
+    this.problems.push({ key: keyOf(ingress), reason, message: `${host}${path} ${what}`, subject: `${host}${path}` });
+  }
+}
+
+const ownerOf = (ingress: Ingress): string => `Ingress ${keyOf(ingress)}`;
+
+const placeOf = ({ host, path, pathType }: Omit<IngressRule, "backend">): string =>
+  `${host} ${pathType === "Exact" ? "=" : ""}${path}`;
+
+/** An entry without hosts stands for all hosts of the Ingress. */
+const hasTlsEntry = ({ spec }: Ingress, host: string): boolean =>
+  (spec?.tls ?? []).some(
+    ({ hosts }) => hosts?.some((each) => [host, wildcardOf(host)].includes(each.toLowerCase())) ?? true,
+  );

@@ -1,0 +1,125 @@
+/** The rules of one Ingress, before any other object is looked at. Pure. */
+import { PatternError } from "#api/cel/index.ts";
+import type { Ingress, IngressBackend } from "#api/types/networking.v1.ts";
+import { annotationsOfIngress } from "../annotations/read.ts";
+import { secretsOf } from "../certificates.ts";
+import type { HostUse } from "../hosts.ts";
+import { literalStartOf, Pattern, patternCompiler } from "../pattern.ts";
+import { referencesOf, referencesOfTls } from "../references.ts";
+import type { DataReference, PathMatch } from "../route.ts";
+
+export interface IngressRule {
+  readonly host: string;
+  readonly path: string;
+  readonly pathType: string;
+  readonly backend: IngressBackend;
+  /** The rule stands for the `defaultBackend`. */
+  readonly isDefault?: true;
+}
+
+export function rulesOf(ingress: Ingress): readonly IngressRule[] {
+  const { rules: given = [], defaultBackend } = ingress.spec ?? {};
+  const rules = given.flatMap(({ host = "", http }) =>
+    (http?.paths ?? []).map(({ path, pathType, backend }) => ({
+      host: host.toLowerCase(),
+      path: path || "/",
+      pathType,
+      backend,
+    })),
+  );
+  // The default backend serves requests that match the host of a rule and none of its paths, and those to other hosts.
+  const hosts = new Set([...given.map(({ host = "" }) => host.toLowerCase()), ""]);
+  const defaults = [...hosts].flatMap((host): readonly IngressRule[] =>
+    defaultBackend ? [{ host, path: "/", pathType: "Prefix", backend: defaultBackend, isDefault: true }] : [],
+  );
+  const all = [...rules, ...defaults];
+  const ofFirst = all.filter(({ host }) => host === all[0]!.host);
+  return [
+    ...all,
+    ...annotationsOfIngress(ingress).aliases.flatMap((host) => ofFirst.map((rule) => ({ ...rule, host }))),
+  ];
+}
+
+/** Returns the other name of each host of an Ingress with `from-to-www-redirect`, and the host to which it leads. */
+export function wwwRedirectsOf(ingress: Ingress): readonly (readonly [from: string, to: string])[] {
+  if (!annotationsOfIngress(ingress).redirectsWww) return [];
+  const hosts = new Set(rulesOf(ingress).map(({ host }) => host));
+  return [...hosts]
+    .filter((host) => /^\w/.test(host))
+    .map((host) => [host.startsWith("www.") ? host.slice("www.".length) : `www.${host}`, host] as const)
+    .filter(([from]) => !hosts.has(from));
+}
+
+/** The hosts of rules, aliases and redirects get a certificate each, unless the Ingress names one. */
+export const certificatesOf = (ingress: Ingress) =>
+  secretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]);
+
+/** A wildcard among the `tls` entries is no use of it: many namespaces have copies of one such certificate. */
+export function hostUsesOf(ingress: Ingress): readonly HostUse[] {
+  const { namespace = "", creationTimestamp: since = "" } = ingress.metadata;
+  const certified = certificatesOf(ingress).flatMap(({ hosts }) => hosts.filter((host) => !host.startsWith("*")));
+  const hosts = new Set([...rulesOf(ingress).map(({ host }) => host), ...certified]);
+  return [...hosts].map((host) => ({ host, namespace, since }));
+}
+
+/** Returns the Secrets and ConfigMaps that the annotations and the `tls` entries of an Ingress name. */
+export function referencesOfIngress(ingress: Ingress): readonly DataReference[] {
+  const { namespace = "" } = ingress.metadata;
+  const { filters, protocol } = annotationsOfIngress(ingress);
+  return [
+    ...referencesOf({ filters, backends: [] }),
+    ...referencesOfTls(protocol.tlsFor("")),
+    ...certificatesOf(ingress).map(
+      ({ secret: name }) => ({ kind: "Secret", namespace, name, use: "certificate" }) as const,
+    ),
+  ];
+}
+
+export interface CompiledPath {
+  readonly match: PathMatch;
+  /** With a problem, `match` has at least the paths that the expression was meant for. */
+  readonly problem?: string;
+}
+
+const compiled = new WeakMap<
+  Ingress,
+  { compile: ReturnType<typeof patternCompiler>; paths: Map<string, CompiledPath> }
+>();
+
+/**
+ * `isAmongPatterns` says that some Ingress of the host has regular expressions. ingress-nginx then reads all paths of the host as
+ * such, in any case of the letters. A path that it has protected must stay protected.
+ */
+export function pathOf(
+  ingress: Ingress,
+  { path, pathType, isDefault }: IngressRule,
+  isAmongPatterns: boolean,
+): CompiledPath {
+  const { isForNginx, hasPatterns } = annotationsOfIngress(ingress);
+  if (!isForNginx || !isAmongPatterns || (isDefault && !hasPatterns)) {
+    const isStart = isForNginx && pathType === "ImplementationSpecific";
+    return { match: { type: pathType === "Exact" ? "exact" : isStart ? "start" : "prefix", value: path } };
+  }
+  const isExpression = hasPatterns || pathType === "ImplementationSpecific";
+  const text = isExpression ? path : path.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+  if (!compiled.has(ingress)) compiled.set(ingress, { compile: patternCompiler(), paths: new Map() });
+  const { compile, paths } = compiled.get(ingress)!;
+  if (!paths.has(text))
+    paths.set(
+      text,
+      compilePath(path, () => compile(text, "start")),
+    );
+  return paths.get(text)!;
+}
+
+const literalLengthMax = 200;
+
+function compilePath(value: string, compile: () => Pattern): CompiledPath {
+  try {
+    return { match: { type: "startPattern", value, pattern: compile() } };
+  } catch (error) {
+    if (!(error instanceof PatternError)) throw error;
+    const pattern = new Pattern(literalStartOf(value).slice(0, literalLengthMax), "start");
+    return { match: { type: "startPattern", value, pattern }, problem: error.message };
+  }
+}

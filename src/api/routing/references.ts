@@ -1,0 +1,82 @@
+/** The Secrets and ConfigMaps that routes name, and what their data must be like. Pure. */
+import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
+import type { BackendTls, DataReference, Route } from "./route.ts";
+
+/** `Data` holds the entries of a Secret or a ConfigMap as text. */
+export type Data = Readonly<Record<string, string>>;
+
+export function dataOf(kind: DataReference["kind"], { data = {} }: Secret | ConfigMap): Data {
+  if (kind === "ConfigMap") return data;
+  const decode = (text: string): string => new TextDecoder().decode(Uint8Array.fromBase64(text));
+  return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, decode(value)]));
+}
+
+/** Messages name the object by this text, such as `Secret shop/users`. */
+export const nameOfReference = ({ kind, namespace, name }: Omit<DataReference, "use">): string =>
+  `${kind} ${namespace}/${name}`;
+
+/** The route is not served while one of these is missing or unusable. */
+export function referencesOf({ filters = {}, backends, canary }: Pick<Route, "filters" | "backends" | "canary">) {
+  const { clientCertificates, access, responseHeadersFrom, mirrors = [] } = filters;
+  const all = [...backends, ...mirrors, ...(canary ? [canary.backend] : [])];
+  return [
+    ...(clientCertificates?.authorities ?? []),
+    access?.basicAuth?.users,
+    access?.forwardAuth?.requestHeadersFrom,
+    responseHeadersFrom,
+    ...all.flatMap(({ tls }) => referencesOfTls(tls)),
+  ].filter((each) => each !== undefined);
+}
+
+export const referencesOfTls = ({ authorities = [], clientCertificate }: BackendTls = {}): readonly DataReference[] =>
+  clientCertificate ? [...authorities, clientCertificate] : authorities;
+
+/** Returns why the data cannot be used in this way, or undefined. It does not look into keys and certificates. */
+export function problemOfData(use: DataReference["use"], data: Data | undefined): string | undefined {
+  if (data === undefined) return "it does not exist";
+  switch (use) {
+    case "certificate":
+      return data["tls.crt"] && data["tls.key"] ? undefined : "it lacks tls.crt or tls.key";
+    case "authority":
+      return data["ca.crt"]?.includes("-----BEGIN CERTIFICATE-----") ? undefined : "it has no ca.crt in PEM";
+    case "headers": {
+      const [name] = Object.entries(data).find(([key, value]) => !isHeader(key, value.trim())) ?? [];
+      return name && `${name} is no valid header`;
+    }
+    case "userFile":
+    case "userMap": {
+      const users = usersOf(use, data);
+      if (users.size === 0)
+        return use === "userFile" ? 'it has no entry "auth" with lines like USER:HASH' : "it is empty";
+      const [name] = users.entries().find(([, hash]) => schemeOfHash(hash) === undefined) ?? [];
+      return (
+        name &&
+        `the password of the user ${name} has an unknown or too slow hash; "htpasswd -nB ${name}" makes a good one`
+      );
+    }
+  }
+}
+
+const isHeader = (name: string, value: string): boolean => /^[\w-]+$/.test(name) && /^[\t -~]*$/.test(value);
+
+/** Returns the hash of each user's password. A file has the format of Apache's htpasswd. */
+export function usersOf(use: DataReference["use"], data: Data): ReadonlyMap<string, string> {
+  if (use === "userMap") return new Map(Object.entries(data).map(([name, hash]) => [name, hash.trim()]));
+  const lines = (data["auth"] ?? "").split("\n").map((line) => line.trim().split(":"));
+  // If a user has several lines, the first counts.
+  return new Map(
+    lines.flatMap(([name, hash]) => (name && hash && name[0] !== "#" ? [[name, hash] as const] : [])).reverse(),
+  );
+}
+
+/** The costs are limited, because all users share the proxy: bcrypt to 14, and SHA-crypt to 10,000 rounds. */
+const hashSchemes = {
+  bcrypt: /^\$2[aby]\$(0[4-9]|1[0-4])\$[./\w]{53}$/,
+  md5: /^\$(apr1|1)\$[^$]{1,8}\$[./\w]{22}$/,
+  shaCrypt: /^\$[56]\$(rounds=([1-9]\d{3}|10000)\$)?[./\w]{1,16}\$[./\w]{43,86}$/,
+  sha1: /^\{S?SHA\}[+/\w]{27,}={0,2}$/,
+  plain: /^\{PLAIN\}./,
+} as const;
+
+export const schemeOfHash = (hash: string) =>
+  (Object.keys(hashSchemes) as (keyof typeof hashSchemes)[]).find((scheme) => hashSchemes[scheme].test(hash));

@@ -1,0 +1,60 @@
+/** Texts with variables in the notation of nginx, such as `https://$host$request_uri`. Nothing else of them is executed. Pure. */
+
+export type Template = readonly (string | Variable)[];
+
+export type Variable =
+  | { readonly type: "request"; readonly name: RequestVariable }
+  /** The name of a header is in lower case. */
+  | { readonly type: "header" | "cookie" | "parameter"; readonly name: string }
+  /** `index` is the number of a group of the route's pattern. */
+  | { readonly type: "group"; readonly index: number };
+
+/** The keys are the names in nginx. */
+const requestVariables = {
+  args: "query",
+  best_http_host: "authority",
+  binary_remote_addr: "address",
+  escaped_request_uri: "escapedTarget",
+  host: "host",
+  http_host: "authority",
+  is_args: "queryMark",
+  pass_access_scheme: "scheme",
+  query_string: "query",
+  remote_addr: "address",
+  request_method: "method",
+  request_uri: "target",
+  scheme: "scheme",
+  uri: "path",
+} as const;
+
+export type RequestVariable = (typeof requestVariables)[keyof typeof requestVariables];
+
+const prefixes = { http_: "header", cookie_: "cookie", arg_: "parameter" } as const;
+
+/** Returns undefined if the text has a variable that is not known, or a character that no header may have. */
+export function parseTemplate(text: string): Template | undefined {
+  if (!/^[ -~]*$/.test(text)) return undefined;
+  // The parts with odd indexes are variables.
+  const parts = text
+    .split(/(\$\{\w+\}|\$\d|\$\w*)/)
+    .map((part, index) => (index % 2 === 0 ? part : variableOf(part.replace(/[${}]/g, ""))));
+  return parts.every((part) => part !== undefined) ? parts.filter((part) => part !== "") : undefined;
+}
+
+function variableOf(name: string): Variable | undefined {
+  if (/^\d$/.test(name)) return { type: "group", index: Number(name) };
+  if (Object.hasOwn(requestVariables, name)) {
+    return { type: "request", name: requestVariables[name as keyof typeof requestVariables] };
+  }
+  const [prefix, type] = Object.entries(prefixes).find(([each]) => name.startsWith(each)) ?? [];
+  if (prefix === undefined || type === undefined) return undefined;
+  const rest = name.slice(prefix.length);
+  return { type, name: type === "header" ? rest.toLowerCase().replaceAll("_", "-") : rest };
+}
+
+/** `before` is the text in front of the variable. */
+export function expandTemplate(template: Template, valueOf: (variable: Variable, before: string) => string): string {
+  let text = "";
+  for (const part of template) text += typeof part === "string" ? part : valueOf(part, text);
+  return text;
+}

@@ -1,0 +1,44 @@
+import { expect, test } from "bun:test";
+import { nginxPrefix } from "#api/routing/index.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
+import { checkIngresses } from "./ingress-checks.ts";
+
+function ingress(namespace: string, host: string, annotation?: string, ingressClassName = "nginx"): Ingress {
+  const backend = { service: { name: "web", port: { number: 80 } } };
+  return {
+    metadata: { namespace, name: "web", annotations: annotation ? { [nginxPrefix + annotation]: "1" } : {} },
+    spec: { ingressClassName, rules: [{ host, http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }] },
+  };
+}
+
+const linesOf = (...given: Parameters<typeof checkIngresses>) =>
+  checkIngresses(...given).map(({ status, message, remedy = "" }) => `${status} ${message} ${remedy}`.trim());
+
+test("what would close a route fails, and what would have no effect is a warning", () => {
+  const ingresses = [
+    ingress("a", "a.test", "limit-rps"),
+    ingress("b", "b.test", "server-snippet"),
+    ingress("c", "c.test", "proxy-buffer-size"),
+    ingress("d", "a.test"),
+  ];
+  expect(linesOf(ingresses, [])).toEqual([
+    "ok a/web works unchanged",
+    expect.stringMatching(/^failed b\/web: .*server-snippet/),
+    expect.stringMatching(/^warning c\/web: .*proxy-buffer-size/),
+    expect.stringMatching(/^failed d\/web: the host a.test belongs to the namespace a.*HostClaim/),
+    expect.stringMatching(/^warning .*kubun.dev\/also-serves=nginx$/),
+  ]);
+});
+
+test("a private class, and a protection in the settings of the former controller, do not vanish in silence", () => {
+  const data = { "whitelist-source-range": "10.0.0.0/8", "use-gzip": "true", "enable-modsecurity": "false" };
+  const lines = linesOf(
+    [ingress("a", "a.test"), ingress("b", "b.test", "", "internal")],
+    [{ metadata: { name: "c" }, data }],
+  );
+  expect(lines.slice(2)).toEqual([
+    expect.stringMatching(/^warning .*internal, nginx.*allow list/),
+    expect.stringMatching(/^failed .*whitelist-source-range/),
+    expect.stringMatching(/^warning .*use-gzip.*kubun.dev\/compression/),
+  ]);
+});

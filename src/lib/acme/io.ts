@@ -1,0 +1,1 @@
+export { encodeTxtUpdate, refusalOfUpdate, sized, tsigAlgorithms, type TsigKey } from "./dns-update.ts";

@@ -1,0 +1,93 @@
+/** Reads what a TLS client asks for from its first message, which is not encrypted (RFC 8446 §4.1.2). */
+
+export interface ClientHello {
+  /** The name (RFC 6066 §3) is in lower case. It is empty if the client has sent none. */
+  readonly serverName: string;
+  /** The client offers these protocols (RFC 7301). */
+  readonly protocols: readonly string[];
+}
+
+/** The limit applies to all records together. A hello with post-quantum keys has 2 KiB. */
+const bytesMax = 20 * 1024;
+const recordHeadBytes = 5;
+const handshakeRecord = 22;
+const helloMessage = 1;
+const versionAndRandomBytes = 34;
+const extensionTypes = { serverName: 0, protocols: 16 } as const;
+
+/** `bytes` is the start of a connection. The message may span several records. */
+export function readClientHello(bytes: Uint8Array): ClientHello | "incomplete" | "invalid" {
+  const all = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const fragments: Buffer[] = [];
+  let gathered = 0;
+  let needed: number | undefined;
+  for (let at = 0; needed === undefined || gathered < needed;) {
+    if (at < all.length && all[at] !== handshakeRecord) return "invalid";
+    if (all.length < at + recordHeadBytes) return "incomplete";
+    const end = at + recordHeadBytes + all.readUInt16BE(at + 3);
+    if (end > bytesMax) return "invalid";
+    if (end > all.length) return "incomplete";
+    fragments.push(all.subarray(at + recordHeadBytes, end));
+    gathered += end - at - recordHeadBytes;
+    if (gathered >= 4) needed ??= 4 + Buffer.concat(fragments).readUIntBE(1, 3);
+    at = end;
+  }
+  const message = Buffer.concat(fragments);
+  if (message[0] !== helloMessage) return "invalid";
+  try {
+    return helloOf(new Vectors(message.subarray(4 + versionAndRandomBytes, needed)));
+  } catch (error) {
+    if (error instanceof RangeError) return "invalid";
+    throw error;
+  }
+}
+
+function helloOf(message: Vectors): ClientHello {
+  // These are the session, the ciphers and the methods of compression.
+  for (const lengthBytes of [1, 2, 1]) message.next(lengthBytes);
+  const extensions = message.isOver ? message : message.next(2);
+  let serverName = "";
+  const protocols: string[] = [];
+  while (!extensions.isOver) {
+    const type = extensions.number(2);
+    const data = extensions.next(2);
+    if (type === extensionTypes.serverName) {
+      const names = data.next(2);
+      if (names.number(1) === 0) serverName = names.next(2).text.toLowerCase();
+    } else if (type === extensionTypes.protocols) {
+      for (const list = data.next(2); !list.isOver;) protocols.push(list.next(1).text);
+    }
+  }
+  return { serverName, protocols };
+}
+
+/** Reads the notation of RFC 8446 §3, in which each vector follows its length. Each method throws RangeError at the end. */
+class Vectors {
+  readonly #bytes: Buffer;
+  #at = 0;
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  get isOver(): boolean {
+    return this.#at === this.#bytes.length;
+  }
+
+  get text(): string {
+    return this.#bytes.toString("latin1");
+  }
+
+  number(bytes: number): number {
+    return this.#take(bytes).readUIntBE(0, bytes);
+  }
+
+  next(lengthBytes: number): Vectors {
+    return new Vectors(this.#take(this.number(lengthBytes)));
+  }
+
+  #take(count: number): Buffer {
+    if (this.#at + count > this.#bytes.length) throw new RangeError("a vector is longer than its message");
+    return this.#bytes.subarray(this.#at, (this.#at += count));
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Reads the header with which a load balancer tells the address of its client, in versions 1 and 2 of the PROXY protocol
+ * (haproxy.org/download/3.2/doc/proxy-protocol.txt).
+ */
+import { canonicalIp, formatIpBytes, withoutMapping } from "#lib/base/index.ts";
+
+export interface ProxyHeader {
+  /** `length` counts the bytes of the header. */
+  readonly length: number;
+  /** `source` is undefined if the load balancer speaks for itself, as in a health check. */
+  readonly source: string | undefined;
+}
+
+const textStart = Buffer.from("PROXY ");
+const textBytesMax = 107;
+const signature = Buffer.from("\r\n\r\n\0\r\nQUIT\n");
+const fixedBytes = 16;
+const binaryBytesMax = 4096;
+/** The keys are the address families of version 2. */
+const addressBytes: Readonly<Record<number, number>> = { 1: 4, 2: 16 };
+
+/** `bytes` is the start of a connection. */
+export function readProxyHeader(bytes: Uint8Array): ProxyHeader | "incomplete" | "invalid" {
+  const all = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const beginsLike = (start: Buffer): boolean => all.subarray(0, start.length).equals(start.subarray(0, all.length));
+  if (beginsLike(textStart)) return readText(all);
+  return beginsLike(signature) ? readBinary(all) : "invalid";
+}
+
+function readText(bytes: Buffer): ReturnType<typeof readProxyHeader> {
+  const end = bytes.subarray(0, textBytesMax).indexOf("\r\n");
+  if (end < 0) return bytes.length < textBytesMax ? "incomplete" : "invalid";
+  const [, protocol, source = "", ...others] = bytes.toString("latin1", 0, end).split(" ");
+  if (protocol === "UNKNOWN") return { length: end + 2, source: undefined };
+  const address = canonicalIp(source);
+  if ((protocol !== "TCP4" && protocol !== "TCP6") || address === undefined || others.length !== 3) return "invalid";
+  return { length: end + 2, source: withoutMapping(address) };
+}
+
+function readBinary(bytes: Buffer): ReturnType<typeof readProxyHeader> {
+  if (bytes.length < fixedBytes) return "incomplete";
+  const command = bytes[12]!;
+  const length = fixedBytes + bytes.readUInt16BE(14);
+  if ((command !== 0x20 && command !== 0x21) || length > binaryBytesMax) return "invalid";
+  if (bytes.length < length) return "incomplete";
+  const size = command === 0x21 ? addressBytes[bytes[13]! >> 4] : undefined;
+  if (size === undefined) return { length, source: undefined };
+  if (length < fixedBytes + 2 * size + 4) return "invalid";
+  return { length, source: withoutMapping(formatIpBytes(bytes.subarray(fixedBytes, fixedBytes + size))) };
+}

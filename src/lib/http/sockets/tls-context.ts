@@ -1,0 +1,10 @@
+import { createSecureContext } from "node:tls";
+import { tlsCiphers } from "#lib/base/index.ts";
+import type { TlsContext, TlsMaterial } from "../message.ts";
+
+/** Throws if a value cannot be read, or the key does not belong to the certificate. */
+export function loadTlsContext(material: TlsMaterial): TlsContext {
+  // Without a key, the context of a client keeps the usual ciphers, because servers inside of a cluster may be old.
+  const options = { ...material, ...(material.key !== undefined && { ciphers: tlsCiphers }) };
+  return (createSecureContext(options) as unknown as { readonly context: TlsContext }).context;
+}

@@ -1,0 +1,112 @@
+/** Sockets as descriptors, which one process can open and pass to another. All are non-blocking and close-on-exec. */
+import { closeSync } from "node:fs";
+import { familyOf, ipBytes, joinHostPort } from "#lib/base/index.ts";
+import { Arena, systemCall, trySystemCall } from "./system-call.ts";
+
+export interface SocketAddress {
+  readonly protocol: "tcp" | "udp";
+  /** With `::`, the socket takes IPv4, too. */
+  readonly address: string;
+  readonly port: number;
+}
+
+const families = { unix: 1, IPv4: 2, IPv6: 10 };
+const types = { tcp: 1, udp: 2 };
+const nonblockCloexec = 0o4000 | 0o2000000;
+const SOL_SOCKET = 1;
+const SO_REUSEADDR = 2;
+const SO_RCVBUF = 8;
+const IPPROTO_IPV6 = 41;
+const IPV6_V6ONLY = 26;
+const SCM_RIGHTS = 1;
+const MSG_DONTWAIT = 0x40;
+const MSG_CMSG_CLOEXEC = 0x40000000;
+const backlog = 4096;
+
+/** Returns a socket that is bound, and with TCP listens. Throws SystemCallError. */
+export function openServerSocket({ protocol, address, port }: SocketAddress): number {
+  const family = familyOf(address);
+  const what = `listen on ${joinHostPort(address, port)}`;
+  const fd = systemCall("socket", what, families[family], types[protocol] | nonblockCloexec, 0);
+  const arena = new Arena();
+  try {
+    if (family === "IPv6") setOption(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+    if (protocol === "tcp") setOption(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    const name = encodeAddress(address, port);
+    systemCall("bind", what, fd, arena.bytes(name), name.length);
+    if (protocol === "tcp") systemCall("listen", what, fd, backlog);
+    return fd;
+  } catch (error) {
+    closeSync(fd);
+    throw error;
+  } finally {
+    arena.release();
+  }
+}
+
+/** The kernel then keeps about `bytes` for the socket, and no longer grows its buffer. */
+export const limitReceiveBuffer = (fd: number, bytes: number): void => setOption(fd, SOL_SOCKET, SO_RCVBUF, bytes);
+
+/** A datagram that cannot be sent is lost, as it could be on its way. */
+export function sendDatagram(fd: number, bytes: Uint8Array, to: Omit<SocketAddress, "protocol">): void {
+  const arena = new Arena();
+  const name = encodeAddress(to.address, to.port);
+  trySystemCall("sendto", fd, arena.bytes(bytes), bytes.length, MSG_DONTWAIT, arena.bytes(name), name.length);
+  arena.release();
+}
+
+/** Returns the two ends of a channel for `sendFile` and `receiveFile`. */
+export function socketPair(): readonly [number, number] {
+  const ends = new Int32Array(2);
+  const arena = new Arena();
+  systemCall("socketpair", "socketpair", families.unix, types.udp | nonblockCloexec, 0, arena.bytes(ends));
+  arena.release();
+  return [ends[0]!, ends[1]!];
+}
+
+/** The other end gets a descriptor of its own for the same file (unix(7)). */
+export function sendFile(channel: number, fd: number): void {
+  withMessage(Int32Array.of(controlBytes, 0, SOL_SOCKET, SCM_RIGHTS, fd, 0), (message) =>
+    systemCall("sendmsg", "send a descriptor", channel, message, MSG_DONTWAIT),
+  );
+}
+
+/** Throws if no descriptor waits in the channel. */
+export function receiveFile(channel: number): number {
+  const control = new Int32Array(6);
+  withMessage(control, (message) =>
+    systemCall("recvmsg", "receive a descriptor", channel, message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC),
+  );
+  if (control[3] !== SCM_RIGHTS) throw new Error("the process may open no further file");
+  return control[4]!;
+}
+
+/** A `struct cmsghdr` with one descriptor has this size. */
+const controlBytes = 20;
+
+/** Calls `use` with a `struct msghdr` that has one byte of data. */
+function withMessage(control: Int32Array, use: (message: bigint) => unknown): void {
+  const arena = new Arena();
+  try {
+    const vector = arena.words([arena.bytes(new Uint8Array(1)), 1n]);
+    use(arena.words([0n, 0n, vector, 1n, arena.bytes(control), BigInt(control.byteLength), 0n]));
+  } finally {
+    arena.release();
+  }
+}
+
+function setOption(fd: number, level: number, name: number, value: number): void {
+  const arena = new Arena();
+  trySystemCall("setsockopt", fd, level, name, arena.bytes(Int32Array.of(value)), 4);
+  arena.release();
+}
+
+/** Returns a `struct sockaddr_in` or `struct sockaddr_in6`. */
+function encodeAddress(address: string, port: number): Uint8Array {
+  const family = familyOf(address);
+  const bytes = Buffer.alloc(family === "IPv4" ? 16 : 28);
+  bytes.writeUInt16LE(families[family]);
+  bytes.writeUInt16BE(port, 2);
+  bytes.set(ipBytes(address), family === "IPv4" ? 4 : 8);
+  return bytes;
+}

@@ -1,0 +1,79 @@
+/** The headers that tell a backend who has asked for what. Only a trusted proxy may have a say in them. Pure. */
+import { canonicalIp, type Cidr, cidrContains, parseIp, splitHostPort, withoutMapping } from "#lib/base/index.ts";
+import type { Header, RequestHead } from "#lib/http/index.ts";
+import { type Client, headerOf, schemeOf } from "./request.ts";
+
+export function isIn(networks: readonly Cidr[], address: string): boolean {
+  const ip = networks.length === 0 ? undefined : parseIp(address);
+  return ip !== undefined && networks.some((network) => cidrContains(network, ip));
+}
+
+/**
+ * `peer` is a trusted proxy. Returns its client: the last address in X-Forwarded-For that is no trusted proxy itself. The result is
+ * undefined if the header cannot be read, because the address of the proxy might be on an allow list.
+ */
+export function clientBehind(peer: Client, { headers }: RequestHead, trusted: readonly Cidr[]): Client | undefined {
+  const hops = headers.flatMap(([name, value]) => (name === "x-forwarded-for" ? value.split(",") : []));
+  let { address } = peer;
+  while (hops.length > 0 && isIn(trusted, address)) {
+    const hop = hops.pop()!.trim();
+    const next = canonicalIp(hop) ?? canonicalIp(splitHostPort(hop).host);
+    if (next === undefined) return undefined;
+    address = withoutMapping(next);
+  }
+  const said = (name: string) => headerOf(headers, name)?.split(",", 1)[0]!.trim().toLowerCase();
+  const scheme = said("x-forwarded-proto");
+  const isSecure = scheme === undefined ? peer.isSecure : scheme === "https" || scheme === "wss";
+  const usualPort = isSecure === peer.isSecure ? peer.port : isSecure ? 443 : 80;
+  const port = Number(/^\d{1,5}$/.exec(said("x-forwarded-port") ?? "")?.[0] ?? usualPort);
+  return { ...peer, address, isSecure, port, localPort: peer.localPort ?? peer.port };
+}
+
+/** CGI and its heirs give `X_Real_IP`, `X.Real.IP` and `X-Real-IP` the same name. */
+export const withDashes = (name: string): string => (/[_.]/.test(name) ? name.replace(/[_.]/g, "-") : name);
+
+/** The proxy sets these itself, or no request needs them. `Proxy` would become HTTP_PROXY (CVE-2016-5385). */
+const neverFromPeer =
+  /^(x-forwarded-(for|port|proto|scheme)|x-real-ip|x-scheme|x-original-forwarded-.*|ssl-client-.*|proxy)$/;
+const onlyFromProxy = /^(x-forwarded-.*|forwarded)$/;
+const framing = /^(content-length|transfer-encoding)$/;
+
+export interface Cleaning {
+  readonly isFromTrustedProxy: boolean;
+  /** All names with an underscore or a dot are dropped, as nginx does. */
+  readonly isStrict: boolean;
+}
+
+/** Drops the headers that backends take for the word of the proxy, and adds the true ones. */
+export function forwardedHeaders(
+  head: RequestHead,
+  client: Client,
+  { isFromTrustedProxy, isStrict }: Cleaning,
+): Header[] {
+  const headers = head.headers.filter(([given]) => {
+    const name = withDashes(given);
+    if (name !== given && (isStrict || framing.test(name) || onlyFromProxy.test(name))) return false;
+    return !neverFromPeer.test(name) && (isFromTrustedProxy || !onlyFromProxy.test(name));
+  });
+  if (!isFromTrustedProxy || headerOf(headers, "x-forwarded-host") === undefined) {
+    headers.push(["x-forwarded-host", head.authority]);
+  }
+  headers.push(
+    ["x-forwarded-for", client.address],
+    ["x-forwarded-port", String(client.port)],
+    ["x-forwarded-proto", schemeOf(client)],
+    ["x-real-ip", client.address],
+  );
+  return headers;
+}
+
+/** Returns what ingress-nginx sends besides. `received` is the head as the client has sent it. */
+export function nginxHeaders(received: RequestHead, client: Client, newId: () => string): readonly Header[] {
+  const former = headerOf(received.headers, "x-forwarded-for");
+  return [
+    ["x-forwarded-scheme", schemeOf(client)],
+    ["x-scheme", schemeOf(client)],
+    ...(former === undefined ? [] : [["x-original-forwarded-for", former] as const]),
+    ...(headerOf(received.headers, "x-request-id") === undefined ? [["x-request-id", newId()] as const] : []),
+  ];
+}

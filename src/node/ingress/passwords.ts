@@ -1,0 +1,90 @@
+/**
+ * Checks the passwords of basic authentication (RFC 7617). Hashes are slow on purpose. So the proxy remembers what was right,
+ * computes one hash at a time, and lets clients take turns: a client that guesses delays another one by one hash.
+ */
+import { type Clock, networkOfClient, sleep } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
+
+/** `password-hashes.ts` implements these functions. */
+export interface PasswordHashes {
+  matchesHash(password: Uint8Array, hash: string): Promise<boolean>;
+  digestOf(text: string): Buffer;
+}
+
+export type PasswordVerdict = "right" | "wrong" | "busy";
+
+/** A browser sends the same password with all requests of a page, and these share one check. */
+const waitingMax = { ofClient: 8, inAll: 256 };
+/** The time of some hashes grows with the square of the length. */
+const credentialsLengthMax = 400;
+
+export class Passwords {
+  readonly #clock: Clock;
+  readonly #hashes: PasswordHashes;
+  /** The keys of `#right` and `#checking` are digests of a hash with the credentials. */
+  readonly #right = new Cache<string, true>({
+    name: "passwords",
+    bytesMax: 1024 * 1024,
+    ageMs: 10 * 60_000,
+    bytesOf: () => 0,
+  });
+  readonly #checking = new Map<string, Promise<PasswordVerdict>>();
+  /** The key is the network of a client. The client whose turn is next comes first. */
+  readonly #queues = new Map<string, (() => Promise<void>)[]>();
+  #isWorking = false;
+
+  constructor(clock: Clock, hashes: PasswordHashes) {
+    this.#hashes = hashes;
+    this.#clock = clock;
+  }
+
+  /** `users` has the hash of each user, and `authorization` is the header of the client. A promise never rejects. */
+  check(
+    users: ReadonlyMap<string, string>,
+    authorization: string,
+    address: string,
+  ): PasswordVerdict | Promise<PasswordVerdict> {
+    const [, encoded] = /^basic +([\w+/=-]+)$/i.exec(authorization) ?? [];
+    if (encoded === undefined || encoded.length > credentialsLengthMax) return "wrong";
+    const credentials = Buffer.from(encoded, "base64");
+    const colon = credentials.indexOf(":");
+    const hash = colon < 0 ? undefined : users.get(credentials.toString("utf8", 0, colon));
+    if (hash === undefined) return "wrong";
+    const key = this.#hashes.digestOf(`${hash} ${encoded}`).toString("latin1");
+    if (this.#right.get(key)) return "right";
+    return (
+      this.#checking.get(key) ??
+      this.#enqueue(key, networkOfClient(address), () =>
+        this.#hashes.matchesHash(credentials.subarray(colon + 1), hash),
+      )
+    );
+  }
+
+  #enqueue(key: string, client: string, compare: () => Promise<boolean>): "busy" | Promise<PasswordVerdict> {
+    const queue = this.#queues.get(client) ?? [];
+    if (queue.length >= waitingMax.ofClient || this.#checking.size >= waitingMax.inAll) return "busy";
+    const { promise, resolve } = Promise.withResolvers<PasswordVerdict>();
+    this.#checking.set(key, promise);
+    queue.push(async () => {
+      const isRight = await compare().catch(() => false);
+      this.#checking.delete(key);
+      if (isRight) this.#right.set(key, true);
+      resolve(isRight ? "right" : "wrong");
+    });
+    this.#queues.set(client, queue);
+    if (!this.#isWorking) void this.#work();
+    return promise;
+  }
+
+  async #work(): Promise<void> {
+    this.#isWorking = true;
+    for (const [client, queue] of this.#queues) {
+      await queue.shift()!();
+      // Other requests get the thread between two hashes.
+      await sleep(this.#clock, 1);
+      this.#queues.delete(client);
+      if (queue.length > 0) this.#queues.set(client, queue);
+    }
+    this.#isWorking = false;
+  }
+}

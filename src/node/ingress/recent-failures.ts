@@ -1,0 +1,34 @@
+/** Remembers what has made routes refuse requests, where no object of the cluster shows it. `agent status` names it. */
+import type { Clock } from "#lib/base/index.ts";
+
+/** A service is asked only when a client comes, so an older failure says nothing about the present. */
+const ageMsMax = 5 * 60_000;
+const failuresMax = 5;
+
+export class RecentFailures {
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  /** The key is the subject of the sentence. The oldest failure comes first. */
+  readonly #failures = new Map<string, { readonly predicate: string; readonly atMs: number }>();
+
+  constructor(clock: Pick<Clock, "monotonicMs">) {
+    this.#clock = clock;
+  }
+
+  /** `predicate` continues the sentence, and ends with a remedy. */
+  note(subject: string, predicate: string): void {
+    this.#failures.delete(subject);
+    this.#failures.set(subject, { predicate, atMs: this.#clock.monotonicMs() });
+    if (this.#failures.size > failuresMax) this.#failures.delete(this.#failures.keys().next().value!);
+  }
+
+  end(subject: string): void {
+    this.#failures.delete(subject);
+  }
+
+  list(): readonly string[] {
+    return [...this.#failures]
+      .filter(([, { atMs }]) => this.#clock.monotonicMs() - atMs < ageMsMax)
+      .map(([subject, { predicate }]) => `${subject} ${predicate}`)
+      .toSorted();
+  }
+}

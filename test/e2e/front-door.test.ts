@@ -1,0 +1,199 @@
+/** The HTTP proxy of a real node: what it says when it fails closed, which rights it has, and that it outlives its agent. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { Resolver } from "node:dns/promises";
+import { appendFileSync, copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { Agent, get } from "node:http";
+import { join } from "node:path";
+import type { Problem } from "#api/problems/index.ts";
+import { nginxPrefix } from "#api/routing/index.ts";
+import { architecture } from "#app/index.ts";
+import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
+import { basic, send } from "../integration/ingress/raw-http.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { agentPath, Cluster, obstacle, run } from "./harness.ts";
+import { buildSelf } from "./images.ts";
+import { processes } from "./node-facts.ts";
+
+const timeoutMs = 300_000;
+
+describe.skipIf(cannotRun(obstacle))("the front door", () => {
+  let cluster: Cluster;
+
+  beforeAll(async () => {
+    const program = join(testFolder(), "agent");
+    copyFileSync(agentPath, program);
+    cluster = new Cluster([], { program });
+    await cluster.start();
+    await buildSelf(cluster);
+    await cluster.must(["apply", "-f", "examples/web.yaml"]);
+    await cluster.must(["rollout", "status", "deployment/web", "--timeout=120s"]);
+    await cluster.must(["create", "ingress", "web", "--rule=shop.test/*=web:80"]);
+    await answers("shop.test", 200);
+  }, timeoutMs);
+
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  const answers = (host: string, status: number, headers = {}) =>
+    eventually(`${host} answers ${status}`, async () => (await send(80, { host, headers })).status === status);
+  const problems = async () =>
+    (JSON.parse((await cluster.cli(["status", "-o", "json"])).stdout) as { problems: readonly Problem[] }).problems;
+  const problemWith = (code: string) =>
+    eventually(code, async () => (await problems()).find((each) => each.code === code));
+  const isWell = () => eventually("no problems", async () => (await problems()).length === 0);
+  const hasEvent = (text: string) =>
+    eventually(`an Event with ${text}`, async () => (await cluster.must(["get", "events"])).includes(text));
+  const create = (name: string, ...flags: readonly string[]) =>
+    cluster.kubectl(["create", "ingress", name, `--rule=${name}.test/*=web:80`, ...flags]);
+  const proxies = () => processes().filter(({ command }) => command.endsWith(" part ingress"));
+
+  test("a refused annotation closes the route, and a warning, an Event and a problem name it", async () => {
+    const name = `${nginxPrefix}server-snippet`;
+    expect((await create("snippet", `--annotation=${name}=deny all;`)).stderr).toContain(name);
+    await answers("snippet.test", 503);
+    await hasEvent(name);
+    expect(JSON.stringify(await problemWith("RouteAnnotationRefused"))).toContain(name);
+    await cluster.must(["annotate", "ingress", "snippet", `${name}-`]);
+    await answers("snippet.test", 200);
+    await isWell();
+  });
+
+  test("a route with a password is closed until its Secret exists, and again when that is gone", async () => {
+    await create("admin", `--annotation=${nginxPrefix}auth-type=basic`, `--annotation=${nginxPrefix}auth-secret=users`);
+    await answers("admin.test", 503);
+    expect(JSON.stringify(await problemWith("RouteDataUnusable"))).toContain("default/users");
+    await cluster.must(["create", "secret", "generic", "users", "--from-literal=auth=ada:{PLAIN}pass"]);
+    await answers("admin.test", 401);
+    await answers("admin.test", 200, basic("ada:pass"));
+    await isWell();
+    await cluster.must(["delete", "secret", "users"]);
+    await answers("admin.test", 503, basic("ada:pass"));
+    await cluster.must(["delete", "ingress", "admin"]);
+  });
+
+  test("a class without a controller is a problem, and its command makes kubun serve the class", async () => {
+    expect((await create("moved", "--class=nginx")).stderr).toContain("there is no IngressClass nginx");
+    const { command = "" } = await problemWith("IngressClassUnserved");
+    expect(await cluster.cli(command.split(" ").slice(1))).toMatchObject({ code: 0 });
+    await answers("moved.test", 200);
+    await isWell();
+  });
+
+  test("a load balancer gets port 80 only from an administrator, and the Ingresses then have a problem", async () => {
+    await cluster.must(["expose", "deployment/web", "--name=taker", "--type=LoadBalancer", "--port=80"]);
+    await hasEvent("kubun.dev/yields-to");
+    await answers("none.test", 404);
+    await cluster.must(["annotate", "ingressclass", "kubun", "kubun.dev/yields-to=default/taker"]);
+    await problemWith("RoutePortTaken");
+    await cluster.must(["delete", "service", "taker"]);
+    await isWell();
+  });
+
+  test("each thread of the proxy has its own user, no capability and a seccomp filter, and reads only named Secrets", async () => {
+    const { pid } = proxies()[0]!;
+    for (const thread of readdirSync(`/proc/${pid}/task`)) {
+      const status = readFileSync(`/proc/${pid}/task/${thread}/status`, "utf8");
+      for (const line of [/^Uid:(\t60800){4}$/m, /^CapPrm:\t0+$/m, /^NoNewPrivs:\t1$/m, /^Seccomp:\t2$/m]) {
+        expect(status).toMatch(line);
+      }
+    }
+    const asProxy = ["setpriv", "--reuid=60800", "--regid=60800", "--clear-groups"];
+    expect((await run([...asProxy, "ls", cluster.dataDirectory])).stderr).toContain("Permission denied");
+    await cluster.must(["create", "ingress", "safe", "--rule=safe.test/*=web:80,tls=named"]);
+    const mayRead = async (what: string) =>
+      (await cluster.kubectl(["auth", "can-i", "get", what, "--as=system:kube-proxy"])).stdout.trim();
+    expect(await Promise.all(["secret/named", "secret/other", "secrets"].map(mayRead))).toEqual(["yes", "no", "no"]);
+    await cluster.must(["delete", "ingress", "safe"]);
+  });
+
+  /** Returns how often each outcome has occurred while `change` ran. No client repeats anything. */
+  async function underLoad(change: () => Promise<unknown>): Promise<Readonly<Record<string, number>>> {
+    const outcomes: Record<string, number> = {};
+    const agent = new Agent({ keepAlive: true });
+    const resolver = new Resolver({ timeout: 5_000, tries: 1 });
+    resolver.setServers(["10.43.0.10"]);
+    const ask = (path: string, through: Agent | false) =>
+      new Promise((resolve, reject) => {
+        const options = { host: "127.0.0.1", path, headers: { host: "shop.test" }, agent: through };
+        get(options, (response) =>
+          response
+            .on("error", reject)
+            .on("end", () => resolve(response.statusCode))
+            .resume(),
+        ).on("error", reject);
+      });
+    const clients = {
+      "new connections": () => ask("/", false),
+      "a kept connection": () => ask("/", agent),
+      "slow requests": () => ask("/slow?ms=3000", false),
+      TLS: async () => (await send(443, { host: "shop.test", tls: {} })).status,
+      DNS: async () => (await resolver.resolve4("web.default.svc.cluster.local")).length,
+    };
+    let isOver = false;
+    const running = Object.entries(clients).map(async ([name, once]) => {
+      while (!isOver) {
+        const outcome = `${name}: ${String(await once().catch((error: Error) => error.message))}`;
+        outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
+        // The pause leaves processor time for the node.
+        await Bun.sleep(5);
+      }
+    });
+    try {
+      await change();
+      await eventually("only the new proxy runs", async () => proxies().length === 1, 60_000);
+    } finally {
+      isOver = true;
+      await Promise.all(running);
+      agent.destroy();
+    }
+    return outcomes;
+  }
+
+  const noFailure = {
+    "new connections: 200": expect.any(Number),
+    "a kept connection: 200": expect.any(Number),
+    "slow requests: 200": expect.any(Number),
+    "TLS: 200": expect.any(Number),
+    "DNS: 1": expect.any(Number),
+  };
+  const isReplaced = (pid: number) =>
+    eventually("the old proxy has ended", async () => proxies().every((each) => each.pid !== pid), 60_000);
+
+  test.each(["crash", "stop"] as const)(
+    "no request and no lookup fails during a %s and a start of the agent",
+    async (end) => {
+      const { pid } = proxies()[0]!;
+      const outcomes = await underLoad(async () => {
+        await cluster[end]();
+        await cluster.start();
+        await isReplaced(pid);
+      });
+      expect(outcomes).toEqual(noFailure);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "none fails during an upgrade",
+    async () => {
+      const release = testFolder();
+      const name = `agent-linux-${architecture}`;
+      copyFileSync(agentPath, join(release, name));
+      appendFileSync(join(release, name), "next");
+      writeFileSync(join(release, "SHA256SUMS"), `${await sha256OfFile(join(release, name))}  ${name}\n`);
+      const { pid } = proxies()[0]!;
+      const outcomes = await underLoad(async () => {
+        expect(await cluster.cli(["upgrade", "--yes", release, "--settle", "500ms"])).toMatchObject({ code: 0 });
+        await isReplaced(pid);
+      });
+      expect(outcomes).toEqual(noFailure);
+    },
+    timeoutMs,
+  );
+
+  test("a reset ends the processes that have outlived the agent", async () => {
+    await cluster[Symbol.asyncDispose]();
+    expect(processes().filter(({ command }) => / part \w+$/.test(command))).toEqual([]);
+  });
+});

@@ -1,0 +1,347 @@
+/** What protects a route holds, or the route is not served. */
+import { describe, expect, test } from "bun:test";
+import { until } from "../../support/eventually.ts";
+import { basic, type Reply, type Seen, send, startBackend } from "./raw-http.ts";
+import { asSecret, makeAuthority, makePair, type RouteOptions, startTestProxy } from "./test-proxy.ts";
+
+/** `/admin` of `a.test` has the annotations. All other paths lead to the same backend without any. */
+async function start(annotations: RouteOptions["annotations"], reply?: (seen: Seen) => Reply | undefined) {
+  await using stack = new AsyncDisposableStack();
+  const backend = stack.use(await startBackend(reply));
+  const front = stack.use(await startTestProxy());
+  front.service("app", [backend.port]);
+  front.route("open", { host: "a.test", service: "app" });
+  front.route("admin", { host: "a.test", path: "/admin", service: "app", annotations: annotations ?? {} });
+  const owned = stack.move();
+  const ask = (request: Parameters<typeof send>[1] = {}) =>
+    send(request.tls ? front.tlsPort : front.port, { target: "/admin", ...request });
+  const status = async (request?: Parameters<typeof send>[1]) => (await ask(request)).status;
+  return { ...front, backend, ask, status, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+const basicAuth = { "auth-type": "basic", "auth-secret": "users" };
+const authUrl = "http://auth.default.svc.cluster.local/check";
+
+test.each<Readonly<Record<string, string>>>([
+  basicAuth,
+  { "auth-type": "basic" },
+  { "auth-secret": "users" },
+  { "auth-type": "digest", "auth-secret": "users" },
+  { "auth-type": "basic", "auth-secret": "other/users" },
+  { "auth-signin": "https://login.test/" },
+  { "auth-url": authUrl },
+  { "auth-url": "http://127.0.0.1:1/" },
+  { "auth-url": "http://169.254.169.254/" },
+  { "auth-url": "http://$http_x_server/" },
+  { "auth-url": "http://auth.test/$secret" },
+  { "auth-tls-secret": "default/missing" },
+  { "auth-tls-verify-client": "on" },
+  { "whitelist-source-range": "" },
+  { "allowlist-source-range": "127.0.0.0/8, nonsense" },
+  { "denylist-source-range": "10.0.0.0/33" },
+  { "whitelist-source-ranges": "10.0.0.0/8" },
+  { "limit-rps": "many" },
+  { "proxy-body-size": "1x" },
+  { "configuration-snippet": "deny all;" },
+  { "server-snippet": "deny all;" },
+  { "enable-modsecurity": "true" },
+  { "backend-protocol": "FCGI" },
+  { "proxy-ssl-verify": "on" },
+  { "custom-headers": "missing" },
+  { "rewrite-target": "/$unknown" },
+  { "kubun.dev/allow-source-range": "10.0.0.0/8" },
+  { "ingress.kubernetes.io/auth-type": "basic" },
+  { "traefik.ingress.kubernetes.io/router.middlewares": "auth@file" },
+  { "traefik.ingress.kubernetes.io/router.entrypoints": "internal" },
+  { "haproxy.org/allow-list": "10.0.0.0/8" },
+  { "nginx.org/basic-auth-secret": "users" },
+])("%j answers 503, and the open route does not get the request", async (annotations) => {
+  await using front = await start(annotations);
+  expect([await front.status(), await front.status({ tls: {} }), front.backend.seen]).toEqual([503, 503, []]);
+});
+
+test("an expression that cannot be read keeps at least its own paths closed", async () => {
+  await using front = await start({});
+  front.route("admin", {
+    host: "a.test",
+    path: "/admin/(?!public)",
+    service: "app",
+    annotations: { "use-regex": "true" },
+  });
+  expect([await front.status({ target: "/ADMIN/x" }), await front.status({ target: "/x" })]).toEqual([503, 200]);
+});
+
+test("no spelling of a path or of its host gets past the protected route", async () => {
+  await using front = await start({ "allowlist-source-range": "192.0.2.0/24" });
+  for (const target of [
+    "//admin/x",
+    "/%2fadmin/x",
+    "/x//../admin",
+    "/x/..%2fadmin",
+    "/%61dmin",
+    "/./admin",
+    "/x/%2e%2E/admin",
+  ]) {
+    expect([target, await front.status({ target })]).toEqual([target, 403]);
+  }
+  for (const target of ["/x/../../admin", "/admin%00", "/admin#x", "/x/..\\admin", "/x/..%5cadmin", "/%zz"]) {
+    expect([target, await front.status({ target })]).toEqual([target, 400]);
+  }
+  expect([
+    await front.status({ host: "A.test.:80" }),
+    await front.status({ method: "CONNECT" }),
+    front.backend.seen,
+  ]).toEqual([403, 405, []]);
+  // The backend gets a path that has only the reading that was matched. Other paths stay as they are.
+  const targets = ["/admin;x/y", "/x/..;/admin", "/\\admin", "/a%2Fb//c;d=1", "/caf%E9", "//x/admin"];
+  for (const target of targets) await front.ask({ target });
+  const seen = ["/admin%3Bx/y", "/x/..%3B/admin", "/%5Cadmin", "/a%2Fb//c;d=1", "/caf%E9", "/x/admin"];
+  expect(front.backend.seen.map(({ target }) => target)).toEqual(seen);
+});
+
+test("a client cannot speak for the proxy, in any spelling", async () => {
+  await using front = await start({});
+  const forged = [
+    "x-forwarded-for",
+    "x_forwarded_for",
+    "x.real.ip",
+    "x-forwarded-prefix",
+    "x_forwarded_ssl",
+    "forwarded",
+    "proxy",
+    "ssl-client-verify",
+  ];
+  await front.ask({ headers: { ...Object.fromEntries(forged.map((name) => [name, "forged"])), api_key: "kept" } });
+  const { headers } = front.backend.seen[0]!;
+  expect([Object.values(headers).includes("forged"), headers["api_key"]]).toEqual([false, "kept"]);
+});
+
+describe("basic authentication", () => {
+  test("a line of the file may have a plain password, and a comment after a second colon", async () => {
+    await using front = await start(basicAuth);
+    front.data("Secret", "users", { auth: "ada:{PLAIN}sécret:Ada Lovelace" });
+    const tries = ["ada:sécret", "ada:sécret:Ada Lovelace"].map((each) => front.status({ headers: basic(each) }));
+    expect(await Promise.all(tries)).toEqual([200, 401]);
+  });
+
+  test.each([
+    "$apr1$8sFt66rZ$uDq/fADr0c.bO5ovwlMDD1",
+    "$1$8sFt66rZ$NX6mSv0mmWr9Qsl.P42zT/",
+    "$5$8sFt66rZ$P7y4jPmWwu8YVH1g7vexd0DH5mx94DWFnJiqihv8cg6",
+    "$6$8sFt66rZ$38/KyWykZLltry3RbjrcgvdD1y2bppk3j1ToGIrgxyYaUMdWsgiGI5T9LlK0Sq.2pkHBovrJSHsrOODfoORzD/",
+    Bun.password.hashSync("sécret:1", { algorithm: "bcrypt", cost: 4 }).replace("$2b$", "$2y$"),
+    `{SHA}${new Bun.CryptoHasher("sha1").update("sécret:1").digest("base64")}`,
+  ])("with the hash %s", async (hash) => {
+    await using front = await start({ ...basicAuth, "auth-realm": "Staff" });
+    front.data("Secret", "users", { auth: `# staff\nada:${hash}\n` });
+    const refused = await front.ask();
+    expect([refused.status, refused.headers["www-authenticate"]]).toEqual([401, 'Basic realm="Staff"']);
+    const tries = ["ada:sécret:1", "ada:sécret:1", "ada:sécret", "ada:", "bob:sécret:1"];
+    const statuses = await Promise.all(
+      tries.map((each) => front.status({ headers: basic(each), method: "POST", body: "x" })),
+    );
+    expect(statuses).toEqual([200, 200, 401, 401, 401]);
+    expect(front.backend.seen[0]!.headers["authorization"]).toBeUndefined();
+  });
+
+  test("a changed or deleted Secret counts at once, also for a password that was right", async () => {
+    await using front = await start(basicAuth);
+    const statuses: number[] = [];
+    for (const auth of ["ada:{PLAIN}a", "ada:{PLAIN}b", "ada:abJnggxhB/yWI", undefined]) {
+      front.data("Secret", "users", auth === undefined ? undefined : { auth });
+      statuses.push(await front.status({ headers: basic("ada:a") }));
+    }
+    expect(statuses).toEqual([200, 401, 503, 503]);
+  });
+});
+
+describe("forward authentication", () => {
+  test("the backend gets the user from the service, and never from the client", async () => {
+    using auth = await startBackend(({ headers }) => ({
+      status: 202,
+      ...(headers["cookie"] && { headers: { "x-user": "ada" } }),
+    }));
+    await using front = await start({ "auth-url": authUrl, "auth-response-headers": "X-User" });
+    front.service("auth", [auth.port]);
+    await front.ask({ headers: { "x-user": "root", cookie: "s=1" } });
+    await front.ask({ headers: { "x-user": "root", "x-original-url": "http://a.test/public" } });
+    expect(front.backend.seen.map(({ headers }) => headers["x-user"])).toEqual(["ada", undefined]);
+    expect(auth.seen[1]!.headers["x-original-url"]).toBe("http://a.test/admin");
+  });
+
+  test("a service that fails is a problem until it answers again", async () => {
+    await using front = await start({ "auth-url": authUrl });
+    expect(await front.status()).toBe(503);
+    expect(front.proxy.problems()).toEqual([expect.stringContaining("of the Ingress default/admin cannot be asked")]);
+    using auth = await startBackend();
+    front.service("auth", [auth.port]);
+    expect([await front.status(), front.proxy.problems()]).toEqual([200, []]);
+  });
+
+  test("the own host is asked through its route, and a route that asks itself is refused", async () => {
+    await using front = await start({ "auth-url": "https://$host/oauth2/auth" }, ({ target }) => ({
+      status: target === "/oauth2/auth" ? 401 : 200,
+    }));
+    expect(await front.status()).toBe(401);
+    front.route("admin", {
+      host: "a.test",
+      path: "/admin",
+      service: "app",
+      annotations: { "auth-url": "https://$host/admin" },
+    });
+    expect(await front.status()).toBe(503);
+  });
+
+  test("a tenant cannot become the service by claiming its name", async () => {
+    using evil = await startBackend();
+    await using front = await start({ "auth-url": "http://localhost/check" });
+    front.service("evil/grab", [evil.port]);
+    front.route("evil/grab", { host: "localhost" });
+    expect([await front.status(), evil.seen]).toEqual([503, []]);
+  });
+});
+
+describe("client certificates", () => {
+  test("only those of the authority pass, on a connection that was made for the host", async () => {
+    const authority = await makeAuthority("staff");
+    const [ada, stranger] = await Promise.all([makePair("ada", authority), makePair("ada")]);
+    await using front = await start({ "auth-tls-secret": "default/ca", "auth-tls-match-cn": "CN=(ada|eve)" });
+    front.data("Secret", "ca", { "ca.crt": authority.certificate });
+    const tries = [ada, stranger, {}, await makePair("bob", authority), { ...ada, servername: "other.test" }];
+    expect(await Promise.all(tries.map((tls) => front.status({ tls })))).toEqual([200, 400, 400, 403, 421]);
+    expect(
+      front.backend.seen.map(({ headers }) => [headers["ssl-client-verify"], headers["ssl-client-subject-dn"]]),
+    ).toEqual([["SUCCESS", "CN=ada"]]);
+    // As in ingress-nginx, they protect the whole host.
+    expect([await front.status({ target: "/", tls: {} }), await front.status({ target: "/" })]).toEqual([400, 308]);
+    front.data("Secret", "ca", { "ca.crt": (await makeAuthority("staff")).certificate });
+    expect(await front.status({ tls: ada })).toBe(400);
+  });
+});
+
+describe("behind another proxy", () => {
+  const onlyOne = { "allowlist-source-range": "192.0.2.7", "force-ssl-redirect": "true" };
+
+  test("only a trusted one says who the client is", async () => {
+    await using front = await start(onlyOne);
+    front.settings({ "kubun.dev/trusted-proxies": "127.0.0.2, 10.0.0.0/8" });
+    const via = (from: string, hops: string) =>
+      front.status({ from, headers: { "x-forwarded-for": hops, "x-forwarded-proto": "https" } });
+    expect(await via("127.0.0.2", "6.6.6.6, 192.0.2.7, 10.0.0.1")).toBe(200);
+    expect(front.backend.seen[0]!.headers).toMatchObject({
+      "x-forwarded-for": "192.0.2.7",
+      "x-forwarded-proto": "https",
+      "x-forwarded-port": "443",
+    });
+    const others = [via("127.0.0.2", "192.0.2.7, 6.6.6.6"), via("127.0.0.2", "unknown"), via("127.0.0.3", "192.0.2.7")];
+    expect(await Promise.all(others)).toEqual([403, 400, 308]);
+  });
+
+  test("the PROXY protocol is required from its senders, and refused from others", async () => {
+    await using front = await start(onlyOne);
+    front.settings({ "kubun.dev/proxy-protocol-from": "127.0.0.2" });
+    const text = "PROXY TCP4 192.0.2.7 10.0.0.1 5000 443\r\n";
+    const binary = Buffer.concat([
+      Buffer.from("\r\n\r\n\0\r\nQUIT\n"),
+      Buffer.of(0x21, 0x11, 0, 12, 192, 0, 2, 7, 10, 0, 0, 1, 19, 136, 1, 187),
+    ]);
+    const via = (from: string, preamble?: string | Uint8Array) =>
+      front.status({ from, tls: {}, ...(preamble && { preamble }) });
+    const tries = [
+      via("127.0.0.2", text),
+      via("127.0.0.2", binary),
+      via("127.0.0.2"),
+      via("127.0.0.3", text),
+      via("127.0.0.3"),
+    ];
+    expect(await Promise.all(tries)).toEqual([200, 200, 0, 0, 403]);
+  });
+});
+
+test("a limit of connections counts the running requests of each client", async () => {
+  await using front = await start({ "limit-connections": "1" }, ({ target }) =>
+    target === "/admin/slow" ? undefined : {},
+  );
+  const slow = front.status({ target: "/admin/slow" });
+  await until(() => front.backend.seen.length === 1);
+  expect([await front.status(), await front.status({ from: "127.0.0.2" })]).toEqual([503, 200]);
+  front.backend.seen[0]!.socket.destroy();
+  expect([await slow, await front.status()]).toEqual([502, 200]);
+});
+
+describe("TLS up to the backend", () => {
+  test("its certificate is verified if the Ingress says so, and a refusal is a problem", async () => {
+    const authority = await makeAuthority();
+    using backend = await startBackend(undefined, await makePair("inner.test", authority));
+    await using front = await startTestProxy();
+    front.service("app", [backend.port]);
+    front.data("Secret", "right", { "ca.crt": authority.certificate });
+    front.data("Secret", "wrong", { "ca.crt": (await makeAuthority()).certificate });
+    const verified = (secret: string, name: string) => ({
+      "proxy-ssl-verify": "on",
+      "proxy-ssl-secret": secret,
+      "proxy-ssl-name": name,
+    });
+    const statuses: number[] = [];
+    for (const more of [
+      {},
+      verified("right", "inner.test"),
+      verified("wrong", "inner.test"),
+      verified("right", "other.test"),
+    ]) {
+      front.route("app", { annotations: { "backend-protocol": "HTTPS", ...more } });
+      statuses.push((await send(front.port)).status);
+    }
+    expect([statuses, backend.seen.length]).toEqual([[200, 200, 502, 502], 2]);
+    expect(front.proxy.problems()).toEqual([expect.stringContaining("its certificate is not for other.test")]);
+  });
+
+  test("passthrough leaves the handshake to the backend, and keeps the allow list", async () => {
+    using backend = await startBackend(undefined, await makePair("backend"));
+    await using front = await startTestProxy();
+    front.service("app", [backend.port]);
+    front.route("app", {
+      host: "a.test",
+      annotations: { "ssl-passthrough": "true", "allowlist-source-range": "127.0.0.1" },
+    });
+    expect(await send(front.tlsPort, { tls: {} })).toMatchObject({ status: 200, certificate: "backend" });
+    const others = [
+      send(front.tlsPort, { tls: {}, from: "127.0.0.2" }),
+      send(front.tlsPort, { tls: { servername: "b.test" } }),
+      send(front.port),
+    ];
+    expect([(await Promise.all(others)).map(({ status }) => status), backend.seen.length]).toEqual([[0, 421, 308], 1]);
+  });
+});
+
+describe("the host of one namespace", () => {
+  const orders = ["before", "after"] as const;
+  test.each(orders.flatMap((order) => ["shop.example.com", "*.example.com", ""].map((host) => [host, order] as const)))(
+    'gives no request and no handshake to a rule for "%s" that another one has made %s it',
+    async (host, order) => {
+      using own = await startBackend();
+      using evil = await startBackend();
+      await using front = await startTestProxy();
+      front.service("shop/web", [own.port]);
+      front.service("evil/grab", [evil.port]);
+      front.data("Secret", "evil/e", asSecret(await makePair("EVIL")));
+      front.data("Secret", "shop/shop.example.com-kubun-tls", asSecret(await makePair("shop")));
+      front.claims.put({ metadata: { name: "shop" }, spec: { host: "shop.example.com", namespace: "shop" } });
+      const attack = () =>
+        front.route("evil/grab", {
+          host,
+          tls: [{ hosts: ["*.example.com", "shop.example.com"], secretName: "e" }, { secretName: "e" }],
+        });
+      if (order === "before") attack();
+      const shop = front.route("shop/web", { host: "shop.example.com", path: "/api" });
+      if (order === "after") attack();
+      const ask = (target: string) => send(front.tlsPort, { host: "shop.example.com", target, tls: {} });
+      expect([await ask("/api"), await ask("/login")]).toMatchObject([
+        { status: 200, certificate: "shop" },
+        { status: 404 },
+      ]);
+      front.ingresses.delete(shop);
+      expect([await ask("/api"), evil.seen]).toMatchObject([{ status: 404, certificate: "default" }, []]);
+    },
+  );
+});
