@@ -3,12 +3,17 @@
  * another address asks every 50 ms. Prints what the attacker has achieved, what the other client has noticed, and the largest
  * memory of the proxy. Needs root.
  *
+ * The attacker and its application stand for other machines, so they have a lower priority. The harmless client has an application
+ * of its own, except where the attack aims at a shared connection.
+ *
  *   bun bench/ingress-attacks.ts [-o json] [--seconds 5] [--only NAME]
  */
 import { readFileSync } from "node:fs";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { connect as connectTls } from "node:tls";
 import { connect, createServer, type Socket } from "node:net";
+import { setPriority } from "node:os";
+import { Readable } from "node:stream";
 import { quantile } from "#lab/bench/figures.ts";
 import { flags, frameTypes, preface, settingIds } from "#lib/http/http2/frames.ts";
 import { type Header, HpackEncoder } from "#lib/http/http2/hpack.ts";
@@ -22,6 +27,7 @@ const attacker = "127.0.0.2";
 const port = 8080;
 const backendPort = 8081;
 const http2Port = 8082;
+const harmlessPort = 8083;
 const tlsPort = 8443;
 const host = "s0.test";
 const largeBytes = 4 * 1024 * 1024;
@@ -72,6 +78,7 @@ const attacks: Readonly<Record<string, () => Promise<string>>> = {
 };
 
 await enterOwnNetwork();
+if (options.role === "attacker" || options.role === "backend") setPriority(10);
 if (options.role === "proxy") await serve();
 else if (options.role === "backend") serveBackend();
 else if (options.role === "attacker") {
@@ -87,10 +94,11 @@ async function main(): Promise<void> {
     });
   const backend = spawn("--role", "backend");
   await backend.stdout.getReader().read();
+  Bun.serve({ hostname: address, port: harmlessPort, fetch: () => new Response("ok") });
   for (const attack of Object.keys(attacks).filter((name) => name.includes(options.only))) {
     const proxy = spawn("--role", "proxy");
     await proxy.stdout.getReader().read();
-    const path = attack.includes("backend with HTTP/2") ? "/grpc" : "/";
+    const path = attack.includes("backend with HTTP/2") ? "/grpc" : "/harmless";
     await ask(path);
     const cpuBefore = cpuSeconds(proxy.pid);
     const child = spawn("--role", "attacker", "--only", attack);
@@ -128,6 +136,8 @@ async function ask(path: string): Promise<number> {
 async function serve(): Promise<void> {
   const front = await startProxy({ routes: 1, backendPort, ports: [port, tlsPort] });
   front.service("grpc", [http2Port], "kubernetes.io/h2c");
+  front.service("harmless", [harmlessPort]);
+  front.route("harmless", { host, path: "/harmless" });
   front.route("grpc", { host, path: "/grpc" });
   const hash = "$6$8sFt66rZ$" + "x".repeat(86);
   front.data("Secret", "users", { auth: `ada:${hash}` });
@@ -144,6 +154,7 @@ async function serve(): Promise<void> {
 function serveBackend(): void {
   let smuggled = 0;
   const large = Buffer.alloc(largeBytes);
+  const pieces = Array.from({ length: 320 }, () => large.subarray(0, 64 * 1024));
   createServer((socket) => {
     socket.on("error", () => undefined);
     socket.on("data", (bytes) => {
@@ -161,7 +172,8 @@ function serveBackend(): void {
   createHttp2Server({ maxSessionMemory: 10_000 })
     .on("stream", (stream: ServerHttp2Stream, headers) => {
       stream.on("error", () => undefined).respond({ ":status": 200 });
-      stream.end(headers[":path"] === "/grpc/large" ? Buffer.concat([large, large, large]) : "ok");
+      if (headers[":path"] === "/grpc/large") Readable.from(pieces).pipe(stream);
+      else stream.end("ok");
     })
     .listen(http2Port, address);
   console.log("ready");

@@ -1,27 +1,31 @@
 /**
- * Requests through the HTTP proxy for Ingresses, beside nginx and haproxy if they are installed: keep-alive connections,
+ * Requests through the HTTP proxy for Ingresses, beside nginx, and haproxy if it is installed: keep-alive connections,
  * and a new TLS connection for each request. All proxies have one process and the same server behind them. `wrk` (Debian:
  * wrk) makes the load. Besides requests per second, the processor time that the proxy needs for one request, which other
- * programs on the machine hardly change.
- * `bun bench/ingress.ts [-o json] [--seconds S] [--connections N] [--routes N]`
+ * programs on the machine hardly change. The proxies take turns, and each figure is the median of the rounds.
+ * `bun bench/ingress.ts [-o json] [--seconds S] [--rounds N] [--connections N] [--routes N]`
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { quantile } from "#lab/bench/figures.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureTool } from "#scripts/tools.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";
 
 interface Figures {
   readonly proxy: string;
-  readonly connections: "kept" | "kept, with TLS, allow list and rate limit" | "new, with TLS";
+  readonly connections: Kind;
   readonly perSecond: number;
-  readonly p99: string;
+  readonly p99Ms: number;
   readonly cpuMicroseconds: number;
 }
 
 const options = {
-  seconds: numberFlag("--seconds", 5),
+  seconds: numberFlag("--seconds", 2),
+  rounds: numberFlag("--rounds", 7),
   connections: numberFlag("--connections", 32),
   routes: numberFlag("--routes", 1_000),
   serve: flag("--serve", ""),
@@ -31,6 +35,12 @@ const backendPort = 29_080;
 const host = "s0.test";
 const allowed = ["192.0.2.0/24", "10.0.0.0/8", "127.0.0.0/8"];
 const perSecondMax = 1_000_000;
+const urls = {
+  kept: (port: number) => `http://${address}:${port}/`,
+  "kept, with TLS, allow list and rate limit": (port: number) => `https://${address}:${port + 1}/guarded`,
+  "new, with TLS": (port: number) => `https://${address}:${port + 1}/`,
+};
+type Kind = keyof typeof urls;
 
 if (options.serve === "backend") serveBackend();
 else if (options.serve !== "") await serveProxy(options.serve);
@@ -55,31 +65,36 @@ async function main(): Promise<void> {
   const self = [process.execPath, import.meta.path, "--routes", String(options.routes), "--serve"];
   const backend = Bun.spawn([...self, "backend"], { stdout: "pipe", stderr: "inherit" });
   await backend.stdout.getReader().read();
-  const figures: Figures[] = [];
-  const proxies = [
+  const commands = [
     { name: "kubun", port: 29_081, command: [...self, folder] },
-    { name: "nginx", port: 29_083, command: ["nginx", "-c", writeNginx(folder)] },
+    { name: "nginx", port: 29_083, command: [await ensureTool("nginx"), "-e", "/dev/null", "-c", writeNginx(folder)] },
     { name: "haproxy", port: 29_085, command: ["haproxy", "-f", writeHaproxy(folder)] },
-  ];
-  for (const { name, port, command } of proxies) {
-    if (Bun.which(command[0]!) === null) continue;
-    const proxy = Bun.spawn(command, { stdout: "ignore", stderr: "ignore" });
-    while (!(await isOpen(port + 1)));
-    figures.push(await measure(name, proxy.pid, `http://${address}:${port}/`, "kept"));
-    if (name !== "haproxy") {
-      figures.push(
-        await measure(
-          name,
-          proxy.pid,
-          `https://${address}:${port + 1}/guarded`,
-          "kept, with TLS, allow list and rate limit",
-        ),
-      );
+  ].filter(({ command }) => Bun.which(command[0]!) !== null);
+  const proxies = commands.map((each) => ({ ...each, child: Bun.spawn(each.command, { stdout: "ignore" }) }));
+  for (const { port } of proxies) while (!(await isOpen(port + 1)));
+  const figures: (Figures & { readonly ofNginx: number })[] = [];
+  for (const [connections, urlOf] of Object.entries(urls) as [Kind, (port: number) => string][]) {
+    const able = proxies.filter(({ name }) => name !== "haproxy" || !urlOf(0).endsWith("/guarded"));
+    const rounds: Figures[][] = [];
+    // The first rounds are for the compiler.
+    for (let round = -2; round < options.rounds; round++) {
+      const results: Figures[] = [];
+      for (const { name, child, port } of able) results.push(await measure(name, child.pid, urlOf(port), connections));
+      if (round >= 0) rounds.push(results);
     }
-    figures.push(await measure(name, proxy.pid, `https://${address}:${port + 1}/`, "new, with TLS"));
-    proxy.kill();
-    await proxy.exited;
+    const median = (of: (round: readonly Figures[]) => number): number => quantile(rounds.map(of), 0.5);
+    for (const [at, { name }] of able.entries()) {
+      figures.push({
+        proxy: name,
+        connections,
+        perSecond: median((round) => round[at]!.perSecond),
+        ofNginx: Number(median((round) => round[at]!.perSecond / round[1]!.perSecond).toFixed(2)),
+        p99Ms: median((round) => round[at]!.p99Ms),
+        cpuMicroseconds: median((round) => round[at]!.cpuMicroseconds),
+      });
+    }
   }
+  for (const { child } of proxies) child.kill();
   backend.kill();
   rmSync(folder, { recursive: true, force: true });
   if (isJson) console.log(JSON.stringify(figures));
@@ -98,25 +113,26 @@ async function isOpen(port: number): Promise<boolean> {
 
 async function measure(proxy: string, pid: number, url: string, connections: Figures["connections"]): Promise<Figures> {
   const header = connections.startsWith("kept") ? [] : ["-H", "connection: close"];
-  const load = async (seconds: number): Promise<string> => {
-    const command = ["wrk", "-t1", `-c${options.connections}`, `-d${seconds}s`, "--latency", "-H", `Host: ${host}`];
-    const wrk = Bun.spawn([...command, ...header, url], { stdout: "pipe" });
-    return new Response(wrk.stdout).text();
-  };
-  const countOf = (output: string): number => Number(/(\d+) requests in/.exec(output)?.[1]);
-  // The compiler needs so many requests, however long they take on a busy machine.
-  const warmUp = proxy === "kubun" && connections.startsWith("kept") ? 50_000 : 1;
-  for (let count = 0; count < warmUp;) count += countOf(await load(2));
+  const command = [
+    "wrk",
+    "-t1",
+    `-c${options.connections}`,
+    `-d${options.seconds}s`,
+    "--latency",
+    "-H",
+    `Host: ${host}`,
+  ];
   const before = cpuMs(pid);
-  const text = await load(options.seconds);
+  const text = await mustRun([...command, ...header, url]);
   const usedMs = cpuMs(pid) - before;
-  const requests = countOf(text);
+  const requests = Number(/(\d+) requests in/.exec(text)?.[1]);
+  const [, p99 = "", unit = ""] = /^\s+99%\s+([\d.]+)(\w+)/m.exec(text) ?? [];
   if (/Non-2xx/.test(text)) throw new Error(text);
   return {
     proxy,
     connections,
     perSecond: Math.round(requests / options.seconds),
-    p99: /^\s+99%\s+(\S+)/m.exec(text)?.[1] ?? "",
+    p99Ms: Number(p99) * ({ us: 0.001, ms: 1 }[unit] ?? 1_000),
     cpuMicroseconds: Math.round((usedMs * 1000) / requests),
   };
 }
@@ -160,6 +176,7 @@ function writeNginx(folder: string): string {
     path,
     `worker_processes 1; daemon off; pid ${folder}/nginx.pid; error_log /dev/null; events { worker_connections 4096; }
     http {
+      ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${folder}/${name};`).join(" ")}
       access_log off; keepalive_requests 1000000000;
       limit_req_zone $binary_remote_addr zone=each:1m rate=${perSecondMax}r/s;
       upstream backend { server ${address}:${backendPort}; keepalive 256; keepalive_requests 1000000000; }

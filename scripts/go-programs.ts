@@ -1,7 +1,7 @@
-/** Builds the Go programs of test/clients into .cache/tools when their sources have changed. */
+/** Builds Go programs into .cache/tools: those of test/clients when their sources have changed, and those of others once. */
 import { existsSync, mkdirSync, readFileSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { lastLine, run } from "./run.ts";
+import { lastLine, mustRun, run } from "./run.ts";
 import { ensureTool } from "./tools.ts";
 
 export type GoProgram = "client-go" | "device-driver";
@@ -33,6 +33,27 @@ export async function ensureGoProgram(program: GoProgram): Promise<void> {
   });
   if (code === exitCodeKilled) throw new Error(`go build took longer than ${buildMsMax / 1000} s`);
   if (code !== 0) throw new Error(`go build: ${lastLine(stderr)}`);
+}
+
+const goModules = {
+  pebble: { packages: "github.com/letsencrypt/pebble/v2/cmd/...", version: "v2.10.3" },
+  h2spec: { packages: "github.com/summerwind/h2spec/cmd/h2spec", version: "v2.2.1+incompatible" },
+} as const;
+
+type GoModule = keyof typeof goModules;
+
+const folderOf = (name: GoModule): string => join(builds, `${name}-${goModules[name].version}`);
+
+/** Returns the folder with the programs of the module. It is undefined before `ensureGoModule` has built them. */
+export const builtGoModule = (name: GoModule): string | undefined =>
+  existsSync(join(folderOf(name), name)) ? folderOf(name) : undefined;
+
+/** Rejects with the output of `go`. */
+export async function ensureGoModule(name: GoModule): Promise<void> {
+  if (builtGoModule(name)) return;
+  const { packages, version } = goModules[name];
+  const env = { GOBIN: folderOf(name), CGO_ENABLED: "0", GOTOOLCHAIN: "local" };
+  await mustRun([await findGo(), "install", `${packages}@${version}`], { env, timeoutMs: buildMsMax });
 }
 
 function binaryPath(program: GoProgram): string {

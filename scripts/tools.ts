@@ -37,6 +37,8 @@ const tools = {
     binary: "usr/lib/chromium/chromium-headless-shell",
   },
   nginx: { packages: ["nginx"], binary: "usr/sbin/nginx" },
+  "nginx-stream": { packages: ["libnginx-mod-stream"], binary: "usr/lib/nginx/modules/ngx_stream_module.so" },
+  knot: { packages: ["knot"], withDependencies: true, binary: "usr/sbin/knotd" },
   crun: { packages: ["crun", "libyajl2"], binary: "usr/bin/crun" },
   qemu: { packages: ["qemu-system-x86", "e2fsprogs"], withDependencies: true, binary: "usr/bin/qemu-system-x86_64" },
   // This is the root file system of virtual machines. Packages that Debian calls essential are no dependencies.

@@ -239,7 +239,7 @@ const filesWithIo: readonly string[] = [
   "apiserver/encryption/{ciphers,key-exchange,secretbox}.ts",
   "apiserver/gzip.ts",
   "apiserver/offload/{worker-thread,worker}.ts",
-  "apiserver/listener/{front,listen}.ts",
+  "apiserver/listener/{exchange,listen}.ts",
   "apiserver/outbound/{http-transport,http-upgrade,kubelet-connector}.ts",
   "app/**",
   "cli/**",

@@ -36,7 +36,7 @@ export const images: Readonly<Record<string, Image>> = {
   "coredns/coredns": { layers: ["pause"], config: { Entrypoint: ["/pause"] } },
   "cyclonus/e2e-test-images/agnhost": { layers: ["debian", "agnhost", "cyclonus-worker"], config: {} },
   etcd: { layers: ["debian", "etcd"], config: { Cmd: ["etcd"] } },
-  "k8s-staging-gateway-api/echo-basic": {
+  "gateway-api/echo-basic": {
     layers: ["echo-basic"],
     config: { Entrypoint: ["/echo-basic"], User: "65532:65532" },
   },

@@ -14,7 +14,11 @@ export const suiteCache = resolve(import.meta.dir, "..", "..", ".cache", "tools"
 export const upstreamSource = join(suiteCache, "source");
 
 /** The modules of the other suites. They are built with the libraries of `suiteVersion`, which saves most of the time. */
-const otherModules = ["sigs.k8s.io/gateway-api@v1.4.1", "github.com/mattfenwick/cyclonus@v0.5.6"];
+const otherModules = [
+  "sigs.k8s.io/gateway-api@v1.6.3",
+  "sigs.k8s.io/gateway-api/conformance@v1.6.3",
+  "github.com/mattfenwick/cyclonus@v0.5.6",
+];
 
 /** The arguments of `go` that build each program. */
 const suiteRecipes = {

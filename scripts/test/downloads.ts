@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { debianObstacle } from "../debian.ts";
 import { ensureEarlierAgents, historyObstacle } from "../earlier-agents.ts";
-import { ensureGoProgram } from "../go-programs.ts";
+import { ensureGoModule, ensureGoProgram, findGo } from "../go-programs.ts";
 import { ensurePythonClients } from "../python-clients.ts";
 import { ensureInstalled, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
 
@@ -65,7 +65,14 @@ export const downloads = {
   faketime: fromDebian("faketime"),
   containerd: fromDebian("containerd"),
   chromium: fromDebian("chromium"),
+  nginx: { obstacle: debianObstacle, ensure: () => ensureTool("nginx").then(() => ensureTool("nginx-stream")) },
+  knot: fromDebian("knot"),
+  go: { obstacle: goObstacle, ensure: findGo },
+  pebble: { obstacle: goObstacle, ensure: () => ensureGoModule("pebble") },
+  h2spec: { obstacle: goObstacle, ensure: () => ensureGoModule("h2spec") },
   curl: installed("curl", "curl"),
+  iproute2: installed("tc", "iproute2"),
+  skopeo: installed("skopeo", "skopeo"),
   restic: installed("restic", "restic"),
   docker: installed("dockerd", "docker.io"),
   "programs of hosts": programsOfHosts,

@@ -36,6 +36,9 @@ export const table: readonly Row[] = [
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
   ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
+  ["test/e2e/acme", "full", "binary", "pebble", "knot"],
+  ["test/e2e/h2spec", "full", "binary", "h2spec"],
+  ["test/peers/slow-link", "full", "binary", "go", "python", "registry", "skopeo", "iproute2"],
   ["test/e2e/join", "full", "binary", "etcdctl"],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
   ["test/e2e/dashboard/*", "full", "binary", "chromium"],
@@ -67,6 +70,7 @@ export const table: readonly Row[] = [
 
   // Comparisons with programs of other projects.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
+  ["test/peers/*", "full", "shared", "nginx", "go", "python"],
   ["src/lib/restic/restic", "full", "shared", "restic"],
   ["test/{docs,support}/browser", "full", "shared", "chromium"],
   ["test/portable/*", "full", "shared", "deno", "node"],

@@ -5,4 +5,4 @@ import { startServer } from "../integration/apiserver/harness.ts";
 const api = await startServer();
 const listener = await listenLocally(api);
 const pki = await testPki();
-console.log(JSON.stringify({ port: listener.port, innerPort: listener.innerPort, pki }));
+console.log(JSON.stringify({ port: listener.port, pki }));

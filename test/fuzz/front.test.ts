@@ -1,5 +1,5 @@
 /**
- * Attacks on the TLS front without credentials. The server answers after each attack, and in the end it uses no more
+ * Attacks on the listener without credentials. The server answers after each attack, and in the end it uses no more
  * resources than before.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
@@ -13,7 +13,6 @@ import { until } from "../support/eventually.ts";
 interface Front {
   readonly process: Bun.Subprocess<"ignore", "pipe", "inherit">;
   readonly port: number;
-  readonly innerPort: number;
   readonly pki: TestPki;
 }
 
@@ -31,7 +30,7 @@ beforeAll(async () => {
   let text = "";
   while (!text.includes("\n")) text += new TextDecoder().decode((await reader.read()).value);
   reader.releaseLock();
-  front = { process: server, ...(JSON.parse(text) as Pick<Front, "port" | "innerPort" | "pki">) };
+  front = { process: server, ...(JSON.parse(text) as Pick<Front, "port" | "pki">) };
   for (let time = 0; time < 20; time++) expect(await version()).toBe(200);
   await until(() => descriptors() < 40);
   fdsBefore = descriptors();

@@ -49,6 +49,29 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
   );
 
   test(
+    "with a tunnel between them let no pod write into it, also not through a second address",
+    async () => {
+      await using hosts = await twoHosts({ behindRouter: 2 });
+      const { first, second } = hosts;
+      await first.node.start();
+      await first.deploy();
+      await first.node.must(["wait", "--for=condition=Ready", "pod/client"]);
+      await hosts.join();
+      await isHealthy(first);
+      await second.sh(`
+        ip address add 192.168.79.9/24 dev eth0
+        nft add table ip seen; nft add set ip seen ports '{ type inet_service; flags dynamic; }'
+        nft add chain ip seen early '{ type filter hook prerouting priority raw; }'
+        nft add rule ip seen early ip daddr 192.168.79.9 meta l4proto udp add @ports '{ udp dport }'`);
+      await first.inPod(
+        "for port in 8472 8473; do timeout 1 tftp -g -r x -l /dev/null 192.168.79.9 $port || true; done",
+      );
+      expect(await second.sh("nft list set ip seen ports")).toContain("elements = { 8473 }");
+    },
+    testMs,
+  );
+
+  test(
     "with firewalld on one of them, and later with two MTUs, are told how pods get through",
     async () => {
       await using hosts = await twoHosts();

@@ -24,7 +24,7 @@ export const gateway: Suite = {
       await mustRun([...kubectl, "wait", "--for=create", "--for=condition=Accepted", "gatewayclass/kubun"]);
       const flags = [
         "-gateway-class=kubun",
-        "-conformance-profiles=GATEWAY-HTTP,GATEWAY-GRPC",
+        "-conformance-profiles=GATEWAY-HTTP,GATEWAY-GRPC,GATEWAY-TLS",
         "-test.v",
         `-test.run=TestConformance/(${focus})`,
         ...(skip === undefined ? [] : [`-test.skip=TestConformance/(${skip})`]),
@@ -42,7 +42,7 @@ export function parseGatewayLog(log: string): readonly SpecResult[] {
     const message = failures.flatMap(([, , , part]) => part ?? []).join(", ");
     return {
       name,
-      area: /^(HTTP|GRPC|Gateway)/.exec(name)?.[0] ?? "other",
+      area: /^(HTTP|GRPC|TLS|BackendTLS|Gateway)/.exec(name)?.[0] ?? "other",
       hasPassed: failures.length === 0,
       message,
     };

@@ -1,13 +1,13 @@
-/** Listens for clients: opens the TLS front and the inner HTTP server behind it. */
-import type { Server } from "bun";
+/** Listens for clients with TLS, HTTP/1.1 and HTTP/2, and gives their requests to the API server (decision 0002). */
+import { X509Certificate } from "node:crypto";
+import { Connections, type Logger } from "#lib/base/index.ts";
 import { openFilesMax, systemClock } from "#lib/base/io.ts";
-import { Connections, type ListenAddress, type Logger, reopenListener } from "#lib/base/index.ts";
-import { wantsUpgrade } from "#lib/http/http1/index.ts";
+import { ClientLimits, type HttpClient, type LimitedConnection, type OnRequest } from "#lib/http/index.ts";
+import { listenHttp, loadTlsContext } from "#lib/http/io.ts";
 import { isAuthenticated } from "../authenticated-requests.ts";
 import { setRemoteAddress } from "../remote-address.ts";
-import type { ApiServer } from "../types.ts";
-import { sendHeadersEarly } from "./early-headers.ts";
-import { openFront, type FrontSocket, type Identities } from "./front.ts";
+import type { ApiServer, CertificateUser } from "../types.ts";
+import { Exchange, type Serve } from "./exchange.ts";
 
 export interface ListenOptions {
   readonly hostname: string;
@@ -23,84 +23,113 @@ export interface ListenOptions {
 export interface Listener {
   readonly hostname: string;
   readonly port: number;
-  /** The inner server listens on this port of 127.0.0.1. It serves only the front. */
-  readonly innerPort: number;
   /** New connections use these certificates; existing ones are not affected. */
   reload(tls: ListenOptions["tls"]): void;
   /** Closes the port and all connections. Further calls do nothing. */
   close(): Promise<void>;
 }
 
-const innerHostname = "127.0.0.1";
+/** Clients give up idle connections sooner than this, so none of their requests meets one that is being closed. */
+const timeouts = { requestHeadMs: 30_000, idleMs: 15 * 60_000, sendMs: 30 * 60_000 };
+/** Only the bytes are limited, because impersonation needs one header for each group. */
+const headBytesMax = 64 * 1024;
+const protocols = {
+  http1: { limits: { bytesMax: headBytesMax, headersMax: Infinity }, answersAfterEnd: true },
+  http2: { limits: { streamsMax: 1_000, headerBlockBytesMax: headBytesMax, headerListBytesMax: headBytesMax } },
+};
+/** The connections of strangers and of users hold at most this much memory. */
+const heldBytesMax = { strangers: 32 * 1024 * 1024, users: 1024 * 1024 * 1024 };
 
 export async function listen(server: ApiServer, options: ListenOptions): Promise<Listener> {
-  const identities: Identities = new Map();
-  const connections = new Connections<FrontSocket>({
-    clock: systemClock,
-    close: (socket) => socket.terminate(),
-    firstRequestMs: options.firstRequestMs,
-    openFilesMax: openFilesMax(),
-    // A client needs one socket of the front, and both ends of the connection to the inner server.
-    filesPerConnection: 3,
+  const { hostname, log } = options;
+  const contextOf = ({ key, cert, clientCa }: ListenOptions["tls"]) => loadTlsContext({ key, cert, ca: clientCa });
+  let context = contextOf(options.tls);
+  const limits = new ListenerLimits(options.firstRequestMs);
+
+  function onRequest(client: HttpClient, connection: LimitedConnection): OnRequest {
+    const user = userOf(client);
+    if (typeof user === "object") limits.promote(connection);
+    const serve: Serve = async (request, isUpgrade) => {
+      setRemoteAddress(request, client.address);
+      if (user === "rejected") return server.refuse(request);
+      const answer = await (isUpgrade ? server.upgrade(request, user) : server.handle(request, user));
+      if (user === undefined && isAuthenticated(request)) limits.promote(connection);
+      return answer;
+    };
+    return (head, stream) => {
+      limits.connections.requested(connection);
+      return new Exchange(head, stream, { serve, log });
+    };
+  }
+
+  const http = listenHttp({
+    at: { hostname, port: options.port },
+    chooseTls: () => ({ type: "terminate", context, authority: "clients" }),
+    onRequest,
+    limits,
+    timeouts,
+    ...protocols,
   });
-  const inner = openInner(server, identities, connections);
-  const shared = { inner: { hostname: innerHostname, port: inner.port! }, identities, connections, server };
-  const open = (address: ListenAddress, tls: ListenOptions["tls"]) =>
-    openFront({ ...shared, address, tls, log: options.log });
-  let front = open(options, options.tls);
-  const { hostname, port } = front;
-  /** These fronts are from before a reload. They accept no connections, but still have some. */
-  const before: (typeof front)[] = [];
   return {
     hostname,
-    port,
-    innerPort: inner.port!,
-    reload(tls) {
-      before.push(front);
-      front = reopenListener(front, { hostname, port }, (address) => open(address, tls));
-    },
-    async close() {
-      for (const each of [front, ...before]) each.stop(true);
-      await inner.stop(true);
-    },
+    port: http.port,
+    reload: (tls) => void (context = contextOf(tls)),
+    close: () => http.close(0),
   };
 }
 
-function openInner(
-  server: ApiServer,
-  identities: Identities,
-  connections: Connections<FrontSocket>,
-): Server<undefined> {
-  return Bun.serve({
-    hostname: innerHostname,
-    port: 0,
-    http2: true,
-    // The front has its own timeouts, and a quiet watch must stay open.
-    idleTimeout: 0,
-    // The limit is larger than `bodyBytesMax`, so that clients get the API server's Status and not Bun's response.
-    maxRequestBodySize: 64 * 1024 * 1024,
-    development: false,
-    async fetch(request, http) {
-      const source = http.requestIP(request);
-      const identity = source === null ? undefined : identities.get(`${source.address}:${source.port}`);
-      if (identity === undefined) return hangUp();
-      if (!identity.isHttp2 && wantsUpgrade(request)) {
-        identity.upgrade(request);
-        return hangUp();
-      }
-      connections.requested(identity.socket);
-      http.timeout(request, 0);
-      setRemoteAddress(request, identity.address);
-      if (identity.user === "rejected") return server.refuse(request);
-      const response = await server.handle(request, identity.user);
-      if (isAuthenticated(request)) connections.authenticated(identity.socket);
-      return identity.isHttp2 ? sendHeadersEarly(response) : response;
-    },
-    error: () => new Response(null, { status: 500 }),
-  });
+/** The user name is the subject's CN, and the groups are its O values. The result is undefined without a certificate. */
+function userOf({ certificate }: HttpClient): CertificateUser | "rejected" | undefined {
+  if (certificate?.presented === undefined) return undefined;
+  if (certificate.failure !== undefined) return "rejected";
+  const parsed = new X509Certificate(certificate.presented.toString());
+  const { CN = [], O = [] } = parsed.toLegacyObject().subject ?? {};
+  const [username] = [CN].flat();
+  if (!username) return "rejected";
+  return {
+    username,
+    groups: [O].flat(),
+    publicKey: parsed.publicKey.export({ type: "spki", format: "pem" }).toString(),
+  };
 }
 
-/** Resets the connection without a response. Bun prints every error except one without a value. */
-function hangUp(): Response {
-  return new Response(new ReadableStream({ pull: (controller) => controller.error() }));
+/** Strangers have limits of their own, so that they cannot cost a user a connection. */
+class ListenerLimits {
+  readonly connections: Connections<LimitedConnection>;
+  readonly #strangers = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: heldBytesMax.strangers });
+  readonly #users = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: heldBytesMax.users });
+
+  constructor(firstRequestMs: number | undefined) {
+    this.connections = new Connections({
+      clock: systemClock,
+      close: (connection) => connection.terminate(),
+      firstRequestMs,
+      openFilesMax: openFilesMax(),
+      // A request may need a second file, towards a kubelet or a webhook.
+      filesPerConnection: 2,
+    });
+  }
+
+  add(connection: LimitedConnection): void {
+    this.#strangers.add(connection);
+    this.connections.add(connection.address, connection);
+  }
+
+  /** The connection has shown valid credentials. */
+  promote(connection: LimitedConnection): void {
+    if (!this.#strangers.delete(connection)) return;
+    this.#users.add(connection);
+    this.connections.authenticated(connection);
+  }
+
+  setHeld(connection: LimitedConnection, bytes: number): void {
+    this.#strangers.setHeld(connection, bytes);
+    this.#users.setHeld(connection, bytes);
+  }
+
+  delete(connection: LimitedConnection): void {
+    this.#strangers.delete(connection);
+    this.#users.delete(connection);
+    this.connections.delete(connection);
+  }
 }

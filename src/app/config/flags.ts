@@ -194,7 +194,7 @@ const addresses = {
   acmeDnsFile: {
     flag: "--acme-dns-config <file>",
     description: "zones in which the servers may write records, for certificates of wildcards and private hosts",
-    read: read.file,
+    read: read.text,
   },
   httpPort: { flag: "--http-port <port>", description: "for Ingresses", default: "80", read: read.port },
   httpsPort: { flag: "--https-port <port>", description: "for Ingresses, with TLS", default: "443", read: read.port },

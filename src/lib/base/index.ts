@@ -2,6 +2,7 @@ export { ApplyLoop } from "./apply-loop.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
 export { type ByteReader, type ByteStream, createByteReader, streamOf } from "./byte-stream.ts";
 export { concatBytes } from "./bytes.ts";
+export { Counts } from "./counts.ts";
 export { Connections } from "./connections.ts";
 export { crc32 } from "./crc32.ts";
 export { parseDuration } from "./duration.ts";

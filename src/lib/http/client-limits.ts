@@ -13,9 +13,18 @@ export interface LimitedConnection {
   terminate(): void;
 }
 
+/** A listener tells its limits of each connection, and of the memory that it holds. */
+export interface ConnectionLimits {
+  add(connection: LimitedConnection): void;
+  setHeld(connection: LimitedConnection, bytes: number): void;
+  delete(connection: LimitedConnection): void;
+}
+
 export interface ClientLimitsOptions {
   readonly connectionsMax: number;
   readonly heldBytesMax?: number;
+  /** The limits call this function whenever they have ended connections with a quarter of `heldBytesMax`. */
+  readonly collectGarbage?: () => void;
 }
 
 interface Holder {
@@ -29,15 +38,18 @@ interface Holder {
 const freedShare = 0.01;
 const shareOfClient = 0.5;
 
-export class ClientLimits {
+export class ClientLimits implements ConnectionLimits {
   readonly #connectionsMax: number;
   readonly #heldBytesMax: number;
   readonly #holders = new Map<string, Holder>();
+  readonly #collectGarbage: (() => void) | undefined;
+  #shedBytes = 0;
   #connections = 0;
   #heldBytes = 0;
   #terminated = 0;
 
-  constructor({ connectionsMax, heldBytesMax = 64 * 1024 * 1024 }: ClientLimitsOptions) {
+  constructor({ connectionsMax, heldBytesMax = 64 * 1024 * 1024, collectGarbage }: ClientLimitsOptions) {
+    this.#collectGarbage = collectGarbage;
     this.#connectionsMax = connectionsMax;
     this.#heldBytesMax = heldBytesMax;
   }
@@ -62,13 +74,14 @@ export class ClientLimits {
     for (const each of [...connections.keys()].slice(0, Math.ceil(count))) this.#terminate(each);
   }
 
-  /** Ignores a connection that is not there, or no longer. */
-  delete(connection: LimitedConnection): void {
+  /** Returns false for a connection that is not there, or no longer. */
+  delete(connection: LimitedConnection): boolean {
     this.setHeld(connection, 0);
     const holder = this.#holders.get(connection.address);
-    if (!holder?.connections.delete(connection)) return;
+    if (!holder?.connections.delete(connection)) return false;
     this.#connections--;
     if (holder.connections.size === 0) this.#holders.delete(connection.address);
+    return true;
   }
 
   /** Records how much memory the connection holds now. */
@@ -100,8 +113,13 @@ export class ClientLimits {
   }
 
   #terminate(connection: LimitedConnection): void {
+    const before = this.#heldBytes;
     this.delete(connection);
     this.#terminated++;
+    this.#shedBytes += before - this.#heldBytes;
     connection.terminate();
+    if (this.#shedBytes < this.#heldBytesMax / 4) return;
+    this.#shedBytes = 0;
+    this.#collectGarbage?.();
   }
 }

@@ -5,7 +5,7 @@ import { piecesOf, splits } from "#test/support/splits.ts";
 import { readClientHello } from "./client-hello.ts";
 import { Http1ClientConnection } from "./http1/client-connection.ts";
 import { Http1ServerConnection } from "./http1/server-connection.ts";
-import { readUpgradeRequest, readUpgradeResponse } from "./http1/upgrade.ts";
+import { readUpgradeResponse } from "./http1/upgrade.ts";
 import { Http2ClientConnection } from "./http2/client-connection.ts";
 import { Http2ServerConnection } from "./http2/server-connection.ts";
 import type { BodyEvents, BodyWriter, Connection, Header, OnRequest } from "./message.ts";
@@ -224,12 +224,6 @@ describe("a reader of the start of a connection", () => {
       { source: "2001:db8::7" },
     ],
     ["PROXY, version 2", readProxyHeader, fc.constant(binary), { source: "192.0.2.7", length: binary.length }],
-    [
-      "the request of an upgrade",
-      readUpgradeRequest,
-      fc.constant(bytesOf("GET /a HTTP/1.1\r\nupgrade: a\r\n\r\n")),
-      { target: "/a" },
-    ],
     [
       "the response to an upgrade",
       readUpgradeResponse,

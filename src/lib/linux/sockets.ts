@@ -16,12 +16,16 @@ const nonblockCloexec = 0o4000 | 0o2000000;
 const SOL_SOCKET = 1;
 const SO_REUSEADDR = 2;
 const SO_RCVBUF = 8;
+const IPPROTO_TCP = 6;
+const TCP_NOTSENT_LOWAT = 25;
 const IPPROTO_IPV6 = 41;
 const IPV6_V6ONLY = 26;
 const SCM_RIGHTS = 1;
 const MSG_DONTWAIT = 0x40;
 const MSG_CMSG_CLOEXEC = 0x40000000;
 const backlog = 4096;
+/** The kernel keeps this much for a client that does not read, and not megabytes. Bytes that are under way do not count. */
+const unsentBytesMax = 64 * 1024;
 
 /** Returns a socket that is bound, and with TCP listens. Throws SystemCallError. */
 export function openServerSocket({ protocol, address, port }: SocketAddress): number {
@@ -31,7 +35,10 @@ export function openServerSocket({ protocol, address, port }: SocketAddress): nu
   const arena = new Arena();
   try {
     if (family === "IPv6") setOption(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0);
-    if (protocol === "tcp") setOption(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    if (protocol === "tcp") {
+      setOption(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+      setOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsentBytesMax);
+    }
     const name = encodeAddress(address, port);
     systemCall("bind", what, fd, arena.bytes(name), name.length);
     if (protocol === "tcp") systemCall("listen", what, fd, backlog);

@@ -83,14 +83,17 @@ export class AccessControl {
     const cookies = named("set-cookie");
     if (answer.status >= 200 && answer.status < 300) return { headers: named(...auth.responseHeaders), cookies };
     if (answer.status === 401 && auth.signIn)
-      return withHeaders(redirectTo(302, expand(auth.signIn, request)), cookies);
+      return withHeaders(redirectTo(302, expand(auth.signIn, request)), named("www-authenticate", "set-cookie"));
     if (answer.status !== 401 && answer.status !== 403) {
       return failure(head, 500, `The authentication service has answered with status ${answer.status}.`);
     }
     // A password would let the client in, so its browser should ask for one.
     if (byPassword && isRefusal(byPassword)) return byPassword;
     const refusal = failure(head, answer.status, "The authentication service has refused this request.");
-    return withHeaders(refusal, [...named("www-authenticate"), ...(auth.alwaysSetsCookies ? cookies : [])]);
+    return withHeaders(refusal, [
+      ...(answer.status === 401 ? named("www-authenticate") : []),
+      ...(auth.alwaysSetsCookies ? cookies : []),
+    ]);
   }
 }
 

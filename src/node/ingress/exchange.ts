@@ -165,7 +165,8 @@ export class Exchange implements BodyEvents {
     this.#state = { type: "relayingResponse", attempt };
     this.#body.dropRetryBuffer();
     this.#cancelTimer?.();
-    this.#downstream.respond({ ...head, headers: this.#options.filterResponseHeaders(head.headers) });
+    const headers = this.#options.filterResponseHeaders(head.headers);
+    this.#downstream.respond(headers === head.headers ? head : { ...head, headers });
     if (!head.hasBody && head.status !== 101) return this.#finish();
     this.#noteRelayed();
     if (this.#activeAttempt && this.#options.readIdleMs !== undefined)
@@ -214,7 +215,9 @@ export class Exchange implements BodyEvents {
       return this.#fail(503, this.#refused.length > 0 ? noEndpointAccepts : "The Service has no endpoints.");
     }
     onAttemptStart(endpoint);
-    const writer = upstream.request({ address: endpoint.address, port: endpoint.port, ...server }, this.#head, {
+    const { address, port } = endpoint;
+    const { protocol, tls, connectTimeoutMs } = server;
+    const writer = upstream.request({ address, port, protocol, tls, connectTimeoutMs }, this.#head, {
       // The proxy has dropped Expect, and answers it itself.
       onInterim: (head) => (head.status === 100 ? undefined : this.#downstream.inform(head)),
       onResponse: (head) => this.#onResponse(attempt, head),

@@ -174,15 +174,16 @@ export class IngressProxy {
     if (port === undefined || port.isOnlyPassthrough) return { type: "refuse" };
     const wanted = routes.find(({ filters }) => filters?.clientCertificates)?.filters?.clientCertificates;
     const candidates = [...port.certificates.candidates(host), defaultCertificate];
-    // If the authorities cannot be used, no certificate is asked for, and the routes refuse each request.
-    for (const authorities of wanted ? [wanted.authorities, undefined] : [undefined]) {
+    const needsCertificate = wanted?.mode === "handshake";
+    // If the authorities cannot be used, a Gateway refuses the handshake, and the routes of an Ingress refuse each request.
+    for (const authorities of new Set([wanted?.authorities, ...(needsCertificate ? [] : [undefined])])) {
       const context = candidates
         .values()
         .map((each) => this.#data.tlsContext(each, authorities))
         .find(Boolean);
       if (context === undefined) continue;
       const authority = authorities && this.#data.identityOf(authorities);
-      return { type: "terminate", context, authority, needsCertificate: wanted?.mode === "handshake" };
+      return { type: "terminate", context, authority, needsCertificate };
     }
     return { type: "refuse" };
   }

@@ -17,6 +17,8 @@ export function acceptConnections(
 ): HttpServer {
   return listenHttp({
     ...options,
+    // A stream costs its client a few bytes, and the proxy a connection to the backend.
+    streamsOfClientMax: 1_000,
     chooseTls: isSecure ? (hello) => proxy.chooseTls(hello, localPort) : undefined,
     sendsProxyHeader: (address) => proxy.sendsProxyHeader(address),
     isShared: (address) => proxy.isTrustedProxy(address),

@@ -74,12 +74,13 @@ export function failure(head: RequestHead, status: FailureStatus, message: strin
 function page({ headers }: RequestHead, status: number, title: string, message: string, subject: string): LocalReply {
   const wantsHtml = headers.some(([name, value]) => name === "accept" && value.includes("text/html"));
   const text = `${title}: ${message}\n`;
-  const html = [
-    `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">`,
-    `<title>${title}</title><style>body{font:16px/1.5 system-ui;margin:15vh auto;max-width:36em;padding:0 1em}`,
-    `@media(prefers-color-scheme:dark){body{background:#111;color:#eee}}</style>`,
-    `<h1>${title}</h1><p>${escaped(message)}</p><p><code>${escaped(subject)}</code></p></html>\n`,
-  ].join("");
+  const html = () =>
+    [
+      `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">`,
+      `<title>${title}</title><style>body{font:16px/1.5 system-ui;margin:15vh auto;max-width:36em;padding:0 1em}`,
+      `@media(prefers-color-scheme:dark){body{background:#111;color:#eee}}</style>`,
+      `<h1>${title}</h1><p>${escaped(message)}</p><p><code>${escaped(subject)}</code></p></html>\n`,
+    ].join("");
   const type = wantsHtml ? "text/html; charset=utf-8" : "text/plain; charset=utf-8";
   return {
     status,
@@ -88,7 +89,7 @@ function page({ headers }: RequestHead, status: number, title: string, message: 
       ["cache-control", "no-store"],
       ["x-content-type-options", "nosniff"],
     ],
-    body: wantsHtml ? html : text,
+    body: wantsHtml ? html() : text,
   };
 }
 

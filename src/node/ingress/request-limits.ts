@@ -1,6 +1,6 @@
 /** Counts the requests of each client for the routes that limit them. */
 import type { RequestLimits } from "#api/routing/index.ts";
-import { type Clock, networkOfClient, TokenBucket } from "#lib/base/index.ts";
+import { type Clock, Counts, networkOfClient, TokenBucket } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { isIn } from "./forwarded.ts";
 import type { ProxyRequest } from "./request.ts";
@@ -20,7 +20,7 @@ export class RequestLimiter {
     ageMs: 10 * 60_000,
     bytesOf: ({ all }) => 100 * (1 + all.length),
   });
-  readonly #running = new Map<string, number>();
+  readonly #running = new Counts();
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
@@ -32,14 +32,7 @@ export class RequestLimiter {
     const key = `${route.owner} ${networkOfClient(client.address)}`;
     if (rates.length > 0 && !this.#take(key, rates)) return false;
     if (runningMax === undefined) return true;
-    const running = this.#running.get(key) ?? 0;
-    if (running >= runningMax) return false;
-    this.#running.set(key, running + 1);
-    return () => {
-      const left = this.#running.get(key)! - 1;
-      if (left === 0) this.#running.delete(key);
-      else this.#running.set(key, left);
-    };
+    return this.#running.take(key, runningMax) && (() => this.#running.giveBack(key));
   }
 
   #take(key: string, rates: RequestLimits["rates"]): boolean {

@@ -124,16 +124,9 @@ describe.skipIf(cannotRun(obstacle))("CIS benchmark", () => {
     const listening = sockets
       .map((line) => line.trim().split(/\s+/))
       .filter(([, , , state]) => state === "0A")
-      .map(([, local = ""]) => ({
-        isLoopback: local.startsWith("0100007F"),
-        port: parseInt(local.split(":")[1]!, 16),
-      }));
+      .map(([, local = ""]) => ({ port: parseInt(local.split(":")[1]!, 16) }));
     expect(listening.length).toBeGreaterThan(2);
-    // Behind each TLS front is a port for the process itself (decision 0002). It closes all other connections.
-    const others = listening.filter(({ port }) => !documented.has(port));
-    expect(others.filter(({ isLoopback }) => !isLoopback)).toEqual([]);
-    for (const { port } of others)
-      expect(await fetch(`http://127.0.0.1:${port}/livez`).catch(() => "closed")).toBe("closed");
+    expect(listening.filter(({ port }) => !documented.has(port))).toEqual([]);
   });
 
   test("2.1, 2.2, 2.3, 2.4, 2.5, 2.6, 2.7 the ports of the store want certificates of authorities of their own", async () => {

@@ -1,11 +1,10 @@
-/** The server on real sockets: TLS, identities, the inner port, watches, upgrades. */
+/** The server on real sockets: TLS, identities, watches, upgrades. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import { connect as connectTcp } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { constants, createGunzip } from "node:zlib";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import type { KubeletTarget, Listener, Tunnel } from "#apiserver/index.ts";
 import type { ByteStream } from "#lib/base/index.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
@@ -105,30 +104,6 @@ describe("identity", () => {
       for (const body of bodies) expect(JSON.parse(body).kind).toBe("NamespaceList");
     } finally {
       session.close();
-    }
-  });
-});
-
-describe("the inner port", () => {
-  test.each(["127.0.0.1", "127.0.0.2"])("gives nothing to a stranger from %s", async (localAddress) => {
-    const bytes = await talk({ port: listener.innerPort, localAddress }, "GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
-    expect(bytes).toEqual({ isConnected: true, received: "" });
-  });
-
-  test("refuses a connection with a known source port from another address", async () => {
-    const client = await openTls(pki.admin);
-    try {
-      client.write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
-      await once(client, "data");
-      const ports = innerPortsInUse(listener.innerPort);
-      expect(ports.length).toBeGreaterThan(0);
-      for (const localPort of ports) {
-        const ask = "GET /api/v1/secrets HTTP/1.1\r\nHost: x\r\n\r\n";
-        const answer = await talk({ port: listener.innerPort, localAddress: "127.0.0.2", localPort }, ask);
-        expect(answer).toEqual({ isConnected: true, received: "" });
-      }
-    } finally {
-      client.destroy();
     }
   });
 });
@@ -251,7 +226,7 @@ describe("connections", () => {
   test("a refused upgrade has the usual reason phrase, which clients show", async () => {
     const client = await openTls(pki.admin);
     client.write(
-      `GET ${pods}/none/exec?command=x&stdout=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`,
+      `GET ${pods}/none/exec?command=x&stdout=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n`,
     );
     expect(await readAll(client)).toStartWith("HTTP/1.1 404 Not Found\r\n");
   });
@@ -288,7 +263,7 @@ describe("upgraded connections", () => {
   });
 
   const handshake = (path: string) =>
-    `GET ${path} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n` +
+    `GET ${path} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n` +
     "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n" +
     "Sec-WebSocket-Protocol: v5.channel.k8s.io\r\n\r\n";
 
@@ -464,36 +439,6 @@ async function readAll(socket: TLSSocket): Promise<string> {
   let text = "";
   for await (const chunk of socket) text += (chunk as Buffer).toString();
   return text;
-}
-
-/** Everything that the server sends until it closes the connection. */
-function talk(
-  to: { readonly port: number; readonly localAddress: string; readonly localPort?: number },
-  text: string,
-): Promise<{ readonly isConnected: boolean; readonly received: string }> {
-  return new Promise((resolve) => {
-    let received = "";
-    let isConnected = false;
-    const socket = connectTcp({ host: "127.0.0.1", ...to }, () => {
-      isConnected = true;
-      socket.write(text);
-    });
-    socket.on("data", (bytes) => (received += bytes.toString()));
-    socket.on("error", () => {});
-    socket.on("close", () => resolve({ isConnected, received }));
-  });
-}
-
-/** Source ports of the front's connections to the inner server, from /proc/net/tcp. */
-function innerPortsInUse(innerPort: number): readonly number[] {
-  const table = readFileSync("/proc/net/tcp", "utf8");
-  const hex = innerPort.toString(16).toUpperCase().padStart(4, "0");
-  const established = "01";
-  return table
-    .split("\n")
-    .map((line) => line.trim().split(/\s+/))
-    .filter((columns) => columns[2]?.endsWith(`:${hex}`) && columns[3] === established)
-    .map((columns) => Number.parseInt(columns[1]!.split(":")[1]!, 16));
 }
 
 function http2Get(session: ClientHttp2Session, path: string): Promise<string> {

@@ -1,7 +1,8 @@
 /** Clients that want to stop the HTTP proxy for others. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { connect as connectHttp2 } from "node:http2";
+import { connect as connectHttp2, constants } from "node:http2";
 import { connect, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
 import { ClientLimits } from "#lib/http/client-limits.ts";
 import { type HttpServer, listenHttp } from "#lib/http/io.ts";
 import { until } from "../../support/eventually.ts";
@@ -56,6 +57,39 @@ test("a client that cancels its requests at once loses its connection (CVE-2023-
   await isOver;
   expect(opened).toBeLessThan(5_000);
   expect([running, await isServed()]).toEqual([0, true]);
+});
+
+test("the streams of a client are counted over all its connections, and a finished one makes room", async () => {
+  const waiting: (() => void)[] = [];
+  const limited = listenHttp({
+    at: { hostname: address, port: 0 },
+    streamsOfClientMax: 3,
+    onRequest: () => (_head, stream) => {
+      waiting.push(() => (stream.respond({ status: 204, headers: [], hasBody: false }), stream.end()));
+      return { onData() {}, onEnd() {}, onDrained() {}, onAborted() {} };
+    },
+  });
+  const clients = [0, 1].map(() => connectHttp2(`http://${address}:${limited.port}`));
+  const ask = (index: number) =>
+    new Promise((resolve) => {
+      const stream = clients[index]!.request({ ":path": "/" }).on("error", () => undefined);
+      stream.resume().on("close", () => resolve(stream.rstCode));
+    });
+  const [first] = [ask(0), ask(0), ask(0)];
+  await until(() => waiting.length === 3);
+  expect(await ask(1)).toBe(constants.NGHTTP2_REFUSED_STREAM);
+  waiting[0]!();
+  await first;
+  void ask(1);
+  await until(() => waiting.length === 4);
+  for (const client of clients) client.destroy();
+  await limited.close(0);
+});
+
+test("a client that begins TLS on a plain port gets an error, and is not left waiting", async () => {
+  const socket = connect(server.port, address);
+  socket.write(Uint8Array.of(22, 3, 1, 0, 200));
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 400 .*without TLS/s);
 });
 
 test("a client that sends one byte after another is not waited for", async () => {

@@ -1,8 +1,10 @@
 /** What protects a route holds, or the route is not served. */
 import { describe, expect, test } from "bun:test";
+import { createPrivateKey } from "node:crypto";
+import { loadX509, signingAlgorithm } from "#lib/pki/x509.ts";
 import { until } from "../../support/eventually.ts";
 import { basic, type Reply, type Seen, send, startBackend } from "./raw-http.ts";
-import { asSecret, makeAuthority, makePair, type RouteOptions, startTestProxy } from "./test-proxy.ts";
+import { asSecret, type Authority, makeAuthority, makePair, type RouteOptions, startTestProxy } from "./test-proxy.ts";
 
 /** `/admin` of `a.test` has the annotations. All other paths lead to the same backend without any. */
 async function start(annotations: RouteOptions["annotations"], reply?: (seen: Seen) => Reply | undefined) {
@@ -17,6 +19,23 @@ async function start(annotations: RouteOptions["annotations"], reply?: (seen: Se
     send(request.tls ? front.tlsPort : front.port, { target: "/admin", ...request });
   const status = async (request?: Parameters<typeof send>[1]) => (await ask(request)).status;
   return { ...front, backend, ask, status, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+/** Returns a certificate revocation list in PEM (RFC 5280 §5). */
+async function revoke(authority: Authority, certificate: string): Promise<string> {
+  const x509 = await loadX509();
+  const der = createPrivateKey(authority.key).export({ type: "pkcs8", format: "der" });
+  const list = await x509.X509CrlGenerator.create({
+    issuer: new x509.X509Certificate(authority.certificate).subjectName,
+    thisUpdate: new Date(Date.now() - 60_000),
+    nextUpdate: new Date(Date.now() + 3_600_000),
+    entries: [
+      { serialNumber: new x509.X509Certificate(certificate).serialNumber, reason: x509.X509CrlReason.keyCompromise },
+    ],
+    signingAlgorithm,
+    signingKey: await crypto.subtle.importKey("pkcs8", new Uint8Array(der), signingAlgorithm, false, ["sign"]),
+  });
+  return x509.PemConverter.encode(list.rawData, "X509 CRL");
 }
 
 const basicAuth = { "auth-type": "basic", "auth-secret": "users" };
@@ -216,6 +235,14 @@ describe("client certificates", () => {
     expect([await front.status({ target: "/", tls: {} }), await front.status({ target: "/" })]).toEqual([400, 308]);
     front.data("Secret", "ca", { "ca.crt": (await makeAuthority("staff")).certificate });
     expect(await front.status({ tls: ada })).toBe(400);
+  });
+
+  test("one that the authority has revoked is refused", async () => {
+    const authority = await makeAuthority("staff");
+    const [ada, eve] = await Promise.all([makePair("ada", authority), makePair("eve", authority)]);
+    await using front = await start({ "auth-tls-secret": "default/ca" });
+    front.data("Secret", "ca", { "ca.crt": authority.certificate, "ca.crl": await revoke(authority, eve.cert) });
+    expect([await front.status({ tls: ada }), await front.status({ tls: eve })]).toEqual([200, 400]);
   });
 });
 

@@ -6,7 +6,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { ConnectionPool, createClientLimits } from "#lib/http/io.ts";
-import { limitReceiveBuffer } from "#lib/linux/io.ts";
+import { limitReceiveBuffer, openServerSocket } from "#lib/linux/io.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { type IngressOptions, IngressProxy } from "#node/ingress/index.ts";
 import { acceptConnections, machineParts } from "#node/ingress/io.ts";
@@ -71,7 +71,8 @@ export async function startTestProxy(
   const limits = createClientLimits();
   const listen = (port: number, at: number) =>
     acceptConnections(proxy, {
-      at: { hostname: address, port: at },
+      // A benchmark has a fixed port, and the socket options of the agent.
+      at: at === 0 ? { hostname: address, port: 0 } : { fd: openServerSocket({ protocol: "tcp", address, port: at }) },
       port,
       localPort: port,
       isSecure: port === 443,

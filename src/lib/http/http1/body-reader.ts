@@ -53,7 +53,7 @@ export class BodyReader {
   #readLength(bytes: Uint8Array, parts: BodyParts): number {
     const count = Math.min(this.#bytesLeft, bytes.length);
     this.#bytesLeft -= count;
-    if (count > 0) parts.onData(bytes.subarray(0, count));
+    if (count > 0) parts.onData(count === bytes.length ? bytes : bytes.subarray(0, count));
     if (this.#bytesLeft === 0) parts.onEnd([]);
     return count;
   }

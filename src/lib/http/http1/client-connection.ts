@@ -11,7 +11,7 @@ import {
   type RequestHead,
   type ResponseEvents,
 } from "../message.ts";
-import { BodyReader } from "./body-reader.ts";
+import { type BodyParts, BodyReader } from "./body-reader.ts";
 import { BodyFormat, formatRequest } from "./format.ts";
 import { parseResponse } from "./head.ts";
 import { headLength, type HeadLimits } from "./head-parser.ts";
@@ -51,6 +51,7 @@ export class Http1ClientConnection implements ClientConnection {
   #exchange: ClientExchange | undefined;
   #unread = 0;
   #isOver = false;
+  #isAbandoned = false;
 
   constructor({ onChange, limits = headLimitsDefault, isTunnel = false }: Http1ClientOptions) {
     this.#isTunnel = isTunnel;
@@ -68,6 +69,11 @@ export class Http1ClientConnection implements ClientConnection {
 
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  /** After an exchange was given up, the connection does not want the rest of the response. */
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
   }
 
   get isIdle(): boolean {
@@ -92,7 +98,7 @@ export class Http1ClientConnection implements ClientConnection {
     };
     this.#exchange = exchange;
     this.#onChange();
-    return this.#writerOf(exchange);
+    return new RequestWriter(this, exchange);
   }
 
   sent(count: number): void {
@@ -133,19 +139,21 @@ export class Http1ClientConnection implements ClientConnection {
       return bytes.length;
     }
     if (exchange.body === undefined) return this.#readHead(exchange, bytes);
-    return exchange.body.read(bytes, {
-      onData: (data) => {
-        this.#unread += data.length;
-        exchange.events.onData(data);
-      },
-      onEnd: (trailers) => this.#received(exchange, trailers),
-    });
+    return exchange.body.read(bytes, this.#parts);
   }
+
+  readonly #parts: BodyParts = {
+    onData: (data) => {
+      this.#unread += data.length;
+      this.#exchange?.events.onData(data);
+    },
+    onEnd: (trailers) => this.#exchange && this.#received(this.#exchange, trailers),
+  };
 
   #readHead(exchange: ClientExchange, bytes: Uint8Array): number {
     const length = headLength(bytes, this.#limits);
     if (length === undefined) return 0;
-    const { head, framing, isKept } = parseResponse(bytes.subarray(0, length), this.#limits, exchange.method);
+    const { head, framing, isKept } = parseResponse(bytes, length, this.#limits, exchange.method);
     if (head.status < 200 && head.status !== 101) {
       exchange.events.onInterim?.(head);
       return length;
@@ -194,41 +202,69 @@ export class Http1ClientConnection implements ClientConnection {
     return this.#out.length > queueBytesMax;
   }
 
-  #writerOf(exchange: ClientExchange): BodyWriter {
-    const isOpen = (): boolean => this.#exchange === exchange && !exchange.hasSent;
-    const isFull = (): boolean => {
-      exchange.wasFull ||= this.#isFull;
-      return this.#isFull;
-    };
-    return {
-      write: (bytes) => {
-        if (this.#exchange !== exchange || (exchange.hasSent && !exchange.isTunnel)) return;
-        if (exchange.isTunnel) this.#out.push(bytes);
-        else exchange.request.write(this.#out, bytes);
-        this.#onChange();
-      },
-      end: (trailers: readonly Header[] = []) => {
-        if (exchange.isTunnel && this.#exchange === exchange) this.#isOver = true;
-        else if (isOpen()) exchange.request.end(this.#out, trailers);
-        exchange.hasSent = true;
-        this.#onChange();
-      },
-      abort: () => {
-        if (this.#exchange !== exchange) return;
-        this.#exchange = undefined;
-        this.#isOver = true;
-        this.#out.clear();
-        this.#onChange();
-      },
-      consume: (count) => {
-        if (this.#exchange !== exchange) return;
-        const wasPaused = this.isPaused;
-        this.#unread -= count;
-        if (wasPaused) this.#onChange();
-      },
-      get isFull() {
-        return isFull();
-      },
-    };
+  // --- The writer of the present exchange calls these methods.
+
+  isFull(exchange: ClientExchange): boolean {
+    exchange.wasFull ||= this.#isFull;
+    return this.#isFull;
+  }
+
+  write(exchange: ClientExchange, bytes: Uint8Array): void {
+    if (this.#exchange !== exchange || (exchange.hasSent && !exchange.isTunnel)) return;
+    if (exchange.isTunnel) this.#out.push(bytes);
+    else exchange.request.write(this.#out, bytes);
+    this.#onChange();
+  }
+
+  end(exchange: ClientExchange, trailers: readonly Header[]): void {
+    if (exchange.isTunnel && this.#exchange === exchange) this.#isOver = true;
+    else if (this.#exchange === exchange && !exchange.hasSent) exchange.request.end(this.#out, trailers);
+    exchange.hasSent = true;
+    this.#onChange();
+  }
+
+  abort(exchange: ClientExchange): void {
+    if (this.#exchange !== exchange) return;
+    this.#exchange = undefined;
+    this.#isOver = this.#isAbandoned = true;
+    this.#out.clear();
+    this.#onChange();
+  }
+
+  consume(exchange: ClientExchange, count: number): void {
+    if (this.#exchange !== exchange) return;
+    const wasPaused = this.isPaused;
+    this.#unread -= count;
+    if (wasPaused) this.#onChange();
+  }
+}
+
+class RequestWriter implements BodyWriter {
+  readonly #connection: Http1ClientConnection;
+  readonly #exchange: ClientExchange;
+
+  constructor(connection: Http1ClientConnection, exchange: ClientExchange) {
+    this.#connection = connection;
+    this.#exchange = exchange;
+  }
+
+  get isFull(): boolean {
+    return this.#connection.isFull(this.#exchange);
+  }
+
+  write(bytes: Uint8Array): void {
+    this.#connection.write(this.#exchange, bytes);
+  }
+
+  end(trailers: readonly Header[] = []): void {
+    this.#connection.end(this.#exchange, trailers);
+  }
+
+  abort(): void {
+    this.#connection.abort(this.#exchange);
+  }
+
+  consume(count: number): void {
+    this.#connection.consume(this.#exchange, count);
   }
 }

@@ -3,7 +3,6 @@
  * two programs could read in two ways: bare line feeds, spaces before a colon, and folded lines. Each function throws
  * HttpError. `head.ts` and `upgrade.ts` interpret the fields.
  */
-import { Cache } from "#lib/cache/index.ts";
 import { type Header, HttpError } from "../message.ts";
 
 export interface HeadLimits {
@@ -27,74 +26,131 @@ export interface ParsedResponse extends ParsedHead {
   readonly status: number;
 }
 
+const CR = 13;
+const LF = 10;
+const SPACE = 32;
+const TAB = 9;
+const COLON = 58;
+
 /** Returns the length of the head with its empty line, or undefined if the head is not complete. */
 export function headLength(bytes: Uint8Array, { bytesMax }: HeadLimits): number | undefined {
-  const end = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf("\r\n\r\n");
-  if (end > bytesMax || (end < 0 && bytes.length > bytesMax + 3)) throw new HttpError(431, "the headers are too long");
-  return end < 0 ? undefined : end + 4;
+  const last = Math.min(bytes.length, bytesMax + 4) - 1;
+  for (let at = 3; at <= last;) {
+    const byte = bytes[at]!;
+    if (byte === LF && bytes[at - 1] === CR && bytes[at - 2] === LF && bytes[at - 3] === CR) return at + 1;
+    // No empty line can end within the next three bytes unless this one is a part of it.
+    at += byte === LF || byte === CR ? 1 : 4;
+  }
+  if (bytes.length > bytesMax + 3) throw new HttpError(431, "the headers are too long");
+  return undefined;
 }
 
-/** `bytes` holds exactly one head. */
-export function parseRequestHead(bytes: Uint8Array, limits: HeadLimits): ParsedRequest {
-  const lines = linesOf(bytes);
-  const match = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([!-~]+) HTTP\/1\.([01])$/.exec(lines.shift()!);
-  if (match === null) throw new HttpError(400, "the request line is not valid");
-  return { method: match[1]!, target: match[2]!, minor: match[3] === "1" ? 1 : 0, fields: fieldsOf(lines, limits) };
+/** The first `length` bytes are exactly one head. */
+export function parseRequestHead(bytes: Uint8Array, length: number, limits: HeadLimits): ParsedRequest {
+  const text = latin1Of(bytes, length);
+  const methodEnd = skip(bytes, 0, token);
+  const targetEnd = skip(bytes, methodEnd + 1, visible);
+  const minor = minorAt(text, targetEnd + 1);
+  const hasParts =
+    methodEnd > 0 && bytes[methodEnd] === SPACE && targetEnd > methodEnd + 1 && bytes[targetEnd] === SPACE;
+  if (!hasParts || minor === undefined || !isLineEnd(bytes, targetEnd + 9)) {
+    throw new HttpError(400, "the request line is not valid");
+  }
+  const method = methodEnd === 3 && text.startsWith("GET") ? "GET" : text.slice(0, methodEnd);
+  return {
+    method,
+    target: text.slice(methodEnd + 1, targetEnd),
+    minor,
+    fields: fieldsOf(bytes, text, targetEnd + 11, limits),
+  };
 }
 
-/** `bytes` holds exactly one head. */
-export function parseResponseHead(bytes: Uint8Array, limits: HeadLimits): ParsedResponse {
-  const lines = linesOf(bytes);
-  const match = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: .*)?$/.exec(lines.shift()!);
-  if (match === null) throw new HttpError(502, "the status line is not valid");
-  return { status: Number(match[2]), minor: match[1] === "1" ? 1 : 0, fields: fieldsOf(lines, limits) };
+/** The first `length` bytes are exactly one head. */
+export function parseResponseHead(bytes: Uint8Array, length: number, limits: HeadLimits): ParsedResponse {
+  const text = latin1Of(bytes, length);
+  const minor = minorAt(text, 0);
+  const end = skip(bytes, 12, inValue);
+  const status = bytes[9]! * 100 + bytes[10]! * 10 + bytes[11]! - 111 * 48;
+  const hasParts = bytes[8] === SPACE && skip(bytes, 9, digit) === 12 && (end === 12 || bytes[12] === SPACE);
+  if (!hasParts || minor === undefined || status < 100 || !isLineEnd(bytes, end)) {
+    throw new HttpError(502, "the status line is not valid");
+  }
+  return { status, minor, fields: fieldsOf(bytes, text, end + 2, limits) };
 }
 
 /** `bytes` holds fields and the empty line, without a start line. */
 export function parseFieldSection(bytes: Uint8Array, limits: HeadLimits): readonly Header[] {
-  return fieldsOf(linesOf(bytes), limits);
+  return fieldsOf(bytes, latin1Of(bytes, bytes.length), 0, limits);
 }
 
-function fieldsOf(lines: readonly string[], { headersMax }: HeadLimits): readonly Header[] {
-  if (lines.length > headersMax) throw new HttpError(431, "there are too many headers");
-  return lines.map(fieldOf);
+/** `text` has the same bytes, up to the end of the head. */
+function fieldsOf(bytes: Uint8Array, text: string, start: number, { headersMax }: HeadLimits): readonly Header[] {
+  const fields: Header[] = [];
+  for (let at = start; at < text.length - 2;) {
+    const colon = skip(bytes, at, token);
+    if (colon === at || bytes[colon] !== COLON) throw new HttpError(400, "the name of a header is not valid");
+    const from = skip(bytes, colon + 1, blank);
+    const end = skip(bytes, from, inValue);
+    if (!isLineEnd(bytes, end)) throw new HttpError(400, "a header has a control character");
+    let to = end;
+    while (to > from && kinds[bytes[to - 1]!]! & blank) to--;
+    const name = usualNameAt(bytes, at, colon) ?? text.slice(at, colon).toLowerCase();
+    if (fields.push([name, text.slice(from, to)]) > headersMax) throw new HttpError(431, "there are too many headers");
+    at = end + 2;
+  }
+  return fields;
 }
 
-function fieldOf(line: string): Header {
-  const colon = line.indexOf(":");
-  return [nameOf(line.slice(0, Math.max(colon, 0))), trimmed(line, colon + 1)];
-}
-
-function linesOf(bytes: Uint8Array): string[] {
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length - 4).toString("latin1");
-  const lines = text.split("\r\n");
-  if (lines.some((line) => controls.test(line))) throw new HttpError(400, "a header has a control character");
-  return lines;
-}
-
-// eslint-disable-next-line no-control-regex
-const controls = /[\0-\x08\n-\x1f\x7f]/;
-/** The cache has names in lower case, by their spelling on the wire. Most requests have the same few. */
-const names = new Cache<string, string>({
-  name: "header-names",
-  bytesMax: 256 * 1024,
-  ageMs: 10 * 60_000,
-  bytesOf: (name) => name.length,
+// Each of these is a bit in `kinds`.
+const token = 1;
+const visible = 2;
+const inValue = 4;
+const blank = 8;
+const digit = 16;
+const kinds = Uint8Array.from({ length: 256 }, (_, byte) => {
+  const character = String.fromCharCode(byte);
+  const isBlank = byte === SPACE || byte === TAB;
+  const isVisible = byte > SPACE && byte < 127;
+  return (
+    (/[!#$%&'*+.^_`|~0-9A-Za-z-]/.test(character) ? token : 0) |
+    (isVisible ? visible : 0) |
+    (isVisible || isBlank || byte > 127 ? inValue : 0) |
+    (isBlank ? blank : 0) |
+    (/\d/.test(character) ? digit : 0)
+  );
 });
 
-/** Returns the name in lower case. Throws if the name is not a token. */
-const nameOf = (raw: string): string => names.getOrCreate(raw, lowerCaseToken);
-
-function lowerCaseToken(raw: string): string {
-  if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(raw)) throw new HttpError(400, "the name of a header is not valid");
-  return raw.toLowerCase();
+/** Returns the position of the first byte from `start` on that is not of this kind. The end of a line is of no kind. */
+function skip(bytes: Uint8Array, start: number, kind: number): number {
+  let at = start;
+  while (at < bytes.length && kinds[bytes[at]!]! & kind) at++;
+  return at;
 }
 
-function trimmed(line: string, start: number): string {
-  let from = start;
-  let to = line.length;
-  const isBlank = (at: number): boolean => line.charCodeAt(at) === 32 || line.charCodeAt(at) === 9;
-  while (from < to && isBlank(from)) from++;
-  while (to > from && isBlank(to - 1)) to--;
-  return line.slice(from, to);
+const isLineEnd = (bytes: Uint8Array, at: number): boolean => bytes[at] === CR && bytes[at + 1] === LF;
+
+const minorAt = (text: string, at: number): 0 | 1 | undefined =>
+  text.startsWith("HTTP/1.1", at) ? 1 : text.startsWith("HTTP/1.0", at) ? 0 : undefined;
+
+/** A view of the bytes of a socket would make the engine move them out of its heap first. */
+const latin1Of = (bytes: Uint8Array, length: number): string =>
+  Buffer.prototype.toString.call(bytes, "latin1", 0, length);
+
+/** These names need no new string, and are compared faster. The index is their length. */
+const usualNames = Object.groupBy(
+  `host date etag vary accept cookie origin server referer location connection set-cookie user-agent content-type
+  authorization cache-control last-modified content-length accept-encoding accept-language transfer-encoding`.split(
+    /\s+/,
+  ),
+  ({ length }) => length,
+);
+
+function usualNameAt(bytes: Uint8Array, from: number, to: number): string | undefined {
+  for (const name of usualNames[to - from] ?? []) {
+    let at = from;
+    // This bit turns a letter into lower case. No other character of a token becomes a letter or a dash by it.
+    while (at < to && (bytes[at]! | 32) === name.charCodeAt(at - from)) at++;
+    if (at === to) return name;
+  }
+  return undefined;
 }

@@ -22,8 +22,9 @@ export interface ReceivedHead<Head> {
   readonly isKept: boolean;
 }
 
-export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHead<RequestHead> {
-  const { method, target: uri, minor, fields: received } = parseRequestHead(bytes, limits);
+/** The first `length` bytes are exactly one head. */
+export function parseRequest(bytes: Uint8Array, length: number, limits: HeadLimits): ReceivedHead<RequestHead> {
+  const { method, target: uri, minor, fields: received } = parseRequestHead(bytes, length, limits);
   const fields = sortFields(received);
   const framing = requestFraming(fields, minor);
   const target = parseTarget(uri, method);
@@ -49,8 +50,13 @@ export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHea
 }
 
 /** `method` is the method of the request. */
-export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: string): ReceivedHead<ResponseHead> {
-  const { status, minor, fields: received } = parseResponseHead(bytes, limits);
+export function parseResponse(
+  bytes: Uint8Array,
+  length: number,
+  limits: HeadLimits,
+  method: string,
+): ReceivedHead<ResponseHead> {
+  const { status, minor, fields: received } = parseResponseHead(bytes, length, limits);
   const fields = sortFields(received);
   const hasNone = method === "HEAD" || status < 200 || status === 204 || status === 304;
   const framing: Framing = hasNone ? { type: "none" } : (sentFraming(fields) ?? { type: "untilClose" });
@@ -74,60 +80,81 @@ export function parseTrailers(bytes: Uint8Array, limits: HeadLimits): readonly H
 }
 
 interface Fields {
-  readonly headers: Header[];
+  headers: Header[];
   /** The set has the options of the header Connection, in lower case. */
-  readonly connection: ReadonlySet<string>;
-  readonly upgrade: string | undefined;
-  readonly expectsContinue: boolean;
-  readonly host: string | undefined;
-  readonly hosts: number;
-  readonly lengths: readonly string[];
-  readonly transferEncodings: readonly string[];
+  connection: ReadonlySet<string>;
+  upgrade: string | undefined;
+  expectsContinue: boolean;
+  host: string | undefined;
+  hosts: number;
+  /** Several values of these two are joined by commas, which makes them invalid. */
+  length: string | undefined;
+  transferEncoding: string | undefined;
 }
 
-/** These headers concern one connection only (RFC 9110 §7.6.1). */
-const hopByHop: ReadonlySet<string> = new Set([
-  "connection",
-  "keep-alive",
-  "proxy-connection",
-  "transfer-encoding",
-  "upgrade",
-  "te",
-  "expect",
-  "host",
-  "http2-settings",
-]);
 const noOptions: ReadonlySet<string> = new Set();
+const keepAlive: ReadonlySet<string> = new Set(["keep-alive"]);
 
-/** Separates the hop-by-hop headers from those that are passed on. */
-function sortFields(fields: readonly Header[]): Fields {
-  const headers: Header[] = [];
-  const lengths: string[] = [];
-  const special: Partial<Record<string, string[]>> = {};
-  for (const field of fields) {
-    const name = field[0];
-    if (hopByHop.has(name)) (special[name] ??= []).push(field[1]);
-    else headers.push(field);
-    if (name === "content-length") lengths.push(field[1]);
-  }
-  const connection = special["connection"] ? optionsOf(special["connection"]) : noOptions;
-  return {
-    headers: connection.size === 0 ? headers : headers.filter(([name]) => !connection.has(name)),
-    connection,
-    lengths,
-    host: special["host"]?.[0],
-    hosts: special["host"]?.length ?? 0,
-    upgrade: special["upgrade"]?.[0],
-    expectsContinue: special["expect"]?.[0]?.toLowerCase() === "100-continue",
-    transferEncodings: special["transfer-encoding"] ?? [],
+const joined = (earlier: string | undefined, value: string): string =>
+  earlier === undefined ? value : `${earlier},${value}`;
+
+/** Separates the headers that concern one connection only (RFC 9110 §7.6.1) from those that are passed on. */
+function sortFields(received: readonly Header[]): Fields {
+  const fields: Fields = {
+    headers: [],
+    connection: noOptions,
+    upgrade: undefined,
+    expectsContinue: false,
+    host: undefined,
+    hosts: 0,
+    length: undefined,
+    transferEncoding: undefined,
   };
+  let connection: string | undefined;
+  for (const field of received) {
+    const value = field[1];
+    switch (field[0]) {
+      case "host":
+        if (fields.hosts++ === 0) fields.host = value;
+        break;
+      case "connection":
+        connection = joined(connection, value);
+        break;
+      case "transfer-encoding":
+        fields.transferEncoding = joined(fields.transferEncoding, value);
+        break;
+      case "upgrade":
+        fields.upgrade ??= value;
+        break;
+      case "expect":
+        fields.expectsContinue ||= value.toLowerCase() === "100-continue";
+        break;
+      case "keep-alive":
+      case "proxy-connection":
+      case "te":
+      case "http2-settings":
+        break;
+      case "content-length":
+        fields.length = joined(fields.length, value);
+        fields.headers.push(field);
+        break;
+      default:
+        fields.headers.push(field);
+    }
+  }
+  if (connection === "keep-alive") fields.connection = keepAlive;
+  else if (connection !== undefined) {
+    fields.connection = optionsOf(connection);
+    fields.headers = fields.headers.filter(([name]) => !fields.connection.has(name));
+  }
+  return fields;
 }
 
 /** `Connection: NAME` must not remove these headers. */
 const optionsKept: ReadonlySet<string> = new Set(["content-length", "authorization", "cookie", "content-type"]);
 
-function optionsOf(values: readonly string[]): ReadonlySet<string> {
-  const options = values.flatMap((value) => value.split(",")).map((option) => option.trim().toLowerCase());
+function optionsOf(list: string): ReadonlySet<string> {
+  const options = list.split(",").map((option) => option.trim().toLowerCase());
   return new Set(options.filter((option) => option !== "" && !optionsKept.has(option)));
 }
 
@@ -139,21 +166,20 @@ function upgradeOf({ upgrade = "" }: Fields): string | undefined {
 }
 
 function requestFraming(fields: Fields, minor: 0 | 1): Framing {
-  if (minor === 0 && fields.transferEncodings.length > 0) {
+  if (minor === 0 && fields.transferEncoding !== undefined) {
     throw new HttpError(400, "HTTP/1.0 has no Transfer-Encoding");
   }
   return sentFraming(fields) ?? { type: "none" };
 }
 
-function sentFraming({ lengths, transferEncodings }: Fields): Framing | undefined {
-  if (transferEncodings.length > 0) {
-    if (lengths.length > 0) throw new HttpError(400, "the message has a Content-Length and a Transfer-Encoding");
-    if (transferEncodings.length === 1 && transferEncodings[0]!.toLowerCase() === "chunked") return { type: "chunked" };
+function sentFraming({ length, transferEncoding }: Fields): Framing | undefined {
+  if (transferEncoding !== undefined) {
+    if (length !== undefined) throw new HttpError(400, "the message has a Content-Length and a Transfer-Encoding");
+    if (transferEncoding.toLowerCase() === "chunked") return { type: "chunked" };
     throw new HttpError(501, "the only transfer encoding is chunked");
   }
-  const [length] = lengths;
   if (length === undefined) return undefined;
-  if (lengths.length > 1 || !/^\d{1,15}$/.test(length)) throw new HttpError(400, "the Content-Length is not valid");
+  if (!/^\d{1,15}$/.test(length)) throw new HttpError(400, "the Content-Length is not valid");
   return length === "0" ? { type: "none" } : { type: "length", length: Number(length) };
 }
 

@@ -25,11 +25,16 @@ import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
 import { OutputBuffer } from "./output-buffer.ts";
 
+/** The first byte of a TLS connection is the type of its record (RFC 8446 §5.1). */
+const tlsHandshake = 22;
+
 export interface Http1ServerOptions {
   readonly onRequest: OnRequest;
   /** `output`, `isPaused` or `isOver` may have changed outside of a call of the socket's owner. */
   readonly onChange: () => void;
   readonly limits?: HeadLimits;
+  /** A client that closes its direction between its request and the response still gets the response. */
+  readonly answersAfterEnd?: boolean;
 }
 
 const nothing = new Uint8Array(0);
@@ -107,7 +112,7 @@ export class Http1ServerConnection implements ServerConnection {
   receive(bytes: Uint8Array): void {
     if (this.#isOver) return;
     const all = this.#rest.length === 0 ? bytes : concatBytes([this.#rest, bytes]);
-    this.#read(all);
+    this.#read(all, all !== bytes);
   }
 
   /** Treats all bytes of the connection as one exchange, without any HTTP. `head` stands for its request. */
@@ -121,7 +126,7 @@ export class Http1ServerConnection implements ServerConnection {
   }
 
   /** An exchange may end while its own bytes are read, so reading goes on in this loop and never within itself. */
-  #read(bytes: Uint8Array): void {
+  #read(bytes: Uint8Array, isOwn: boolean): void {
     this.#isReading = true;
     let at = 0;
     try {
@@ -136,7 +141,8 @@ export class Http1ServerConnection implements ServerConnection {
     } finally {
       this.#isReading = false;
     }
-    this.#rest = at === bytes.length || this.#isOver ? nothing : new Uint8Array(bytes.subarray(at));
+    if (at === bytes.length || this.#isOver) this.#rest = nothing;
+    else this.#rest = at === 0 && isOwn ? bytes : new Uint8Array(bytes.subarray(at));
   }
 
   /** Returns how many bytes were used. */
@@ -156,9 +162,11 @@ export class Http1ServerConnection implements ServerConnection {
     if (this.#isFull) return 0;
     // RFC 9112 §2.2: some clients send an empty line after a body.
     if (bytes[0] === 13 && bytes[1] === 10) return 2;
+    // Clients of registries try TLS first. They would wait for their time limit, because a handshake has no end of a head.
+    if (bytes[0] === tlsHandshake) throw new HttpError(400, "this port speaks HTTP without TLS");
     const length = headLength(bytes, this.#limits);
     if (length === undefined) return 0;
-    const exchange = this.#begin(parseRequest(bytes.subarray(0, length), this.#limits));
+    const exchange = this.#begin(parseRequest(bytes, length, this.#limits));
     exchange.events = this.#options.onRequest(exchange.request.head, new Stream(this, exchange));
     return length;
   }
@@ -202,7 +210,7 @@ export class Http1ServerConnection implements ServerConnection {
     if (this.#isReading || this.#rest.length === 0 || this.#isOver) return;
     const rest = this.#rest;
     this.#rest = nothing;
-    this.#read(rest);
+    this.#read(rest, true);
   }
 
   #refuse({ status, message }: HttpError): void {
@@ -226,6 +234,13 @@ export class Http1ServerConnection implements ServerConnection {
     else if (exchange.isTunnel && !exchange.hasReceived) {
       exchange.hasReceived = true;
       exchange.events.onEnd([]);
+    } else if (
+      this.#options.answersAfterEnd &&
+      exchange.hasReceived &&
+      !exchange.response &&
+      !exchange.request.head.upgrade
+    ) {
+      this.#phase = "closing";
     } else {
       // TCP does not tell a client that has gone from one that still reads. As in nginx, the request ends.
       this.#isOver = true;
@@ -281,6 +296,7 @@ export class Http1ServerConnection implements ServerConnection {
     if (head.status === 101) {
       exchange.isTunnel = true;
       exchange.hasReceived = false;
+      this.#readRest();
     } else if (!head.hasBody) {
       exchange.hasAnswered = true;
       this.#finish(exchange);

@@ -23,6 +23,8 @@ export interface Http2ServerOptions {
    * only makes work (CVE-2023-44487), and loses its connection.
    */
   readonly mayCancel?: () => boolean;
+  /** Each running exchange takes a place, which other connections of the client may share. Without one, it is refused. */
+  readonly places?: { take(): boolean; giveBack(): void } | undefined;
 }
 
 const limitsDefault: Partial<Http2Limits> = {
@@ -145,13 +147,14 @@ export class Http2ServerConnection implements ServerConnection {
 
   #open(stream: number, head: RequestHead): void {
     const http2 = this.#http2;
-    const { onChange } = this.#options;
+    const { onChange, places } = this.#options;
     const exchange: ServerExchange = {
       events: starting,
       bytesLeft: lengthOf(head.headers),
       hasReceived: !head.hasBody,
       hasResponse: false,
     };
+    if (places?.take() === false) return http2.reset(stream, errorCodes.refusedStream);
     this.#exchanges.set(stream, exchange);
     this.#running++;
     const isOpen = (): boolean => exchange.events !== undefined;
@@ -199,6 +202,7 @@ export class Http2ServerConnection implements ServerConnection {
   #end(stream: number, exchange: ServerExchange, trailers: readonly Header[]): void {
     exchange.events = undefined;
     this.#running--;
+    this.#options.places?.giveBack();
     if (exchange.hasReceived) this.#exchanges.delete(stream);
     if (trailers.length > 0) this.#http2.trailers(stream, trailers);
     else this.#http2.data(stream, nothing, true);
@@ -244,6 +248,7 @@ export class Http2ServerConnection implements ServerConnection {
     if (events === undefined) return undefined;
     exchange!.events = undefined;
     this.#running--;
+    this.#options.places?.giveBack();
     return events;
   }
 }

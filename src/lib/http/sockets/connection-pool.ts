@@ -9,12 +9,16 @@ import {
   type ClientConnection,
   ConnectionError,
   type ConnectionFailure,
+  type Header,
+  type InterimHead,
   type RequestHead,
   type ResponseEvents,
+  type ResponseHead,
   type Server,
   type ServerTls,
   type TlsContext,
 } from "../message.ts";
+import { turns } from "./fair-turns.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 interface UpstreamConnection {
@@ -27,6 +31,10 @@ interface UpstreamConnection {
   socket: Socket<UpstreamConnection> | undefined;
   /** An end of the connection in this stage is a failure of this kind. It is undefined once requests are being sent. */
   failure: ConnectionFailure | undefined;
+  /** The connection is among those that can take a request. */
+  isFree: boolean;
+  /** Offers the connection for the next request. */
+  readonly release: () => void;
 }
 
 /** Servers close idle connections after 60 seconds or more. The pool closes them after two of these periods at most. */
@@ -34,6 +42,10 @@ const idleTimeoutSeconds = 16;
 const idleConnectionsMax = { ofServer: 256, inAll: 1_024 };
 const connectTimeoutMs = 2_000;
 const slowBufferBytes = 32 * 1024;
+/** The first reads of a new connection, and its end, take up to this long. Its client pays for them in advance. */
+const connectionWorkMs = 0.3;
+/** All abandoned connections share the turns of one client with this name. */
+const abandoned = "abandoned";
 
 export interface ConnectionPoolOptions {
   /**
@@ -61,29 +73,9 @@ export class ConnectionPool {
     const key = keyOf(server);
     const kept = this.#take(key);
     const connection = kept ?? this.#connect(server, key);
-    const isReused = kept !== undefined;
-    let hasResponse = false;
-    const release = (): void => this.#release(connection);
     // A connection with HTTP/2 takes further requests at once.
-    if (server.protocol === "h2") release();
-    return connection.codec.request(head, {
-      onInterim: (interim) => events.onInterim?.(interim),
-      onResponse(response) {
-        hasResponse = true;
-        if (!response.hasBody && response.status !== 101) release();
-        events.onResponse(response);
-      },
-      onData: (bytes) => events.onData(bytes),
-      onEnd(trailers) {
-        release();
-        events.onEnd(trailers);
-      },
-      onDrained: () => events.onDrained(),
-      onAborted(reason) {
-        const failure = connection.failure ?? (isReused && !hasResponse ? "staleConnection" : "reset");
-        events.onAborted(reason instanceof ConnectionError ? reason : new ConnectionError(reason, failure));
-      },
-    });
+    if (server.protocol === "h2") this.#release(connection);
+    return connection.codec.request(head, new PooledEvents(events, connection, kept !== undefined));
   }
 
   /**
@@ -108,18 +100,19 @@ export class ConnectionPool {
       const connection = connections?.pop();
       if (connection === undefined) return undefined;
       this.#freeCount--;
+      connection.isFree = false;
       if (connection.codec.canRequest) return connection;
     }
   }
 
   #release(connection: UpstreamConnection): void {
+    if (!connection.codec.canRequest || connection.isFree) return;
     const connections = this.#free.get(connection.key) ?? [];
-    if (!connection.codec.canRequest || connections.includes(connection)) return;
     const isSurplus = connections.length >= idleConnectionsMax.ofServer || this.#freeCount >= idleConnectionsMax.inAll;
     if (isSurplus && connection.codec.isIdle && connection.socket) return void connection.socket.end();
-    connections.push(connection);
+    if (connections.push(connection) === 1) this.#free.set(connection.key, connections);
+    connection.isFree = true;
     this.#freeCount++;
-    this.#free.set(connection.key, connections);
   }
 
   #remove(connection: UpstreamConnection): void {
@@ -141,6 +134,7 @@ export class ConnectionPool {
     let isLimited = false;
     let writtenBytesAtCheck = 0;
     const http = new HttpSocket(codec, () => {
+      if (codec instanceof Http1ClientConnection && codec.isAbandoned) return closeInTurn();
       if (isLimited || !codec.isPaused) return;
       isLimited = true;
       this.#options.limitReceiveBuffer?.((connection.socket as unknown as { readonly fd: number }).fd, slowBufferBytes);
@@ -152,6 +146,8 @@ export class ConnectionPool {
       http,
       socket: undefined,
       failure: "connectFailure",
+      isFree: false,
+      release: () => this.#release(connection),
     };
     this.#open.set(connection.address, (this.#open.get(connection.address) ?? new Set()).add(connection));
     const close = (reason: Error): void => {
@@ -160,10 +156,9 @@ export class ConnectionPool {
       http.lost(reason);
       connection.socket?.terminate();
     };
-    const timer = setTimeout(
-      () => close(new Error("connecting took too long")),
-      server.connectTimeoutMs ?? (tls ? 2 : 1) * connectTimeoutMs,
-    );
+    // To close a socket with much unread data takes long, and a client can abandon thousands at once.
+    const closeInTurn = (): void => turns.run(abandoned, () => close(serverGone));
+    let timer: Timer | undefined;
     const begin = (socket: Socket<UpstreamConnection>): void => {
       clearTimeout(timer);
       connection.failure = undefined;
@@ -199,22 +194,69 @@ export class ConnectionPool {
       close: () => close(serverGone),
       connectError: (_, error) => close(error),
     };
-    // A client may cancel its request within the bytes that have brought it. The server then gets no connection.
-    queueMicrotask(() => {
+    const dial = (): void => {
       if (codec.isOver) return close(serverGone);
+      const timeoutMs = server.connectTimeoutMs ?? (tls ? 2 : 1) * connectTimeoutMs;
+      timer = setTimeout(() => close(new Error("connecting took too long")), timeoutMs);
       const options = { hostname: address, port, socket: handler, ...(tls && { tls: tlsOptionsOf(tls, protocol) }) };
       Bun.connect<UpstreamConnection>(options).catch(close);
-    });
+    };
+    // A client may cancel its request within the bytes that have brought it. The server then gets no connection.
+    const client = turns.current;
+    queueMicrotask(() => turns.run(client, dial, connectionWorkMs));
     return connection;
+  }
+}
+
+/** Passes the events of a response on, and gives its connection back at the end. */
+class PooledEvents implements ResponseEvents {
+  readonly #events: ResponseEvents;
+  readonly #connection: UpstreamConnection;
+  /** The connection has served an earlier request, and the server has not answered this one. */
+  #mayBeStale: boolean;
+
+  constructor(events: ResponseEvents, connection: UpstreamConnection, isReused: boolean) {
+    this.#events = events;
+    this.#connection = connection;
+    this.#mayBeStale = isReused;
+  }
+
+  onInterim(head: InterimHead): void {
+    this.#events.onInterim?.(head);
+  }
+
+  onResponse(head: ResponseHead): void {
+    this.#mayBeStale = false;
+    if (!head.hasBody && head.status !== 101) this.#connection.release();
+    this.#events.onResponse(head);
+  }
+
+  onData(bytes: Uint8Array): void {
+    this.#events.onData(bytes);
+  }
+
+  onEnd(trailers: readonly Header[]): void {
+    this.#connection.release();
+    this.#events.onEnd(trailers);
+  }
+
+  onDrained(): void {
+    this.#events.onDrained();
+  }
+
+  onAborted(reason: Error): void {
+    const failure = this.#connection.failure ?? (this.#mayBeStale ? "staleConnection" : "reset");
+    this.#events.onAborted(reason instanceof ConnectionError ? reason : new ConnectionError(reason, failure));
   }
 }
 
 const serverGone = new Error("the server closed the connection");
 
-const tlsOptionsOf = ({ context, serverName }: ServerTls, protocol = "http/1.1") => ({
+const tlsOptionsOf = ({ context, serverName = "" }: ServerTls, protocol = "http/1.1") => ({
   // Bun has the option `secureContext` for node:tls, and does not describe it in its types.
   ...(context && { secureContext: context }),
-  ...(serverName && { serverName }),
+  // Without an empty name, Bun would send the address, which RFC 6066 §3 forbids and Jetty refuses.
+  serverName,
   // `refusalOf` decides, because the names may differ from `serverName`.
   rejectUnauthorized: false,
   ALPNProtocols: alpnList(protocol),

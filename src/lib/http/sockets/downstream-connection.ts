@@ -8,16 +8,16 @@
  * Only a load balancer that must send the header of the PROXY protocol begins with `proxyHeader`.
  */
 import type { Socket, SocketHandler } from "bun";
-import { clientAddressOf, concatBytes, networkOfClient, TokenBucket } from "#lib/base/index.ts";
+import { clientAddressOf, concatBytes, type Counts, networkOfClient, TokenBucket } from "#lib/base/index.ts";
 import { alpnList } from "#lib/socket/io.ts";
 import { type ClientHello, readClientHello } from "../client-hello.ts";
 import type { ClientCertificate, HttpClient, TlsChoice } from "../client.ts";
-import type { ClientLimits, LimitedConnection } from "../client-limits.ts";
-import { Http1ServerConnection } from "../http1/server-connection.ts";
-import { Http2ServerConnection } from "../http2/server-connection.ts";
+import type { ConnectionLimits, LimitedConnection } from "../client-limits.ts";
+import { Http1ServerConnection, type Http1ServerOptions } from "../http1/server-connection.ts";
+import { Http2ServerConnection, type Http2ServerOptions } from "../http2/server-connection.ts";
 import type { OnRequest, ServerConnection } from "../message.ts";
 import { readProxyHeader } from "../proxy-protocol.ts";
-import type { FairTurns } from "./fair-turns.ts";
+import { turns } from "./fair-turns.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 export interface DownstreamTimeouts {
@@ -30,15 +30,19 @@ export interface DownstreamTimeouts {
 }
 
 export interface DownstreamOptions {
-  readonly onRequest: (client: HttpClient) => OnRequest;
+  readonly onRequest: (client: HttpClient, connection: LimitedConnection) => OnRequest;
+  readonly http1?: Pick<Http1ServerOptions, "limits" | "answersAfterEnd">;
+  readonly http2?: Pick<Http2ServerOptions, "limits">;
   /** Without this function, the listener speaks plain HTTP. */
   readonly chooseTls?: ((hello: ClientHello) => TlsChoice) | undefined;
   /** Returns whether connections from the address must begin with the header of the PROXY protocol. */
   readonly sendsProxyHeader?: ((address: string) => boolean) | undefined;
   /** Returns whether the address is a proxy for many clients. */
   readonly isShared?: ((address: string) => boolean) | undefined;
-  readonly limits: ClientLimits;
-  readonly turns: FairTurns;
+  readonly limits: ConnectionLimits;
+  /** `streams` counts the streams of HTTP/2 by the network of their client. */
+  readonly streams: Counts;
+  readonly streamsOfClientMax: number;
   readonly onClose: (connection: DownstreamConnection) => void;
 }
 
@@ -70,6 +74,7 @@ export class DownstreamConnection implements LimitedConnection {
   /** These bytes wait for the client's next turn, or for the rest of what the stage needs. */
   #input: Uint8Array | undefined;
   #isDeferred = false;
+  #isPausedEarly = false;
   #hasInputEnded = false;
   #isDraining = false;
   /** The phase says what the client has to do next. Each phase but `busy` has the timeout of its name. */
@@ -148,7 +153,7 @@ export class DownstreamConnection implements LimitedConnection {
   // --- Input
 
   #received(bytes: Uint8Array): void {
-    if (this.#stage === "closed") return;
+    if (this.#stage === "closed" || this.#http?.isEnding) return;
     this.#input = this.#input === undefined ? bytes : concatBytes([this.#input, bytes]);
     if (this.#isDeferred) this.#throttle();
     else this.#read();
@@ -156,7 +161,6 @@ export class DownstreamConnection implements LimitedConnection {
 
   /** Reads the input for as long as the client has time in this turn. */
   readonly #read = (): void => {
-    const { turns } = this.#options;
     this.#isDeferred = false;
     for (let goesOn = true; goesOn && this.#input !== undefined;) {
       if (!turns.hasTime(this.#network)) {
@@ -164,10 +168,7 @@ export class DownstreamConnection implements LimitedConnection {
         turns.defer(this.#network, this.#read);
         break;
       }
-      const startMs = performance.now();
-      const network = this.#network;
-      goesOn = this.#readPiece(this.#input);
-      turns.charge(network, startMs);
+      goesOn = turns.charge(this.#network, () => this.#readPiece(this.#input!));
     }
     this.#throttle();
     if (this.#hasInputEnded && !this.#isDeferred) this.#ended();
@@ -177,7 +178,7 @@ export class DownstreamConnection implements LimitedConnection {
   #readPiece(input: Uint8Array): boolean {
     switch (this.#stage) {
       case "open":
-        this.#http!.received(this.#take(input, pieceBytes));
+        this.#http!.received(this.#take(input, this.#http!.isEnding ? input.length : pieceBytes));
         return true;
       case "proxyHeader":
         return this.#readProxyHeader(input);
@@ -200,10 +201,21 @@ export class DownstreamConnection implements LimitedConnection {
   #throttle(): void {
     const http = this.#http;
     const isThrottled = (this.#input?.length ?? 0) > pieceBytes;
-    if (http === undefined) return this.#account();
+    if (http === undefined) {
+      this.#setPausedEarly(this.#isDeferred);
+      return this.#account();
+    }
     if (!isThrottled && !http.isThrottled) return;
     http.isThrottled = isThrottled;
     http.changed();
+  }
+
+  /** Before HTTP has begun, no writer pauses the socket. */
+  #setPausedEarly(isPaused: boolean): void {
+    if (isPaused === this.#isPausedEarly || this.#stage === "closed") return;
+    this.#isPausedEarly = isPaused;
+    if (isPaused) this.#socket.pause();
+    else this.#socket.resume();
   }
 
   #ended(): void {
@@ -268,6 +280,7 @@ export class DownstreamConnection implements LimitedConnection {
   }
 
   #beginHandshake(choice: Extract<TlsChoice, { context: unknown }>, hello: Uint8Array): void {
+    this.#setPausedEarly(false);
     this.#stage = "handshake";
     this.#tls = choice;
     // Bun has these options for node:tls, and does not describe them in its types.
@@ -303,20 +316,31 @@ export class DownstreamConnection implements LimitedConnection {
   }
 
   #beginHttp(isHttp2: boolean, client: HttpClient): void {
-    const common = { onRequest: this.#options.onRequest(client), onChange: () => this.#http!.changed() };
-    if (!isHttp2) return this.#begin(new Http1ServerConnection(common));
+    const { onRequest, http1, http2, streams, streamsOfClientMax } = this.#options;
+    const common = { onRequest: onRequest(client, this), onChange: () => this.#http!.changed() };
+    if (this.#stage === "closed") return;
+    if (!isHttp2) return this.#begin(new Http1ServerConnection({ ...common, ...http1 }));
     const cancels = new TokenBucket(cancelRate, performance.now());
-    this.#begin(new Http2ServerConnection({ ...common, mayCancel: () => cancels.take(performance.now()) }));
+    const places = this.isShared
+      ? undefined
+      : {
+          take: () => streams.take(this.#network, streamsOfClientMax),
+          giveBack: () => streams.giveBack(this.#network),
+        };
+    this.#begin(
+      new Http2ServerConnection({ ...common, ...http2, places, mayCancel: () => cancels.take(performance.now()) }),
+    );
   }
 
   #beginTunnel(serverName: string): void {
-    const onRequest = this.#options.onRequest({ address: this.address, isSecure: true });
+    const onRequest = this.#options.onRequest({ address: this.address, isSecure: true }, this);
     const codec = new Http1ServerConnection({ onRequest, onChange: () => this.#http!.changed() });
     this.#begin(codec);
     codec.openTunnel({ method: "CONNECT", authority: serverName, target: "/", headers: [], hasBody: false });
   }
 
   #begin(codec: ServerConnection): void {
+    this.#setPausedEarly(false);
     this.#stage = "open";
     this.#codec = codec;
     this.#http = new HttpSocket(codec, this.#account);

@@ -5,7 +5,9 @@
 
 const turnMsMax = 1.5;
 
-export class FairTurns {
+class FairTurns {
+  /** The thread works for this client now. The text is empty between such work. */
+  current = "";
   /** The key is the network of a client, and the value is the time that it has used in this turn. */
   readonly #usedMs = new Map<string, number>();
   /** The work of each client is in the order of its arrival. */
@@ -16,16 +18,27 @@ export class FairTurns {
     return (this.#usedMs.get(client) ?? 0) < turnMsMax;
   }
 
-  /** Records that the client has used the thread since `startMs`, which is a value of `performance.now()`. */
-  charge(client: string, startMs: number): void {
-    this.#usedMs.set(client, (this.#usedMs.get(client) ?? 0) + performance.now() - startMs);
+  /** Calls `work` at once, and charges the client for its time, and for `laterMs` of work that will follow from it. */
+  charge<T>(client: string, work: () => T, laterMs = 0): T {
+    const startMs = performance.now();
+    this.current = client;
+    const result = work();
+    this.current = "";
+    this.#usedMs.set(client, (this.#usedMs.get(client) ?? 0) + performance.now() - startMs + laterMs);
     this.#schedule();
+    return result;
   }
 
   /** Calls `work` once, when the client has time again. */
   defer(client: string, work: () => void): void {
     this.#waiting.set(client, (this.#waiting.get(client) ?? new Set()).add(work));
     this.#schedule();
+  }
+
+  /** Like `charge`, but `work` waits until the client has time. */
+  run(client: string, work: () => void, laterMs = 0): void {
+    if (this.hasTime(client)) this.charge(client, work, laterMs);
+    else this.defer(client, () => this.charge(client, work, laterMs));
   }
 
   #schedule(): void {
@@ -47,3 +60,6 @@ export class FairTurns {
     }
   };
 }
+
+/** All sockets of a thread share its time. */
+export const turns = new FairTurns();

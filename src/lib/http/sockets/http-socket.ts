@@ -5,8 +5,13 @@ import type { Connection } from "../message.ts";
 /** The peer has this long to read what the kernel still holds. Less time would cut the response to a slow client. */
 const lingerMs = 30_000;
 
+/** These sockets have changed. They write when the bytes that have caused that are read, or else in a microtask. */
+const due: HttpSocket[] = [];
+let isReceiving = false;
+
 export class HttpSocket extends SocketWriter {
   readonly #connection: Connection;
+  #isDue = false;
 
   constructor(connection: Connection, onFlushed?: () => void) {
     super(connection, { lingerMs, onFlushed });
@@ -15,14 +20,29 @@ export class HttpSocket extends SocketWriter {
 
   /** The connection has changed outside of a callback of this socket. */
   changed(): void {
-    this.schedule(queueMicrotask);
+    if (this.#isDue) return;
+    this.#isDue = true;
+    if (due.push(this) === 1 && !isReceiving) queueMicrotask(HttpSocket.#flushAll);
   }
 
   received(bytes: Uint8Array): void {
     if (this.isEnding) return;
-    this.#connection.receive(bytes);
-    // The other side of a proxy writes first. If its socket takes all bytes, this one need not pause.
-    this.changed();
+    isReceiving = true;
+    try {
+      this.#connection.receive(bytes);
+      // The other side of a proxy writes first. If its socket takes all bytes, this one need not pause.
+      this.changed();
+    } finally {
+      isReceiving = false;
+      HttpSocket.#flushAll();
+    }
+  }
+
+  static #flushAll(): void {
+    for (let socket = due.shift(); socket !== undefined; socket = due.shift()) {
+      socket.#isDue = false;
+      socket.flush();
+    }
   }
 
   /** The peer has closed its direction. */

@@ -1,17 +1,21 @@
 /** Accepts HTTP connections on a TCP port, with or without TLS. Clients choose between HTTP/1.1 and HTTP/2. */
-import type { ListenAddress } from "#lib/base/index.ts";
+import { Counts, type ListenAddress } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
-import { ClientLimits } from "../client-limits.ts";
+import { ClientLimits, type ConnectionLimits } from "../client-limits.ts";
 import { exchangeBytes } from "../message.ts";
 import { DownstreamConnection, type DownstreamOptions, type DownstreamTimeouts } from "./downstream-connection.ts";
-import { FairTurns } from "./fair-turns.ts";
 
-export interface HttpServerOptions extends Omit<DownstreamOptions, "limits" | "turns" | "onClose"> {
+export interface HttpServerOptions extends Omit<
+  DownstreamOptions,
+  "limits" | "streams" | "streamsOfClientMax" | "onClose"
+> {
   /** The server opens this address, or takes over a socket that listens already. With port 0, the kernel chooses a free one. */
   readonly at: ListenAddress | { readonly fd: number };
+  /** One client may have this many running streams of HTTP/2, on all its connections together. By default, any number. */
+  readonly streamsOfClientMax?: number;
   readonly timeouts?: DownstreamTimeouts;
   /** The listeners of one process should share the limits. By default, a listener has its own. */
-  readonly limits?: ClientLimits;
+  readonly limits?: ConnectionLimits;
 }
 
 export interface HttpServer {
@@ -24,18 +28,23 @@ export interface HttpServer {
 const timeoutsDefault: DownstreamTimeouts = { requestHeadMs: 15_000, idleMs: 75_000, sendMs: 300_000 };
 /** After the start of `close`, a client has this long to send a request whose response tells it of the end. */
 const drainMs = 5_000;
-const turns = new FairTurns();
 
 /** A proxy needs a second file for each request, and a process that has run out of files accepts no client at all. */
 export function createClientLimits(): ClientLimits {
   const connectionsMax = Math.min(20_000, Math.floor(openFilesMax() * 0.45));
-  return new ClientLimits({ connectionsMax, heldBytesMax: Math.min(64 * 1024 * 1024, connectionsMax * exchangeBytes) });
+  return new ClientLimits({
+    connectionsMax,
+    heldBytesMax: Math.min(64 * 1024 * 1024, connectionsMax * exchangeBytes),
+    // With the memory of a large machine, the engine would keep several times the limit as garbage.
+    collectGarbage: () => void setImmediate(() => Bun.gc(true)),
+  });
 }
 
 export function listenHttp({
   at,
   timeouts = timeoutsDefault,
   limits = createClientLimits(),
+  streamsOfClientMax = Infinity,
   ...given
 }: HttpServerOptions): HttpServer {
   const connections = new Set<DownstreamConnection>();
@@ -45,7 +54,7 @@ export function listenHttp({
     limits.delete(connection);
     if (connections.size === 0) onEmpty();
   };
-  const options = { ...given, limits, turns, onClose };
+  const options = { ...given, limits, streams: new Counts(), streamsOfClientMax, onClose };
   const listener = Bun.listen<DownstreamConnection>({
     // The types of Bun lack the option `fd`.
     ...(at as ListenAddress),

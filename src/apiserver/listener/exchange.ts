@@ -1,0 +1,239 @@
+/** One exchange of a connection becomes a `Request`, and its `Response` or its tunnel becomes the answer. */
+import { concatBytes, type Logger } from "#lib/base/index.ts";
+import type { BodyEvents, Header, RequestHead, ServerStream } from "#lib/http/index.ts";
+import type { Tunnel } from "../types.ts";
+
+/** The promise does not reject. Only an upgrade can give a tunnel. */
+export type Serve = (request: Request, isUpgrade: boolean) => Promise<Response | Tunnel>;
+
+export interface ExchangeOptions {
+  readonly serve: Serve;
+  readonly log: Logger;
+}
+
+/** Most bodies are complete within these limits. They need no stream, and a malformed one never reaches a handler. */
+const gathering = { bytesMax: 16 * 1024, msMax: 100 };
+/** A response is written in pieces of this size, so that a client that does not read holds little. */
+const pieceBytes = 64 * 1024;
+/** A response up to this length is taken as a whole, which is faster than its stream. */
+const wholeBytesMax = 1024 * 1024;
+const hopByHop: ReadonlySet<string> = new Set(["connection", "keep-alive", "transfer-encoding", "upgrade", "date"]);
+
+/** What the client sends goes to a sink. */
+interface Sink {
+  write(bytes: Uint8Array): void;
+  end(): void;
+  abort(reason: Error): void;
+}
+
+export class Exchange implements BodyEvents {
+  readonly #head: RequestHead;
+  readonly #stream: ServerStream;
+  readonly #options: ExchangeOptions;
+  readonly #gone = new AbortController();
+  #sink: Sink | undefined;
+  #reader: { cancel(): Promise<void> } | undefined;
+  #onDrained: (() => void) | undefined;
+
+  constructor(head: RequestHead, stream: ServerStream, options: ExchangeOptions) {
+    this.#head = head;
+    this.#stream = stream;
+    this.#options = options;
+    if (head.expectsContinue) stream.inform({ status: 100, headers: [] });
+    if (head.hasBody) this.#sink = this.#gather();
+    else void this.#answer(null);
+  }
+
+  onData(bytes: Uint8Array): void {
+    this.#sink?.write(new Uint8Array(bytes));
+  }
+
+  onEnd(): void {
+    const sink = this.#sink;
+    this.#sink = undefined;
+    sink?.end();
+  }
+
+  onDrained(): void {
+    this.#onDrained?.();
+  }
+
+  onAborted(reason: Error): void {
+    this.#gone.abort();
+    this.#sink?.abort(reason);
+    this.#sink = undefined;
+    this.#reader?.cancel().catch(() => undefined);
+    this.#onDrained?.();
+  }
+
+  // --- The request
+
+  #gather(): Sink {
+    const parts: Uint8Array[] = [];
+    let length = 0;
+    const goOnAsStream = (): void => {
+      clearTimeout(timer);
+      void this.#answer(this.#streamAfter(parts));
+    };
+    const timer = setTimeout(goOnAsStream, gathering.msMax);
+    return {
+      write: (bytes) => {
+        parts.push(bytes);
+        this.#stream.consume(bytes.length);
+        if ((length += bytes.length) > gathering.bytesMax) goOnAsStream();
+      },
+      end: () => {
+        clearTimeout(timer);
+        void this.#answer(concatBytes(parts));
+      },
+      abort: () => clearTimeout(timer),
+    };
+  }
+
+  /** The client may send further bytes when the handler has read the earlier ones. */
+  #streamAfter(parts: readonly Uint8Array[]): ReadableStream<Uint8Array> {
+    let waiting = [...parts];
+    let unconsumedBytes = 0;
+    let state: "open" | "ended" | Error = "open";
+    let wake: (() => void) | undefined;
+    const change = (next: typeof state): void => ((state = next), wake?.());
+    this.#sink = {
+      write(bytes) {
+        // Bytes that come one by one must not cost an object each.
+        waiting = waiting.length < 64 ? [...waiting, bytes] : [concatBytes([...waiting, bytes])];
+        unconsumedBytes += bytes.length;
+        wake?.();
+      },
+      end: () => change("ended"),
+      abort: change,
+    };
+    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      if (waiting.length === 0 && state === "open") await new Promise<void>((resolve) => (wake = resolve));
+      if (state instanceof Error) return controller.error(state);
+      for (const bytes of waiting.splice(0)) controller.enqueue(bytes);
+      if (state === "ended") controller.close();
+      const count = unconsumedBytes;
+      unconsumedBytes = 0;
+      this.#stream.consume(count);
+    };
+    return new ReadableStream({ pull }, { highWaterMark: 0 });
+  }
+
+  /** Returns undefined if a `Request` cannot express the head. */
+  #requestWith(body: Uint8Array | ReadableStream<Uint8Array> | null): Request | undefined {
+    const { method, authority, target, upgrade } = this.#head;
+    const host = authority || "kubernetes";
+    const headers: Header[] = [...this.#head.headers, ["host", host]];
+    if (upgrade !== undefined) headers.push(["connection", "Upgrade"], ["upgrade", upgrade]);
+    try {
+      const request = new Request(`https://${host}${target}`, {
+        method,
+        headers: headers as [string, string][],
+        body: method === "GET" || method === "HEAD" ? null : body,
+        signal: this.#gone.signal,
+      });
+      // Bun takes a method that it does not know for GET.
+      return request.method === method && target !== "*" ? request : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  // --- The response
+
+  async #answer(body: Uint8Array | ReadableStream<Uint8Array> | null): Promise<void> {
+    const { serve, log } = this.#options;
+    const request = this.#requestWith(body);
+    try {
+      const isUpgrade = this.#head.upgrade !== undefined && body === null;
+      const answer = await (request ? serve(request, isUpgrade) : new Response("bad request\n", { status: 400 }));
+      await (answer instanceof Response ? this.#respond(answer) : this.#join(answer));
+    } catch (error) {
+      // A handler ends a response with an error so that the client sees that it is incomplete.
+      log.debug("a response has broken off", { error, path: this.#head.target.split("?", 1)[0] });
+      this.#stream.abort();
+      this.onAborted(new Error("the response has broken off"));
+    }
+  }
+
+  async #respond(response: Response): Promise<void> {
+    const stream = this.#stream;
+    const { status } = response;
+    const headers = headersOf(response.headers);
+    if (Number(response.headers.get("content-length") ?? Infinity) <= wholeBytesMax && this.#head.method !== "HEAD") {
+      const bytes = await response.bytes();
+      stream.respond({ status, headers, hasBody: bytes.length > 0 });
+      await this.#write(bytes);
+      return this.#finish();
+    }
+    const hasBody = response.body !== null && this.#head.method !== "HEAD";
+    stream.respond({ status, headers, hasBody });
+    if (hasBody) await this.#copy(response.body as ReadableStream<Uint8Array>);
+    else await response.body?.cancel();
+    this.#finish();
+  }
+
+  /** A handler that still reads the request must not wait for ever. */
+  #finish(): void {
+    this.#sink?.abort(answered);
+    this.#sink = undefined;
+    this.#stream.end();
+  }
+
+  async #join({ headers, stream: { readable, writable } }: Tunnel): Promise<void> {
+    const writer = writable.getWriter();
+    const ignore = (): undefined => undefined;
+    const abort = (): void => void writer.abort().catch(ignore);
+    this.#sink = {
+      write: (bytes) =>
+        void writer.write(bytes).then(
+          () => this.#stream.consume(bytes.length),
+          () => this.#stream.consume(bytes.length),
+        ),
+      end: () => void writer.close().catch(ignore),
+      abort,
+    };
+    const upgrade = headers.get("upgrade") ?? this.#head.upgrade;
+    this.#stream.respond({ status: 101, headers: headersOf(headers), hasBody: true, upgrade });
+    await this.#copy(readable).finally(abort);
+    this.#finish();
+  }
+
+  async #copy(body: ReadableStream<Uint8Array>): Promise<void> {
+    if (this.#gone.signal.aborted) return body.cancel();
+    const reader = (this.#reader = body.getReader());
+    for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      const waiting = this.#write(next.value);
+      if (waiting !== undefined) await waiting;
+    }
+  }
+
+  /** Returns a promise only if the client has to read first. */
+  #write(bytes: Uint8Array): Promise<void> | undefined {
+    const stream = this.#stream;
+    for (let at = 0; at < bytes.length && !this.#gone.signal.aborted; at += pieceBytes) {
+      stream.write(bytes.length <= pieceBytes ? bytes : bytes.subarray(at, at + pieceBytes));
+      if (!stream.isFull) continue;
+      return new Promise<void>((resolve) => (this.#onDrained = resolve)).then(() =>
+        this.#write(bytes.subarray(at + pieceBytes)),
+      );
+    }
+    return undefined;
+  }
+}
+
+const answered = new Error("the response is complete");
+
+function headersOf(given: Headers): readonly Header[] {
+  const headers: Header[] = [["date", httpDate()]];
+  given.forEach((value, name) => void (hopByHop.has(name) || headers.push([name, value])));
+  return headers;
+}
+
+let lastDate = { second: 0, text: "" };
+
+function httpDate(): string {
+  const second = Math.floor(Date.now() / 1000);
+  if (second !== lastDate.second) lastDate = { second, text: new Date(second * 1000).toUTCString() };
+  return lastDate.text;
+}

@@ -1,0 +1,156 @@
+/** Automatic HTTPS against Pebble, Let's Encrypt's server for tests, with Knot as the name server of the zone. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "node:tls";
+import { Resolver } from "node:dns/promises";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
+import { builtGoModule } from "#scripts/go-programs.ts";
+import { cachedTool, debianArchitecture } from "#scripts/tools.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { Cluster, obstacle } from "./harness.ts";
+
+const pebble = builtGoModule("pebble");
+const knot = cachedTool("knot");
+const address = "127.0.0.1";
+const dnsPort = 8053;
+const patienceMs = 120_000;
+
+describe.skipIf(cannotRun(obstacle, !(pebble && knot) && "Pebble or Knot could not be fetched"))("ACME", () => {
+  const stack = new AsyncDisposableStack();
+  let folder: string;
+  let cluster: Cluster;
+  let root: string;
+
+  const write = (name: string, text: string): string => (writeFileSync(join(folder, name), text), join(folder, name));
+  const start = (command: string[], env: Readonly<Record<string, string>>): void => {
+    const child = Bun.spawn(command, { env, stdout: "ignore", stderr: "ignore" });
+    stack.defer(() => child.kill());
+  };
+
+  beforeAll(async () => {
+    folder = testFolder();
+    const common = { commonName: "pebble", nowMs: Date.now(), validDays: 1 };
+    const authority = await createAuthority({ ...common, commonName: "test" });
+    const pair = await issueCertificate(authority, { ...common, ipAddresses: [address], usages: ["server"] });
+    write("tls.crt", pair.certificate);
+    write("tls.key", pair.key);
+    process.env["NODE_EXTRA_CA_CERTS"] = write("ca.crt", authority.certificate);
+    const zoneWith = (name: string, secretFile: string) => ({
+      name,
+      wildcardsFor: ["default"],
+      waitSeconds: 0,
+      rfc2136: { server: `${address}:${dnsPort}`, keyName: "kubun", secretFile },
+    });
+    startKnot(Buffer.alloc(32, 1).toBase64());
+    const zones = [zoneWith("home.test", "right.key"), zoneWith("wrong.test", write("wrong.key", "AAAA"))];
+    cluster = stack.use(new Cluster(["--acme-dns-config", write("zones.yaml", JSON.stringify({ zones }))]));
+    await cluster.start();
+    root = await usePebble(14_000, 80);
+  }, patienceMs);
+
+  afterAll(() => stack.disposeAsync());
+
+  /** The names of `example.com` lead to this machine. Those of the other zones have no address. */
+  function startKnot(secret: string): void {
+    write("right.key", secret);
+    const records = { "example.com": `* A ${address}`, "home.test": "", "wrong.test": "" };
+    const zones = Object.entries(records).map(([name, record]) => {
+      const file = write(name, `$TTL 1\n@ SOA ns.invalid. admin 1 60 60 60 1\n@ NS ns.invalid.\n${record}\n`);
+      return `  - domain: ${name}\n    file: ${file}\n    acl: update`;
+    });
+    const settings = [
+      `server:\n  listen: ${address}@${dnsPort}\n  rundir: ${folder}`,
+      `database:\n  storage: ${folder}`,
+      `key:\n  - id: kubun\n    algorithm: hmac-sha256\n    secret: ${secret}`,
+      "acl:\n  - id: update\n    key: kubun\n    action: update",
+      "zone:",
+      ...zones,
+    ];
+    const libraries = join(knot!, "../../lib", debianArchitecture);
+    start([knot!, "-c", write("knot.conf", `${settings.join("\n")}\n`)], { LD_LIBRARY_PATH: libraries });
+  }
+
+  /** Starts a Pebble that asks for HTTP-01 at `httpPort`, and gives it to the cluster. Resolves with its root certificate. */
+  async function usePebble(port: number, httpPort: number): Promise<string> {
+    const settings = {
+      listenAddress: `${address}:${port}`,
+      managementListenAddress: `${address}:${port + 1}`,
+      httpPort,
+      tlsPort: 443,
+      certificate: join(folder, "tls.crt"),
+      privateKey: join(folder, "tls.key"),
+      profiles: { default: { description: "short", validityPeriod: 6 * 86_400 } },
+    };
+    const config = write(`${port}.json`, JSON.stringify({ pebble: settings }));
+    const flags = ["-config", config, "-dnsserver", `${address}:${dnsPort}`, "-strict"];
+    start([join(pebble!, "pebble"), ...flags], { PEBBLE_VA_NOSLEEP: "1" });
+    const readRoot = async () =>
+      (await fetch(`https://${address}:${port + 1}/roots/0`, { tls: { rejectUnauthorized: false } })).text();
+    const found = await eventually("Pebble", readRoot, patienceMs, 200);
+    const account = ["kubun.dev/acme-email=me@example.com", `kubun.dev/acme-server=https://${address}:${port}/dir`];
+    await cluster.must(["annotate", "--overwrite", "ingressclass", "kubun", ...account]);
+    return found;
+  }
+
+  const certified = (host: string, isNew = (_serial: string) => true): Promise<string> =>
+    eventually(
+      `a certificate for ${host}`,
+      () => serialOf(host, root).then((serial) => isNew(serial) && serial),
+      patienceMs,
+      200,
+    );
+  const hasEvent = (text: string) =>
+    eventually(text, async () => (await cluster.must(["get", "events", "-A"])).includes(text), patienceMs, 200);
+  const route = (name: string, host: string, namespace = "default") =>
+    cluster.must(["create", "ingress", name, "-n", namespace, `--rule=${host}/=web:80`]);
+
+  test("an Ingress gets a certificate by HTTP-01, and renews it", async () => {
+    await route("a", "a.example.com");
+    const first = await certified("a.example.com");
+    const due = "kubun.dev/renew-at=2020-01-01T00:00:00Z";
+    await cluster.must(["annotate", "--overwrite", "secret", "a.example.com-kubun-tls", due]);
+    await certified("a.example.com", (serial) => serial !== first);
+  });
+
+  test("a private host and a wildcard get one by DNS-01, and no record stays", async () => {
+    await route("private", "nas.home.test");
+    await route("wildcard", "*.apps.home.test");
+    await Promise.all([certified("nas.home.test"), certified("any.apps.home.test")]);
+    const resolver = new Resolver();
+    resolver.setServers([`${address}:${dnsPort}`]);
+    await expect(resolver.resolveTxt("_acme-challenge.apps.home.test")).rejects.toMatchObject({ code: "ENOTFOUND" });
+  });
+
+  test("an Event says why another namespace gets no wildcard, and that the name server refuses a key", async () => {
+    await route("wildcard", "*.tenant.home.test", "kube-public");
+    await route("wrong", "a.wrong.test");
+    await hasEvent("wildcardsFor");
+    await hasEvent("the name server 127.0.0.1 has refused");
+  });
+
+  test(
+    "a Gateway whose port 80 is not reached gets one by TLS-ALPN-01",
+    async () => {
+      root = await usePebble(14_002, 81);
+      await cluster.must(["apply", "-f", "examples/gateway.yaml"]);
+      const listeners = [{ name: "https", port: 443, protocol: "HTTPS" }];
+      await cluster.must(["patch", "gateway", "public", "--type=merge", "-p", JSON.stringify({ spec: { listeners } })]);
+      await certified("shop.example.com");
+    },
+    2 * patienceMs,
+  );
+});
+
+/** Resolves with the serial number of the node's certificate for the host. Rejects if that is not valid below `ca`. */
+function serialOf(servername: string, ca: string): Promise<string> {
+  return new Promise((done, fail) => {
+    const socket = connect({ host: address, port: 443, servername, ca }, () => {
+      done(socket.getPeerCertificate().serialNumber);
+      socket.destroy();
+    });
+    socket.on("error", fail);
+  });
+}

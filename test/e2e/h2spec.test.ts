@@ -1,0 +1,41 @@
+/** h2spec judges HTTP/2 and HPACK (RFC 9113, RFC 7541) at both ports that speak them to clients. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
+import { builtGoModule } from "#scripts/go-programs.ts";
+import { send } from "../integration/ingress/raw-http.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { Cluster, obstacle, run } from "./harness.ts";
+import { buildSelf } from "./images.ts";
+
+const folder = builtGoModule("h2spec");
+
+describe.skipIf(cannotRun(obstacle, !folder && "h2spec could not be built"))("h2spec", () => {
+  let cluster: Cluster;
+
+  beforeAll(async () => {
+    cluster = new Cluster();
+    await cluster.start();
+    await buildSelf(cluster);
+    await cluster.must(["apply", "-f", "examples/web.yaml"]);
+    await cluster.must(["rollout", "status", "deployment/web", "--timeout=120s"]);
+    await cluster.must(["create", "ingress", "web", "--default-backend=web:80"]);
+    await eventually("an answer", async () => (await send(443, { tls: {} })).status === 200);
+  }, 180_000);
+
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  test.each([
+    ["the Ingress", "443", "/"],
+    ["the API server", "6443", "/version"],
+  ])(
+    "passes all cases at %s",
+    async (_, port, path) => {
+      const flags = ["--tls", "--insecure", "--strict", "--timeout", "10", "--port", port, "--path", path];
+      const { stdout } = await run([join(folder!, "h2spec"), ...flags]);
+      const summary = stdout.slice(stdout.search(/^(Failures|Finished)/m));
+      expect(summary).toMatch(/^Finished.*\n(\d+) tests, \1 passed, 0 skipped, 0 failed/);
+    },
+    180_000,
+  );
+});

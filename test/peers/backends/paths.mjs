@@ -1,0 +1,9 @@
+// This server answers with the paths that a router with `URL`, and a file server, read from a request.
+import { createServer } from "node:http";
+import { posix } from "node:path";
+import { unescape } from "node:querystring";
+
+createServer(({ url }, response) => {
+  const ofRouter = URL.parse(url, "http://a.test")?.pathname ?? "";
+  response.end([ofRouter, posix.normalize(unescape(url.split("?")[0]))].join("\0"));
+}).listen(Number(process.argv[2]), "127.0.0.1");

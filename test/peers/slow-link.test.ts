@@ -1,0 +1,119 @@
+/**
+ * Real clients upload through the HTTP proxy on a link with packets of 1,500 bytes and a rate limit, where a read can end at any
+ * byte of a message. `KUBUN_UPLOADS` is the number of uploads of each client.
+ */
+import { beforeAll, describe, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { findGo } from "#scripts/go-programs.ts";
+import { mustRun } from "#scripts/run.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { obstacle } from "../e2e/harness.ts";
+import { address, startTestProxy } from "../integration/ingress/test-proxy.ts";
+import { freePort } from "../support/free-ports.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { serve } from "./nginx.ts";
+
+const uploads = Number(process.env.KUBUN_UPLOADS ?? 20);
+/** A client that is not done after this time has stalled. */
+const stallMs = 30_000;
+const timeoutMs = 60_000 + uploads * 2_000;
+const source = (extension: string): string => join(import.meta.dir, "clients", `upload.${extension}`);
+const textOf = (round: number): string => randomBytes(100_000 + round).toBase64();
+
+/** Calls `upload` for each round with the proxy's `host:port`, behind which the backend on `port` is. */
+async function throughProxy(port: number, upload: (host: string, round: number) => Promise<void>): Promise<void> {
+  await using front = await startTestProxy();
+  front.service("app", [port]);
+  front.route("app");
+  for (let round = 0; round < uploads; round++) await upload(`${address}:${front.port}`, round);
+}
+
+describe.skipIf(cannotRun(obstacle, noTool("registry")))("on a slow link, no upload stalls", () => {
+  const folder = testFolder();
+  const shell = (script: string, stdin = "") =>
+    mustRun(["sh", "-ec", script], { cwd: folder, stdin, timeoutMs: stallMs, env: { no_proxy: "*" } });
+
+  beforeAll(async () => {
+    await mustRun([await findGo(), "build", "-o", join(folder, "upload"), source("go")]);
+    await shell(
+      "ip link set lo mtu 1500 gso_max_segs 1; tc qdisc add dev lo root tbf rate 50mbit burst 3000 latency 1s",
+    );
+  }, 300_000);
+
+  test.each([
+    ["curl", (url: string) => `curl --silent --upload-file - ${url}`],
+    ["Node.js", (url: string, size: number) => `node ${source("mjs")} ${url} ${size}`],
+    ["Python", (url: string, size: number) => `python3 ${source("py")} ${url} ${size}`],
+    ["Go", (url: string, size: number) => `./upload ${url} ${size}`],
+  ])(
+    "from %s",
+    async (_, commandOf) => {
+      await using backend = Bun.serve({
+        hostname: address,
+        port: 0,
+        fetch: async (request) => new Response(String(Bun.hash(await request.bytes()))),
+      });
+      await throughProxy(backend.port!, async (host, round) => {
+        const text = textOf(round);
+        expect(await shell(`exec ${commandOf(`http://${host}/up`, 50 + round)}`, text)).toBe(String(Bun.hash(text)));
+      });
+    },
+    timeoutMs,
+  );
+
+  test(
+    "from git push",
+    async () => {
+      await shell("git init -q --bare remote; git init -q local");
+      await using backend = Bun.serve({
+        hostname: address,
+        port: 0,
+        fetch: (request) => receivePack(request, join(folder, "remote")),
+      });
+      await throughProxy(backend.port!, async (host, round) => {
+        // With a small buffer, Git sends chunks, as it does for each large push.
+        const script = `
+          cd local; cat > file; git add file; git -c user.name=a -c user.email=a@a.test commit -qm ${round}
+          git -c http.postBuffer=65536 push -q http://${host}/ HEAD:refs/heads/main
+          git -C ../remote show main:file`;
+        const text = textOf(round);
+        expect(Bun.hash(await shell(script, text))).toBe(Bun.hash(text));
+      });
+    },
+    timeoutMs,
+  );
+
+  test(
+    "from a push to a registry, which checks the digest",
+    async () => {
+      const port = freePort();
+      const settings = {
+        version: "0.1",
+        storage: { filesystem: { rootdirectory: join(folder, "blobs") } },
+        http: { addr: `${address}:${port}` },
+        log: { level: "error" },
+      };
+      writeFileSync(join(folder, "registry.json"), JSON.stringify(settings));
+      await using _registry = await serve([cachedTool("registry")!, "serve", join(folder, "registry.json")], port);
+      await throughProxy(port, async (host, round) => {
+        const copy = `skopeo --insecure-policy copy --dest-tls-verify=false tarball:layer.tar docker://${host}/app:${round}`;
+        await shell(`cat > file; tar -cf layer.tar file; exec ${copy}`, textOf(round));
+      });
+      const { tags } = (await (await fetch(`http://${address}:${port}/v2/app/tags/list`)).json()) as { tags: string[] };
+      expect(tags).toHaveLength(uploads);
+    },
+    timeoutMs,
+  );
+});
+
+/** Answers both requests of a push (gitprotocol-http(5)). */
+async function receivePack(request: Request, repository: string): Promise<Response> {
+  const isFirst = request.method === "GET";
+  const command = ["git", "receive-pack", "--stateless-rpc", ...(isFirst ? ["--advertise-refs"] : []), repository];
+  const output = await new Response(Bun.spawn(command, { stdin: await request.bytes() }).stdout).bytes();
+  const headers = { "content-type": `application/x-git-receive-pack-${isFirst ? "advertisement" : "result"}` };
+  return new Response(new Blob([isFirst ? "001f# service=git-receive-pack\n0000" : "", output]), { headers });
+}
