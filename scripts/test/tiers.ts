@@ -66,7 +66,7 @@ export const table: readonly Row[] = [
   ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "default", "root"],
   ["src/node/{network/network,network/dual-stack,policy/nft-policy-table,dns/address}", "default", "root"],
   ["src/node/kubelet/linux/{linux-host,storage/{storage-host,freezer,resting-volumes}}", "default", "root"],
-  ["{src/lib/netlink/netlink,test/integration/images/*}", "default", "root"],
+  ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "default", "root"],
 
   // Comparisons with programs of other projects.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],

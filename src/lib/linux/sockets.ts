@@ -15,8 +15,8 @@ const types = { tcp: 1, udp: 2 };
 const nonblockCloexec = 0o4000 | 0o2000000;
 const SOL_SOCKET = 1;
 const SO_REUSEADDR = 2;
-const SO_RCVBUF = 8;
 const IPPROTO_TCP = 6;
+const TCP_WINDOW_CLAMP = 10;
 const TCP_NOTSENT_LOWAT = 25;
 const IPPROTO_IPV6 = 41;
 const IPV6_V6ONLY = 26;
@@ -51,8 +51,12 @@ export function openServerSocket({ protocol, address, port }: SocketAddress): nu
   }
 }
 
-/** The kernel then keeps about `bytes` for the socket, and no longer grows its buffer. */
-export const limitReceiveBuffer = (fd: number, bytes: number): void => setOption(fd, SOL_SOCKET, SO_RCVBUF, bytes);
+/**
+ * The other end may then send `bytes` ahead, until the kernel sees that the socket is read faster. A smaller buffer would
+ * have the same effect, but the kernel would drop what it has allowed already, and each loss stops the connection for 200 ms.
+ */
+export const limitReceiveWindow = (fd: number, bytes: number): void =>
+  setOption(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, bytes);
 
 /** A datagram that cannot be sent is lost, as it could be on its way. */
 export function sendDatagram(fd: number, bytes: Uint8Array, to: Omit<SocketAddress, "protocol">): void {

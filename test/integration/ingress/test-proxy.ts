@@ -6,7 +6,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { ConnectionPool, createClientLimits } from "#lib/http/io.ts";
-import { limitReceiveBuffer, openServerSocket } from "#lib/linux/io.ts";
+import { limitReceiveWindow, openServerSocket } from "#lib/linux/io.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { type IngressOptions, IngressProxy } from "#node/ingress/index.ts";
 import { acceptConnections, machineParts } from "#node/ingress/io.ts";
@@ -42,7 +42,7 @@ export async function startTestProxy(
   settings({});
   const data = new Map<string, Secret | ConfigMap>();
   const watchers = new Map<string, (object: Secret | ConfigMap | undefined) => void>();
-  const upstream = new ConnectionPool(process.platform === "linux" ? { limitReceiveBuffer } : {});
+  const upstream = new ConnectionPool(process.platform === "linux" ? { limitReceiveWindow } : {});
   const system = createSystemWorld({ level: "error" });
   const proxy = new IngressProxy({
     ...machineParts,

@@ -3,7 +3,7 @@ import { hostClaims, serviceTraffic } from "#api/index.ts";
 import { createInformerSet, GatewayInformers, resourceReferences } from "#api/client/index.ts";
 import { errorMessage, within } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
-import { confineProcess, limitReceiveBuffer } from "#lib/linux/io.ts";
+import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
 import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, watchWith } from "#node/ingress/index.ts";
 import { acceptConnections, machineParts } from "#node/ingress/io.ts";
@@ -83,7 +83,7 @@ async function startHttpProxy({
   const ingress: IngressProxy = new IngressProxy({
     ...machineParts,
     world,
-    upstream: new ConnectionPool({ limitReceiveBuffer }),
+    upstream: new ConnectionPool({ limitReceiveWindow }),
     classes,
     gateways,
     nodeName: config.nodeName,

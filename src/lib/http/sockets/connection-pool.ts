@@ -41,7 +41,7 @@ interface UpstreamConnection {
 const idleTimeoutSeconds = 16;
 const idleConnectionsMax = { ofServer: 256, inAll: 1_024 };
 const connectTimeoutMs = 2_000;
-const slowBufferBytes = 32 * 1024;
+const slowWindowBytes = 64 * 1024;
 /** The first reads of a new connection, and its end, take up to this long. Its client pays for them in advance. */
 const connectionWorkMs = 0.3;
 /** All abandoned connections share the turns of one client with this name. */
@@ -50,9 +50,9 @@ const abandoned = "abandoned";
 export interface ConnectionPoolOptions {
   /**
    * The pool calls this with the descriptor of a socket whose bytes come faster than they are passed on. Bun reads all that the
-   * kernel has, up to 512 KiB, so a small buffer there keeps the memory of a slow client small.
+   * kernel has, up to 512 KiB, so a small window keeps the memory of a slow client small.
    */
-  readonly limitReceiveBuffer?: (fd: number, bytes: number) => void;
+  readonly limitReceiveWindow?: (fd: number, bytes: number) => void;
 }
 
 export class ConnectionPool {
@@ -137,7 +137,7 @@ export class ConnectionPool {
       if (codec instanceof Http1ClientConnection && codec.isAbandoned) return closeInTurn();
       if (isLimited || !codec.isPaused) return;
       isLimited = true;
-      this.#options.limitReceiveBuffer?.((connection.socket as unknown as { readonly fd: number }).fd, slowBufferBytes);
+      this.#options.limitReceiveWindow?.((connection.socket as unknown as { readonly fd: number }).fd, slowWindowBytes);
     });
     const connection: UpstreamConnection = {
       key,
