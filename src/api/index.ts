@@ -100,4 +100,10 @@ export {
 } from "./openapi/index.ts";
 export { familiesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
 export { dnsServerPort } from "./meta/dns-port.ts";
-export { componentConditionOf, diskComponent, planComponentConditions, probeComponent } from "./meta/node-health.ts";
+export {
+  componentConditionOf,
+  diskComponent,
+  routesComponent,
+  planComponentConditions,
+  probeComponent,
+} from "./meta/node-health.ts";

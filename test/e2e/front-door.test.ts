@@ -90,6 +90,71 @@ describe.skipIf(cannotRun(obstacle))("the front door", () => {
     await isWell();
   });
 
+  test("a path that is not served as written gets a warning, and a dead authentication service is no fault of the node", async () => {
+    const paths = [
+      {
+        path: "/admin(/|$)(.*)",
+        pathType: "ImplementationSpecific",
+        backend: { service: { name: "web", port: { number: 80 } } },
+      },
+    ];
+    const spec = { rules: [{ host: "shop.test", http: { paths } }] };
+    const stdin = JSON.stringify({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "Ingress",
+      metadata: { name: "text" },
+      spec,
+    });
+    expect((await cluster.kubectl(["create", "-f", "-"], { stdin })).stderr).toContain(
+      "needs the annotation use-regex",
+    );
+    expect((await cluster.kubectl(["create", "ingress", "zlate", "--rule=shop.test/*=web:80"])).stderr).toContain(
+      "default/web",
+    );
+    await create("asks", `--annotation=${nginxPrefix}auth-url=http://localhost:1/`);
+    await answers("asks.test", 503);
+    expect(await problemWith("RouteServiceFails")).toMatchObject({ severity: "warning" });
+    await cluster.must(["delete", "ingress", "text", "zlate", "asks"]);
+    await isWell();
+  });
+
+  test("the owner of a wildcard learns that another namespace has claimed a name below it, and can agree", async () => {
+    await cluster.must(["create", "ingress", "all", "--rule=*.corp.test/*=web:80"]);
+    await answers("login.corp.test", 200);
+    await cluster.must(["-n", "kube-public", "create", "ingress", "login", "--rule=login.corp.test/*=none:80"]);
+    await hasEvent("login.corp.test belongs to the namespace kube-public");
+    await problemWith("RouteIncomplete");
+    const claim = /^(\S+) +\*\.corp/m.exec(await cluster.must(["get", "hostclaims"]))![1]!;
+    await cluster.must([
+      "patch",
+      "hostclaim",
+      claim,
+      "--type=merge",
+      '--patch={"spec":{"sharedWith":["kube-public"]}}',
+    ]);
+    await cluster.must(["-n", "kube-public", "delete", "ingress", "login"]);
+    await isWell();
+    await cluster.must(["delete", "ingress", "all"]);
+  });
+
+  test("a Gateway gets a port below 1024 only from an administrator", async () => {
+    const spec = { gatewayClassName: "kubun", listeners: [{ name: "dns", port: 53, protocol: "HTTP" }] };
+    const stdin = JSON.stringify({
+      apiVersion: "gateway.networking.k8s.io/v1",
+      kind: "Gateway",
+      metadata: { name: "low" },
+      spec,
+    });
+    await cluster.must(["create", "-f", "-"], { stdin });
+    await eventually("a refusal", async () =>
+      (await cluster.must(["get", "gateway/low", "-o", "json"])).includes("gateway-ports"),
+    );
+    await expect(send(53)).resolves.toMatchObject({ status: 0 });
+    await cluster.must(["annotate", "ingressclass", "kubun", "kubun.dev/gateway-ports=53"]);
+    await eventually("the port", async () => (await send(53)).status === 404);
+    await cluster.must(["delete", "gateway", "low"]);
+  });
+
   test("each thread of the proxy has its own user, no capability and a seccomp filter, and reads only named Secrets", async () => {
     const { pid } = proxies()[0]!;
     for (const thread of readdirSync(`/proc/${pid}/task`)) {

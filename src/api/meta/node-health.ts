@@ -7,8 +7,9 @@ export const componentConditionPrefix = "component.kubun.dev/";
 /** The condition of this component is also there while it is healthy. Other nodes know by it that they can try the probe. */
 export const probeComponent = "pod network";
 
-/** The problem of this component has a code of its own. */
+/** The problems of these components have codes of their own. */
 export const diskComponent = "disk";
+export const routesComponent = "routes";
 
 export const componentConditionOf = (component: string): string =>
   componentConditionPrefix + component.replaceAll(" ", "-");

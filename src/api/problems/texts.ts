@@ -325,6 +325,10 @@ export const problemTexts = {
     what: "The {kind} gets no requests on a port that the load balancer {subject} has.",
     remedy: "Give one of the two another port, or let the program behind the load balancer serve the {kind}.",
   },
+  RouteServiceFails: {
+    what: "Routes on the node {name} refuse requests, because a service that they need cannot be used.",
+    remedy: "Do what the message advises. The problem ends with the next good answer, or after five minutes.",
+  },
   RouteIncomplete: {
     what: "A part of the {kind} is not served.",
     remedy: "Correct what the message names.",

@@ -83,6 +83,13 @@ export class HostOwners {
       .find(({ host }) => host !== wildcard && wildcardOf(host) === wildcard && !this.mayServe(host, namespace));
   }
 
+  /** Returns the owners of names that the wildcard would get, if its own owner has not admitted their namespaces. */
+  strangersBelow(wildcard: string): readonly HostOwner[] {
+    const own = this.#owners.get(wildcard);
+    const below = this.#owners.values().filter(({ host }) => host !== wildcard && wildcardOf(host) === wildcard);
+    return below.filter(({ namespace, isReserved }) => !isReserved && own && !admits(own, namespace)).toArray();
+  }
+
   /** Returns the owners of the wildcards above the host, the nearest first. */
   #above(host: string): readonly HostOwner[] {
     return domainsOf(host).flatMap((domain) => this.#owners.get(`*${domain}`) ?? []);

@@ -264,7 +264,13 @@ export interface RouteCertificate extends SecretForHosts {
 export interface RouteProblem {
   /** `key` is the `namespace/name` of the Ingress. */
   readonly key: string;
-  readonly reason: "CanaryNotServed" | "HostConflict" | "InvalidPath" | "PathConflict" | "UnsupportedBackend";
+  readonly reason:
+    | "CanaryNotServed"
+    | "HostConflict"
+    | "HostTakenFromWildcard"
+    | "InvalidPath"
+    | "PathConflict"
+    | "UnsupportedBackend";
   readonly message: string;
   readonly subject: string;
 }

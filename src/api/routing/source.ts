@@ -6,7 +6,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
 import { planRouting, type RoutingPlan } from "./plan.ts";
-import { servedIngresses } from "./settings.ts";
+import { servedIngresses, settingsOf } from "./settings.ts";
 
 export interface RoutingInformers {
   readonly ingresses: Informer<Ingress>;
@@ -63,9 +63,15 @@ export class RoutingSource {
     this.#usedServices.clear();
     const objects = this.informers.gateways?.objects;
     const services = { get: (key: string) => this.findService(key) };
+    const { gatewayPorts } = settingsOf(this.informers.classes);
+    // A tenant would take the port of a program of the machine in the moment in which that starts again.
+    const keeperOf = (port: number) =>
+      port >= 1024 || [80, 443, ...gatewayPorts].includes(port)
+        ? undefined
+        : "their own programs, unless the annotation kubun.dev/gateway-ports of the IngressClass kubun names it";
     return planRouting(
       this.served,
-      objects && { ...objects, services, userOfPort, problemOfData },
+      objects && { ...objects, services, userOfPort: (port) => userOfPort(port) ?? keeperOf(port), problemOfData },
       this.informers.claims.list(),
     );
   }

@@ -61,7 +61,7 @@ const pick = <T extends object, Key extends keyof T>(object: T, keys: readonly K
 /** The proxy faces the internet, so it gets no setting that it does not read: others have tokens and keys. */
 const configOfProxy = (config: NodeConfig) =>
   pick(config, [
-    ...(["logLevel", "dataDirectory", "nodeName", "clusterDomain", "accessLogPath"] as const),
+    ...(["logLevel", "dataDirectory", "nodeName", "clusterDomain", "accessLogPath", "podCidr", "serviceCidr"] as const),
     ...(["httpPort", "httpsPort", "nodePorts", "apiPort", "kubeletPort", "peerPort", "etcdListen"] as const),
   ]);
 

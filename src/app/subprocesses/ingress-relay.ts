@@ -8,7 +8,7 @@ import type { ApiAccess } from "./api-access.ts";
 const readable = [
   /^\/api\/v1\/(services|namespaces|namespaces\/[^/]+\/(secrets|configmaps))$/,
   /^\/apis\/discovery\.k8s\.io\/v1\/endpointslices$/,
-  /^\/apis\/networking\.k8s\.io\/v1\/ingress(es|classes)$/,
+  /^\/apis\/networking\.k8s\.io\/v1\/(ingresses|ingressclasses|networkpolicies)$/,
   /^\/apis\/gateway\.networking\.k8s\.io\/\w+\/\w+$/,
   /^\/apis\/kubun\.dev\/v1alpha1\/(hostclaims|servicetraffic)$/,
 ];

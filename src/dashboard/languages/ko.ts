@@ -317,6 +317,10 @@ const problemTexts: ProblemTexts = {
     what: "{subject} 로드 밸런서가 차지한 포트에서는 {kind}이(가) 요청을 받지 못합니다.",
     remedy: "둘 중 하나에 다른 포트를 지정하거나, 로드 밸런서 뒤의 프로그램이 {kind}을(를) 처리하게 하세요.",
   },
+  RouteServiceFails: {
+    what: "{name} 노드의 라우트가 필요한 서비스를 사용할 수 없어 요청을 거부합니다.",
+    remedy: "메시지의 안내를 따르세요. 다음 정상 응답을 받거나 5분이 지나면 문제가 사라집니다.",
+  },
   RouteIncomplete: {
     what: "{kind}의 일부가 처리되지 않습니다.",
     remedy: "메시지에 나온 내용을 고치세요.",

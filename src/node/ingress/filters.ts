@@ -49,10 +49,13 @@ export function rewrite(request: ProxyRequest): RequestHead | undefined {
   const { head, route } = request;
   const change = route.filters?.rewrite;
   if (change === undefined) return head;
-  const target = changeTarget(request, change.path).replace(/^\/*/, "/");
-  if (change.path && change.path.type !== "full" && hasDotElement(target.split("?", 1)[0]!.replace(/%2e/gi, ".")))
-    return undefined;
-  return { ...head, authority: change.host ?? head.authority, target };
+  const [, escaped = "", query = ""] = /^\/*([^?]*)(.*)$/s.exec(changeTarget(request, change.path))!;
+  // A target still has parameters such as `;jsessionid=1` only if they change no route. Then the backend gets them as parameters.
+  const hasParameters = /^[^?]*;/.test(head.target) && !/%3b/i.test(head.target);
+  const path = `/${hasParameters ? escaped.replaceAll("%3B", ";") : escaped}`;
+  const hasDots = hasDotElement(path.replace(/%2e/gi, ".").replace(/;[^/]*/g, ""));
+  if (change.path && change.path.type !== "full" && hasDots) return undefined;
+  return { ...head, authority: change.host ?? head.authority, target: path + query };
 }
 
 export function redirect(request: ProxyRequest, to: Redirect): LocalReply {

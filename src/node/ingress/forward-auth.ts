@@ -6,9 +6,13 @@
  * - otherwise to the address that DNS has for the name.
  *
  * The host of another namespace is not looked up in the routes, because a tenant could claim the name of an outside service.
+ * A question comes from the node, which no NetworkPolicy stops. So it never goes to the bare address of a pod, and a Service in another
+ * namespace that has policies must agree to it.
  */
+import type { Informer } from "#api/client/index.ts";
 import type { ForwardAuth, RouteBackend } from "#api/routing/index.ts";
-import { cidrsOf, errorMessage, isIp, withoutMapping, type World } from "#lib/base/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import { type Cidr, cidrsOf, errorMessage, isIp, withoutMapping, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { BodyEvents, Header, RequestHead, ResponseHead, Server, ServerStream } from "#lib/http/index.ts";
 import type { Upstream } from "./exchange.ts";
@@ -26,6 +30,10 @@ export interface ForwardAuthOptions {
   /** Resolves with an address of the host name. */
   readonly resolve: (host: string) => Promise<string>;
   readonly clusterDomain: string;
+  /** Pods and Services have their addresses in these ranges. */
+  readonly clusterRanges: readonly Cidr[];
+  readonly services: Pick<Informer<Service>, "get">;
+  readonly hasNetworkPolicies: (namespace: string) => boolean;
   readonly toService: (question: ProxyRequest, backend: RouteBackend, stream: ServerStream) => BodyEvents;
   /** Returns undefined if the request's own host or namespace has no route for the question. */
   readonly toRoute: (about: ProxyRequest, question: RequestHead, stream: ServerStream) => BodyEvents | undefined;
@@ -34,7 +42,9 @@ export interface ForwardAuthOptions {
 const answerMsMax = 30_000;
 const addressAgeMs = 30_000;
 /** The proxy runs in the network of the node, where these lead to its private ports and to the credentials of a cloud. */
-const forbidden = cidrsOf("0.0.0.0/8,127.0.0.0/8,169.254.0.0/16,::/96,fe80::/10,fd00:ec2::/32");
+const forbidden = cidrsOf("0.0.0.0/8,127.0.0.0/8,169.254.0.0/16,::/96,::ffff:0:0/96,fe80::/10,fd00:ec2::/32");
+/** This annotation of a Service lists the namespaces whose routes may ask it, or is `*`. */
+const consentAnnotation = "kubun.dev/auth-for";
 /** A longer body of an answer is not read to its end, which costs its connection. */
 const bodyBytesMax = 64 * 1024;
 
@@ -63,6 +73,7 @@ export class AuthServices {
       if (isUnderstood) failures.end(subject);
       else if (head.status !== 400)
         failures.note(
+          request.route.owner,
           subject,
           `answers with the status ${head.status}. Correct auth-url: it must answer 2xx, 401 or 403.`,
         );
@@ -70,13 +81,17 @@ export class AuthServices {
     } catch (error) {
       const remedy = "Start that service, or correct auth-url.";
       if (!signal.aborted)
-        failures.note(subject, `cannot be asked, so its requests get 503: ${errorMessage(error)}. ${remedy}`);
+        failures.note(
+          request.route.owner,
+          subject,
+          `cannot be asked, so its requests get 503: ${errorMessage(error)}. ${remedy}`,
+        );
       return undefined;
     }
   }
 
   async #send(request: ProxyRequest, auth: ForwardAuth, answer: Answer): Promise<void> {
-    const { upstream, resolve, clusterDomain, toService, toRoute } = this.#options;
+    const { upstream, resolve, clusterDomain, clusterRanges, toService, toRoute } = this.#options;
     if (request.isQuestion) throw new Error("its own route asks for authentication");
     const url = new URL(expand(auth.url, request));
     const head = this.#questionOf(request, auth, url);
@@ -88,6 +103,7 @@ export class AuthServices {
     const isFixed = hasFixedHost(auth);
     const [, service, namespace] = /^([^.]+)\.([^.]+)\.svc$/.exec(host.replace(`.${clusterDomain}`, "")) ?? [];
     if (isFixed && service && namespace) {
+      this.#checkConsent(request.route.namespace, { namespace, service });
       return answer.follow(
         toService({ ...request, head, isQuestion: true }, { namespace, service, port, tls }, answer),
       );
@@ -104,7 +120,19 @@ export class AuthServices {
           () => addressAgeMs,
         );
     if (isIn(forbidden, withoutMapping(address))) throw new Error(`${address} is a loopback or link-local address`);
+    if (isIn(clusterRanges, withoutMapping(address))) {
+      throw new Error(`${address} is inside of the cluster, where a service needs the name NAME.NAMESPACE.svc`);
+    }
     answer.request(upstream, { address, port, tls }, head);
+  }
+
+  #checkConsent(asking: string, { namespace, service }: Pick<RouteBackend, "namespace" | "service">): void {
+    const { services, hasNetworkPolicies } = this.#options;
+    if (asking === namespace || !hasNetworkPolicies(namespace)) return;
+    const agreed = services.get(`${namespace}/${service}`)?.metadata.annotations?.[consentAnnotation] ?? "";
+    if (agreed.split(",").some((each) => ["*", asking].includes(each.trim()))) return;
+    const command = `kubectl -n ${namespace} annotate service ${service} --overwrite ${consentAnnotation}=${[agreed || [], asking].flat().join()}`;
+    throw new Error(`the namespace ${namespace} has NetworkPolicies, so its owner must agree with "${command}"`);
   }
 
   /** The question has the headers of the request, without its body. The further ones are those of ingress-nginx. */

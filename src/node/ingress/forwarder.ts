@@ -147,6 +147,7 @@ export class Forwarder {
       onConnectFailure: (endpoint) => this.#hosts.markUnhealthy(endpoint),
       onHandshakeFailure: ({ message }) =>
         failures.note(
+          request.route.owner,
           tlsSubject(),
           `gets no requests: ${message}. Correct its certificate, or the TLS settings of the route.`,
         ),

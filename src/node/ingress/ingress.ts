@@ -46,7 +46,7 @@ export interface IngressOptions
     RoutingInformers,
     Omit<ForwarderOptions, "data" | "failures">,
     ReferencedDataOptions,
-    Pick<ForwardAuthOptions, "resolve" | "clusterDomain">,
+    Pick<ForwardAuthOptions, "resolve" | "clusterDomain" | "clusterRanges" | "hasNetworkPolicies">,
     Pick<RequestFiltersOptions, "hashes" | "createGzipEncoder"> {
   /** Returns the answer for the probe of the node, which asks from this address. */
   readonly proofForProbe?: (clientAddress: string) => string;
@@ -215,6 +215,8 @@ export class IngressProxy {
   /** Returns the request with its route, or the local reply if there is none. */
   #route(head: RequestHead, client: Client): ProxyRequest | LocalReply {
     const host = hostOf(head.authority);
+    // A backend may take such a name for the one without the further dots, which can have another owner.
+    if (host.endsWith(".")) return failure(head, 400, "The host is not valid.");
     const parsed = parseTarget(head.target);
     if (parsed === undefined) return failure(head, 400, "The path is not valid.");
     const { path, query, otherReadings } = parsed;
@@ -297,7 +299,9 @@ export class IngressProxy {
     );
     this.#owners = owners;
     this.#settings = settingsOf(classes);
-    this.metrics.keep(new Set(all.flatMap(({ routes }) => routes.map(({ owner }) => owner))));
+    const served = new Set(all.flatMap(({ routes }) => routes.map(({ owner }) => owner)));
+    this.metrics.keep(served);
+    this.#failures.keep(served);
     this.#data.follow(
       all.flatMap(({ routes, certificates }) => [
         ...routes.flatMap(referencesOf),

@@ -8,21 +8,26 @@ const failuresMax = 5;
 export class RecentFailures {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** The key is the subject of the sentence. The oldest failure comes first. */
-  readonly #failures = new Map<string, { readonly predicate: string; readonly atMs: number }>();
+  readonly #failures = new Map<string, { readonly owner: string; readonly predicate: string; readonly atMs: number }>();
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
 
-  /** `predicate` continues the sentence, and ends with a remedy. */
-  note(subject: string, predicate: string): void {
+  /** `owner` is that of the route. `predicate` continues the sentence, and ends with a remedy. */
+  note(owner: string, subject: string, predicate: string): void {
     this.#failures.delete(subject);
-    this.#failures.set(subject, { predicate, atMs: this.#clock.monotonicMs() });
+    this.#failures.set(subject, { owner, predicate, atMs: this.#clock.monotonicMs() });
     if (this.#failures.size > failuresMax) this.#failures.delete(this.#failures.keys().next().value!);
   }
 
   end(subject: string): void {
     this.#failures.delete(subject);
+  }
+
+  /** Forgets the failures of routes that are gone. */
+  keep(owners: ReadonlySet<string>): void {
+    for (const [subject, { owner }] of this.#failures) if (!owners.has(owner)) this.#failures.delete(subject);
   }
 
   list(): readonly string[] {

@@ -41,6 +41,8 @@ export interface FilteredDownstream extends Downstream {
   readonly record: Downstream["record"] & { onFinish?: (() => void) | undefined };
 }
 
+const notServed = 'This route is not served as it is configured. "agent status" tells its owner why.';
+
 export class RequestFilters {
   readonly #options: RequestFiltersOptions;
   readonly #access: AccessControl;
@@ -83,7 +85,7 @@ export class RequestFilters {
   #refusalOf({ route, head, client }: ProxyRequest): LocalReply | undefined {
     if (!this.#references.has(route)) this.#references.set(route, referencesOf(route));
     if (route.isRefused || !this.#references.get(route)!.every((each) => this.#options.data.isUsable(each))) {
-      return failure(head, 503, 'This route is not served as it is configured. "agent status" tells its owner why.');
+      return failure(head, 503, notServed);
     }
     if (route.needsTls && !client.isSecure) return redirectToTls(head);
     const isMisdirected = (route.isPassthrough ?? false) !== (head.method === "CONNECT");
@@ -93,7 +95,9 @@ export class RequestFilters {
   #checkCertificate(request: ProxyRequest): ProxyRequest | LocalReply {
     const wanted = request.route.filters?.clientCertificates;
     if (wanted === undefined) return request;
-    const result = checkCertificate(request, wanted, this.#options.data.identityOf(wanted.authorities));
+    const { data } = this.#options;
+    if (data.tlsContext(undefined, wanted.authorities) === undefined) return failure(request.head, 503, notServed);
+    const result = checkCertificate(request, wanted, data.identityOf(wanted.authorities));
     return "status" in result
       ? result
       : { ...request, head: { ...request.head, headers: [...request.head.headers, ...result] } };

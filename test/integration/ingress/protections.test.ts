@@ -174,6 +174,20 @@ describe("basic authentication", () => {
   });
 });
 
+test("a host with two last dots gets no route, and a rewrite keeps parameters that change nothing", async () => {
+  await using front = await start({ "allowlist-source-range": "192.0.2.1" });
+  front.route("all", { service: "app" });
+  front.route("moved", {
+    host: "b.test",
+    path: "/app(.*)",
+    service: "app",
+    annotations: { "rewrite-target": "/in/$1" },
+  });
+  expect(await front.status({ host: "a.test.." })).toBe(400);
+  for (const target of ["/appa;v=1?b;c", "/appa%3Bb;c", "/app..;/x"]) await front.ask({ host: "b.test", target });
+  expect(front.backend.seen.map(({ target }) => target)).toEqual(["/in/a;v=1?b;c", "/in/a%3Bb%3Bc"]);
+});
+
 describe("forward authentication", () => {
   test("the backend gets the user from the service, and never from the client", async () => {
     using auth = await startBackend(({ headers }) => ({
@@ -186,6 +200,32 @@ describe("forward authentication", () => {
     await front.ask({ headers: { "x-user": "root", "x-original-url": "http://a.test/public" } });
     expect(front.backend.seen.map(({ headers }) => headers["x-user"])).toEqual(["ada", undefined]);
     expect(auth.seen[1]!.headers["x-original-url"]).toBe("http://a.test/admin");
+  });
+
+  test.each(["[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "0x7f.1", "10.42.0.1", "[::ffff:10.42.0.1]"])(
+    "the address %s is not asked, and the problem ends with the route",
+    async (host) => {
+      using auth = await startBackend();
+      await using front = await start({ "auth-url": `http://${host}:${auth.port}/` });
+      expect([await front.status(), auth.seen]).toEqual([503, []]);
+      expect(front.proxy.problems().join()).toMatch(/link-local|inside of the cluster/);
+      front.ingresses.delete(front.ingresses.get("default/admin")!);
+      expect([await front.status(), front.proxy.problems()]).toEqual([200, []]);
+    },
+  );
+
+  test("a Service behind the NetworkPolicies of another namespace is asked only if it agrees", async () => {
+    using auth = await startBackend();
+    await using front = await start({ "auth-url": "http://auth.guarded.svc/" });
+    front.service("guarded/auth", [auth.port]);
+    expect([await front.status(), auth.seen]).toEqual([503, []]);
+    expect(front.proxy.problems().join()).toContain("annotate service auth --overwrite kubun.dev/auth-for=default");
+    const service = front.services.get("guarded/auth")!;
+    front.services.put({
+      ...service,
+      metadata: { ...service.metadata, annotations: { "kubun.dev/auth-for": "a, default" } },
+    });
+    expect(await front.status()).toBe(200);
   });
 
   test("a service that fails is a problem until it answers again", async () => {
@@ -235,6 +275,8 @@ describe("client certificates", () => {
     expect([await front.status({ target: "/", tls: {} }), await front.status({ target: "/" })]).toEqual([400, 308]);
     front.data("Secret", "ca", { "ca.crt": (await makeAuthority("staff")).certificate });
     expect(await front.status({ tls: ada })).toBe(400);
+    front.data("Secret", "ca", { "ca.crt": authority.certificate, "ca.crl": "unreadable" });
+    expect(await front.status({ tls: ada })).toBe(503);
   });
 
   test("one that the authority has revoked is refused", async () => {

@@ -1,7 +1,12 @@
 /** Problems of the store, the nodes, their pools and certificates, scheduled snapshots, and extension servers. */
 import { awaitedAs } from "../../meta/awaited-nodes.ts";
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
-import { componentConditionOf, componentConditionPrefix, diskComponent } from "../../meta/node-health.ts";
+import {
+  componentConditionOf,
+  componentConditionPrefix,
+  diskComponent,
+  routesComponent,
+} from "../../meta/node-health.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
 import type { ClusterState, LocalState } from "../state.ts";
 
@@ -37,6 +42,7 @@ export function* componentProblems({ nodes = [], localNode }: ClusterState & Loc
     const parameters = { component: component.replaceAll("-", " ") };
     const object = nodeNamed(node);
     if (component === diskComponent) return { code: "DiskSlow", severity: "warning", object, detail, since };
+    if (component === routesComponent) return { code: "RouteServiceFails", severity: "warning", object, detail, since };
     return { code: "ComponentUnhealthy", severity: "critical", object, part: component, parameters, detail, since };
   };
   const hasLocalAnswer = (name: string | undefined) => name === localNode?.name && localNode!.components.length > 0;

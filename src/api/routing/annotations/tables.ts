@@ -38,7 +38,7 @@ const nginx: readonly AnnotationGroup[] = [
   honoured("auth-realm"),
   protecting(
     "auth-url auth-method auth-signin auth-response-headers auth-proxy-set-headers",
-    "A service that does not answer gives 503, not 500. Loopback and link-local addresses are not asked.",
+    "A service that does not answer gives 503, not 500. Loopback and link-local addresses are not asked, nor those of pods.",
   ),
   honoured("auth-signin-redirect-param auth-request-redirect auth-always-set-cookie"),
   protecting(
@@ -166,7 +166,7 @@ export const routeAnnotations: AnnotationTables = {
 /** This table applies to the IngressClass `kubun`. */
 export const classAnnotations: AnnotationTables = {
   [ownPrefix]: [
-    protecting("also-serves trusted-proxies proxy-protocol-from yields-to hsts compression"),
+    protecting("also-serves trusted-proxies proxy-protocol-from yields-to gateway-ports hsts compression"),
     honoured("acme-email acme-server acme-thumbprint acme-tls-challenge"),
   ],
 };

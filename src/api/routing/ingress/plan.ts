@@ -39,6 +39,7 @@ interface HostRules {
   hasTlsEntry?: boolean;
 }
 
+const strangersMax = 5;
 const challengePrefix = "/.well-known/acme-challenge/";
 
 class Planner {
@@ -86,11 +87,19 @@ class Planner {
       const hosts = each.hosts.filter((host) => host.startsWith("*") || !this.#owners.rivalOf(host, namespace));
       if (hosts.length > 0) this.certificates.push({ ...each, hosts, owner, namespace, ownerNamespace: namespace });
     }
+    for (const host of new Set(rules.map((each) => each.host)))
+      if (host.startsWith("*")) this.#noteStrangers(ingress, host);
     for (const rule of rules) {
       const place = placeOf(rule);
       const other = this.routes.get(place);
       if (other === undefined) this.routes.set(place, this.#routeOf(ingress, rule));
-      else if (other.owner !== owner) this.#report(ingress, "PathConflict", rule, `belongs to the ${other.owner}`);
+      else if (other.owner !== owner)
+        this.#report(
+          ingress,
+          "PathConflict",
+          rule,
+          `belongs to the ${other.owner}, which serves it with its own protections`,
+        );
     }
   }
 
@@ -133,6 +142,14 @@ class Planner {
     );
     const problem = given.isPassthrough && host === "" ? "ssl-passthrough needs a host" : problemOfPath;
     if (problem !== undefined) this.#report(ingress, "InvalidPath", rule, `answers 503: ${problem}`);
+    if (path.type !== "startPattern" && /[(|*$^[]/.test(rule.path) && rule.pathType === "ImplementationSpecific") {
+      this.#report(
+        ingress,
+        "InvalidPath",
+        rule,
+        "is taken as plain text; a regular expression needs the annotation use-regex",
+      );
+    }
     const backend = this.#backendOf(ingress, rule);
     // An ACME server has no certificate, and asks without TLS.
     const isChallenge = rule.path.startsWith(challengePrefix);
@@ -187,6 +204,17 @@ class Planner {
           /^nginx\.ingress\.kubernetes\.io\/(auth-|limit-|\w+list-source)/.test(each) && ofMain[each] !== value,
       ) ?? [];
     return name && `would have the protection of the ${main.owner}, which differs in ${name}`;
+  }
+
+  /** The owner of a wildcard learns that another namespace has claimed a name below it. */
+  #noteStrangers(ingress: Ingress, wildcard: string): void {
+    for (const stranger of this.#owners.strangersBelow(wildcard).slice(0, strangersMax)) {
+      const remedy =
+        `An administrator agrees by adding ${stranger.namespace} to sharedWith in the HostClaim of ${wildcard}, or reserves ` +
+        `the wildcard with a new HostClaim and deletes that of ${stranger.host}`;
+      const message = `${conflictMessage(stranger.host, stranger)}, so ${wildcard} gets no requests for it. ${remedy}`;
+      this.problems.push({ key: keyOf(ingress), reason: "HostTakenFromWildcard", message, subject: stranger.host });
+    }
   }
 
   /** Returns whether the namespace of the Ingress may name the host, and reports it if not. */

@@ -1,14 +1,15 @@
 /**
- * RouteAnnotations: tells the writer of an Ingress or a route which annotations kubun refuses or ignores, and that a class has no
- * controller. It refuses settings of the HTTP proxy that cannot be read.
+ * RouteAnnotations: tells the writer of an Ingress or a route which annotations kubun refuses or ignores, which paths it
+ * does not serve, and that a class has no controller. It refuses settings of the HTTP proxy that cannot be read.
  */
-import { type AnnotationVerdict, invalid, invalidValue } from "#api/index.ts";
+import { type AnnotationVerdict, invalid, invalidValue, keyOf } from "#api/index.ts";
 import {
   annotationsOfIngress,
   annotationsOfRoute,
   classNameOf,
   isServed,
   ownClassName,
+  planRouting,
   readSettings,
   verdictMessage,
 } from "#api/routing/index.ts";
@@ -18,8 +19,10 @@ import { routingResources } from "./ingress-hosts.ts";
 
 const { ingresses, httproutes, grpcroutes, tlsroutes } = routingResources;
 const ingressClasses = { ...ingresses, resource: "ingressclasses" };
+/** A request compiles the paths of this many other Ingresses at most. The report of the controller looks at all. */
+const neighboursMax = 10;
 
-export function routeAnnotations({ get }: PluginContext): AdmissionPlugin {
+export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin {
   const classes = { get: (name: string) => get(ingressClasses, { namespace: "", name }) as IngressClass | undefined };
   const matchers = [ingresses, ingressClasses, httproutes, grpcroutes, tlsroutes].map((each) => forResource(each));
   return {
@@ -33,13 +36,30 @@ export function routeAnnotations({ get }: PluginContext): AdmissionPlugin {
       const object = { ...request.object! };
       if (definition.plural !== ingresses.resource) return warnOf(annotationsOfRoute(object).verdicts, warn);
       const ingress = object as Ingress;
-      if (isServed(ingress, classes)) return warnOf(annotationsOfIngress(ingress).verdicts, warn);
+      if (isServed(ingress, classes)) {
+        const others = (list(ingresses, ingress.metadata.namespace!) as readonly Ingress[]).filter((each) =>
+          isServed(each, classes),
+        );
+        warnOfPaths(ingress, others, warn);
+        return warnOf(annotationsOfIngress(ingress).verdicts, warn);
+      }
       const name = classNameOf(ingress);
       if (name === undefined || classes.get(name) !== undefined || classes.get(ownClassName) === undefined) return;
       const remedy = `kubectl annotate ingressclass ${ownClassName} kubun.dev/also-serves=${name}`;
       warn(`there is no IngressClass ${name}, so no controller serves this Ingress; "${remedy}" lets kubun serve it`);
     },
   };
+}
+
+/** Only the Ingresses with a host of this one can change what its paths mean. */
+function warnOfPaths(ingress: Ingress, ofNamespace: readonly Ingress[], warn: AdmissionRequest["warn"]): void {
+  const hostsOf = ({ spec }: Ingress) => (spec?.rules ?? []).map(({ host }) => host);
+  const hosts = new Set(hostsOf(ingress));
+  const key = keyOf(ingress);
+  const others = ofNamespace.filter((each) => keyOf(each) !== key && hostsOf(each).some((host) => hosts.has(host)));
+  const { problems } = planRouting([...others.slice(0, neighboursMax), ingress], undefined).ingresses;
+  for (const each of problems)
+    if (each.key === key && /^(InvalidPath|PathConflict)$/.test(each.reason)) warn(each.message);
 }
 
 function warnOf(verdicts: readonly AnnotationVerdict[], warn: AdmissionRequest["warn"]): void {

@@ -1,21 +1,14 @@
 /** The subprocess of the HTTP proxy for Ingresses. It gives up root before it reads a byte of a client or of a tenant. */
-import { hostClaims, serviceTraffic } from "#api/index.ts";
+import { hostClaims, routesComponent, serviceTraffic } from "#api/index.ts";
 import { createInformerSet, GatewayInformers, resourceReferences } from "#api/client/index.ts";
-import { errorMessage, within } from "#lib/base/index.ts";
+import { cidrsOf, errorMessage, within } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
 import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
 import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, watchWith } from "#node/ingress/index.ts";
 import { acceptConnections, machineParts } from "#node/ingress/io.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
-import {
-  defineComponent,
-  defineSlot,
-  type Environment,
-  type Problem,
-  type Started,
-  started,
-} from "../../components/component.ts";
+import { defineComponent, defineSlot, type Environment, type Started, started } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
 import { portUser } from "../../config/cluster-ports.ts";
 import { type AgentLink, agentLink } from "../agent-link.ts";
@@ -35,7 +28,7 @@ const gatewaysMsMax = 5_000;
 export const ingressMethods = (runner: ComponentRunner): SubprocessMethods["ingress"] => ({
   async start(setup) {
     runner.provide(ingressSetup, setup);
-    await runner.start([httpProxy]);
+    await runner.start([httpProxy, routes]);
   },
 });
 
@@ -44,8 +37,22 @@ const httpProxy = defineComponent({
   runsIn: "ingress",
   needs: { setup: ingressSetup, agent: agentLink },
   start: (context) => startHttpProxy(context),
-  health: (findProblem) => findProblem(),
+  health: ({ ports }) => ports.problem,
 });
+
+/** What fails behind a route is the matter of its owner, and no fault of the node. */
+const routes = defineComponent({
+  name: routesComponent,
+  runsIn: "ingress",
+  needs: { httpProxy },
+  start: ({ httpProxy: { ingress } }) => started(ingress, () => undefined),
+  health: (ingress) => ingress.problems().join("\n") || undefined,
+});
+
+interface HttpProxy {
+  readonly ingress: IngressProxy;
+  readonly ports: OpenPorts;
+}
 
 async function startHttpProxy({
   world,
@@ -53,7 +60,7 @@ async function startHttpProxy({
   paths,
   setup: { api, address },
   agent,
-}: Environment & { readonly setup: IngressSetup; readonly agent: AgentLink }): Promise<Started<() => Problem>> {
+}: Environment & { readonly setup: IngressSetup; readonly agent: AgentLink }): Promise<Started<HttpProxy>> {
   const secret = world.random.uuid();
   const limits = createClientLimits();
   const report = { metrics: () => "", state: (): IngressState => ({ ports: [], secret }) };
@@ -64,6 +71,8 @@ async function startHttpProxy({
   const informers = createInformerSet({ client, world });
   const reporter = new TrafficReporter({ world, client, name: `${config.nodeName}/ingress` });
   const classes = informers.informer(resourceReferences.ingressClasses);
+  const policies = informers.informer(resourceReferences.networkPolicies);
+  policies.addIndex("namespace", ({ metadata }) => [metadata.namespace!]);
   const gateways = new GatewayInformers(informers);
   const accessLog =
     config.accessLogPath === undefined
@@ -88,6 +97,8 @@ async function startHttpProxy({
     gateways,
     nodeName: config.nodeName,
     clusterDomain: config.clusterDomain,
+    clusterRanges: cidrsOf(`${config.podCidr},${config.serviceCidr}`),
+    hasNetworkPolicies: (namespace) => !policies.hasSynced || policies.byIndex("namespace", namespace).length > 0,
     ingresses: informers.informer(resourceReferences.ingresses),
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
@@ -118,13 +129,12 @@ async function startHttpProxy({
   });
   // Without the definitions of the Gateway API, there is nothing to wait for.
   await within(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined });
-  await ingress.start();
+  await Promise.all([policies.synced, ingress.start()]);
   await ports.settled;
   report.metrics = () => ingress.metrics.format(limits.usage);
   report.state = () => ({ ports: ports.list(), secret });
   await agent.call("completeHandover");
-  const findProblem = (): Problem => [ports.problem ?? [], ingress.problems()].flat().join("\n") || undefined;
-  return started(findProblem, async () => {
+  return started({ ingress, ports }, async () => {
     ingress.stop();
     reporter.stop();
     informers.stop();
