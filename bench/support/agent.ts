@@ -23,8 +23,17 @@ export function memoryMegabytes(pid: number): number {
   return sum(processesOf(pid).map(pssKilobytes)) / 1024;
 }
 
-export function pssKilobytes(pid: number): number {
-  return Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))?.[1] ?? 0);
+/** The part of that memory which no file backs, so that the kernel cannot take it back. */
+export function anonymousMegabytes(pid: number): number {
+  return sum(processesOf(pid).map((each) => kilobytesOf(each, "Pss_Anon"))) / 1024;
+}
+
+export const pssKilobytes = (pid: number): number => kilobytesOf(pid, "Pss");
+
+function kilobytesOf(pid: number, field: string): number {
+  return Number(
+    new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))?.[1] ?? 0,
+  );
 }
 
 /** User and system time of the agent and the processes of its parts so far. Clock ticks are 100 a second on Linux. */

@@ -1,26 +1,66 @@
-/** Three servers in network namespaces. This process is a client on the segment of the first two, and the router to the third. */
+/** Nodes in network namespaces. This process is a client on their segment, and the router to a node that is behind one. */
+import { rmSync } from "node:fs";
 import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { mustRun } from "#scripts/run.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { buildImage } from "./pods.ts";
 
 export interface RoutedNode {
   readonly machine: SegmentMachine;
   readonly agent: Cluster;
+  /** The name of the node's block device, such as `loop0`, if it has one. */
+  readonly device: string | undefined;
 }
 
-/** Each node has the image `kubun.local/agent`. */
-export async function startRoutedCluster(): Promise<{ readonly nodes: readonly RoutedNode[] } & AsyncDisposable> {
+export type Nodes = { readonly nodes: readonly RoutedNode[] } & AsyncDisposable;
+
+export interface NodesOptions {
+  readonly servers: number;
+  readonly workers?: number;
+  /** The machine with this number has a segment of its own. */
+  readonly behindRouter?: number;
+  /** The data directory of each node is an ext4 on a device of its own. */
+  readonly hasOwnDisks?: boolean;
+}
+
+/** The servers come first, and the first of them leads. */
+export async function startNodes({ servers, workers = 0, behindRouter, hasOwnDisks }: NodesOptions): Promise<Nodes> {
   await using stack = new AsyncDisposableStack();
-  const { machines } = stack.use(new Segment(3, { behindRouter: 3 }));
-  const nodes = machines.map((machine) => {
-    const agent = stack.use(new Cluster(["--node-name", machine.name], { bind: "0.0.0.0", wrap: machine.inside }));
-    return { machine, agent };
-  });
-  const [first, ...others] = nodes;
-  await first!.agent.start();
-  const token = (await first!.agent.cli(["token", "create", "--uses", "2"])).stdout.trim();
-  for (const { agent } of others) await agent.join(first!.machine.address, token);
-  for (const { agent } of nodes) await buildImage(agent);
+  const { machines } = stack.use(new Segment(servers + workers, behindRouter ? { behindRouter } : {}));
+  const nodes: RoutedNode[] = [];
+  for (const machine of machines) {
+    const agent = new Cluster(["--node-name", machine.name], { bind: "0.0.0.0", wrap: machine.inside });
+    nodes.push({ machine, agent, device: hasOwnDisks ? await mountDisk(agent) : undefined });
+    stack.defer(() => (hasOwnDisks ? removeWithDisk(agent) : agent[Symbol.asyncDispose]()));
+  }
+  const first = nodes[0]!;
+  await first.agent.start();
+  for (const [index, { agent }] of nodes.entries().drop(1)) {
+    const { stdout } = await first.agent.cli(["token", "create", "--role", index < servers ? "server" : "worker"]);
+    await agent.join(first.machine.address, stdout.trim());
+  }
   const parts = stack.move();
   return { nodes, [Symbol.asyncDispose]: () => parts.disposeAsync() };
+}
+
+/** Three servers, of which the third is behind the router. Each has the image `kubun.local/agent`. */
+export async function startRoutedCluster(): Promise<Nodes> {
+  const cluster = await startNodes({ servers: 3, behindRouter: 3 });
+  for (const { agent } of cluster.nodes) await buildImage(agent);
+  return cluster;
+}
+
+async function mountDisk({ dataDirectory }: Cluster): Promise<string> {
+  // Otherwise the kernel would go on writing the tables of a new file system for minutes.
+  await mustRun(["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", `${dataDirectory}.ext4`, "2G"]);
+  await mustRun(["mount", "-o", "loop", `${dataDirectory}.ext4`, dataDirectory]);
+  return (await mustRun(["findmnt", "--noheadings", "--output", "SOURCE", dataDirectory])).trim().replace("/dev/", "");
+}
+
+async function removeWithDisk(agent: Cluster): Promise<void> {
+  const { dataDirectory } = agent;
+  await agent.stop();
+  await agent.cli(["reset", "--yes", "--data-dir", dataDirectory]);
+  await mustRun(["umount", dataDirectory]);
+  for (const path of [`${dataDirectory}.ext4`, dataDirectory]) rmSync(path, { recursive: true });
 }

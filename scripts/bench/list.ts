@@ -56,6 +56,29 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "idle processor, % of a core", figure: ["idleCpuPercent"], atMost: 1 },
     ],
   },
+  {
+    name: "idle",
+    title: "An idle cluster",
+    about:
+      "Each node has an ext4 on a device of its own, at which the bytes are counted. The memory is the anonymous one of all processes of a node.",
+    goals: [
+      { title: "syncs a minute, one node", figure: [{ node: "alone" }, "syncsAMinute"], atMost: 6 },
+      { title: "syncs a minute, leader of three", figure: [{ node: "leader" }, "syncsAMinute"], atMost: 10 },
+      { title: "written by one node, MB a day", figure: [{ node: "alone" }, "megabytesADay"], atMost: 120 },
+      { title: "memory of a worker, MB", figure: [{ node: "worker" }, "anonymousMegabytes"], atMost: 70 },
+    ],
+  },
+  {
+    name: "churn",
+    title: "Memory under the work of every day",
+    about:
+      "Three servers and ten pods. Each minute has a roll-out, two CronJobs, and a namespace that comes and goes. The memory is the anonymous one of all processes of a node.",
+    goals: [
+      { title: "leader, MB", figure: ["leaderMaxMegabytes"], atMost: 200 },
+      { title: "follower, MB", figure: ["followerMaxMegabytes"], atMost: 150 },
+      { title: "growth of the leader in the last hour, MB", figure: ["growthInTheLastHourMegabytes"], atMost: 5 },
+    ],
+  },
   { name: "runtime", title: "The runtime alone", about: "The embedded runtime without API server and kubelet." },
   {
     name: "leaks",

@@ -7,6 +7,7 @@ export * from "./meta/conditions.ts";
 export { semanticallyEqual } from "./meta/equality.ts";
 export * from "./meta/fields.ts";
 export * from "./meta/hash.ts";
+export * from "./meta/heartbeats.ts";
 export * from "./meta/intstr.ts";
 export * from "./meta/keys.ts";
 export * from "./meta/labels.ts";

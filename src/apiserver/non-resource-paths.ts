@@ -16,6 +16,7 @@ import {
 import { type HealthCheck, HealthChecks } from "./discovery/health.ts";
 import { type OpenApiHandlers, respondV2 } from "./discovery/openapi.ts";
 import { jsonResponse } from "./handlers/response/responses.ts";
+import { mapStorageErrors } from "./registry/errors.ts";
 import type { ExtensionRequest, VersionInfo } from "./types.ts";
 
 export interface NonResourcePathsOptions {
@@ -75,7 +76,8 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): Handle
   if (extension) {
     app.all("/kubun/*", ({ env: { context } }) => {
       const { request, url, user } = context;
-      return extension({ method: request.method, url, user, body: () => readBody(context) });
+      const answering = extension({ method: request.method, url, user, body: () => readBody(context) });
+      return mapStorageErrors({ group: "", resource: url.pathname }, request.method, answering);
     });
   }
 

@@ -39,8 +39,12 @@ export function defaultPolicy(parts: readonly string[]): Policy {
         ? [{ level: "None", users: parts, verbs: [...reads, "create", "update", "patch"] } as const]
         : []),
       { level: "None", userGroups: ["system:nodes"], verbs: [...reads, "update", "patch"] },
-      // During an upgrade, each node sends several of these a second.
-      { level: "None", userGroups: ["system:nodes"], nonResourceURLs: ["/kubun/v1/upgrade/reports"] },
+      // Each node sends a heartbeat every second, and during an upgrade several reports.
+      {
+        level: "None",
+        userGroups: ["system:nodes"],
+        nonResourceURLs: ["/kubun/v1/heartbeat", "/kubun/v1/upgrade/reports"],
+      },
       {
         level: "Metadata",
         resources: [

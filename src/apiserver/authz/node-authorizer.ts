@@ -2,6 +2,7 @@
  * Upstream's Node authorizer: a kubelet can access its own Node and Lease, its pods, and the objects that these refer
  * to. RBAC rules cannot express that. The admission plugin NodeRestriction checks the content of its writes.
  */
+import { nodeLeaseNamespace } from "#api/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
@@ -33,8 +34,6 @@ export type ReferredPlural =
 export function nodeNameOf({ username, groups }: UserInfo): string | undefined {
   return groups.includes("system:nodes") ? /^system:node:(.+)$/.exec(username)?.[1] : undefined;
 }
-
-const leaseNamespace = "kube-node-lease";
 
 export function createNodeAuthorizer(relations: NodeRelations): AuthorizerMode {
   return {
@@ -127,8 +126,8 @@ const leaseVerbs: ReadonlySet<string> = new Set(["get", "create", "update", "pat
 
 const checkLease: Check = (_relations, node, { verb, namespace, name }) => {
   if (!leaseVerbs.has(verb)) return "can only get, create, update, patch, or delete a node lease";
-  if (namespace !== leaseNamespace) {
-    return `can only access leases in the ${JSON.stringify(leaseNamespace)} system namespace`;
+  if (namespace !== nodeLeaseNamespace) {
+    return `can only access leases in the ${JSON.stringify(nodeLeaseNamespace)} system namespace`;
   }
   // The path of a creation has no name. NodeRestriction checks it.
   if (verb !== "create" && name !== node) return "can only access node lease with the same name as the requesting node";

@@ -148,6 +148,7 @@ const schemas: readonly (readonly [string, string, number, string | undefined, r
             },
             { verbs: ["*"], apiGroups: ["coordination.k8s.io"], resources: ["leases"], namespaces: ["*"] },
           ],
+          nonResourceRules: [{ verbs: ["*"], nonResourceURLs: ["/kubun/v1/heartbeat"] }],
         },
       ],
     ],

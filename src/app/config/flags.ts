@@ -100,7 +100,7 @@ const node = {
     default: "110",
     read: read.integer(1, 100_000),
   },
-  // The kubelet renews its Lease every second. The pods of a dead machine tolerate 5 s more, and so move within 10 s.
+  // The kubelet sends a heartbeat every second. The pods of a dead machine tolerate 5 s more, and so move within 10 s.
   nodeLeaseDurationSeconds: {
     flag: "--node-lease-duration-seconds <number>",
     description: "how long the node may be silent before it is not ready",

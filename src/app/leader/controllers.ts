@@ -9,7 +9,7 @@ import {
 import { planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
 import { type Cidr, cidrsOf, followClockSteps, type World } from "#lib/base/index.ts";
 import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
-import { NodeProber } from "#store/cluster/index.ts";
+import { LiveNodes, NodeProber } from "#store/cluster/index.ts";
 import { tryConnect } from "../checks/try-connect.ts";
 import { kubeletProcess, remoteImageCommands } from "../common/kubelet.ts";
 import { nodeIdentity } from "../common/node.ts";
@@ -68,6 +68,7 @@ export const controllers = defineComponent({
       connect: tryConnect,
       leaderKey,
     });
+    const liveNodes = new LiveNodes(world, store.storage);
     const running = startControllers({
       world,
       keepRunning: runner.keepRunning,
@@ -104,11 +105,13 @@ export const controllers = defineComponent({
           nodeAuthorities: () => pki.kubeletCa.trusted,
           images: remoteImageCommands(config, kubelet, subprocesses),
         }),
+        liveNodes,
         probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),
       },
     });
     void running.settled().then(onSettled);
     const stack = new AsyncDisposableStack();
+    stack.defer(() => liveNodes.stop());
     stack.defer(() => running.stop());
     // Controllers write the authorities into objects, and wait for moments in wall time.
     stack.defer(certificates.follow(["ca", "kubeletCa", "tokenKeys"], restart));

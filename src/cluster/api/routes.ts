@@ -3,7 +3,7 @@
  * may call what.
  */
 import type { Client } from "#api/client/index.ts";
-import { unknownPath } from "#api/index.ts";
+import { heartbeatPath, unknownPath } from "#api/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
 import { servingNames } from "#cluster/certificates/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
@@ -16,6 +16,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import { hurryRotations, rotateAuthorities } from "./authority-handlers.ts";
 import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
 import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
+import { takeHeartbeat } from "./heartbeat-handler.ts";
 import { serverFiles, workerFiles } from "./join-files.ts";
 import { joinNode, renewCertificates, sendAuthority, sendMembership, sendServerFiles } from "./join-handlers.ts";
 import { changeMember, leaveNode, listMembers, listServers, removeMember } from "./member-handlers.ts";
@@ -30,6 +31,7 @@ import {
 } from "./upgrade-handlers.ts";
 
 const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
+  [`POST ${heartbeatPath}`]: takeHeartbeat,
   [`GET ${clusterPaths.ca}`]: sendAuthority,
   [`POST ${clusterPaths.join}`]: joinNode,
   [`POST ${clusterPaths.membership}`]: sendMembership,

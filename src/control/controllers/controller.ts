@@ -162,12 +162,21 @@ export interface ControllerOptions {
   readonly chooseNodeForVolumes?: ChooseNodeForVolumes;
   /** If `backups` is absent, no Backup is made. */
   readonly backups?: BackupEngine;
+  /** If `liveNodes` is absent, only the Lease and the status of a node show that it is alive. */
+  readonly liveNodes?: LiveNodes;
   /** If `probeNodes` is absent, the silence of a node alone decides whether its pods are evicted. */
   readonly probeNodes?: ProbeNodes;
   /** This many finished pods are kept before the oldest are deleted. Upstream's default is 12500, and 0 keeps all. */
   readonly terminatedPodThreshold?: number;
   /** `orphanedPodQuarantineMs` says how long a pod may name a node that does not exist before the pod is deleted. */
   readonly orphanedPodQuarantineMs?: number;
+}
+
+/** These nodes have sent a heartbeat within `heartbeatTtlMs`. */
+export interface LiveNodes {
+  readonly synced: Promise<void>;
+  has(node: string): boolean;
+  subscribe(onChange: (node: string) => void): () => void;
 }
 
 /** Asks the scheduler's plugins where the pods would fit if their volumes were there. `to` allows only that node. */

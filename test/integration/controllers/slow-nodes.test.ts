@@ -4,15 +4,23 @@
  * `SEED=n` repeats one run, `SEEDS=n` runs more of them.
  */
 import { expect, test } from "bun:test";
-import { formatTime, setCondition } from "#api/index.ts";
+import { formatTime, heartbeatPath, heartbeatTtlMs, setCondition } from "#api/index.ts";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { createFakeWorld, type FakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
 import { createMemoryHost } from "#node/kubelet/index.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
 import { NodeAgent } from "#node/kubelet/node/node-agent.ts";
-import { type NodeRecord, NodeProber, type ProbeAnswer, ProbeResponder, putNode } from "#store/cluster/index.ts";
-import { createMemoryStorage } from "#store/mvcc/index.ts";
+import {
+  LiveNodes,
+  type NodeRecord,
+  NodeProber,
+  type ProbeAnswer,
+  ProbeResponder,
+  putNode,
+  recordHeartbeat,
+} from "#store/cluster/index.ts";
+import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
 import { admin } from "../apiserver/harness.ts";
 import { newDeployment, newPod, startCluster, type TestCluster } from "./cluster.ts";
 
@@ -38,11 +46,14 @@ class TestNode {
   readonly #cluster: TestCluster;
   readonly #world: FakeWorld;
   readonly #random: () => number;
+  /** `#heartbeats` is undefined for a node whose server is too old to take them. */
+  readonly #heartbeats: Storage | undefined;
   readonly #agent: NodeAgent;
   readonly #waiting: (() => void)[] = [];
   fault: Fault = "none";
 
-  constructor(name: string, cluster: TestCluster, world: FakeWorld, random: () => number) {
+  constructor(name: string, cluster: TestCluster, world: FakeWorld, random: () => number, heartbeats?: Storage) {
+    this.#heartbeats = heartbeats;
     this.name = name;
     this.#cluster = cluster;
     this.#world = world;
@@ -125,13 +136,17 @@ class TestNode {
     }
     if (this.fault === "cut off from the leader") throw new Error("cut off");
     await new Promise<void>((resolve) => this.#whenAwake(resolve));
-    return this.#cluster.api.server.handle(request, admin);
+    if (!request.url.endsWith(heartbeatPath) || !this.#heartbeats)
+      return this.#cluster.api.server.handle(request, admin);
+    await recordHeartbeat(this.#heartbeats, this.name, heartbeatTtlMs / 1000);
+    return new Response(null, { status: 204 });
   }
 }
 
 class TestSite implements AsyncDisposable {
   readonly world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1) });
   readonly nodes: TestNode[] = [];
+  readonly storage = createMemoryStorage(this.world);
   cluster!: TestCluster;
   /** Pods that were lost by a node that lives, and pods of dead nodes that were not replaced in time. */
   readonly wrong = new Set<string>();
@@ -146,10 +161,15 @@ class TestSite implements AsyncDisposable {
         world: site.world,
         controllers: true,
         scheduler: true,
-        controllerOptions: { probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer) },
+        controllerOptions: {
+          liveNodes: new LiveNodes(site.world, site.storage),
+          probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),
+        },
       }),
     );
-    for (let i = 1; i <= nodeCount; i++) site.nodes.push(new TestNode(`n${i}`, site.cluster, site.world, random));
+    for (let i = 1; i <= nodeCount; i++) {
+      site.nodes.push(new TestNode(`n${i}`, site.cluster, site.world, random, i % 4 === 0 ? undefined : site.storage));
+    }
     await site.#whileTimePasses(Promise.all(site.nodes.map((node) => node.start())));
     await site.cluster.client.create(deployments, newDeployment("web", replicas));
     for (let waited = 0; site.running().length < replicas; waited++) {
@@ -161,8 +181,7 @@ class TestSite implements AsyncDisposable {
 
   /** Each server tries to connect by itself, and they exchange the answers through a store. */
   async #startProbes(): Promise<NodeProber> {
-    const { world } = this;
-    const storage = createMemoryStorage(world);
+    const { world, storage } = this;
     const optionsOf = (name: string) => ({
       world,
       storage,
@@ -290,6 +309,18 @@ test.each(seeds)(
   },
   300_000,
 );
+
+test("an idle node writes its Lease twice a minute, and nothing else", async () => {
+  await using site = await TestSite.open(1, 3, 3);
+  await site.run(5);
+  const revisions = async () => {
+    const { metadata } = await site.cluster.client.list(nodeResource);
+    return Number(metadata.resourceVersion) + (await site.storage.range({ key: "leader" })).revision;
+  };
+  const before = await revisions();
+  await site.run(60);
+  expect((await revisions()) - before).toBe(2 * 3);
+}, 60_000);
 
 test("when most nodes fall silent at once, none is given up", async () => {
   await using site = await TestSite.open(1, 5, 10);

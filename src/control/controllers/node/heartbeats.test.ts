@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { notFound } from "#api/index.ts";
+import { nodeLeaseNamespace, notFound } from "#api/index.ts";
 import type { Client } from "#api/client/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { testInformer } from "../shared/test-objects.ts";
-import { Heartbeats, nodeLeaseNamespace } from "./heartbeats.ts";
+import { Heartbeats } from "./heartbeats.ts";
 
 const node: Node = { metadata: { name: "n" } };
 const leaseAt = (renewTime: string): Lease => ({

@@ -1,16 +1,16 @@
 /**
- * How long each node has been silent, by its Lease and by its status. Measured with our own clock: clocks of nodes are
+ * How long each node has been silent, by its heartbeats, its Lease and its status. Measured with our own clock: clocks of nodes are
  * not trusted.
  */
+import { graceSecondsAnnotation, heartbeatTtlMs, nodeLeaseNamespace } from "#api/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { resourceReferences, type Client, type Informer } from "#api/client/index.ts";
 import type { Clock } from "#lib/base/index.ts";
-import type { KeyMemory } from "../controller.ts";
+import type { KeyMemory, LiveNodes, Watch } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 import { statusHeartbeat } from "./health.ts";
 
-export const nodeLeaseNamespace = "kube-node-lease";
 /** Nodes without a Lease have this grace period, as they do upstream. */
 const defaultGraceMs = 50_000;
 
@@ -38,17 +38,22 @@ export class Heartbeats implements KeyMemory {
   readonly #clock: Clock;
   readonly #leases: Informer<Lease>;
   readonly #graceMs: number;
+  readonly #live: LiveNodes | undefined;
   readonly #last = new Map<string, Heartbeat>();
+  /** The value is the latest moment at which the last heartbeat of a node that is not live can have arrived. */
+  readonly #lastLiveMs = new Map<string, number>();
 
   constructor(of: {
     readonly client: Client;
     readonly clock: Clock;
     readonly leases: Informer<Lease>;
+    readonly live?: LiveNodes | undefined;
     readonly graceMs?: number | undefined;
   }) {
     this.#client = of.client;
     this.#clock = of.clock;
     this.#leases = of.leases;
+    this.#live = of.live;
     this.#graceMs = of.graceMs ?? defaultGraceMs;
   }
 
@@ -61,19 +66,41 @@ export class Heartbeats implements KeyMemory {
     if (last?.lease !== next.lease || last.status !== next.status) {
       this.#last.set(name, (last = { ...next, seenMs: nowMs, isFirst: last === undefined }));
     }
-    const seconds = lease?.spec?.leaseDurationSeconds;
+    const announced = this.#live && Number(lease?.metadata.annotations?.[graceSecondsAnnotation]);
+    const seconds = announced !== undefined && announced > 0 ? announced : lease?.spec?.leaseDurationSeconds;
     const graceMs = seconds ? seconds * 1000 : this.#graceMs;
-    return { silentForMs: nowMs - last.seenMs, graceMs, hasHeartbeat: !last.isFirst };
+    if (this.isLive(name)) return { silentForMs: 0, graceMs, hasHeartbeat: true };
+    const silentForMs = nowMs - Math.max(last.seenMs, this.#lastLiveMs.get(name) ?? last.seenMs);
+    return { silentForMs, graceMs, hasHeartbeat: !last.isFirst };
+  }
+
+  /** A live node needs no timer, because the watch wakes it when it falls silent. */
+  isLive(name: string): boolean {
+    return this.#live?.has(name) ?? false;
+  }
+
+  watch(): Watch {
+    const live = this.#live;
+    return {
+      synced: live?.synced ?? Promise.resolve(),
+      start: (enqueue) =>
+        live?.subscribe((name) => {
+          if (live.has(name)) this.#lastLiveMs.delete(name);
+          else this.#lastLiveMs.set(name, this.#clock.monotonicMs() - heartbeatTtlMs);
+          enqueue(name);
+        }) ?? (() => undefined),
+    };
   }
 
   /** Asks the API server, because the informer of the Leases may be behind. */
   async isStillSilent({ metadata: { name = "" } }: Node): Promise<boolean> {
     const resource = resourceReferences.leases;
     const lease = await ifFound(this.#client.get(resource, { name, namespace: nodeLeaseNamespace }));
-    return (lease?.spec?.renewTime ?? "") === this.#last.get(name)?.lease;
+    return !this.isLive(name) && (lease?.spec?.renewTime ?? "") === this.#last.get(name)?.lease;
   }
 
   forget(name: string): void {
     this.#last.delete(name);
+    this.#lastLiveMs.delete(name);
   }
 }

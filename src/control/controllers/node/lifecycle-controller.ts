@@ -2,7 +2,7 @@
  * Detects nodes that have fallen silent: their conditions become Unknown, they get taints, and their pods count as not
  * ready.
  */
-import { findCondition, semanticallyEqual } from "#api/index.ts";
+import { findCondition, nodeLeaseNamespace, semanticallyEqual } from "#api/index.ts";
 import type { Node, NodeCondition, Taint } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { catchUpMs, defineController, eventPermission, watch } from "../controller.ts";
@@ -10,7 +10,7 @@ import { indexPods } from "../shared/pods.ts";
 import { unlessChanged } from "../shared/writes.ts";
 import { ClusterDisruption } from "./cluster-disruption.ts";
 import { isNodeReady, planHealth } from "./health.ts";
-import { Heartbeats, nodeLeaseNamespace } from "./heartbeats.ts";
+import { Heartbeats } from "./heartbeats.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
 import { arePodsUnknown, isExpectedBack, isGivenUp } from "./node-loss.ts";
 import { followClaimAffinities } from "./pinned-pods.ts";
@@ -40,7 +40,13 @@ export const nodeLifecycleController = defineController({
     // The informer has the Leases of all namespaces, though most others are not needed: the garbage collector shares
     // this informer.
     const leases = informers.informer(leaseResource);
-    const heartbeats = new Heartbeats({ client, clock, leases, graceMs: options.nodeMonitorGraceMs });
+    const heartbeats = new Heartbeats({
+      client,
+      clock,
+      leases,
+      live: options.liveNodes,
+      graceMs: options.nodeMonitorGraceMs,
+    });
     // Silent nodes are looked at regularly, so no claim has to wake them.
     const { affinityOfClaim, watches } = followClaimAffinities(informers, () => []);
     const silentNodePods = new SilentNodePods({ client, clock, recorder, pods, heartbeats, affinityOfClaim });
@@ -66,6 +72,7 @@ export const nodeLifecycleController = defineController({
     return {
       watches: [
         watch(leases, ({ metadata }) => (metadata.namespace === nodeLeaseNamespace ? [metadata.name!] : [])),
+        heartbeats.watch(),
         probes.watch(),
         ...watches,
       ],
@@ -92,6 +99,7 @@ export const nodeLifecycleController = defineController({
         }
         const tainted = isSame ? current : await writeTaints(current, taints);
 
+        if (isNodeReady(current) && heartbeats.isLive(name)) return undefined;
         if (!isUnknown) return { requeueAfterMs: checkAfterMs };
         if (!silentNodePods.written.isCaughtUp(name)) return { requeueAfterMs: catchUpMs };
         if (arePodsUnknown(silent)) await silentNodePods.markNotReady(current);

@@ -1,12 +1,12 @@
-/** Registers the node, writes its status and renews its lease. */
+/** Registers the node, writes its status and sends its heartbeats. */
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Cancel } from "#lib/base/index.ts";
-import { NodeLease, type NodeLeaseOptions } from "./node-lease.ts";
+import { NodeHeartbeats, type NodeHeartbeatsOptions } from "./node-heartbeats.ts";
 import { NodeObject, type NodeObjectOptions } from "./node-object.ts";
 import { allocatableOf } from "./node-status.ts";
 
-export interface NodeAgentOptions extends NodeObjectOptions, Pick<NodeLeaseOptions, "onHeartbeat"> {
+export interface NodeAgentOptions extends NodeObjectOptions, Pick<NodeHeartbeatsOptions, "onHeartbeat"> {
   readonly leasePeriodMs: number;
   readonly leaseDurationSeconds: number;
 }
@@ -21,18 +21,16 @@ const suspectSilence = 0.5;
 export class NodeAgent {
   readonly #options: NodeAgentOptions;
   readonly #object: NodeObject;
-  readonly #lease: NodeLease;
-  readonly #timers = new Map<"register" | "lease" | "status" | "retry", Cancel>();
+  readonly #heartbeats: NodeHeartbeats;
+  readonly #timers = new Map<"register" | "heartbeat" | "status" | "retry", Cancel>();
   #isStopped = false;
   #isRefreshing = false;
   #isRefreshWanted = false;
-  /** `#heartbeatMs` says when the last heartbeat that was taken had been sent. */
-  #heartbeatMs = Number.POSITIVE_INFINITY;
 
   constructor(options: NodeAgentOptions) {
     this.#options = options;
     this.#object = new NodeObject(options);
-    this.#lease = new NodeLease({ ...options, durationSeconds: options.leaseDurationSeconds });
+    this.#heartbeats = new NodeHeartbeats({ ...options, graceSeconds: options.leaseDurationSeconds });
   }
 
   /** Returns the Node as it was last read or written, or undefined before registration. */
@@ -46,14 +44,14 @@ export class NodeAgent {
     while (!this.#isStopped) {
       try {
         await this.#object.register();
-        await this.#heartbeat();
+        await this.#heartbeats.send(this.node!);
         break;
       } catch (error) {
         world.log.warn("node not registered yet", { error });
         await new Promise<void>((resolve) => this.#after("register", retryMs, resolve));
       }
     }
-    this.#after("lease", leasePeriodMs, () => void this.#renewLease());
+    this.#after("heartbeat", leasePeriodMs, () => void this.#sendHeartbeat());
     this.#after("status", statusPeriodMs, () => void this.refresh());
   }
 
@@ -90,13 +88,11 @@ export class NodeAgent {
     this.#timers.clear();
   }
 
-  async #renewLease(): Promise<void> {
+  async #sendHeartbeat(): Promise<void> {
     const { world, leasePeriodMs, leaseDurationSeconds } = this.#options;
     let delayMs = leasePeriodMs;
-    const before = this.#heartbeatMs;
     try {
-      await this.#heartbeat();
-      const silentMs = world.clock.monotonicMs() - before;
+      const silentMs = await this.#heartbeats.send(this.node!);
       if (silentMs > leaseDurationSeconds * 1000 * suspectSilence) {
         // Our copy of the Node may say Ready where the API says Unknown.
         this.#object.expire();
@@ -106,16 +102,10 @@ export class NodeAgent {
       world.log.warn("node lease not renewed", { error });
       delayMs = Math.min(delayMs, retryMs);
     }
-    this.#after("lease", delayMs, () => void this.#renewLease());
+    this.#after("heartbeat", delayMs, () => void this.#sendHeartbeat());
   }
 
-  async #heartbeat(): Promise<void> {
-    const sentMs = this.#options.world.clock.monotonicMs();
-    await this.#lease.renew(this.node!);
-    this.#heartbeatMs = sentMs;
-  }
-
-  #after(name: "register" | "lease" | "status" | "retry", delayMs: number, callback: () => void): void {
+  #after(name: "register" | "heartbeat" | "status" | "retry", delayMs: number, callback: () => void): void {
     this.#timers.get(name)?.();
     if (!this.#isStopped) this.#timers.set(name, this.#options.world.clock.after(delayMs, callback));
   }

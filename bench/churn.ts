@@ -1,0 +1,135 @@
+/**
+ * The memory of three servers under the work of every day. Ten pods run. Each round has a roll-out of three of them, a namespace
+ * with a Secret, a Deployment and a Service that replaces the one before, and a request to an Ingress. Two CronJobs run each
+ * minute. Needs root.
+ *
+ *   bun bench/churn.ts [--minutes 150] [--round-seconds 60] [-o json]
+ */
+import { formatTable } from "#cli/output/table.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
+import { anonymousMegabytes, enterOwnNetwork } from "./support/agent.ts";
+import { isJson, numberFlag } from "./support/flags.ts";
+import { footprintOf, formatFootprints } from "./support/footprint.ts";
+import { startNodes } from "./support/routed-cluster.ts";
+
+await ensureTool("busybox");
+await enterOwnNetwork();
+const roundMs = numberFlag("--round-seconds", 60) * 1000;
+const rounds = Math.round((numberFlag("--minutes", 150) * 60_000) / roundMs);
+/** The figures are means of this many parts of the run, because a single look depends on the last collection of garbage. */
+const parts = Math.min(15, rounds);
+
+const podOf = (script: string) => ({
+  terminationGracePeriodSeconds: 1,
+  containers: [{ name: "main", image: busyboxImage, command: ["sh", "-c", script] }],
+});
+
+/** Another `version` makes a roll-out. */
+function application(name: string, namespace: string, replicas: number, version = 0): readonly object[] {
+  const labels = { app: name };
+  const metadata = { name, namespace };
+  const template = {
+    metadata: { labels },
+    spec: podOf(`echo ${version} > /tmp/index.html; exec httpd -f -p 80 -h /tmp`),
+  };
+  return [
+    {
+      apiVersion: "apps/v1",
+      kind: "Deployment",
+      metadata,
+      spec: { replicas, selector: { matchLabels: labels }, template },
+    },
+    { apiVersion: "v1", kind: "Service", metadata, spec: { selector: labels, ports: [{ port: 80 }] } },
+  ];
+}
+
+const cronJob = (name: string) => ({
+  apiVersion: "batch/v1",
+  kind: "CronJob",
+  metadata: { name },
+  spec: {
+    schedule: "* * * * *",
+    jobTemplate: { spec: { template: { spec: { ...podOf("date"), restartPolicy: "Never" } } } },
+  },
+});
+
+await using cluster = await startNodes({ servers: 3 });
+const { agent: leader, machine } = cluster.nodes[0]!;
+for (const { agent } of cluster.nodes) await importBusybox(agent);
+await apply([...application("web", "default", 3), ...application("steady", "default", 6), cronJob("a"), cronJob("b")]);
+await apply([
+  {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "Ingress",
+    metadata: { name: "web" },
+    spec: { defaultBackend: { service: { name: "web", port: { number: 80 } } } },
+  },
+]);
+await must("rollout", "status", "deployment/web");
+
+const footprints = new Map([["at the start", footprintOf(leader.agent!.pid)]]);
+const samples: (readonly number[])[] = [];
+const startMs = performance.now();
+for (let round = 1; round <= rounds; round++) {
+  const namespace = `round-${round}`;
+  await apply([
+    { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } },
+    { apiVersion: "v1", kind: "Secret", metadata: { name: namespace, namespace }, stringData: { key: namespace } },
+    ...application(namespace, namespace, 1),
+  ]);
+  if (round > 1) await must("delete", "namespace", `round-${round - 1}`, "--wait=false");
+  await apply(application("web", "default", 3, round));
+  await must("rollout", "status", "deployment/web");
+  const url = `http://${machine.address}/`;
+  await mustRun(["curl", "--fail", "--silent", "--noproxy", "*", "--retry", "3", url]);
+  // The look comes at any moment of the rest of the round.
+  const restMs = Math.max(0, startMs + round * roundMs - performance.now());
+  const waitMs = restMs * Math.random();
+  await Bun.sleep(waitMs);
+  samples.push(cluster.nodes.map(({ agent }) => anonymousMegabytes(agent.agent!.pid)));
+  console.error(`round ${round} of ${rounds}: ${samples.at(-1)!.map(Math.round).join(", ")} MB`);
+  await Bun.sleep(restMs - waitMs);
+}
+footprints.set("at the end", footprintOf(leader.agent!.pid));
+
+const meanOf = (from: number, to: number, node: number): number => {
+  const values = samples.slice(Math.max(0, Math.round(from)), Math.round(to)).map((each) => each[node]!);
+  return Math.round(values.reduce((sum, each) => sum + each) / values.length);
+};
+const partRounds = rounds / parts;
+const course = Array.from({ length: parts }, (_, index) => ({
+  rounds: Math.round((index + 1) * partRounds),
+  leaderMegabytes: meanOf(index * partRounds, (index + 1) * partRounds, 0),
+  followerMegabytes: meanOf(index * partRounds, (index + 1) * partRounds, 1),
+}));
+const hourAgo = Math.max(partRounds, rounds - 3_600_000 / roundMs);
+const figures = {
+  leaderMaxMegabytes: Math.round(Math.max(...samples.map(([own]) => own!))),
+  followerMaxMegabytes: Math.round(Math.max(...samples.flatMap(([, ...others]) => others))),
+  growthInTheLastHourMegabytes: course.at(-1)!.leaderMegabytes - meanOf(hourAgo - partRounds, hourAgo, 0),
+};
+if (isJson) console.log(JSON.stringify({ course, ...figures }));
+else {
+  console.log(
+    formatTable(
+      Object.keys(course[0]!),
+      course.map((row) => Object.values(row).map(String)),
+    ),
+  );
+  console.log(formatFootprints(footprints), figures);
+}
+
+function apply(items: readonly object[]): Promise<void> {
+  return command(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+}
+
+function must(...words: readonly string[]): Promise<void> {
+  return command(words, "");
+}
+
+async function command(words: readonly string[], stdin: string): Promise<void> {
+  const { code, stderr } = await leader.cli(words, { stdin });
+  if (code !== 0) throw new Error(`agent ${words.join(" ")}: ${stderr}`);
+}

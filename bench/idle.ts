@@ -1,0 +1,67 @@
+/**
+ * What a cluster costs that has nothing to do: syncs, bytes at the block device, processor time and memory. The layouts are one node,
+ * three servers, and a server with a worker. Needs root and strace.
+ *
+ *   bun bench/idle.ts [--minutes 5] [--settle-seconds 90] [--only alone|cluster|worker] [-o json]
+ */
+import { readFileSync } from "node:fs";
+import { formatTable } from "#cli/output/table.ts";
+import { run } from "#scripts/run.ts";
+import { anonymousMegabytes, cpuSeconds, enterOwnNetwork, processesOf } from "./support/agent.ts";
+import { flag, isJson, numberFlag } from "./support/flags.ts";
+import { type NodesOptions, type RoutedNode, startNodes } from "./support/routed-cluster.ts";
+
+await enterOwnNetwork();
+const minutes = numberFlag("--minutes", 5);
+const sectorBytes = 512;
+
+const layouts: Readonly<Record<string, NodesOptions & { readonly names: readonly string[] }>> = {
+  alone: { servers: 1, names: ["alone"] },
+  cluster: { servers: 3, names: ["leader", "follower", "second follower"] },
+  worker: { servers: 1, workers: 1, names: ["server of a worker", "worker"] },
+};
+
+const rows = [];
+for (const [layout, { names, ...options }] of Object.entries(layouts)) {
+  if (flag("--only", layout) !== layout) continue;
+  console.error(`${layout}: ${minutes} minutes, and one more for the syncs`);
+  await using cluster = await startNodes({ ...options, hasOwnDisks: true });
+  await Bun.sleep(numberFlag("--settle-seconds", 90) * 1000);
+  rows.push(
+    ...(await Promise.all(
+      cluster.nodes.map(async (each, index) => ({ node: names[index]!, ...(await measure(each)) })),
+    )),
+  );
+}
+const columns = Object.keys(rows[0]!);
+console.log(
+  isJson
+    ? JSON.stringify(rows)
+    : formatTable(
+        columns,
+        rows.map((row) => Object.values(row).map(String)),
+      ),
+);
+
+async function measure({ agent, device }: RoutedNode) {
+  const { pid } = agent.agent!;
+  const sectors = () => Number(readFileSync(`/sys/block/${device}/stat`, "utf8").trim().split(/\s+/)[6]);
+  await run(["sync", "--file-system", agent.dataDirectory]);
+  const before = { sectors: sectors(), seconds: cpuSeconds(pid) };
+  await Bun.sleep(minutes * 60_000);
+  const round = (value: number) => Number(value.toPrecision(3));
+  return {
+    megabytesADay: round(((sectors() - before.sectors) * sectorBytes * 24 * 60) / minutes / 1e6),
+    percentOfACore: round((100 * (cpuSeconds(pid) - before.seconds)) / (minutes * 60)),
+    anonymousMegabytes: round(anonymousMegabytes(pid)),
+    // strace slows the processes down, so it runs last.
+    syncsAMinute: await countSyncs(pid),
+  };
+}
+
+async function countSyncs(pid: number): Promise<number> {
+  const pids = processesOf(pid).flatMap((each) => ["-p", String(each)]);
+  const calls = "fsync,fdatasync,sync_file_range,syncfs,sync,msync";
+  const { stderr } = await run(["timeout", "60", "strace", "-f", "-qq", "-e", `trace=${calls}`, ...pids]);
+  return stderr.match(/sync\w*\(/g)?.length ?? 0;
+}
