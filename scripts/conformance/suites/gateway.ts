@@ -26,7 +26,7 @@ export const gateway: Suite = {
         "-gateway-class=kubun",
         "-conformance-profiles=GATEWAY-HTTP,GATEWAY-GRPC,GATEWAY-TLS",
         "-test.v",
-        `-test.run=TestConformance/(${focus})`,
+        `-test.run=^TestConformance$/(${focus})`,
         ...(skip === undefined ? [] : [`-test.skip=TestConformance/(${skip})`]),
       ];
       const isSuccess = await runProgram("gateway.test", flags, run);
