@@ -4,7 +4,7 @@ import { basename, join, resolve } from "node:path";
 import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { removeLocalMachines } from "#control/autoscaler/providers/index.ts";
 import { createSystemWorld, writePrivate } from "#lib/base/io.ts";
-import { isAlive, signalProcess, mountPointsBelow, removeTree, unmountTree } from "#lib/linux/io.ts";
+import { mountPointsBelow, removeTree, unmountTree } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
 import { localDirectories } from "#node/kubelet/index.ts";
 import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "#node/kubelet/io.ts";
@@ -23,6 +23,7 @@ import { type PreflightResult, refuseSecondAgent } from "../preflight/preflight.
 import { createNetwork } from "../subprocesses/kubelet/runtime.ts";
 import { findUserData, keptKeysPrefix, pathsOf } from "./user-data.ts";
 import { findLastingProcesses } from "../config/sockets-file.ts";
+import { endProcesses } from "../preflight/stray-processes.ts";
 
 export interface ResetOptions {
   readonly dataDirectory: string;
@@ -128,7 +129,7 @@ export async function removePodsAndNetwork(
   node: NodeFile,
   onStep: (what: string) => void,
 ): Promise<void> {
-  await endLastingProcesses(paths);
+  await endProcesses(findLastingProcesses(paths));
   await destroyContainers(node.runtime as RuntimeName, paths);
   if (node.podLogs) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogs });
   const { log } = createSystemWorld({ level: "warn" });
@@ -146,13 +147,6 @@ export async function removePodsAndNetwork(
   } finally {
     claim.release();
   }
-}
-
-/** DNS and the HTTP proxy outlive their agent. Their ports are free when this has resolved. */
-async function endLastingProcesses(paths: DataPaths): Promise<void> {
-  const processes = findLastingProcesses(paths);
-  for (const each of processes) signalProcess(each);
-  for (let tries = 0; tries < 200 && processes.some(isAlive); tries++) await Bun.sleep(10);
 }
 
 function foldersOfPods({ kubelet }: DataPaths): readonly string[] {

@@ -24,6 +24,7 @@ import { type DataPaths, dataPaths } from "../config/paths.ts";
 import { type Claim, claimDataplane } from "./dataplane-claim.ts";
 import { checkPort, type PortCheck, PreflightError } from "./check-port.ts";
 import { findRangeClashes } from "./range-clashes.ts";
+import { endStrayProcesses } from "./stray-processes.ts";
 
 export interface PreflightResult {
   /** The data directory was absent, or held only data that outlives a node. */
@@ -48,6 +49,7 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
     for (const port of portsOf(config)) checkPort(port);
     const isRoot = process.getuid?.() === 0;
     if (usesDataplane(config) && isRoot) claim = (await claimDataplane()) ?? refuseSecondDataplane(paths);
+    if (claim) await endStrayProcesses(paths);
     // The addresses on `lo` are those of an earlier cluster, and lead nowhere else.
     const isFounding = !existing && !config.join && usesDataplane(config);
     const clash = isFounding && findRangeClashes(config).find(({ device }) => device !== "lo");

@@ -1,0 +1,35 @@
+/**
+ * DNS and the HTTP proxy outlive their agent (decision 0108). If the next agent has another data directory, as after a restore,
+ * no file tells it of them, and they would keep its ports.
+ */
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from "#lib/linux/io.ts";
+import type { DataPaths } from "../config/paths.ts";
+import { findLastingProcesses, lastingSubprocesses } from "../config/sockets-file.ts";
+
+/** Ends those that have no agent and do not belong to `paths`. The caller must have the claim of the dataplane. */
+export function endStrayProcesses(paths: DataPaths): Promise<void> {
+  const own = new Set(findLastingProcesses(paths).map(({ pid }) => pid));
+  const pids = readdirSync("/proc").map(Number);
+  return endProcesses(pids.flatMap((pid) => (pid > 0 && !own.has(pid) && isStray(pid) && identifyProcess(pid)) || []));
+}
+
+/** The ports of the processes are free when this has resolved. */
+export async function endProcesses(processes: readonly ProcessIdentity[]): Promise<void> {
+  for (const each of processes) signalProcess(each);
+  for (let tries = 0; tries < 200 && processes.some(isAlive); tries++) await Bun.sleep(10);
+}
+
+function isStray(pid: number): boolean {
+  const isShared = (link: string, other: number | string) =>
+    readlinkSync(`/proc/${pid}/${link}`) === readlinkSync(`/proc/${other}/${link}`);
+  try {
+    const [command, name] = readFileSync(`/proc/${pid}/cmdline`, "latin1").split("\0").slice(-3);
+    if (command !== "part" || !lastingSubprocesses.some((each) => each === name)) return false;
+    const parent = /^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "latin1"))![1]!;
+    return isShared("ns/net", "self") && isShared("ns/pid", "self") && !isShared("exe", parent);
+  } catch {
+    // The process has ended meanwhile.
+    return false;
+  }
+}
