@@ -6,7 +6,18 @@ import type { FlowControl } from "./flow-control/flow-control.ts";
 export function collectWatchCache(registry: Registry, cache: WatchCache): void {
   let objects = 0;
   let watchers = 0;
+  const counts = registry.gauge("apiserver_storage_objects", "Stored objects of a resource");
+  const sizes = registry.gauge(
+    "kubun_watch_cache_bytes",
+    "Size of the objects of a resource, and of its recent events",
+  );
   for (const resource of cache.resources()) {
+    // The prefix is `/registry/GROUP/PLURAL/`, and upstream's label is `PLURAL.GROUP`.
+    const name = resource.prefix.split("/").slice(2, -1).toReversed().join(".");
+    counts.set(resource.size, formatLabels({ resource: name }));
+    for (const [part, bytes] of Object.entries(resource.bytes)) {
+      if (bytes > 0) sizes.set(bytes, formatLabels({ resource: name, part }));
+    }
     objects += resource.size;
     watchers += resource.watcherCount;
   }

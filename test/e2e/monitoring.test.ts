@@ -75,7 +75,12 @@ describe.skipIf(cannotRun(obstacle))("monitoring", () => {
     const ofServer = await scrape("/metrics");
     expect(ofServer.get("etcd_server_proposals_committed_total")).toMatchObject([{ type: "counter" }]);
     expect(ofServer.get("kubun_event_loop_lag_seconds_count")).toHaveLength(2);
-    expect((await scrape("/api/v1/nodes/n1/proxy/metrics")).has("kubun_cache_bytes")).toBe(true);
+    const ofNode = await scrape("/api/v1/nodes/n1/proxy/metrics");
+    for (const name of ["kubun_cache_bytes", "kubun_memory_bytes"]) expect(ofNode.has(name)).toBe(true);
+    const sum = (name: string) => ofServer.get(name)!.reduce((total, { value }) => total + value, 0);
+    for (const name of ["subprocess_memory", "watch_cache", "store_value"]) {
+      expect(sum(`kubun_${name}_bytes`)).toBeGreaterThan(100_000);
+    }
   });
 
   test("log collectors find the logs of containers, also just after their pod", async () => {

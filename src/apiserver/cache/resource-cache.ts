@@ -49,6 +49,7 @@ export class ResourceCache {
   readonly #windowBytesMax: number;
   #window: CacheEvent[] = [];
   #windowBytes = 0;
+  #objectBytes = 0;
   /** The window holds every event after this revision. */
   #floor = 0;
   readonly #followers: CacheFollower[] = [];
@@ -68,6 +69,11 @@ export class ResourceCache {
     return this.#slots.size;
   }
 
+  /** Returns the size of the stored values of the objects, and of the events in the window. The store has the same bytes. */
+  get bytes(): { readonly objects: number; readonly window: number } {
+    return { objects: this.#objectBytes, window: this.#windowBytes };
+  }
+
   get floor(): number {
     return this.#floor;
   }
@@ -83,6 +89,7 @@ export class ResourceCache {
     this.#unreadable.clear();
     this.#window = [];
     this.#windowBytes = 0;
+    this.#objectBytes = 0;
     this.#floor = revision;
     for (const follower of this.#followers) follower.clear();
     for (const watcher of this.watchers()) watcher.end();
@@ -99,6 +106,7 @@ export class ResourceCache {
     if (isUnreadable(kv.value)) return void this.#unreadable.set(kv.key, kv);
     const entry = CacheEntry.of(kv, this.prefix);
     this.#insert(entry);
+    this.#objectBytes += kv.value.length;
     for (const follower of this.#followers) follower.set(entry, undefined);
   }
 
@@ -108,6 +116,7 @@ export class ResourceCache {
     if (this.#unreadable.size > 0) this.#unreadable.delete(kv.key);
     const slot = this.#slots.get(kv.key);
     const previous = slot?.entry;
+    this.#objectBytes += kv.value.length - (previous?.value.length ?? 0);
     if (event.type === "delete") {
       if (previous === undefined) return;
       this.#slots.delete(kv.key);

@@ -5,6 +5,7 @@ import { parseBootTimeMs, parseProcessUsage } from "#lib/base/index.ts";
 import { formatLabels, formatProcessMetrics, type HistogramData, Registry } from "#lib/metrics/index.ts";
 import type { NodeCertificates } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
+import { formatMemoryMetrics } from "../subprocesses/memory-metrics.ts";
 import type { NodeStore } from "./store.ts";
 
 /** Metrics that etcd has, too, have the same names. */
@@ -28,7 +29,7 @@ export async function nodeMetrics(
     "Time of the syncs of the log",
   );
   if (syncTimes !== undefined) syncs.series.set("", syncTimes.histogram());
-  return registry.format() + processMetrics();
+  return registry.format() + processMetrics() + formatMemoryMetrics();
 }
 
 function processMetrics(): string {
@@ -64,6 +65,12 @@ function collectMember(registry: Registry, member: Member): void {
   gauge("kubun_raft_term", "Raft term of this member", status.term);
   gauge("kubun_raft_recovering", "1 while this member recovers from a damaged log", Number(status.isRecovering));
   gauge("kubun_raft_lost_entries", "Entries that this member has lost", status.lostEntries.get(status.memberId) ?? 0);
+  gauge("kubun_store_value_bytes", "Size of the newest values of all keys", status.valueBytes);
+  gauge(
+    "kubun_store_history_bytes",
+    "Size of the values that were written since the last compaction",
+    status.historyBytes,
+  );
   gauge("kubun_log_bytes", "Size of the Raft log", status.logBytes);
   gauge("kubun_snapshot_bytes", "Size of the newest snapshot", status.snapshotBytes);
 }

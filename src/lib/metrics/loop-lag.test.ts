@@ -11,9 +11,9 @@ test("what a timer is late by falls into all buckets that are not below it", asy
   lag.start();
   heldUpMs = 30;
   // The first is in time; the second is set with what holds up the loop.
-  await world.advance(200);
+  await world.advance(1_000);
   heldUpMs = 0;
-  await world.advance(230);
+  await world.advance(1_030);
   lag.stop();
   const { buckets, count, sum } = lag.histogram();
   expect({ count, sum }).toEqual({ count: 2, sum: 0.03 });

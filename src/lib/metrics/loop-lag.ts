@@ -8,8 +8,8 @@ import type { HistogramData } from "./text-format.ts";
 
 export const lagBoundsSeconds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
-/** The interval is short enough to detect delays of heartbeats, and long enough to cost nothing when idle. */
-const everyMs = 200;
+/** Each look wakes a thread, which is most of what an idle node costs. A block of an election timeout is still seen each time. */
+const everyMs = 1_000;
 
 export class LoopLag {
   readonly #clock: Clock;

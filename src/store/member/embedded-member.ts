@@ -48,6 +48,7 @@ const snapshotLogBytesDefault = 16 * 1024 * 1024;
  * next start.
  */
 const logSurplusBytesMax = 128 * 1024 * 1024;
+const oldLog = { bytesMin: 4 * 1024 * 1024, ageMs: 2 * 60_000 };
 
 export class EmbeddedMember implements Member {
   readonly #options: MemberOptions;
@@ -70,6 +71,7 @@ export class EmbeddedMember implements Member {
   #snapshotBytes: number;
   #snapshotRunning: Promise<void> | undefined;
   #isSnapshotWanted = false;
+  #snapshotBeganMs = Number.NEGATIVE_INFINITY;
   /** See MemberStatus. */
   readonly #lostEntries = new Map<MemberId, number>();
   /** `#received` holds received snapshots that are not installed yet, by index. */
@@ -180,6 +182,8 @@ export class EmbeddedMember implements Member {
       revision: this.#store.revision,
       compactRevision: this.#store.compactRevision,
       keyCount: this.#store.keyCount,
+      valueBytes: this.#store.valueBytes,
+      historyBytes: this.#store.historyBytes,
       stateDigest: this.#store.digest,
       logBytes: this.#consensus.logBytes,
       snapshotBytes: this.#snapshotBytes,
@@ -410,9 +414,10 @@ export class EmbeddedMember implements Member {
 
   #considerSnapshot(): void {
     if (this.#snapshotRunning !== undefined || this.#closing !== undefined || this.#failure !== undefined) return;
-    const isDue = this.#consensus.logBytes >= this.#logBytesMax || this.#isSnapshotWanted;
+    const isDue = this.#consensus.logBytes >= this.#logBytesMax || this.#isSnapshotWanted || this.#isLogOld();
     if (!isDue || this.#applied.index <= this.#snapshotIndex) return;
     this.#isSnapshotWanted = false;
+    this.#snapshotBeganMs = this.#options.world.clock.monotonicMs();
     this.#snapshotRunning = this.#snapshot().finally(() => {
       this.#snapshotRunning = undefined;
     });
@@ -426,6 +431,15 @@ export class EmbeddedMember implements Member {
     // With other members, the log is also kept in memory, so it must stay smaller.
     const surplus = this.#consensus.isAlone ? Math.min(this.#snapshotBytes, logSurplusBytesMax) : 0;
     return Math.max(this.#options.snapshotLogBytes ?? snapshotLogBytesDefault, this.#snapshotBytes + surplus);
+  }
+
+  /** Members keep their log in memory for each other, until a snapshot replaces it. Where few write, that must not take hours. */
+  #isLogOld(): boolean {
+    const { isAlone, logBytes } = this.#consensus;
+    // A snapshot must not be larger than the log that it replaces, so that snapshots at most double what is written.
+    const stateBytes = this.#store.valueBytes + this.#store.historyBytes;
+    if (isAlone || logBytes < Math.max(oldLog.bytesMin, stateBytes)) return false;
+    return this.#options.world.clock.monotonicMs() - this.#snapshotBeganMs >= oldLog.ageMs;
   }
 
   async #snapshot(): Promise<void> {

@@ -118,6 +118,9 @@ export interface MemberStatus extends Identity {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keyCount: number;
+  /** `Store` describes these two. */
+  readonly valueBytes: number;
+  readonly historyBytes: number;
   /** The digests are equal when the states of two members are equal. */
   readonly stateDigest: number;
   /** `logBytes` counts the bytes written to the log since the last snapshot. */

@@ -93,6 +93,7 @@ export class Store {
   #compactRevision: number;
   /** `#digest` covers the leases and the newest versions of existing keys. */
   #digest = 0;
+  #valueBytes = 0;
   /** `#swept` is the compact revision up to which garbage has been collected. */
   #swept = 0;
   /** `#changes` holds the changes of the command being applied; they carry the revision after the present one. */
@@ -118,6 +119,11 @@ export class Store {
   /** Returns the total size of the values that were written since the last compaction. */
   get historyBytes(): number {
     return this.#history.bytes;
+  }
+
+  /** Returns the total size of the newest values of all keys. */
+  get valueBytes(): number {
+    return this.#valueBytes;
   }
 
   /** The digest is equal for equal states; see digest.ts. */
@@ -400,6 +406,7 @@ export class Store {
   /** Returns the version before the revision of `kv`; undefined when the key did not exist then. */
   #install(kv: KeyValue): KeyValue | undefined {
     const record = this.#records.get(kv.key);
+    this.#valueBytes += kv.value.length - (record?.head.value.length ?? 0);
     if (record === undefined) {
       assert(!isTombstone(kv), "store: deleting an absent key");
       const created: KeyRecord = { key: kv.key, head: kv, digest: digestOfKeyValue(kv), older: undefined };

@@ -16,6 +16,7 @@ import { allNodes, networkPolicies } from "./network.ts";
 import { podNetworkProbe } from "./pod-network-health.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
+import { formatMemoryMetrics } from "../memory-metrics.ts";
 
 export const kubelet = defineComponent({
   name: "kubelet",
@@ -62,7 +63,7 @@ export const kubelet = defineComponent({
       version: kubernetesVersion,
       port: config.kubeletPort,
       leaseDurationSeconds: config.nodeLeaseDurationSeconds,
-      moreMetrics: () => readIngressMetrics(paths.ingressSocket),
+      moreMetrics: async () => formatMemoryMetrics() + (await readIngressMetrics(paths.ingressSocket)),
       sharedImages: images?.shared,
       peerTls: () => ({ ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
       backups: {

@@ -23,6 +23,7 @@ import type {
   ChangeRefusal,
   Configuration,
   DurableState,
+  FollowerStatus,
   MemberId,
   Membership,
   Message,
@@ -44,6 +45,7 @@ import {
   electionTicks,
   heartbeatTicks,
   messageSizeMaxBytes,
+  oldEntriesTicks,
   recoveryTicks,
   tickMs,
   transferTimeoutMs,
@@ -88,6 +90,7 @@ export class Consensus {
   #previousSnapshot: number;
   /** `#dropUpTo` is the index of a new snapshot, up to which the log can be dropped once no write is under way. */
   #dropUpTo: number | undefined;
+  #ticksSinceSnapshot = 0;
   #isNotedComplete = false;
   #isScheduled = false;
   #state: "running" | "closing" | "closed" = "running";
@@ -369,14 +372,22 @@ export class Consensus {
     this.#previousSnapshot = this.#newestSnapshot;
     this.#newestSnapshot = index;
     this.#dropUpTo = index;
+    this.#ticksSinceSnapshot = 0;
   }
 
   /**
    * A single member needs no applied entries in memory. With others, those after the snapshot before the newest stay, so that
-   * a member that is a little behind needs no snapshot.
+   * a member that is a little behind needs no snapshot. `#releaseOldEntries` ends that.
    */
   #dropFromMemory(applied: number): void {
     this.#raft.dropLog(this.#raft.isAlone ? applied : Math.min(applied, this.#previousSnapshot));
+  }
+
+  /** A minute after a snapshot, the entries before it leave the memory, unless a member that answers still needs them. */
+  #releaseOldEntries(): void {
+    if (this.#previousSnapshot === this.#newestSnapshot || ++this.#ticksSinceSnapshot < oldEntriesTicks) return;
+    const isBehind = ({ isActive, match }: FollowerStatus) => isActive && match < this.#newestSnapshot;
+    if (!this.#raft.status().followers.some(isBehind)) this.#previousSnapshot = this.#newestSnapshot;
   }
 
   // --- Time
@@ -397,6 +408,7 @@ export class Consensus {
     this.#raft.tick();
     this.#proposals.tick();
     this.#reads.tick();
+    this.#releaseOldEntries();
     this.#run();
   }
 

@@ -12,6 +12,8 @@ export const recoveryTicks = 100;
 export const requestTimeoutTicks = 70;
 /** A request to the leader that got no answer for this long is sent again. */
 export const resendTicks = 10;
+/** `oldEntriesTicks` says how long the entries before a snapshot stay in memory, for members that are a little behind. */
+export const oldEntriesTicks = 600;
 /** `transferTimeoutMs` says how long closing waits for a leadership transfer. */
 export const transferTimeoutMs = 1_500;
 /** `spaceRetryMs` is the pause between attempts to find space on a full disk. */
