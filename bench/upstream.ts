@@ -1,23 +1,27 @@
 /**
- * kubun beside upstream Kubernetes: one client, one machine, one system after the other. Needs root, iproute2 and iptables.
+ * kubun beside upstream Kubernetes, and beside a server that does nothing: one client, one machine, and the systems in turns.
+ * Needs root, iproute2 and iptables.
  *
- *   bun bench/upstream.ts [--quick] [--record]
+ *   bun bench/upstream.ts [--quick] [--record] [--groups node,requests,lists] [--rounds 5]
  *
- * Prints a table and draws dist/beside-upstream.svg. `--record` puts the table into bench/RESULTS.md, and the chart
- * into docs, where README.md shows it.
+ * Prints tables and draws dist/beside-upstream.svg. `--record` puts the tables into bench/RESULTS.md, and the chart into docs,
+ * where README.md shows it. A recording that was interrupted goes on after its last turn, unless the commit has changed.
  * The first run builds upstream's programs.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { resultsPath } from "#scripts/bench/results.ts";
 import { describeMachine, refusalOf } from "#scripts/recording/conditions.ts";
 import { readConditions, writeSection } from "#scripts/recording/io.ts";
+import { flag, numberFlag } from "./support/flags.ts";
 import { drawChart } from "./upstream/chart.ts";
-import { runIsolated } from "./upstream/isolation.ts";
+import { runIsolated, type Turn } from "./upstream/isolation.ts";
 import { ensureUpstream } from "./upstream/programs.ts";
-import { type Comparison, formatTable, systemNames } from "./upstream/report.ts";
-import { type Figures, fullSizes, quickSizes } from "./upstream/rows.ts";
+import { type Comparison, formatTables, type SystemName, systemNames } from "./upstream/report.ts";
+import { fullSizes, groupNames, quickSizes, type TurnFigures } from "./upstream/rows.ts";
 
 const sizes = process.argv.includes("--quick") ? quickSizes : fullSizes;
+const rounds = numberFlag("--rounds", sizes.rounds);
 const upstreamVersions = await ensureUpstream();
 const conditions = await readConditions();
 const isRecording = process.argv.includes("--record");
@@ -28,25 +32,41 @@ if (refusal !== undefined) {
   process.exit(1);
 }
 
-const turns: Record<(typeof systemNames)[number], Figures[]> = { kubun: [], upstream: [] };
-for (let round = 1; round <= sizes.starts; round++) {
-  for (const system of systemNames) {
-    console.log(`${system}, round ${round} of ${sizes.starts}`);
-    turns[system].push(await runIsolated({ system, sizes, isStartOnly: round < sizes.starts }));
+const finishedTurns = join(".cache", "bench", `upstream-${conditions.commit}`);
+const isResumable = isRecording && !conditions.commit.endsWith("-dirty");
+const turns: Record<SystemName, TurnFigures[]> = { kubun: [], upstream: [], limit: [] };
+for (const group of groupNames.filter((name) => flag("--groups", name).split(",").includes(name))) {
+  for (let round = 1; round <= rounds; round++) {
+    // No container runs on the server that does nothing.
+    for (const system of systemNames.filter((name) => name !== "limit" || group !== "node")) {
+      console.log(`${group}, round ${round} of ${rounds}: ${system}`);
+      turns[system].push(await measure({ system, sizes, group }, round));
+    }
   }
 }
 
 const comparison: Comparison = {
   sizes,
   turns,
-  conditions: [`kubun ${conditions.commit}; ${upstreamVersions}; kubeadm's flags`, describeMachine(conditions)],
+  conditions: [
+    `kubun ${conditions.commit}; ${upstreamVersions}; kubeadm's flags; ${rounds} rounds`,
+    describeMachine(conditions),
+  ],
 };
-const table = formatTable(comparison);
+const tables = formatTables(comparison);
 const chart = drawChart(comparison);
-console.log(`\n${table}`);
+console.log(`\n${tables}`);
 mkdirSync("dist", { recursive: true });
 writeFileSync("dist/beside-upstream.svg", chart);
 if (isRecording) {
   writeFileSync("docs/beside-upstream.svg", chart);
-  await writeSection(resultsPath, "bench/upstream.ts", table);
+  await writeSection(resultsPath, "bench/upstream.ts", tables);
+  rmSync(finishedTurns, { recursive: true, force: true });
+}
+
+async function measure(turn: Turn, round: number): Promise<TurnFigures> {
+  if (!isResumable) return runIsolated(turn);
+  const path = join(finishedTurns, `${turn.group}-${round}-${turn.system}.json`);
+  if (!existsSync(path)) await Bun.write(path, JSON.stringify(await runIsolated(turn)));
+  return JSON.parse(readFileSync(path, "utf8")) as TurnFigures;
 }

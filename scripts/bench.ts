@@ -1,6 +1,7 @@
 /**
  * Runs the benchmarks one after another: `npm run bench`, or `npm run bench -- node store -o json` for some of them.
- * With `--record`, each replaces its section of bench/RESULTS.md.
+ * With `--record`, each replaces its section of bench/RESULTS.md. Without names, it leaves out those that are recorded for
+ * this commit, so that an interrupted run goes on.
  */
 import { readFileSync } from "node:fs";
 import { parseFigures } from "./bench/figures.ts";
@@ -8,14 +9,14 @@ import { type Benchmark, benchmarks, commandOf } from "./bench/list.ts";
 import { formatRecording, formatResults, resultsPath, writerOf } from "./bench/results.ts";
 import { refusalOf } from "./recording/conditions.ts";
 import { readConditions, writeDocument } from "./recording/io.ts";
-import { replaceSection } from "./recording/sections.ts";
+import { readSection, replaceSection } from "./recording/sections.ts";
 
 const words = process.argv.slice(2).filter((word) => word !== "--record");
 const isRecording = process.argv.includes("--record");
 const firstFlag = words.findIndex((word) => word.startsWith("-"));
 const names = firstFlag < 0 ? words : words.slice(0, firstFlag);
 const flags = words.slice(names.length);
-const chosen = names.length > 0 ? names.map(benchmarkNamed) : benchmarks;
+const chosen = names.length > 0 ? names.map(benchmarkNamed) : isRecording ? await unrecorded() : benchmarks;
 
 if (!(await succeeds(["bun", "scripts/build.ts"]))) process.exit(1);
 for (const benchmark of chosen) {
@@ -29,6 +30,14 @@ function benchmarkNamed(word: string): Benchmark {
   if (benchmark) return benchmark;
   console.error(`there is no benchmark ${word}; use ${benchmarks.map(({ name }) => name).join(", ")}`);
   process.exit(1);
+}
+
+async function unrecorded(): Promise<readonly Benchmark[]> {
+  const { commit } = await readConditions();
+  const page = readFileSync(resultsPath, "utf8");
+  return benchmarks.filter(
+    (each) => commit.endsWith("-dirty") || !readSection(page, writerOf(each))?.includes(`kubun ${commit};`),
+  );
 }
 
 async function succeeds(command: readonly string[]): Promise<boolean> {

@@ -47,7 +47,8 @@ export async function measureWatch(system: System, { watchers, watchedWrites }: 
   const events = countdown(watchers * watchedWrites);
   for (let index = 0; index < watchers; index++) await connect().watch(configMaps, events.count);
   const client = connect();
-  const write = (index: number) => client.send("POST", configMaps, configMapOf(`watched-${index}`));
+  const run = Date.now();
+  const write = (index: number) => client.send("POST", configMaps, configMapOf(`watched-${run}-${index}`));
   const tookMs = await timeMs(() => Promise.all([timeAll(watchedWrites, requestsAtOnce, write), events.done]));
   return { watch: (watchers * watchedWrites * 1000) / tookMs };
 }

@@ -1,5 +1,8 @@
-/** A bar chart of kubun's lead, as SVG. The scale is logarithmic, so a bar to the left is a row in which kubun is behind. Pure. */
-import { type Comparison, formatNumber, type Result, resultsOf } from "./report.ts";
+/**
+ * A bar chart of kubun's lead, as SVG. The scale is logarithmic, so a bar to the left is a row in which kubun is behind.
+ * A line shows the spread of the rounds, and a ring the lead that a server which does nothing would have. Pure.
+ */
+import { type Comparison, formatNumber, formatValue, type Result, resultsOf } from "./report.ts";
 
 const width = 900;
 const rowHeight = 24;
@@ -10,7 +13,7 @@ const ticks = [0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100];
 
 export function drawChart(comparison: Comparison): string {
   const results = resultsOf(comparison).filter(({ isInChart }) => isInChart);
-  const leads = results.map(({ lead }) => lead);
+  const leads = results.flatMap((each) => [each.lead.least, each.lead.most, leadOfLimit(each) ?? 1]);
   const least = ticks.findLast((tick) => tick <= Math.min(1, ...leads)) ?? ticks[0]!;
   const most = ticks.find((tick) => tick >= Math.max(2, ...leads)) ?? ticks.at(-1)!;
   const xOf = (lead: number) => {
@@ -34,6 +37,12 @@ export function drawChart(comparison: Comparison): string {
       "kubun beside upstream Kubernetes: how many times faster or smaller",
       'font-size="17" font-weight="bold"',
     ),
+    text(
+      columns.title,
+      50,
+      "A line shows the worst and the best round. A ring shows a server that does nothing but TLS and syncs.",
+      `font-size="11" fill="${colors.faint}"`,
+    ),
     text(columns.kubun, top - 8, "kubun", 'text-anchor="end" font-weight="bold"'),
     text(columns.upstream, top - 8, "upstream", 'text-anchor="end" font-weight="bold"'),
     ...grid,
@@ -45,17 +54,28 @@ export function drawChart(comparison: Comparison): string {
   ].join("\n");
 }
 
-function drawRow({ title, values, lead }: Result, y: number, xOf: (lead: number) => number): readonly string[] {
+const leadOfLimit = ({ lead, share }: Result): number | undefined => share && lead.median / share;
+
+function drawRow(result: Result, y: number, xOf: (lead: number) => number): readonly string[] {
+  const {
+    title,
+    unit,
+    values,
+    lead: { median: lead, least, most },
+  } = result;
+  const limit = leadOfLimit(result);
   const left = xOf(Math.min(1, lead));
   const right = xOf(Math.max(1, lead));
   const baseline = y + 17;
-  const short = (value: string) => value.replace(" of a core", "");
+  const short = (value: number) => formatValue(value, unit.replace(" of a core", ""));
   return [
     text(columns.title, baseline, title),
-    text(columns.kubun, baseline, short(values.kubun), 'text-anchor="end"'),
-    text(columns.upstream, baseline, short(values.upstream), 'text-anchor="end"'),
+    text(columns.kubun, baseline, short(values.kubun.median), 'text-anchor="end"'),
+    text(columns.upstream, baseline, short(values.upstream.median), 'text-anchor="end"'),
     `<rect x="${left}" y="${y + 5}" width="${right - left}" height="15" fill="${lead < 1 ? colors.behind : colors.ahead}"/>`,
-    text(right + 5, baseline, `${formatNumber(lead)}×`, 'font-weight="bold"'),
+    `<path d="M${xOf(least)} ${y + 12.5}H${xOf(most)}" stroke="${colors.text}"/>`,
+    ...(limit ? [`<circle cx="${xOf(limit)}" cy="${y + 12.5}" r="4" fill="#fff" stroke="${colors.text}"/>`] : []),
+    text(columns.barsTo + 10, baseline, `${formatNumber(lead)}×`, 'font-weight="bold"'),
   ];
 }
 

@@ -18,12 +18,12 @@ import { mustRun } from "#scripts/run.ts";
 import { mount } from "#lib/linux/io.ts";
 import { MS } from "#lib/linux/index.ts";
 import type { SystemName } from "./report.ts";
-import type { Figures, Sizes } from "./rows.ts";
+import type { GroupName, Sizes, TurnFigures } from "./rows.ts";
 
 export interface Turn {
   readonly system: SystemName;
   readonly sizes: Sizes;
-  readonly isStartOnly: boolean;
+  readonly group: GroupName;
 }
 
 export const nodeName = "bench";
@@ -37,7 +37,7 @@ export const figuresPath = (folder: string) => join(folder, "figures.json");
 export const cgroupRootOf = (folder: string) => `/${basename(folder)}`;
 
 /** After a failure the folder with the logs stays. */
-export async function runIsolated(turn: Turn): Promise<Figures> {
+export async function runIsolated(turn: Turn): Promise<TurnFigures> {
   const folder = mkdtempSync("/var/tmp/kubun-bench-upstream-");
   const groups = cgroupHierarchies().map((hierarchy) => join(hierarchy, cgroupRootOf(folder)));
   for (const group of groups) createGroup(group);
@@ -53,7 +53,7 @@ export async function runIsolated(turn: Turn): Promise<Figures> {
   process.off("SIGINT", interrupt);
   for (const group of groups) await removeGroup(group);
   if (code !== 0) throw new Error(`the turn of ${turn.system} has failed; its logs are in ${folder}/var/log`);
-  const figures = JSON.parse(readFileSync(figuresPath(folder), "utf8")) as Figures;
+  const figures = JSON.parse(readFileSync(figuresPath(folder), "utf8")) as TurnFigures;
   rmSync(folder, { recursive: true });
   return figures;
 }

@@ -13,6 +13,7 @@ import type { System } from "./systems.ts";
 import { configMaps, podOf, pods, podSpec } from "./workloads.ts";
 
 const deployments = "/apis/apps/v1/namespaces/default/deployments";
+const settleMs = 5_000;
 const waitMsMax = 300_000;
 
 export async function measureStart(system: System): Promise<Figures> {
@@ -28,6 +29,14 @@ export async function measureStart(system: System): Promise<Figures> {
   const firstPod = elapsed();
   await removePods(system);
   return { ready, firstPod };
+}
+
+/** Resolves when pods are admitted, and the work of the start is over. */
+export async function startWithoutPods(system: System): Promise<void> {
+  system.start();
+  await retry(system, (client) => client.send("GET", "/readyz"));
+  await retry(system, (client) => client.send("GET", "/api/v1/namespaces/default/serviceaccounts/default"));
+  await Bun.sleep(settleMs);
 }
 
 export async function measureIdle(_: System, { idleSeconds }: Sizes): Promise<Figures> {

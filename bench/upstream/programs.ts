@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { clusterPrograms, ensurePrograms, suiteCache, suiteVersion } from "#scripts/conformance/programs.ts";
 import { unpackDebianPackages } from "#scripts/debian.ts";
+import { findGo } from "#scripts/go-programs.ts";
 import { mustRun } from "#scripts/run.ts";
 import { ensureTool } from "#scripts/tools.ts";
 
@@ -10,6 +11,8 @@ const debianRoot = join(suiteCache, "debian", "cluster");
 const runcRoot = join(suiteCache, "debian", "runc");
 
 export const cniPlugins = join(debianRoot, "usr/lib/cni");
+
+export const limitProgram = join(suiteCache, "bin", "limit");
 
 /** For `$PATH`. */
 export const programFolders = [join(suiteCache, "bin"), join(debianRoot, "usr/bin"), join(runcRoot, "usr/sbin")];
@@ -21,6 +24,7 @@ export async function ensureUpstream(): Promise<string> {
   await unpackDebianPackages({ packages: ["runc"], into: runcRoot });
   await ensureTool("busybox");
   await ensurePrograms(clusterPrograms);
+  await mustRun([await findGo(), "build", "-o", limitProgram, join(import.meta.dir, "limit.go")]);
   const versions = ["etcd", "containerd", "runc"].map(async (name) => {
     const output = await mustRun([Bun.which(name, { PATH: programFolders.join(":") }) ?? name, "--version"]);
     return `${name} ${/\d+\.\d+\.\d+/.exec(output)?.[0]}`;

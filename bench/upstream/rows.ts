@@ -1,8 +1,7 @@
 /** What is compared, and at which sizes. Pure. */
 
 export const fullSizes = {
-  /** Rounds of the first two rows. Everything else is measured in the last round. */
-  starts: 3,
+  rounds: 5,
   idleSeconds: 30,
   serialPods: 20,
   parallelPods: 32,
@@ -19,7 +18,7 @@ export const fullSizes = {
 export type Sizes = typeof fullSizes;
 
 export const quickSizes: Sizes = {
-  starts: 1,
+  rounds: 1,
   idleSeconds: 3,
   serialPods: 3,
   parallelPods: 8,
@@ -88,5 +87,13 @@ function requestRows<K extends Kind>(kind: K): Record<RequestRow<K>, Row> {
 
 export type RowName = keyof ReturnType<typeof rowsOf>;
 
-/** The values of one turn. */
 export type Figures = Partial<Record<RowName, number>>;
+
+/** Each turn starts a new system, and measures one group of rows. */
+export const groupNames = ["node", "requests", "lists"] as const;
+export type GroupName = (typeof groupNames)[number];
+
+export interface TurnFigures {
+  readonly cold: Figures;
+  readonly warm?: Figures;
+}

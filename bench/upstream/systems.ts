@@ -5,11 +5,12 @@ import { suiteVersion } from "#scripts/conformance/programs.ts";
 import { mustRun, run } from "#scripts/run.ts";
 import { parseYamlDocuments } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { agentPath, Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { sandboxImage, writeSandboxImage, writeWorkloadImage } from "./images.ts";
 import { cgroupRootOf, nodeAddress, nodeName } from "./isolation.ts";
-import { cniPlugins, programFolders } from "./programs.ts";
+import { cniPlugins, limitProgram, programFolders } from "./programs.ts";
 import type { SystemName } from "./report.ts";
 
 export interface System {
@@ -29,6 +30,7 @@ const environment = { PATH: [...programFolders, process.env.PATH].join(":") };
 export const prepareSystem: Readonly<Record<SystemName, (folder: string) => Promise<System>>> = {
   kubun: prepareKubun,
   upstream: prepareUpstream,
+  limit: prepareLimit,
 };
 
 /** The agent makes its certificates while the clock runs. */
@@ -44,6 +46,28 @@ async function prepareKubun(folder: string): Promise<System> {
       await agent.kill("SIGTERM");
       await mustRun([agentPath, "reset", "--yes"]);
     },
+  };
+}
+
+async function prepareLimit(): Promise<System> {
+  const times = { nowMs: Date.now(), validDays: 1 };
+  const authority = await createAuthority({ commonName: "limit", ...times });
+  const request = { commonName: "limit", ipAddresses: [nodeAddress], usages: ["server", "client"], ...times } as const;
+  const { certificate, key } = await issueCertificate(authority, request);
+  const address = `${nodeAddress}:6443`;
+  const files = [write("/var/lib/limit/crt", certificate), write("/var/lib/limit/key", key)];
+  const server = new Processes([[limitProgram, address, ...files, "/var/lib/limit/log"]]);
+  return {
+    kubeconfig: write("/var/lib/limit/kubeconfig", {
+      clusters: [
+        { cluster: { server: `https://${address}`, "certificate-authority-data": btoa(authority.certificate) } },
+      ],
+      users: [{ user: { "client-certificate-data": btoa(certificate), "client-key-data": btoa(key) } }],
+    }),
+    start: () => server.start(),
+    killControlPlane: () => server.kill("SIGKILL"),
+    startControlPlane: () => server.start(),
+    stop: () => server.kill("SIGKILL"),
   };
 }
 

@@ -1,4 +1,4 @@
-/** One turn of one system. `isolation.ts` starts this program in namespaces of its own. */
+/** One turn of one system with one group of rows. `isolation.ts` starts this program in namespaces of its own. */
 import { writeFileSync } from "node:fs";
 import { measureLists, measureRequests, measureScheduling, measureWatch } from "./api-measurements.ts";
 import { figuresPath, furnish, type Turn } from "./isolation.ts";
@@ -8,26 +8,30 @@ import {
   measurePodStarts,
   measureRecovery,
   measureStart,
+  startWithoutPods,
 } from "./node-measurements.ts";
-import type { Figures } from "./rows.ts";
-import { prepareSystem } from "./systems.ts";
+import type { Figures, GroupName, Sizes, TurnFigures } from "./rows.ts";
+import { prepareSystem, type System } from "./systems.ts";
 
 const [folder = "", text = ""] = process.argv.slice(2);
 const turn = JSON.parse(text) as Turn;
 const timeoutMs = 20 * 60_000;
 
-/** Those that leave many objects behind come last. */
-const measurements = [
-  measureStart,
-  measureIdle,
-  measurePodStarts,
-  measureDeployment,
-  measureRecovery,
-  measureRequests,
-  measureWatch,
-  measureScheduling,
-  measureLists,
-];
+const groups: Readonly<Record<GroupName, () => Promise<TurnFigures>>> = {
+  node: async () => ({
+    cold: await measure(measureStart, measureIdle, measurePodStarts, measureDeployment, measureRecovery),
+  }),
+  async requests() {
+    await startWithoutPods(system);
+    const cold = await measure(measureRequests, measureWatch);
+    await measure(measureRequests);
+    return { cold, warm: await measure(measureRequests, measureWatch) };
+  },
+  async lists() {
+    await startWithoutPods(system);
+    return { cold: await measure(...(turn.system === "limit" ? [] : [measureScheduling]), measureLists) };
+  },
+};
 
 setTimeout(() => {
   console.error(`the turn has taken more than ${timeoutMs / 60_000} minutes`);
@@ -35,15 +39,17 @@ setTimeout(() => {
 }, timeoutMs);
 await furnish(folder);
 const system = await prepareSystem[turn.system](folder);
-const figures: Figures = {};
-try {
-  for (const measure of turn.isStartOnly ? [measureStart] : measurements) {
-    const began = performance.now();
-    Object.assign(figures, await measure(system, turn.sizes));
-    console.log(`  ${measure.name} took ${Math.round((performance.now() - began) / 1000)} s`);
-  }
-} finally {
-  await system.stop();
-}
-writeFileSync(figuresPath(folder), JSON.stringify(figures));
+writeFileSync(figuresPath(folder), JSON.stringify(await groups[turn.group]().finally(() => system.stop())));
 process.exit(0);
+
+async function measure(
+  ...measurements: readonly ((system: System, sizes: Sizes) => Promise<Figures>)[]
+): Promise<Figures> {
+  const figures: Figures = {};
+  for (const each of measurements) {
+    const began = performance.now();
+    Object.assign(figures, await each(system, turn.sizes));
+    console.log(`  ${each.name} took ${Math.round((performance.now() - began) / 1000)} s`);
+  }
+  return figures;
+}

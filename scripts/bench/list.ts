@@ -37,7 +37,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "upstream",
     title: "Beside upstream Kubernetes",
     about:
-      "The goal is a lead of 5 × in every row. [Decision 0065](../docs/decisions/0065-beside-upstream.md) tells how both systems are set up. The rows of single requests are the first 200 requests of a new process, whose code is not compiled yet.",
+      "Each cell has the median of the rounds, and their least and greatest value. The limit is a server that does nothing but TLS, a fixed answer and one sync for each batch of writes. A row meets the goal with a lead of 5 × or with 70 % of the limit, if kubun is behind in no round. [Decision 0065](../docs/decisions/0065-beside-upstream.md) tells how the systems are set up.",
     recordsItself: true,
   },
   {
@@ -209,6 +209,7 @@ export const benchmarks: readonly Benchmark[] = [
     goals: [
       { title: "pods/s", figure: ["podsPerSecond"], atLeast: 3_750 },
       { title: "peak memory, MB", figure: ["peakRssMegabytes"], atMost: 8_192 },
+      { title: "one further pod gets a node, p99, ms", figure: ["furtherPodBoundP99Ms"], atMost: 50 },
     ],
   },
   {

@@ -3,30 +3,38 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { readSection } from "#scripts/recording/sections.ts";
 import { drawChart } from "../../bench/upstream/chart.ts";
-import { type Comparison, formatTable } from "../../bench/upstream/report.ts";
+import { type Comparison, formatTables } from "../../bench/upstream/report.ts";
 import { type Figures, fullSizes, rowsOf } from "../../bench/upstream/rows.ts";
 
 const even: Figures = Object.fromEntries(Object.keys(rowsOf(fullSizes)).map((name) => [name, 1]));
+const rounds = (...all: readonly Figures[]) => all.map((each) => ({ cold: { ...even, ...each }, warm: { watch: 7 } }));
 const comparison: Comparison = {
   sizes: fullSizes,
   turns: {
-    kubun: [{ ready: 0.9 }, { ready: 0.4 }, { ...even, ready: 0.5, watch: 90_000, listProtobuf: 250 }],
-    upstream: [{ ...even, ready: 4, watch: 30_000, listProtobuf: 200 }],
+    kubun: rounds(
+      { ready: 0.9, firstPod: 2, watch: 90_000, listProtobuf: 250 },
+      { ready: 0.4, firstPod: 0.1, watch: 80_000, listProtobuf: 250 },
+      { ready: 0.5, firstPod: 0.1, watch: 90_000, listProtobuf: 250 },
+    ),
+    upstream: rounds(...[4, 4, 4].map((ready) => ({ ready, watch: 30_000, listProtobuf: 200 }))),
+    limit: [100_000, 100_000, 100_000].map((watch) => ({ cold: { watch } })),
   },
   conditions: ["R&D's machine"],
 };
 
-test("the table has medians, and a lead that is above 1 where kubun is better", () => {
-  const table = formatTable(comparison).replace(/ +/g, " ");
-  expect(table).toContain("| start → API ready | 0.5 s | 4 s | 8 × |");
-  expect(table).toContain("| events to 100 watchers | 90,000/s | 30,000/s | 3 × |");
-  expect(table).toContain("| list of 10,000 pods, protobuf | 250 ms | 200 ms | 0.8 × |");
-  expect(table).toContain("The goal is **missed**: 1 of 33 rows have a lead of 5 ×, and kubun is behind in 1.");
+test("a row meets its goal by its lead or by its share of the limit, and not if it is behind in one round", () => {
+  const table = formatTables(comparison).replace(/ +/g, " ");
+  expect(table).toContain("| start → API ready | 0.5 s (0.4–0.9) | 4 s | | 8 × (4.4–10) | | met |");
+  expect(table).toContain("| 0.1 s (0.1–2) | 1 s | | 10 × (0.5–10) | | **missed** |");
+  expect(table).toContain("| 90,000/s (80,000–90,000) | 30,000/s | 100,000/s | 3 × (2.7–3) | 90 % | met |");
+  expect(table).toContain("| list of 10,000 pods, protobuf | 250 ms | 200 ms | | 0.8 × | | **missed** |");
+  expect(table).toContain("The goal is met in 2 of 33 rows. kubun is behind in some round in 2.");
+  expect(table).toContain("The goal is met in 0 of 1 rows.");
 });
 
 test("the chart shows the row in which kubun is behind, and the conditions", () => {
   const chart = drawChart(comparison);
-  expect(chart).toMatch(/width="[1-9]\d*" height="15" fill="#d1242f"\/>\n<text[^>]*>0\.8×/);
+  expect(chart).toMatch(/width="[1-9]\d*" height="15" fill="#d1242f"\/>\n<path[^>]*>\n<text[^>]*>0\.8×/);
   expect(chart).toContain("R&amp;D's machine");
 });
 

@@ -6,8 +6,13 @@ import {
   barChart,
   lineCharts,
   type MillionFigures,
-  type Rates,
   type ReconcileFigures,
+  type Report,
+  reportApi,
+  reportMillion,
+  reportReconcile,
+  reportScheduler,
+  reportStore,
   runApi,
   runMillion,
   runReconcile,
@@ -56,8 +61,10 @@ export async function benchScheduler(io: Io, options: SchedulerBenchOptions): Pr
   }
   const data = figures.length === 1 ? figures[0] : figures;
   keep(options, data, () => schedulerChart(figures));
-  io.out(isDataFormat(options.output) ? formatData(data, options.output) : schedulerTable(figures));
-  return figures.some(({ violations }) => violations.length > 0) ? 1 : 0;
+  print(io, options, data, reportScheduler(figures));
+  const broken = figures.flatMap(({ workload, violations }) => violations.map((each) => `${workload}: ${each}\n`));
+  if (!isDataFormat(options.output)) io.out(broken.join(""));
+  return broken.length > 0 ? 1 : 0;
 }
 
 export interface MillionBenchOptions extends BenchOptions {
@@ -93,8 +100,8 @@ export async function benchMillion(io: Io, options: MillionBenchOptions): Promis
       series("Memory", "MB resident", (each) => each.rssMegabytes),
     ]),
   );
-  const { samples: _, violations, ...rest } = figures;
-  print(io, options, figures, rest);
+  const { violations } = figures;
+  print(io, options, figures, reportMillion(figures));
   if (!isDataFormat(options.output)) io.out(violations.map((each) => `${each}\n`).join(""));
   return violations.length > 0 ? 1 : 0;
 }
@@ -130,7 +137,7 @@ export async function benchReconcile(io: Io, options: ReconcileBenchOptions): Pr
       onProgress: update,
     }),
   );
-  printAndKeep(io, options, figures);
+  printAndKeep(io, options, figures, reportReconcile);
   return 0;
 }
 
@@ -154,26 +161,22 @@ export async function benchApi(io: Io, options: ApiBenchOptions): Promise<number
       onProgress: update,
     }),
   );
-  printAndKeep(io, options, figures);
+  printAndKeep(io, options, figures, reportApi);
   return 0;
 }
 
 export async function benchStore(io: Io, options: BenchOptions): Promise<number> {
   const world = createSystemWorld({ level: "error" });
-  printAndKeep(io, options, await withCluster(io, options, "writing", (directory) => runStore(world, directory)));
+  const figures = await withCluster(io, options, "writing", (directory) => runStore(world, directory));
+  printAndKeep(io, options, figures, reportStore);
   return 0;
 }
 
-function printAndKeep(io: Io, options: BenchOptions, figures: ReconcileFigures): void {
-  keep(options, figures, () => latencyChart(figures));
-  print(io, options, figures, figures);
-}
-
-function latencyChart(figures: ReconcileFigures): string {
-  const bars = Object.entries(figures).flatMap(([label, value]) =>
-    typeof value === "number" && label.endsWith("Ms") ? [{ label, value }] : [],
-  );
-  return barChart("agent bench", "milliseconds", bars);
+function printAndKeep(io: Io, options: BenchOptions, figures: ReconcileFigures, reportOf: typeof reportApi): void {
+  const report = reportOf(figures);
+  const bars = report.rows.flatMap(({ what: label, value, unit }) => (unit === "ms" ? { label, value } : []));
+  keep(options, figures, () => barChart("agent bench", "milliseconds", bars));
+  print(io, options, figures, report);
 }
 
 function common(options: BenchOptions, directory: string) {
@@ -182,34 +185,21 @@ function common(options: BenchOptions, directory: string) {
   return { world: createSystemWorld({ level: "error" }), directory, members, batches: options.batches } as const;
 }
 
-/** Prints `all` as JSON or YAML, or `lines` as a table, followed by tables of rates. */
-function print(io: Io, { output }: BenchOptions, all: unknown, lines: Readonly<Record<string, unknown>>): void {
-  if (isDataFormat(output)) return io.out(formatData(all, output));
-  const isRates = (value: unknown): value is Rates =>
-    typeof value === "object" && value !== null && !Array.isArray(value);
-  const figures = Object.entries(lines).filter(([, value]) => !isRates(value));
-  const rows = figures.map(([name, value]) => [name, Array.isArray(value) ? value.join(" ") : `${value}`]);
-  io.out(formatTable(["FIGURE", "VALUE"], rows));
-  for (const what of ["Calls", "Runs"]) {
-    const columns = Object.entries(lines).flatMap(([name, value]) => {
-      const [step, thing] = name.split(new RegExp(`${what}Per`, "i"));
-      return isRates(value) && thing !== undefined ? [{ step: step || "all", thing, rates: value }] : [];
-    });
-    if (columns.length > 0) io.out(`\n${ratesTable(what, columns)}`);
-  }
+/** Prints the figures as JSON or YAML, or their report. */
+function print(io: Io, { output }: BenchOptions, figures: unknown, report: Report): void {
+  io.out(isDataFormat(output) ? formatData(figures, output) : formatReport(report));
 }
 
-interface RatesColumn {
-  readonly step: string;
-  readonly thing: string;
-  readonly rates: Rates;
-}
-
-function ratesTable(what: string, columns: readonly RatesColumn[]): string {
-  const names = new Set(columns.flatMap(({ rates }) => Object.keys(rates)));
-  const rows = [...names].map((name) => [name, ...columns.map(({ rates }) => `${rates[name] ?? ""}`)]);
-  const header = [what.toUpperCase(), ...columns.map(({ step }) => step.toUpperCase())];
-  return formatTable(header, [["for each", ...columns.map(({ thing }) => thing)], ...rows]);
+/** A bar compares a row with the largest one of its unit. */
+function formatReport({ rows, legend, verdict }: Report): string {
+  const units = Map.groupBy(rows, ({ unit }) => unit);
+  const lines = rows.map(({ what, value, unit }) => {
+    const alike = units.get(unit)!.map((each) => each.value);
+    const length = alike.length > 1 ? Math.ceil((barWidth * value) / (Math.max(...alike) || 1)) : 0;
+    return [what, `${value.toLocaleString("en", { maximumSignificantDigits: 3 })} ${unit}`, "█".repeat(length)];
+  });
+  const notes = [...legend, "Bars compare the rows that have one unit. With -o json, the command prints more figures."];
+  return `${formatTable(["WHAT", "RESULT", ""], lines)}\n${notes.join("\n")}\n\n${verdict}\n`;
 }
 
 function chosenWorkloads(words: string): readonly Workload[] {
@@ -287,30 +277,6 @@ function schedulerChart(figures: readonly SchedulerFigures[]): string {
     ...(floor === undefined ? {} : { floor }),
   }));
   return barChart("agent bench scheduler", unit, bars);
-}
-
-function schedulerTable(figures: readonly SchedulerFigures[]): string {
-  const header = ["WORKLOAD", "NODES", "PODS", "PODS/S", "FLOOR", "RATIO", "P50 MS", "P99 MS", "CPU µS/POD", "RSS MB"];
-  const rows = figures.map((each) => {
-    const floor = each.upstreamFloorPodsPerSecond;
-    const values = [
-      each.createToBoundP50Ms,
-      each.createToBoundP99Ms,
-      each.cpuMicrosecondsPerPod,
-      each.peakRssMegabytes,
-    ];
-    return [
-      each.workload,
-      each.nodes,
-      each.pods,
-      each.podsPerSecond,
-      floor ?? "",
-      floor ? (each.podsPerSecond / floor).toFixed(1) : "",
-      ...values,
-    ].map(String);
-  });
-  const broken = figures.flatMap(({ workload, violations }) => violations.map((each) => `${workload}: ${each}\n`));
-  return formatTable(header, rows) + broken.join("");
 }
 
 function count(flag: string, text: string | undefined, preset: number): number {

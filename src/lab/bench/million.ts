@@ -6,7 +6,7 @@ import { type Client, createInformer, type ResourceReference, resourceReferences
 import type { KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PodSpec } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
 import { troubledLives, type Troubles } from "#lab/hollow/index.ts";
 import { createApplication, namespace } from "./application.ts";
 import { runsBetween, type Rates } from "./calls.ts";
@@ -47,6 +47,9 @@ export interface MillionFigures {
   readonly podsPerSecondP10: number;
   readonly cpuMicrosecondsPerPod: number;
   readonly peakRssMegabytes: number;
+  /** These say how long one further pod waits for its node, while all others run and the nodes send heartbeats. */
+  readonly furtherPodBoundP50Ms: number;
+  readonly furtherPodBoundP99Ms: number;
   readonly requestsPerPod: number;
   readonly callsPerPod: Rates;
   /** Runs of each controller. */
@@ -71,6 +74,9 @@ const createdAtOnce = 20;
 /** Upstream's kubelets use this interval. Nodes must not count as lost because this machine is busy. */
 const heartbeatMs = 10_000;
 const sampleMs = 1_000;
+const furtherNamespace = "further";
+const furtherPods = 200;
+const furtherPauseMs = 20;
 
 export async function runMillion(options: MillionOptions): Promise<MillionFigures> {
   const { world, nodes, deployments, pods, members, batches, services } = options;
@@ -98,7 +104,7 @@ export async function runMillion(options: MillionOptions): Promise<MillionFigure
     const { cpuMicroseconds, peakRssMegabytes } = usage.stop();
     const requests = plane.requests() - before.requests;
     const store = plane.store();
-    return {
+    const figures = {
       nodes,
       deployments,
       pods,
@@ -124,9 +130,43 @@ export async function runMillion(options: MillionOptions): Promise<MillionFigure
       samples,
       violations: await violationsOf(plane.client, pods),
     };
+    const waitsMs = await bindOneByOne(world, plane.client, Math.min(pods, furtherPods));
+    const [furtherPodBoundP50Ms = 0, furtherPodBoundP99Ms = 0] = [0.5, 0.99].map((q) => round(quantile(waitsMs, q)));
+    return { ...figures, furtherPodBoundP50Ms, furtherPodBoundP99Ms };
   } finally {
     await plane.close();
   }
+}
+
+/** Returns the time from the creation of each pod until it has a node. */
+async function bindOneByOne(world: World, client: Client, count: number): Promise<readonly number[]> {
+  const { clock } = world;
+  const informer = createInformer({
+    world,
+    client,
+    resource: podResource,
+    namespace: furtherNamespace,
+    fieldSelector: "spec.nodeName!=",
+  });
+  await client.create(resourceReferences.namespaces, { metadata: { name: furtherNamespace } });
+  let onBound = (): void => undefined;
+  informer.subscribe(({ type }) => type === "added" && onBound());
+  informer.start();
+  await Promise.all([informer.synced, serviceAccountCreated(world, client, furtherNamespace)]);
+  const waitsMs: number[] = [];
+  for (let index = 0; index < count; index++) {
+    await sleep(clock, furtherPauseMs);
+    const startMs = clock.monotonicMs();
+    const bound = new Promise<void>((resolve) => (onBound = resolve));
+    await client.create(podResource, {
+      metadata: { name: `pod-${index}`, namespace: furtherNamespace },
+      spec: podSpec,
+    });
+    await bound;
+    waitsMs.push(clock.monotonicMs() - startMs);
+  }
+  informer.stop();
+  return waitsMs;
 }
 
 /** The nodes can run a quarter more pods than needed, so that free nodes are easy to find for the last pods. */
@@ -145,9 +185,9 @@ const podSpec: PodSpec = {
 };
 
 /** Waits until a controller has created the ServiceAccount `default`, which pods need. */
-async function serviceAccountCreated({ clock }: World, client: Client): Promise<void> {
+async function serviceAccountCreated({ clock }: World, client: Client, of = namespace): Promise<void> {
   for (;;) {
-    const { items } = await client.list(resourceReferences.serviceAccounts, { namespace });
+    const { items } = await client.list(resourceReferences.serviceAccounts, { namespace: of });
     if (items.length > 0) return;
     await new Promise<void>((resolve) => clock.after(20, resolve));
   }

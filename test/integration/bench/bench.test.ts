@@ -4,6 +4,12 @@ import { expect, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { runApi, runMillion, runReconcile, runScheduler, workloads } from "#lab/bench/index.ts";
 import { testFolder } from "../../support/test-folder.ts";
+import { type Report, reportApi, reportMillion } from "#lab/bench/report.ts";
+
+function expectWords(report: Report, ofVerdict: string): void {
+  expect(JSON.stringify(report)).not.toMatch(/undefined|NaN|null|P\d\d/);
+  expect(report.verdict).toContain(ofVerdict);
+}
 
 const root = testFolder();
 
@@ -37,6 +43,8 @@ test("agent bench million", async () => {
   });
   expect(figures).toMatchObject({ pods: 50, violations: [] });
   expect(figures.samples.at(-1)?.running).toBe(50);
+  expect(figures.furtherPodBoundP99Ms).toBeGreaterThan(0);
+  expectWords(reportMillion(figures), "50 pods on 5 nodes");
 }, 60_000);
 
 test("agent bench api", async () => {
@@ -44,6 +52,8 @@ test("agent bench api", async () => {
   const rates = Object.keys(figures).filter((name) => name.endsWith("PerSecond"));
   expect(rates).toEqual(["get", "create", "patch", "list", "list500"].map((name) => `${name}PerSecond`));
   expect(rates.every((name) => figures[name]! > 0)).toBe(true);
+  expect(reportApi(figures).rows).toHaveLength(15);
+  expectWords(reportApi(figures), "changes of pods");
 }, 60_000);
 
 test("agent bench reconcile", async () => {

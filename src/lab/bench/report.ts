@@ -1,0 +1,146 @@
+/** Says the figures of `agent bench` in words, for people who want to know what their machine can carry. Pure. */
+import type { MillionFigures } from "./million.ts";
+import type { SchedulerFigures } from "./scheduler/run.ts";
+
+export interface ReportRow {
+  readonly what: string;
+  readonly value: number;
+  /** Rows with one unit can be compared in a chart. */
+  readonly unit: string;
+}
+
+export interface Report {
+  readonly rows: readonly ReportRow[];
+  /** Each sentence explains a word of the rows. */
+  readonly legend: readonly string[];
+  /** This sentence says what the machine can carry. */
+  readonly verdict: string;
+}
+
+type Figures = Readonly<Record<string, unknown>>;
+
+const count = (value: unknown): string => Math.round(Number(value)).toLocaleString("en");
+const percentiles = "Half of the cases were faster than the median, and 99 of 100 faster than the slowest percent.";
+const processorTime = "Processor time is that of the whole control plane, with its clients and simulated nodes.";
+const statistics: Readonly<Record<string, string>> = { P50: "median", P99: "slowest percent" };
+
+/** The first phrase whose pattern matches a name describes the figure. A figure without one is only in the JSON. */
+type Phrase = readonly [pattern: RegExp, what: (...parts: readonly string[]) => string, unit: string];
+
+function rowsOf(figures: Figures, phrases: readonly Phrase[]): readonly ReportRow[] {
+  return Object.entries(figures).flatMap(([name, value]) => {
+    const [pattern, what, unit] = phrases.find(([each]) => each.test(name)) ?? [];
+    if (pattern === undefined || typeof value !== "number") return [];
+    return { what: what!(...pattern.exec(name)!.slice(1)), value, unit: unit! };
+  });
+}
+
+export function reportStore(figures: Figures): Report {
+  const writers = (number: string) => (number === "1" ? "one client" : `${count(number)} clients`);
+  return {
+    rows: rowsOf(figures, [
+      [/^fdatasyncP50Ms$/, () => "one sync of the disk, median", "ms"],
+      [/^put(\d+)WritersPerSecond$/, (number) => `writes of ${writers(number)}`, "per second"],
+      [
+        /^put(\d+)Writers(P\d+)Ms$/,
+        (number, of) => `a write among those of ${writers(number)}, ${statistics[of]}`,
+        "ms",
+      ],
+      [/^reopenMs$/, () => `a start with ${count(figures["reopenKeys"])} keys`, "ms"],
+    ]),
+    legend: ["Each write has 256 bytes, and is on the disk before it is answered.", percentiles],
+    verdict: `This disk carries ${count(figures["put1WritersPerSecond"])} changes a second for one client, and ${count(figures["put1000WritersPerSecond"])} for many.`,
+  };
+}
+
+export function reportApi(figures: Figures): Report {
+  const requests: Readonly<Record<string, string>> = {
+    get: "reading a pod",
+    create: "creating a ConfigMap",
+    patch: "changing a pod",
+    list: `listing ${count(figures["objects"])} pods`,
+    list500: "listing 500 pods",
+  };
+  return {
+    rows: rowsOf(figures, [
+      [/^(\w+)PerSecond$/, (name) => requests[name]!, "per second"],
+      [/^(\w+?)(P\d+)Ms$/, (name, of) => `${requests[name]}, ${statistics[of]}`, "ms"],
+    ]),
+    legend: [
+      `Lists run one at a time, and other requests ${count(figures["concurrency"])} at a time, without a network.`,
+      percentiles,
+    ],
+    verdict: `This machine answers ${count(figures["getPerSecond"])} reads or ${count(figures["patchPerSecond"])} changes of pods a second.`,
+  };
+}
+
+export function reportReconcile(figures: Figures): Report {
+  const deployments = (number: string) => (number === "1" ? "one Deployment" : `${count(number)} Deployments at once`);
+  const replicas = count(figures["replicas"]);
+  return {
+    rows: rowsOf(figures, [
+      [/^change(\d+)Settled(P\d+)Ms$/, (number, of) => `scaling ${deployments(number)}, ${statistics[of]}`, "ms"],
+      [/^rollout(\d+)Ms$/, (number) => `rolling out ${deployments(number)}`, "ms"],
+      [/^largeReadyMs$/, () => `starting ${replicas} replicas`, "ms"],
+      [/^nodeLossReplacedMs$/, () => "replacing the pods of a lost node", "ms"],
+      [/^newLeaderFirstReconcileMs$/, () => "the first work of a new leader", "ms"],
+      [
+        /^idleCpuMicrosecondsPerMinute$/,
+        () => `processor time for ${count(figures["nodes"])} idle nodes`,
+        "µs a minute",
+      ],
+    ]),
+    legend: [
+      "Each time ends when the new pods are ready. Simulated pods start at once, unless --start-ms delays them.",
+      percentiles,
+      processorTime,
+    ],
+    verdict: `The controllers of this machine start ${replicas} pods in ${(Number(figures["largeReadyMs"]) / 1000).toFixed(1)} seconds.`,
+  };
+}
+
+export function reportScheduler(all: readonly SchedulerFigures[]): Report {
+  const rows = all.flatMap((each) => [
+    ...rowsOf({ ...each }, [
+      [
+        /^podsPerSecond$/,
+        () => `${each.workload}: ${count(each.pods)} pods on ${count(each.nodes)} nodes`,
+        "pods per second",
+      ],
+      [/^upstreamFloorPodsPerSecond$/, () => "  the floor of Kubernetes", "pods per second"],
+      [/^createToBound(P\d+)Ms$/, (of) => `  from creation to a node, ${statistics[of]}`, "ms"],
+      [/^cpuMicrosecondsPerPod$/, () => "  processor time", "µs a pod"],
+      [/^peakRssMegabytes$/, () => "  most memory", "MB"],
+    ]),
+  ]);
+  const slowest = all.reduce((least, each) => (each.podsPerSecond < least.podsPerSecond ? each : least));
+  return {
+    rows,
+    legend: [
+      "The floor is the lowest rate that the tests of Kubernetes accept, on their own machines.",
+      percentiles,
+      processorTime,
+    ],
+    verdict: `This machine finds nodes for ${count(slowest.podsPerSecond)} pods a second or more, in a cluster of ${count(slowest.nodes)} nodes.`,
+  };
+}
+
+export function reportMillion(figures: MillionFigures): Report {
+  const { pods, nodes, seconds, peakRssMegabytes, podsPerSecondByTenth } = figures;
+  const rows = rowsOf({ ...figures }, [
+    [/^seconds$/, () => `starting ${count(pods)} pods`, "s"],
+    [/^cpuMicrosecondsPerPod$/, () => "processor time", "µs a pod"],
+    [/^peakRssMegabytes$/, () => "most memory", "MB"],
+    [/^furtherPodBound(P\d+)Ms$/, (of) => `a node for one further pod, ${statistics[of]}`, "ms"],
+  ]);
+  const tenths = podsPerSecondByTenth.map((value, index) => ({
+    what: `up to ${10 * (index + 1)} % of the pods`,
+    value,
+    unit: "pods per second",
+  }));
+  return {
+    rows: [...rows, ...tenths],
+    legend: ["The nodes are simulated, and no container runs.", percentiles, processorTime],
+    verdict: `This machine is the control plane of ${count(pods)} pods on ${count(nodes)} nodes with ${(peakRssMegabytes / 1024).toFixed(1)} GB, and starts them in ${count(seconds)} seconds.`,
+  };
+}
