@@ -1,7 +1,11 @@
-/** Builds dist/agent: one file with Bun, all of kubun and its data. With `--release`: dist/release (release.ts). */
+/**
+ * Builds dist/agent: one file with Bun, all of kubun as machine code, and its data (decision 0111). With `--release`, it builds
+ * dist/release (release.ts). `--bytecode` or `KUBUN_BUILD=bytecode` takes seconds instead of a minute, and gives a program that
+ * needs more than twice the memory.
+ */
 import { existsSync, mkdirSync, statSync } from "node:fs";
 import { version } from "../package.json";
-import { buildRelease } from "./release.ts";
+import { buildRelease, bytecode, machineCode } from "./release.ts";
 import { run } from "./run.ts";
 import { buildSites, sitesFolder } from "./sites.ts";
 
@@ -11,7 +15,8 @@ if (existsSync("scripts/build-descriptions.ts")) await must(["bun", "scripts/bui
 await buildSites();
 if (process.argv.includes("--release")) await buildRelease(compile);
 else {
-  await compile("dist/agent", []);
+  const isBytecode = process.argv.includes("--bytecode") || process.env.KUBUN_BUILD === "bytecode";
+  await compile("dist/agent", isBytecode ? bytecode : machineCode);
   // Tests, benchmarks and the demo build too, and go on by themselves.
   if (process.env.npm_lifecycle_event === "build") {
     console.log("\nNext:\n  sudo dist/agent install    # starts a cluster as a service");
@@ -20,16 +25,14 @@ else {
 }
 
 async function compile(path: string, flags: readonly string[]): Promise<void> {
+  if (flags.includes("--aot")) console.log(`compiling ${path} to machine code, which takes a minute or two`);
   await must([
     "bun",
     "build",
     "--compile",
-    "--bytecode",
     // Each dynamic import is a chunk, so that a process loads only the code that it runs (decision 0077).
     "--format=esm",
     "--splitting",
-    "--minify-syntax",
-    "--minify-whitespace",
     "--no-compile-autoload-dotenv",
     "--no-compile-autoload-bunfig",
     // Bun's 16 KiB are too few for long label selectors, and for tokens that list many groups.

@@ -6,6 +6,10 @@ import { mustRun } from "./run.ts";
 
 const releaseFolder = "dist/release";
 
+/** These flags of `bun build` choose the kind of code. Bun makes machine code only for the processor on which it runs. */
+export const machineCode = ["--aot"];
+export const bytecode = ["--bytecode", "--minify-syntax", "--minify-whitespace"];
+
 /** By the name that Go and Kubernetes use: the target of Bun, and the npm package with Bun for it. */
 const targets = {
   amd64: { target: "bun-linux-x64", name: "@oven/bun-linux-x64" },
@@ -20,7 +24,9 @@ export async function buildRelease(compile: (path: string, flags: readonly strin
   const files = ["install.sh"];
   for (const [architecture, { target, name }] of Object.entries(targets)) {
     files.push(`agent-linux-${architecture}`);
-    const flags = [`--target=${target}`, `--compile-executable-path=${await ensureBun(name)}`];
+    const flags = target.endsWith(`${process.platform}-${process.arch}`)
+      ? machineCode
+      : [...bytecode, `--target=${target}`, `--compile-executable-path=${await ensureBun(name)}`];
     await compile(join(releaseFolder, files.at(-1)!), flags);
   }
   const sums = files.map((file) => `${Bun.SHA256.hash(readFileSync(join(releaseFolder, file)), "hex")}  ${file}\n`);
