@@ -5,7 +5,7 @@
  */
 import { existsSync, mkdirSync, statSync } from "node:fs";
 import { version } from "../package.json";
-import { buildRelease, bytecode, machineCode } from "./release.ts";
+import { buildRelease, bytecode, canMakeMachineCode, machineCode } from "./release.ts";
 import { run } from "./run.ts";
 import { buildSites, sitesFolder } from "./sites.ts";
 
@@ -16,7 +16,7 @@ await buildSites();
 if (process.argv.includes("--release")) await buildRelease(compile);
 else {
   const isBytecode = process.argv.includes("--bytecode") || process.env.KUBUN_BUILD === "bytecode";
-  await compile("dist/agent", isBytecode ? bytecode : machineCode);
+  await compile("dist/agent", isBytecode || !canMakeMachineCode ? bytecode : await machineCode());
   // Tests, benchmarks and the demo build too, and go on by themselves.
   if (process.env.npm_lifecycle_event === "build") {
     console.log("\nNext:\n  sudo dist/agent install    # starts a cluster as a service");

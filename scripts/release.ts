@@ -6,8 +6,15 @@ import { mustRun } from "./run.ts";
 
 const releaseFolder = "dist/release";
 
-/** These flags of `bun build` choose the kind of code. Bun makes machine code only for the processor on which it runs. */
-export const machineCode = ["--aot"];
+/** Bun makes machine code only for the system on which it runs, and the tests have run it only on this one (decision 0111). */
+export const canMakeMachineCode = process.platform === "linux" && process.arch === "x64";
+
+/** These flags of `bun build` choose the kind of code. */
+export async function machineCode(): Promise<readonly string[]> {
+  const { compileSpawnCode } = await import("#node/runtime/embedded/shim/spawn-code.ts");
+  return ["--aot", `--define=KUBUN_SPAWN_CODE="${compileSpawnCode().toHex()}"`];
+}
+
 export const bytecode = ["--bytecode", "--minify-syntax", "--minify-whitespace"];
 
 /** By the name that Go and Kubernetes use: the target of Bun, and the npm package with Bun for it. */
@@ -24,9 +31,10 @@ export async function buildRelease(compile: (path: string, flags: readonly strin
   const files = ["install.sh"];
   for (const [architecture, { target, name }] of Object.entries(targets)) {
     files.push(`agent-linux-${architecture}`);
-    const flags = target.endsWith(`${process.platform}-${process.arch}`)
-      ? machineCode
-      : [...bytecode, `--target=${target}`, `--compile-executable-path=${await ensureBun(name)}`];
+    const flags =
+      canMakeMachineCode && architecture === "amd64"
+        ? await machineCode()
+        : [...bytecode, `--target=${target}`, `--compile-executable-path=${await ensureBun(name)}`];
     await compile(join(releaseFolder, files.at(-1)!), flags);
   }
   const sums = files.map((file) => `${Bun.SHA256.hash(readFileSync(join(releaseFolder, file)), "hex")}  ${file}\n`);

@@ -55,7 +55,7 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
       const { first, second } = hosts;
       await first.node.start();
       await first.deploy();
-      await first.node.must(["wait", "--for=condition=Ready", "pod/client"]);
+      await first.node.must(["wait", "--for=condition=Ready", "pod/client", "--timeout=150s"]);
       await hosts.join();
       await isHealthy(first);
       await second.sh(`

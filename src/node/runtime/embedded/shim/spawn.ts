@@ -3,15 +3,16 @@
  *
  * Between fork and execve a process with several threads may only make plain system calls; JavaScript cannot run there.
  * So TypeScript decides everything before the fork, as data. The child runs thirty lines of C that walk the list
- * (compiled in memory by bun:ffi, about 2 ms once per process). A container needs no helper process, and plans can be
+ * (spawn-code.ts). A container needs no helper process, and plans can be
  * tested without starting anything.
  */
-import { cc, dlopen, ptr } from "bun:ffi";
-import { closeSync, writeSync } from "node:fs";
-import { createMemoryFile, duplicate, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
+import { dlopen, ptr } from "bun:ffi";
+import { closeSync } from "node:fs";
+import { duplicate, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
 import { errnos, SIGCHLD } from "#lib/linux/index.ts";
 import { type Argument, closeAllBut, pidMark, type Step } from "../steps.ts";
 import { unplacedFdMin } from "../resident.ts";
+import { loadSpawnFunction, type SpawnFunction, stepsMax } from "./spawn-code.ts";
 
 export interface SpawnOptions {
   /** Gets the descriptor on which the child reports a failure: close-on-exec, and not to be closed before that. */
@@ -39,70 +40,10 @@ export interface StepFailure {
   readonly errno: number;
 }
 
-const stepsMax = 4096;
 const wordsPerStep = 10;
 
-const source = `
-struct step { long number; long args[6]; unsigned long references; unsigned long tolerate; long skip; };
-struct request {
-  struct step *steps; long count; long flags; long status;
-  long write; long exit; long clone; long sigprocmask;
-  long (*syscall)(long number, ...); int *(*errno_location)(void);
-};
-long spawn(struct request *q) {
-  long (*syscall)(long number, ...) = q->syscall;
-  unsigned long all = -1, before = 0;
-  long results[${stepsMax}], failure[2], pid, i, j;
-  syscall(q->sigprocmask, 2L, &all, &before, 8L);
-  pid = syscall(q->clone, q->flags, 0L, 0L, 0L, 0L);
-  if (pid != 0) {
-    if (pid < 0) pid = -*q->errno_location();
-    syscall(q->sigprocmask, 2L, &before, 0L, 8L);
-    return pid;
-  }
-  failure[0] = q->count;
-  failure[1] = 2;
-  for (i = 0; i < q->count; i++) {
-    struct step *s = q->steps + i;
-    for (j = 0; j < 6; j++)
-      if (s->references >> j & 1) s->args[j] = results[s->args[j]];
-    results[i] = syscall(s->number, s->args[0], s->args[1], s->args[2], s->args[3], s->args[4], s->args[5]);
-    if (s->number == q->clone && results[i] == 0) i += s->skip;
-    else if (results[i] == -1) {
-      long e = *q->errno_location();
-      if (e < 64 && (s->tolerate >> e & 1)) { i += s->skip; continue; }
-      failure[0] = i;
-      failure[1] = e;
-      break;
-    }
-  }
-  syscall(q->write, q->status, failure, 16L);
-  syscall(q->exit, 127L);
-  /* A seccomp profile may deny the exit. The child must never return to JavaScript, so it crashes. */
-  return *(volatile long *)0;
-}
-`;
-
-type SpawnFunction = (request: number) => number | bigint;
 let compiled: SpawnFunction | undefined;
 let libcFunctions: readonly bigint[] | undefined;
-
-function compile(): SpawnFunction {
-  // The compiler only reads paths, and files that are embedded in a compiled binary have none. A memory file has one.
-  const fd = createMemoryFile("spawn.c");
-  try {
-    writeSync(fd, source);
-    const { symbols } = cc({
-      source: `/proc/self/fd/${fd}`,
-      // To link with the C library, the compiler needs its development files, which most servers lack.
-      flags: ["-nostdlib"],
-      symbols: { spawn: { args: ["ptr"], returns: "i64" } },
-    });
-    return symbols.spawn as unknown as SpawnFunction;
-  } finally {
-    closeSync(fd);
-  }
-}
 
 /** Returns the address of a function of the C library in this process. */
 function addressOf(name: string): bigint {
@@ -112,7 +53,7 @@ function addressOf(name: string): bigint {
 
 /** Starts the program with all signals blocked. Throws only when the fork fails. The caller must reap the child. */
 export function spawnProgram(options: SpawnOptions): Spawned {
-  compiled ??= compile();
+  compiled ??= loadSpawnFunction();
   libcFunctions ??= ["syscall", "__errno_location"].map(addressOf);
   const arena = new Arena();
   const [statusRead, low] = pipe();
