@@ -64,6 +64,9 @@ export class EmbeddedMember implements Member {
   readonly #proposals = new PendingProposals();
   readonly #reads = new PendingReads();
   #changes: PendingChange[] = [];
+  /** Each change of the members or of the leader begins an epoch. */
+  #epoch = 0;
+  #confirmedAloneIn: number | undefined;
   #applied: { readonly index: number; readonly term: number };
   /** `#configuration` is the configuration in force after the last applied entry. */
   #configuration: Configuration;
@@ -196,6 +199,7 @@ export class EmbeddedMember implements Member {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
       const change = { target, resolve, reject };
+      this.#epoch++;
       // The change is added first, because it may be complete before the answer arrives.
       this.#changes.push(change);
       void this.#consensus.changeMembership(target).then((refusal) => {
@@ -303,14 +307,25 @@ export class EmbeddedMember implements Member {
 
   // --- Reading
 
+  /**
+   * A member that is alone has applied every write that was answered, because it answers them itself. So after one confirmed
+   * read, it need not wake the consensus for further ones. Others can join only through `changeMembership` of this member.
+   */
   #confirmRead(): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    return this.#reads.wait(this.#consensus.readIndex());
+    if (this.#confirmedAloneIn === this.#epoch) return Promise.resolve();
+    const reading = this.#reads.wait(this.#consensus.readIndex());
+    if (!this.#consensus.isAlone) return reading;
+    const epoch = this.#epoch;
+    return reading.then(() => {
+      if (this.#consensus.isAlone && this.#consensus.isLeader) this.#confirmedAloneIn = epoch;
+    });
   }
 
   // --- Membership
 
   #follow(isLeader: boolean, term: number): void {
+    this.#epoch++;
     this.#replica.setPrimary(isLeader);
     this.#options.onLeadership?.(isLeader ? term : undefined);
     if (!isLeader) this.#rejectChanges(outcomeUnknown("leadership was lost"));

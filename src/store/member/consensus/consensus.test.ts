@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { createTestWorld, seededRandom } from "#test/conformance/storage/harness.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { Message } from "#store/raft/index.ts";
@@ -6,6 +6,7 @@ import { FaultyDisk } from "../log/faulty-disk.ts";
 import { openMember } from "../open-member.ts";
 import type { MemberOptions } from "../member.ts";
 import { seal, unseal } from "./envelope.ts";
+import { LocalConsensus } from "./local-consensus.ts";
 import { decodePeerMessage, encodePeerMessage } from "../peers/peer-codec.ts";
 import type { PeerMessage } from "../peers/peer-codec.ts";
 import type { PeerHandler, PeerTransport } from "../peers/peer-transport.ts";
@@ -120,6 +121,37 @@ test("a member whose peers are removed completes the requests that it had sent t
   expect(await written).toMatchObject({ revision: 2 });
   expect(await read).toMatchObject({ count: 1 });
   expect(failures).toEqual([]);
+  await member.close();
+});
+
+test("a member that is alone reads without its consensus, and not once it has asked for a peer", async () => {
+  const world = createFakeWorld();
+  const readIndex = spyOn(LocalConsensus.prototype, "readIndex");
+  const peers: PeerTransport = {
+    start: () => {},
+    setPeers: () => {},
+    send: () => {},
+    sendSnapshot: () => Promise.reject(new Error("none is asked for")),
+    close: () => Promise.resolve(),
+  };
+  const disk = new FaultyDisk({ random: seededRandom(1) });
+  const member = await openMember({
+    world,
+    disk,
+    directory: "data",
+    peers,
+    onFatal: (error) => expect(error).toBeUndefined(),
+  });
+  const asksOfRead = async (): Promise<number> => {
+    readIndex.mockClear();
+    await member.storage.range({ key: "k" });
+    return readIndex.mock.calls.length;
+  };
+  await asksOfRead();
+  expect(await asksOfRead()).toBe(0);
+  void member.changeMembership({ voters: [member.status().memberId], learners: [2] });
+  expect([await asksOfRead(), await asksOfRead()]).toEqual([1, 1]);
+  readIndex.mockRestore();
   await member.close();
 });
 
