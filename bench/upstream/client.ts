@@ -13,8 +13,11 @@ const windowBytes = 4 * 2 ** 20;
 
 export class Client implements Disposable {
   readonly #session: ClientHttp2Session;
+  readonly #headers: Readonly<Record<string, string>>;
 
-  constructor(kubeconfig: string) {
+  /** Each request but a watch has the further `headers`. */
+  constructor(kubeconfig: string, headers: Readonly<Record<string, string>> = {}) {
+    this.#headers = headers;
     const [{ clusters, users }] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as [Kubeconfig];
     const { cluster } = clusters[0];
     const { user } = users[0];
@@ -34,9 +37,15 @@ export class Client implements Disposable {
   /** Resolves with the body, unparsed. Rejects unless the status is 2xx. */
   async send(method: string, path: string, body?: object, accept = "application/json"): Promise<Buffer> {
     const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
-    const headers = { ":method": method, ":path": path, accept, ...(body ? { "content-type": type } : {}) };
+    const headers = {
+      ...this.#headers,
+      ":method": method,
+      ":path": path,
+      accept,
+      ...(body ? { "content-type": type } : {}),
+    };
     const stream = this.#session.request(headers, { endStream: !body });
-    if (body) stream.end(JSON.stringify(body));
+    if (body) stream.end(body instanceof Buffer ? body : JSON.stringify(body));
     const chunks: Buffer[] = [];
     let status = 0;
     await new Promise((resolve, reject) => {

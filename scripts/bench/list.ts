@@ -79,6 +79,13 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "growth of the leader in the last hour, MB", figure: ["growthInTheLastHourMegabytes"], atMost: 5 },
     ],
   },
+  {
+    name: "burst",
+    title: "Memory after a burst",
+    about:
+      "Three servers get 10,000 pods, which are then deleted. The memory is the anonymous one of all processes of a node.",
+    goals: [{ title: "kept after ten minutes, MB", figure: ["keptMegabytes"], atMost: 30 }],
+  },
   { name: "runtime", title: "The runtime alone", about: "The embedded runtime without API server and kubelet." },
   {
     name: "leaks",
@@ -157,6 +164,16 @@ export const benchmarks: readonly Benchmark[] = [
         atMost: 300,
       },
     ]),
+  },
+  {
+    name: "neighbours",
+    title: "A user beside a busy one",
+    about:
+      "One user reads a small object again and again. `waitedMs` is the longest such read, and `heldMs` the most processor time that the thread of the API used during one.",
+    goals: [
+      { title: "held by one request, ms", figure: ["besideOneRequestMs"], atMost: 50 },
+      { title: "held by many requests, ms", figure: ["besideManyMs"], atMost: 100 },
+    ],
   },
   {
     name: "apply",

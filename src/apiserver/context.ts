@@ -148,8 +148,9 @@ async function readBytes(context: RequestContext): Promise<Uint8Array> {
   if (item !== undefined) return new TextEncoder().encode(JSON.stringify(item.content));
   const declared = Number(request.headers.get("content-length") ?? "0");
   if (declared > bodyBytesMax) throw requestEntityTooLarge(bodyBytesMax);
-  if (request.body === null) return new Uint8Array();
+  // A look at `body` makes a stream, which costs more than all the rest.
   if (declared > 0) return new Uint8Array(await readAll(request));
+  if (request.body === null) return new Uint8Array();
   const chunks: Uint8Array[] = [];
   let length = 0;
   try {

@@ -73,3 +73,18 @@ test("loops that begin together share the first turn, and have one each afterwar
   await lists;
   expect(Math.max(...perTurn)).toBeLessThan(15);
 });
+
+test("a few watchers are woken at once, and after a round with many, the next round waits and takes all that is due", async () => {
+  const { clock, nextTurn, work } = createLoop();
+  const loop = new EventLoop(clock);
+  let woken = 0;
+  const wake = async (count: number): Promise<number> => {
+    for (let index = 0; index < count; index++) loop.wakeWatcher(() => void woken++);
+    await Promise.resolve();
+    return woken;
+  };
+  expect([await wake(3), await wake(100), await wake(1), await wake(1)]).toEqual([3, 103, 103, 103]);
+  work(20);
+  await nextTurn();
+  expect([woken, await wake(1)]).toEqual([105, 106]);
+});

@@ -8,6 +8,10 @@ const requestsPerTurn = 4;
 /** Work on this many bytes takes less than a millisecond, so the clock is not read more often. */
 const clockBytes = 16 * 1024;
 
+/** To wake a watcher and to write to its connection takes about a third of this time. */
+const gapMsPerWatcher = 0.15;
+const gapMs = { min: 2, max: 20 };
+
 /** `bytes` is the size of the next object. */
 export type Pause = (bytes: number) => Promise<void> | undefined;
 
@@ -20,6 +24,10 @@ export class EventLoop {
   readonly #waiting: (() => void)[] = [];
   /** This Pause is shared by all watches, because one event can go to many. */
   readonly pauseDelivery: Pause;
+
+  /** These watchers of other processes have events. The next round of deliveries wakes them. */
+  #watchers: (() => void)[] = [];
+  #nextRoundAtMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,6 +43,25 @@ export class EventLoop {
     }
     return new Promise((resolve) => void this.#waiting.push(resolve));
   }
+
+  /**
+   * Calls `wake` after the present work, together with that of other watchers. After a round with many watchers, the next one
+   * waits some milliseconds. So a single event is not delayed, and a storm of events reaches each connection in few writes.
+   */
+  readonly wakeWatcher = (wake: () => void): void => {
+    if (this.#watchers.push(wake) > 1) return;
+    const waitMs = this.#nextRoundAtMs - this.#clock.monotonicMs();
+    if (waitMs > 0) this.#clock.after(waitMs, this.#wakeWatchers);
+    else queueMicrotask(this.#wakeWatchers);
+  };
+
+  readonly #wakeWatchers = (): void => {
+    const watchers = this.#watchers;
+    this.#watchers = [];
+    const waitMs = Math.min(gapMs.max, watchers.length * gapMsPerWatcher);
+    if (waitMs >= gapMs.min) this.#nextRoundAtMs = this.#clock.monotonicMs() + waitMs;
+    for (const wake of watchers) wake();
+  };
 
   /** Resolves in a turn of the event loop that no other caller has. */
   yield(): Promise<void> {

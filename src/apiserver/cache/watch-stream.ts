@@ -43,6 +43,8 @@ export interface WatchStreamOptions {
   readonly pause: Pause;
   /** `pauseDelivery` is called before large later events are sent. */
   readonly pauseDelivery: Pause;
+  /** `schedule` calls its argument after the present work. It decides when the reader learns of new events. */
+  readonly schedule: (wake: () => void) => void;
   readonly onClose: (why: "client" | "slow" | "ended") => void;
 }
 
@@ -159,7 +161,7 @@ export class WatchStream implements CacheWatcher {
     const wake = this.#wake;
     if (wake === undefined) return;
     this.#wake = undefined;
-    queueMicrotask(wake);
+    this.#options.schedule(wake);
   }
 
   async #pull(): Promise<void> {

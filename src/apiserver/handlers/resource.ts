@@ -216,6 +216,7 @@ async function watchObjects(request: ResourceRequest): Promise<Response> {
       : watchEncoders({ versions, definition, form, encoding, includeObject, now }),
     parameters: context.url.searchParams,
     signal: context.request.signal,
+    isLocal,
     versions,
     onOpen() {
       const counted = metrics.watchStarted(definition);

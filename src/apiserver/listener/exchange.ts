@@ -124,6 +124,9 @@ export class Exchange implements BodyEvents {
     const { method, authority, target, upgrade } = this.#head;
     const host = authority || "kubernetes";
     const headers: Header[] = [...this.#head.headers, ["host", host]];
+    if (body instanceof Uint8Array && !headers.some(([name]) => name === "content-length")) {
+      headers.push(["content-length", String(body.length)]);
+    }
     if (upgrade !== undefined) headers.push(["connection", "Upgrade"], ["upgrade", upgrade]);
     try {
       const request = new Request(`https://${host}${target}`, {

@@ -2,7 +2,7 @@
  * Offloads work on large objects, which would hold up all other requests. The pure parts run on a worker thread. After
  * each of them the request yields to the event loop, so other requests wait for one part of the remaining work at most.
  */
-import { type FieldError, type ResourceDefinition, unknownPath } from "#api/index.ts";
+import { type FieldError, type KubeObject, type ResourceDefinition, unknownPath } from "#api/index.ts";
 import { briefly } from "#api/crd/index.ts";
 import { jsonLength } from "#lib/base/index.ts";
 import type { FieldOwners } from "../registry/field-owners.ts";
@@ -34,6 +34,12 @@ export interface OffloaderOptions {
   /** If `workerThread` is undefined, this thread runs the tasks. */
   readonly workerThread: TaskRunner | undefined;
   readonly largeBytesMin: number | undefined;
+}
+
+/** No validation looks into the sets of fields, which are more than half of what a message to the thread would have. */
+function withoutFieldSets(object: KubeObject): KubeObject {
+  const managedFields = object.metadata.managedFields?.map((entry) => ({ ...entry, fieldsV1: {} }));
+  return managedFields ? { ...object, metadata: { ...object.metadata, managedFields } } : object;
 }
 
 export class Offloader {
@@ -72,7 +78,13 @@ export class Offloader {
 
   /** Rules of custom resources can take long for small objects, too. */
   validate(definition: ResourceDefinition, bytes: number, of: Omit<Task<"validate">, "of">): Errors | Promise<Errors> {
-    if (this.isLarge(bytes, definition)) return this.run("validate", definition, of);
+    if (this.isLarge(bytes, definition)) {
+      return this.run("validate", definition, {
+        ...of,
+        next: withoutFieldSets(of.next),
+        old: of.old && withoutFieldSets(of.old),
+      });
+    }
     const here = () => validate(definition, of);
     if (definition.custom === undefined || this.#workerThread === undefined) return here();
     return briefly(here) ?? this.run("validate", definition, of);

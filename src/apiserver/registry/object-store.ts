@@ -29,7 +29,9 @@ import {
   type TxnResponse,
 } from "#store/mvcc/index.ts";
 import { isUnreadable, unreadableError } from "#apiserver/encryption/index.ts";
-import { copyOf, isUnchanged, withoutOwners } from "./copy.ts";
+import type { EventLoop } from "../event-loop.ts";
+import type { Offloader } from "../offload/offloader.ts";
+import { copyOf, isUnchanged, shallowCopyOf, withoutOwners } from "./copy.ts";
 import { convertCustomValues, needsMigration } from "./custom-conversion.ts";
 import { mapStorageErrors, storeValueBytesMax } from "./errors.ts";
 import { keyOf, objectKey, resourceName, resourcePrefix, type ObjectKey } from "./keys.ts";
@@ -47,6 +49,8 @@ export interface ObjectStoreOptions {
   readonly versions: Versions;
   readonly lifecycles: readonly LifecycleRules[];
   readonly quota: QuotaLedger;
+  readonly eventLoop: EventLoop;
+  readonly offloader: Offloader;
 }
 
 export interface StoreWrite {
@@ -120,8 +124,13 @@ export class ObjectStore {
   readonly #leases: ExpiryLeases;
   readonly #quota: QuotaLedger;
   readonly #locks = new KeyedLock();
+  /** Each step of the work on a large object has a turn of the event loop of its own. */
+  readonly #isLarge: (stored: StoredObject) => boolean;
+  readonly #yield: () => Promise<void>;
 
-  constructor({ storage, versions, lifecycles, quota }: ObjectStoreOptions) {
+  constructor({ storage, versions, lifecycles, quota, eventLoop, offloader }: ObjectStoreOptions) {
+    this.#isLarge = ({ value, definition }) => offloader.isLarge(value.length, definition);
+    this.#yield = () => eventLoop.yield();
     this.#storage = storage;
     this.#versions = versions;
     this.#lifecycles = lifecycles;
@@ -217,6 +226,7 @@ export class ObjectStore {
   ): Promise<StoredObject | undefined> {
     const found = await this.get(definition, key);
     const current = this.#versions.read(definition, found);
+    if (this.#isLarge(found)) await this.#yield();
     checkPreconditions(definition, current, write.preconditions);
     const next = await change(current, found.value.length);
     return this.#writeReplacement(definition, { next, old: current as KubeObject, found, write });
@@ -230,6 +240,7 @@ export class ObjectStore {
     for (let tries = 0; ; tries++) {
       const claims = await this.#claim(definition, next, old, tries);
       if (isUnchanged(claims.object, old) && !needsMigration(definition, found.unconverted)) return found;
+      if (this.#isLarge(found)) await this.#yield();
       const { value, returned } = await this.#encode(definition, claims.object, write);
       if (write.dryRun) {
         await this.#checkDryRun(definition, write, { claims, old, reserve });
@@ -253,9 +264,11 @@ export class ObjectStore {
     for (let tries = 1; ; tries++) {
       const found = await this.get(definition, key);
       const old = this.#versions.read(definition, found) as KubeObject;
+      if (this.#isLarge(found)) await this.#yield();
       checkPreconditions(definition, old, deletion.preconditions);
       await deletion.check?.(old);
-      const next = copyOf(old);
+      // Without these two, only the metadata change.
+      const next = deletion.prepare || this.#lifecycle(definition)?.beforeDelete ? copyOf(old) : shallowCopyOf(old);
       deletion.prepare?.(next);
       const isMarked = this.#markDeleted(definition, next, deletion, write.nowMs);
       if (isMarked && equalJson(next, old)) return { ...found, isRemoved: false };
@@ -315,7 +328,7 @@ export class ObjectStore {
         failure: [],
       });
       if (!response.succeeded) return undefined;
-      const value = encodeShared(this.#versions.toStored(definition, next));
+      const value = next === of.old ? found.value : encodeShared(this.#versions.toStored(definition, next));
       return this.#stored(definition, value, response.revision);
     });
   }

@@ -51,8 +51,6 @@ export interface RegistryOptions extends ObjectStoreOptions {
   readonly world: World;
   readonly admission: AdmissionChain;
   readonly fieldOwners: FieldOwners;
-  readonly eventLoop: EventLoop;
-  readonly offloader: Offloader;
 }
 
 export interface WriteRequest extends StoreWrite {

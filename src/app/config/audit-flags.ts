@@ -90,7 +90,7 @@ export const auditFlags = {
   auditLogBatchWaitMs: {
     flag: "--audit-log-batch-max-wait <time>",
     description: "how long a write waits for more events",
-    default: "0s",
+    default: "100ms",
     isRare: true,
     read: read.duration(0),
   },

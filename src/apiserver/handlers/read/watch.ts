@@ -28,7 +28,9 @@ export interface WatchRequest {
   readonly encoders: WatchEncoders;
   readonly parameters: URLSearchParams;
   readonly signal: AbortSignal;
-  readonly eventLoop: Pick<EventLoop, "pauseDelivery" | "pauses">;
+  readonly eventLoop: Pick<EventLoop, "pauseDelivery" | "pauses" | "wakeWatcher">;
+  /** A watcher in this process costs no write, and gets its events at once. */
+  readonly isLocal: boolean;
   /** `onOpen` is called when the watch begins. The returned function is called once, with the reason, when it ends. */
   readonly onOpen: () => (why: string) => void;
 }
@@ -60,6 +62,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     revision: beginning.revision,
     pause,
     pauseDelivery: request.eventLoop.pauseDelivery,
+    schedule: request.isLocal ? (wake) => queueMicrotask(wake) : request.eventLoop.wakeWatcher,
     bufferBytesMax: limits.watchBufferBytesMax,
     onClose: (why) => {
       cancelTimer();

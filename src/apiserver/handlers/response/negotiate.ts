@@ -1,5 +1,6 @@
 /** Content negotiation: the first type that the client accepts and the server can produce. */
 import { jsonMediaType, notAcceptable, protobufMediaType, yamlMediaType } from "#api/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 
 export interface MediaType {
   readonly type: string;
@@ -79,6 +80,18 @@ function firstAccepted(header: string | null, offer: Offer, among: readonly Enco
 /** Sorts the media types by quality, then in the order of the header. Without a header everything is accepted. */
 export function parseAccept(header: string | null): readonly MediaType[] {
   if (header === null || header.trim() === "") return [{ type: "*/*", parameters: {} }];
+  return parsedHeaders.getOrCreate(header, sortMediaTypes);
+}
+
+/** A write looks at its header three times, and clients send the same one again and again. */
+const parsedHeaders = new Cache<string, readonly MediaType[]>({
+  name: "accept-headers",
+  bytesMax: 64 * 1024,
+  ageMs: 60_000,
+  bytesOf: (types, header) => 100 * types.length + 4 * header.length,
+});
+
+function sortMediaTypes(header: string): readonly MediaType[] {
   return header
     .split(",")
     .map(parseMediaType)

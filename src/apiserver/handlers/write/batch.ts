@@ -1,6 +1,6 @@
 /**
  * `POST /apis/kubun.dev/v1alpha1/batch`: many small writes in one request. Each item is authorized, admitted, counted
- * and answered like a request of its own, and fails alone. All items start in the same turn of the event loop, so the
+ * and answered like a request of its own, and fails alone. Many items start in the same turn of the event loop, so the
  * store syncs them together. Each has its own revision, because a watch resumes after a revision and never within one.
  */
 import {
@@ -33,6 +33,9 @@ interface SentItem {
 /** Larger batches are refused, because other requests wait for them. */
 export const batchItemsMax = 1_000;
 
+/** This many pods of another process hold the thread for about 20 ms. */
+const itemsPerTurn = 64;
+
 type Serve = (item: RequestContext) => Promise<Response>;
 
 const writes: ReadonlySet<string> = new Set(["create", "update", "patch", "delete"]);
@@ -61,7 +64,12 @@ export async function handleBatch(context: RequestContext, serve: Serve, limit: 
     context.work = Promise.allSettled(documents);
     return localResponse({ ...typeOfResult, items: withTimeLimit(documents, context.work, limit) });
   }
-  const answers = await Promise.all(items.map((item) => bytesOf(item, serve)));
+  const answering: Promise<readonly Uint8Array[]>[] = [];
+  for (const [index, item] of items.entries()) {
+    if (index % itemsPerTurn === itemsPerTurn - 1) await context.eventLoop.yield();
+    answering.push(bytesOf(item, serve));
+  }
+  const answers = await Promise.all(answering);
   const chunks = answers.flatMap((answer, index) => (index === 0 ? answer : [comma, ...answer]));
   const head = encodeText(`${JSON.stringify(typeOfResult).slice(0, -1)},"items":[`);
   const body = concatBytes([head, ...chunks, encodeText("]}\n")]) as Uint8Array<ArrayBuffer>;

@@ -1,0 +1,51 @@
+/**
+ * Whether three servers give their memory back after 10,000 pods have come and gone. No container runs. Needs root.
+ *
+ *   bun bench/burst.ts [--pods 10000] [--minutes 10] [-o json]
+ */
+import { readFileSync, writeFileSync } from "node:fs";
+import { formatTable } from "#cli/output/table.ts";
+import { anonymousMegabytes, enterOwnNetwork } from "./support/agent.ts";
+import { isJson, numberFlag } from "./support/flags.ts";
+import { startNodes } from "./support/routed-cluster.ts";
+import { timeAll } from "./support/timing.ts";
+import { Client } from "./upstream/client.ts";
+import { podOf, pods } from "./upstream/workloads.ts";
+
+await enterOwnNetwork();
+await using cluster = await startNodes({ servers: 3 });
+const { agent, machine } = cluster.nodes[0]!;
+const kubeconfig = `${agent.kubeconfig}.outside`;
+writeFileSync(kubeconfig, readFileSync(agent.kubeconfig, "utf8").replace("127.0.0.1", machine.address));
+using client = new Client(kubeconfig);
+
+const rows: { readonly when: string; readonly leaderMegabytes: number; readonly followerMegabytes: number }[] = [];
+function look(when: string): void {
+  const [leaderMegabytes = 0, ...others] = cluster.nodes.map((each) =>
+    Math.round(anonymousMegabytes(each.agent.agent!.pid)),
+  );
+  rows.push({ when, leaderMegabytes, followerMegabytes: Math.max(...others) });
+  console.error(Object.values(rows.at(-1)!).join(", "));
+}
+
+await Bun.sleep(30_000);
+look("before");
+await timeAll(numberFlag("--pods", 10_000), 32, (index) =>
+  client.send("POST", pods, podOf(`pod-${index}`, { schedulerName: "none" })),
+);
+look("with the pods");
+await client.send("DELETE", pods);
+for (let minute = 1; minute <= numberFlag("--minutes", 10); minute++) {
+  await Bun.sleep(60_000);
+  look(`after ${minute} min`);
+}
+const keptOf = (figure: "leaderMegabytes" | "followerMegabytes") => rows.at(-1)![figure] - rows[0]![figure];
+const keptMegabytes = Math.max(keptOf("leaderMegabytes"), keptOf("followerMegabytes"));
+console.log(
+  isJson
+    ? JSON.stringify({ rows, keptMegabytes })
+    : formatTable(
+        Object.keys(rows[0]!),
+        rows.map((row) => Object.values(row).map(String)),
+      ),
+);
