@@ -149,21 +149,27 @@ async function readBytes(context: RequestContext): Promise<Uint8Array> {
   const declared = Number(request.headers.get("content-length") ?? "0");
   if (declared > bodyBytesMax) throw requestEntityTooLarge(bodyBytesMax);
   // A look at `body` makes a stream, which costs more than all the rest.
-  if (declared > 0) return new Uint8Array(await readAll(request));
+  if (declared > 0 && declared <= wholeBodyBytesMax) return new Uint8Array(await readAll(request));
   if (request.body === null) return new Uint8Array();
-  const chunks: Uint8Array[] = [];
+  let chunks: Uint8Array[] = [];
+  const joined: Uint8Array[] = [];
   let length = 0;
   try {
     for await (const chunk of request.body) {
       length += chunk.length;
       if (length > bodyBytesMax) throw requestEntityTooLarge(bodyBytesMax);
-      chunks.push(chunk);
+      // Bytes that come one by one must not cost an object each.
+      if (chunks.push(chunk) < 256) continue;
+      joined.push(concatBytes(chunks));
+      chunks = [];
     }
   } catch (error) {
     throw error instanceof ApiError ? error : badRequest(`error reading the request body: ${String(error)}`);
   }
-  return concatBytes(chunks);
+  return concatBytes([...joined, ...chunks]);
 }
+
+const wholeBodyBytesMax = 16 * 1024;
 
 async function readAll(request: Request): Promise<ArrayBuffer> {
   try {

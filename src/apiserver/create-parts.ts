@@ -24,6 +24,7 @@ import type { ServerParts } from "./handlers/server-parts.ts";
 import { MessageCache } from "./handlers/response/message-cache.ts";
 import { unstoredResources } from "./handlers/unstored-kinds.ts";
 import { Offloader } from "./offload/offloader.ts";
+import { StoreQuota } from "./registry/store-quota.ts";
 import { defaultLimits } from "./limits.ts";
 import { Metrics } from "./metrics.ts";
 import type { ApiServerOptions } from "./options.ts";
@@ -113,6 +114,10 @@ export function createParts(options: ApiServerOptions): ServerParts {
   const offloader = new Offloader({ eventLoop, versions, fieldOwners, workerThread, largeBytesMin });
   const quota = new QuotaLedger(storage, objects.resource({ group: "", resource: "resourcequotas" }));
   const lifecycles = lifecycleRules(options, cache, objects);
+  const storeQuota = new StoreQuota({
+    bytesMax: limits.storeBytesMax,
+    usage: () => Iterator.from(cache.resources()).map((each) => [each.name, each.bytes.objects]),
+  });
   const registry: Registry = new Registry({
     world,
     storage,
@@ -120,6 +125,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
     admission,
     fieldOwners,
     quota,
+    storeQuota,
     lifecycles,
     eventLoop,
     offloader,
@@ -137,6 +143,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
     cache,
     objects,
     registry,
+    storeQuota,
     fieldOwners,
     admission,
     authorizer,

@@ -2,6 +2,8 @@
 export interface Limits {
   /** Larger request bodies are refused with 413. */
   readonly bodyBytesMax: number;
+  /** When all objects together have this size, new ones are refused with 403. */
+  readonly storeBytesMax: number;
   /**
    * This many seats for requests are shared out among priority levels. Long lists take up to ten; watches and streams
    * take seats only at their start.
@@ -21,6 +23,8 @@ export interface Limits {
   readonly watchWindowMs: number;
   /** A watch with more unread bytes is ended. The client resumes it from its last resourceVersion. */
   readonly watchBufferBytesMax: number;
+  /** All watches together have at most this many unread bytes. Beyond it, those end that have lagged for the longest time. */
+  readonly watchBacklogBytesMax: number;
   /** `cacheWaitMs` says how long a read waits for the cache to reach a revision before it answers Timeout. */
   readonly cacheWaitMs: number;
   readonly bookmarkIntervalMs: number;
@@ -36,6 +40,7 @@ export interface Limits {
 
 export const defaultLimits: Limits = {
   bodyBytesMax: 3 * 1024 * 1024,
+  storeBytesMax: Infinity,
   inFlightMax: 100,
   queueWaitMs: 15_000,
   requestTimeoutMs: 60_000,
@@ -44,6 +49,7 @@ export const defaultLimits: Limits = {
   watchWindowBytes: 32 * 1024 * 1024,
   watchWindowMs: 300_000,
   watchBufferBytesMax: 16 * 1024 * 1024,
+  watchBacklogBytesMax: 128 * 1024 * 1024,
   cacheWaitMs: 3_000,
   bookmarkIntervalMs: 60_000,
   unreadableRetryMs: 2_000,

@@ -72,7 +72,7 @@ export class Metrics {
     return (info, code, durationMs) => {
       this.#inFlight--;
       if (this.#inFlight === 0) this.#onIdle?.();
-      const isResource = info?.type === "resource" && (code < 400 || this.#isServed(info));
+      const isResource = info?.type === "resource" && (code < 400 || this.#isServed(info)) && hasShortNames(info);
       const own = requestLabels(info, isResource);
       const { series } = this.#durations;
       const labels = series.has(own) || series.size < seriesMax ? own : requestLabels(info, false);
@@ -127,6 +127,10 @@ const verbs: Readonly<Record<string, string>> = {
   update: "PUT",
   watch: "WATCH",
 };
+
+/** An extension server may answer any path with 200. */
+const hasShortNames = ({ group, version, resource, subresource }: ResourceRequestInfo): boolean =>
+  group.length + version.length + resource.length + subresource.length <= 512;
 
 const connecting: ReadonlySet<string> = new Set(["attach", "exec", "portforward", "proxy"]);
 

@@ -109,7 +109,7 @@ export interface ApiServerOptions {
   readonly workerThread?: TaskRunner;
   /** Objects of at least this size count as large. Tests lower it. */
   readonly largeBytesMin?: number;
-  /** Tests shrink these; production takes the defaults of `limits.ts`. */
+  /** These replace the defaults of `limits.ts`. */
   readonly limits?: Partial<Limits>;
   /**
    * The transport connects to webhooks, extension servers, pods and Services. Tests of attacks pass one that reaches

@@ -76,6 +76,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
     },
     configureAccess: (settings) => parts.access.configure(settings),
     accessProblems: () => parts.access.problems(),
+    storeProblem: () => parts.storeQuota.problem(),
     async close() {
       state.isOpen = false;
       aggregation.apiServices.stop();

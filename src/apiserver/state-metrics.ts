@@ -12,8 +12,7 @@ export function collectWatchCache(registry: Registry, cache: WatchCache): void {
     "Size of the objects of a resource, and of its recent events",
   );
   for (const resource of cache.resources()) {
-    // The prefix is `/registry/GROUP/PLURAL/`, and upstream's label is `PLURAL.GROUP`.
-    const name = resource.prefix.split("/").slice(2, -1).toReversed().join(".");
+    const { name } = resource;
     counts.set(resource.size, formatLabels({ resource: name }));
     for (const [part, bytes] of Object.entries(resource.bytes)) {
       if (bytes > 0) sizes.set(bytes, formatLabels({ resource: name, part }));

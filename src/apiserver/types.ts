@@ -1,5 +1,5 @@
 /** The API server as other parts see it, and what it shares with them. `options.ts` has what it is built from. */
-import type { ByteStream } from "#lib/base/index.ts";
+import type { Tunnel } from "#lib/http/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
 
@@ -85,15 +85,13 @@ export interface ApiServer {
   configureAccess(settings: AccessSettings): void;
   /** Returns one sentence for each webhook and each issuer of tokens that cannot be asked. */
   accessProblems(): readonly string[];
+  /** Returns a sentence if the objects come close to `storeBytesMax`. */
+  storeProblem(): string | undefined;
   /** Refuses new requests, waits for those in flight, then ends all watches. The call is idempotent. */
   close(): Promise<void>;
 }
 
-/** A Tunnel is the far end of an upgraded connection. `headers` belong to its 101 response. */
-export interface Tunnel {
-  readonly headers: Headers;
-  readonly stream: ByteStream;
-}
+export type { Tunnel };
 
 /** A KubeletTarget says where a kubelet listens: node InternalIP and `status.daemonEndpoints.kubeletEndpoint.Port`. */
 export interface KubeletTarget {

@@ -51,7 +51,8 @@ export function batched(send: SendBatch, afterTurn: AfterTurn): SendJson {
       const { items } = await send(path, { items: batch.map(({ item }) => item) });
       for (const [index, { resolve, reject }] of batch.entries()) {
         items[index]!.then(({ code, body }) => {
-          if (code < 400) resolve(body as never);
+          if (body === null) reject(new Error("the write has succeeded, but the answers of its batch were too large"));
+          else if (code < 400) resolve(body as never);
           else reject(new ApiError({ ...(body as Status), code }));
         }, reject);
       }

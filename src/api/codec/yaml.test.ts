@@ -68,6 +68,8 @@ describe("errors", () => {
     ["bad indentation", "a:\n  b: 1\n c: 2\n", /^error converting YAML to JSON: yaml: line 3: /],
     ["a mapping in a value", "a: b: c\n", /yaml: line 1: /],
     ["aliases that grow exponentially", laughs, /excessive aliasing/],
+    ["aliases of a long text", `a: &a ${"x".repeat(100_000)}\nb: [${"*a,".repeat(100)}]\n`, /excessive aliasing/],
+    ["aliases of a long key", `a: &a {${"x".repeat(1_000)}: 1}\nb: [${"*a,".repeat(5_000)}]\n`, /excessive aliasing/],
     ["recursive aliases", "a: &a [*a]\n", /excessive aliasing|unidentified alias/],
     ["numbers that JSON does not have", "a: .nan\n", /unsupported value/],
     ["tabs", "a:\n\tb: 1\n", /yaml: line 2: /],

@@ -21,6 +21,8 @@ import { nestingMax } from "./json-scan.ts";
  * characters.
  */
 const aliasedNodesMax = 50_000;
+/** Its strings may have at most this many more characters than the text. */
+const aliasedCharactersMax = 3 * 1024 * 1024;
 
 const intTag = defineScalarTag("tag:yaml.org,2002:int", {
   implicit: true,
@@ -74,7 +76,8 @@ export function dumpYaml(value: unknown): string {
 
 function parseIgnoringDuplicates(text: string): unknown[] {
   try {
-    return loadAll(text, { schema, json: true }).map((value) => plain(value, boundOf(text)));
+    const bound = boundOf(text);
+    return loadAll(text, { schema, json: true }).map((value) => plain(value, bound));
   } catch (error) {
     throw decodeError(yamlError(error));
   }
@@ -96,22 +99,33 @@ function duplicateProblem(error: YAMLException, text: string): string {
   return `yaml: unmarshal errors:\n  line ${line + 1}: key ${JSON.stringify(key.replace(/^(["'])(.*)\1$/, "$2"))} already set in map`;
 }
 
-const boundOf = (text: string): { nodesLeft: number } => ({ nodesLeft: text.length + aliasedNodesMax });
+interface Bound {
+  nodesLeft: number;
+  charactersLeft: number;
+}
+
+const boundOf = ({ length }: string): Bound => ({
+  nodesLeft: length + aliasedNodesMax,
+  charactersLeft: length + aliasedCharactersMax,
+});
 
 /**
  * Returns a copy in which no node occurs twice. js-yaml gives all aliases the same node, which may even contain itself.
  */
-function plain(value: unknown, bound: { nodesLeft: number }, depth = 0): unknown {
+function plain(value: unknown, bound: Bound, depth = 0): unknown {
   if (typeof value === "number" && !Number.isFinite(value)) {
     throw new DecodeError("error converting YAML to JSON: json: unsupported value: NaN or infinity");
   }
-  if (typeof value !== "object" || value === null) return value;
-  if (depth > nestingMax || bound.nodesLeft-- === 0) {
+  if (typeof value === "string") bound.charactersLeft -= value.length;
+  if (depth > nestingMax || bound.nodesLeft-- === 0 || bound.charactersLeft < 0) {
     throw new DecodeError("error converting YAML to JSON: yaml: document contains excessive aliasing");
   }
+  if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map((each) => plain(each, bound, depth + 1));
   // Assigning the keys would fail for `__proto__`, which a ConfigMap may have.
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, plain(each, bound, depth + 1)]));
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [plain(key, bound), plain(each, bound, depth + 1)]),
+  );
 }
 
 /** Reads Go's integer literals: 0x1f, 0b11, 0o17, and 017, which is octal. Underscores are ignored. */

@@ -69,6 +69,11 @@ export class ResourceCache {
     return this.#slots.size;
   }
 
+  /** Returns `PLURAL.GROUP`. The prefix is `/registry/GROUP/PLURAL/`. */
+  get name(): string {
+    return this.prefix.split("/").slice(2, -1).toReversed().join(".");
+  }
+
   /** Returns the size of the stored values of the objects, and of the events in the window. The store has the same bytes. */
   get bytes(): { readonly objects: number; readonly window: number } {
     return { objects: this.#objectBytes, window: this.#windowBytes };

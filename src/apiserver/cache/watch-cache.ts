@@ -22,6 +22,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
   readonly cancelTimer: Cancel;
 }
+import { WatchBacklog } from "./watch-backlog.ts";
 
 /** While the cache is filled, each request to the store asks for this many keys. */
 const fillPageKeys = 5_000;
@@ -44,6 +45,7 @@ export class WatchCache {
   readonly #missed = new Map<ResourceCache, StorageEvent[]>();
   /** Resolves when the cache is filled for the first time. Rejects if it is closed before. */
   readonly ready: Promise<void>;
+  readonly backlog: WatchBacklog;
   readonly #stopRetries: Cancel;
   #becomeReady: () => void = () => {};
   #failReady: (error: unknown) => void = () => {};
@@ -53,6 +55,7 @@ export class WatchCache {
     this.#world = world;
     this.#storage = storage;
     this.#limits = limits;
+    this.backlog = new WatchBacklog(limits.watchBacklogBytesMax);
     this.ready = new Promise((resolve, reject) => {
       this.#becomeReady = resolve;
       this.#failReady = reject;

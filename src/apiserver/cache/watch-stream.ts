@@ -13,6 +13,7 @@ import { CacheEntry, type CacheEvent, type Encoded, type EventEncoder } from "./
 import type { CacheWatcher, ResourceCache } from "./resource-cache.ts";
 import type { Trigger } from "./field-index.ts";
 import type { Pause } from "../event-loop.ts";
+import type { WatchBacklog } from "./watch-backlog.ts";
 import type { Selection } from "./selection.ts";
 
 export interface WatchEncoders {
@@ -39,6 +40,7 @@ export interface WatchStreamOptions {
   /** `revision` is that of the cache when the watch begins. */
   readonly revision: number;
   readonly bufferBytesMax: number;
+  readonly backlog: WatchBacklog;
   /** `pause` is called while the initial events are encoded. */
   readonly pause: Pause;
   /** `pauseDelivery` is called before large later events are sent. */
@@ -51,8 +53,8 @@ export interface WatchStreamOptions {
 /** A WatchChunk holds bytes, or events for a watcher in this process. A stream has only one of the two. */
 export type WatchChunk = Uint8Array | readonly LocalEvent[];
 
-/** One pull encodes this many bytes while the initial events are sent. */
-const startChunkBytes = 256 * 1024;
+/** One pull takes about this many bytes. A watch with more in its buffer lags. */
+const chunkBytes = 256 * 1024;
 const bytesPerStartByte = 2;
 /** Smaller ones do not wait for others: thousands of them take some milliseconds. */
 const largeDeliveryBytes = 16 * 1024;
@@ -119,6 +121,11 @@ export class WatchStream implements CacheWatcher {
     this.#close("client");
   }
 
+  /** Ends the stream at once, because its reader is too far behind. */
+  shed(): void {
+    this.#close("slow");
+  }
+
   /** Returns the event for this watcher. An object that starts or stops matching the selector is ADDED or DELETED. */
   #classify(event: CacheEvent): { readonly type: WatchEventType; readonly entry: CacheEntry } | undefined {
     const { selection } = this.#options;
@@ -153,6 +160,7 @@ export class WatchStream implements CacheWatcher {
     this.#buffer.push(event);
     this.#bufferedBytes += sizeOf(event);
     if (this.#bufferedBytes > this.#options.bufferBytesMax) return this.#close("slow");
+    if (this.#bufferedBytes > chunkBytes && event instanceof Uint8Array) this.#options.backlog.add(this, event);
     this.#notify();
   }
 
@@ -169,7 +177,11 @@ export class WatchStream implements CacheWatcher {
       const { pause, pauseDelivery } = this.#options;
       const isLarge = this.#bufferedBytes >= largeDeliveryBytes;
       const pausing =
-        this.#start.length > 0 ? pause(startChunkBytes) : isLarge ? pauseDelivery(this.#bufferedBytes) : undefined;
+        this.#start.length > 0
+          ? pause(chunkBytes)
+          : isLarge
+            ? pauseDelivery(Math.min(this.#bufferedBytes, chunkBytes))
+            : undefined;
       if (pausing !== undefined) {
         await pausing;
         continue;
@@ -187,7 +199,7 @@ export class WatchStream implements CacheWatcher {
   #startChunk(): WatchChunk | undefined {
     const events: Encoded[] = [];
     let length = 0;
-    while (this.#startIndex < this.#start.length && length < startChunkBytes) {
+    while (this.#startIndex < this.#start.length && length < chunkBytes) {
       const item = this.#start[this.#startIndex++]!;
       // A row of a table is short, but takes as long as its object.
       length += (item instanceof CacheEntry ? item : item.entry).value.length / bytesPerStartByte;
@@ -208,16 +220,20 @@ export class WatchStream implements CacheWatcher {
 
   #bufferChunk(): WatchChunk | undefined {
     if (this.#buffer.length === 0) return undefined;
-    const chunk = joined(this.#buffer);
-    this.#buffer = [];
-    this.#bufferedBytes = 0;
-    return chunk;
+    let count = 0;
+    let length = 0;
+    while (count < this.#buffer.length && length < chunkBytes) length += sizeOf(this.#buffer[count++]!);
+    this.#bufferedBytes -= length;
+    if (this.#bufferedBytes === 0) this.#options.backlog.delete(this);
+    return joined(this.#buffer.splice(0, count));
   }
 
   #close(why: "client" | "slow" | "ended"): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#buffer = [];
+    this.#start = [];
+    this.#options.backlog.delete(this);
     this.#options.cache.remove(this);
     // Even a slow reader gets a clean end. The client watches again from the last resourceVersion that it has read.
     if (!this.#isCancelled) this.#controller?.close();
@@ -235,7 +251,6 @@ const sizeOf = (event: Encoded): number => (event instanceof Uint8Array ? event.
 
 /** All events of one stream are of the same type. */
 function joined(events: readonly Encoded[]): WatchChunk {
-  return events[0] instanceof Uint8Array
-    ? concatBytes(events as readonly Uint8Array[])
-    : (events as readonly LocalEvent[]);
+  if (!(events[0] instanceof Uint8Array)) return events as readonly LocalEvent[];
+  return events.length === 1 ? events[0] : concatBytes(events as readonly Uint8Array[]);
 }

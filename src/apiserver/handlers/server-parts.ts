@@ -18,6 +18,7 @@ import type { DisruptionBudgets } from "../registry/lifecycle/disruption-budgets
 import type { FieldOwners } from "../registry/field-owners.ts";
 import type { TemplateCache } from "../registry/shortcuts/template-cache.ts";
 import type { Registry } from "../registry/registry.ts";
+import type { StoreQuota } from "../registry/store-quota.ts";
 import type { Versions } from "../registry/versions.ts";
 import type { UsageReader } from "../resource-metrics/usage-reader.ts";
 import type { KubeletConnector } from "../types.ts";
@@ -34,6 +35,7 @@ export interface ServerParts {
   readonly limits: Limits;
   readonly versions: Versions;
   readonly registry: Registry;
+  readonly storeQuota: StoreQuota;
   readonly fieldOwners: FieldOwners;
   readonly cache: WatchCache;
   readonly objects: CachedObjects;

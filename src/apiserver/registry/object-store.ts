@@ -41,6 +41,7 @@ import { withReservations, type Claim, type Claims, type LifecycleRules, type Re
 import { encodeShared } from "./shortcuts/shared-objects.ts";
 import type { EncodedObject } from "./shortcuts/template-cache.ts";
 import { encodeStored, type Stored } from "./stored.ts";
+import type { StoreQuota } from "./store-quota.ts";
 import { finalizersFor, type Propagation } from "./system-metadata.ts";
 import type { Versions } from "./versions.ts";
 
@@ -49,6 +50,7 @@ export interface ObjectStoreOptions {
   readonly versions: Versions;
   readonly lifecycles: readonly LifecycleRules[];
   readonly quota: QuotaLedger;
+  readonly storeQuota: StoreQuota;
   readonly eventLoop: EventLoop;
   readonly offloader: Offloader;
 }
@@ -123,18 +125,20 @@ export class ObjectStore {
   readonly #lifecycles: readonly LifecycleRules[];
   readonly #leases: ExpiryLeases;
   readonly #quota: QuotaLedger;
+  readonly #storeQuota: StoreQuota;
   readonly #locks = new KeyedLock();
   /** Each step of the work on a large object has a turn of the event loop of its own. */
   readonly #isLarge: (stored: StoredObject) => boolean;
   readonly #yield: () => Promise<void>;
 
-  constructor({ storage, versions, lifecycles, quota, eventLoop, offloader }: ObjectStoreOptions) {
+  constructor({ storage, versions, lifecycles, quota, storeQuota, eventLoop, offloader }: ObjectStoreOptions) {
     this.#isLarge = ({ value, definition }) => offloader.isLarge(value.length, definition);
     this.#yield = () => eventLoop.yield();
     this.#storage = storage;
     this.#versions = versions;
     this.#lifecycles = lifecycles;
     this.#quota = quota;
+    this.#storeQuota = storeQuota;
     this.#leases = new ExpiryLeases(storage);
   }
 
@@ -246,7 +250,14 @@ export class ObjectStore {
         await this.#checkDryRun(definition, write, { claims, old, reserve });
         return this.#stored(definition, returned, found.revision);
       }
-      const response = await this.#put(definition, write, { guard, value, claims, old, reserve });
+      const response = await this.#put(definition, write, {
+        guard,
+        value,
+        claims,
+        old,
+        reserve,
+        formerBytes: found.value.length,
+      });
       if (response.succeeded) return this.#stored(definition, returned, response.revision);
       if (rangeRevision(response, 0) !== found.revision) return undefined;
       failIfRequestedClaimIsTaken(claims, response);
@@ -343,10 +354,15 @@ export class ObjectStore {
       readonly claims: Claims;
       readonly old: KubeObject | undefined;
       readonly reserve?: Reserve | undefined;
+      readonly formerBytes?: number;
     },
   ): Promise<TxnResponse> {
-    const { guard, value, claims } = of;
+    const { guard, value, claims, formerBytes } = of;
     const { key } = guard;
+    const { namespace = "", name = "", deletionTimestamp } = claims.object.metadata;
+    // The mark of a deletion makes an object larger, and must be possible in a full store.
+    const isMarked = deletionTimestamp !== undefined && of.old?.metadata.deletionTimestamp === undefined;
+    if (!isMarked) this.#storeQuota.check({ definition, namespace, name, bytes: value.length, formerBytes });
     const expiry = await this.#expiry(definition, write.nowMs);
     return withReservations(this.#reserves(definition, write, of), ({ guards, ops }) =>
       this.#txn(definition, "write", write, {

@@ -304,6 +304,11 @@ const store = {
     default: (textOf) => (textOf("--api-only") === "true" ? "0" : "168h"),
     read: read.duration(0),
   },
+  storeMebibytes: {
+    flag: "--store-size <MiB>",
+    description: "most that all objects may have together (default: an eighth of the memory)",
+    read: read.integer(1, 1_000_000),
+  },
   historyMebibytes: {
     flag: "--history-size <MiB>",
     description: "most that this takes on the disk",

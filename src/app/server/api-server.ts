@@ -1,5 +1,6 @@
 /** The API server of a server. Only clients in this process reach it until `apiListeners` has started. */
 import { readFileSync } from "node:fs";
+import { totalmem } from "node:os";
 import { resources } from "#api/index.ts";
 import { createApiServer, createKubeletConnector, createWorkerThread } from "#apiserver/index.ts";
 import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
@@ -81,6 +82,7 @@ export const apiServer = defineComponent({
       history: history && encryption.history(history),
       resources,
       serviceAccounts: serviceAccountKeys(certificates, serviceAccountIssuer(config)),
+      limits: { storeBytesMax: (config.storeMebibytes ?? storeMebibytesDefault()) * 2 ** 20 },
       serviceCidr: config.serviceCidr,
       nodePortRange: config.nodePorts,
       externalIpRanges: config.externalIpRanges,
@@ -132,7 +134,11 @@ export const apiServer = defineComponent({
     await server.ready;
     return started(server, stack.move());
   },
+  health: (server) => server.storeProblem(),
 });
+
+/** With its copies in caches and controllers, an object needs about four times its size. */
+const storeMebibytesDefault = (): number => Math.round(totalmem() / 2 ** 20 / 8);
 
 /** `accessFiles` applies changes of the files of authentication and authorization. */
 export const accessFiles = defineComponent({

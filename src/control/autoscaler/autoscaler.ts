@@ -17,6 +17,7 @@ import { equalJson } from "#lib/base/index.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
 import { type Change, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 import { isUnschedulable, nodeFor, plannedStatus, planScaling, type ScalingPlan } from "./plan.ts";
+import { untilAborted } from "#lib/base/index.ts";
 import { type Provider, ProviderCalls } from "./provider.ts";
 
 export interface AutoscalerOptions extends ClusterViewOptions {
@@ -40,7 +41,7 @@ export class NodeAutoscaler {
   readonly #recorder: EventRecorder;
   /** The view exists only while the cluster has pools. */
   #view: ClusterView | undefined;
-  readonly #stopped = Promise.withResolvers<void>();
+  readonly #stopped = new AbortController();
 
   constructor(options: AutoscalerOptions) {
     const { client, world, provider } = options;
@@ -64,7 +65,7 @@ export class NodeAutoscaler {
   }
 
   async stop(): Promise<void> {
-    this.#stopped.resolve();
+    this.#stopped.abort();
     this.#pools.stop();
     await this.#queue.stop();
     this.#calls.stop();
@@ -84,8 +85,9 @@ export class NodeAutoscaler {
       return (this.#view = undefined);
     }
     const view = (this.#view ??= this.#openView());
-    const isSynced = await Promise.race([view.informers.synced().then(() => true), this.#stopped.promise]);
-    if (!isSynced) return undefined;
+    const { signal } = this.#stopped;
+    await untilAborted(view.informers.synced(), signal).catch(() => undefined);
+    if (signal.aborted) return undefined;
     const finalized = await Promise.all(items.map((pool) => this.#keepFinalizer(pool)));
     const facts = await view.facts(finalized, this.#calls.outcomes);
     const plan = planScaling(facts);

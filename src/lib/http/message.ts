@@ -3,6 +3,7 @@
  * go in, events and bytes for the socket come out.
  */
 export type { Header } from "./http2/hpack.ts";
+import type { ByteStream } from "#lib/base/index.ts";
 import type { Header } from "./http2/hpack.ts";
 
 export interface RequestHead {
@@ -104,6 +105,12 @@ export interface ServerConnection extends Connection {
   drain(): void;
   /** Running exchanges go on; then the connection is over. */
   shutDown(): void;
+}
+
+/** A Tunnel is the far end of an upgraded connection. `headers` belong to its 101 response. */
+export interface Tunnel {
+  readonly headers: Headers;
+  readonly stream: ByteStream;
 }
 
 /** An exchange needs about this much memory in a proxy, with its connection to the server. */

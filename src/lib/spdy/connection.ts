@@ -27,6 +27,12 @@ export interface SpdyOptions {
   readonly endsWithReset?: boolean;
 }
 
+/** A forwarded connection needs two streams. Further streams are refused. */
+export const streamsMax = 2_048;
+/** Go's clients send data in frames of 32 KiB. */
+const frameBytesMax = 1024 * 1024;
+const refusedStatus = 3;
+
 export class SpdyConnection {
   /** Resolves when the peer is gone; rejects when it violates the protocol. */
   readonly closed: Promise<void>;
@@ -99,6 +105,7 @@ export class SpdyConnection {
     try {
       while (!this.#isClosed) {
         const head = await this.#reader.read(frameHeaderBytes);
+        if (head && bodyLengthOf(head) > frameBytesMax) throw new RangeError("a SPDY frame is too large");
         const body = head && (await this.#reader.read(bodyLengthOf(head)));
         if (!body) return;
         await this.#onFrame(decodeFrame(head, body, this.#decompress));
@@ -116,6 +123,10 @@ export class SpdyConnection {
     const stream = "streamId" in frame ? this.#streams.get(frame.streamId) : undefined;
     switch (frame.type) {
       case "synStream": {
+        if (stream !== undefined) throw new RangeError("a SPDY stream is opened twice");
+        if (this.#streams.size >= streamsMax) {
+          return this.send({ type: "reset", streamId: frame.streamId, status: refusedStatus });
+        }
         const added = this.#add(frame.streamId, frame.headers);
         if (frame.fin) added.receiveEnd();
         // An async handler must not hold up the other streams.

@@ -10,19 +10,24 @@ import { spdyDictionary } from "./dictionary.ts";
 /** Translates the blocks of one direction, in the order of the stream. */
 export type BlockCodec = (block: Uint8Array) => Uint8Array;
 
-/** DEFLATE expands a block up to 1032 times. Header blocks of kubectl are below 1 KiB. */
-const compressedBytesMax = 16 * 1024;
+/** The limit holds before and after inflation. Header blocks of kubectl are below 1 KiB. */
+const blockBytesMax = 4 * 1024;
 
 /** Throws for a block that is too large or damaged. */
 export function createDecompressor(): BlockCodec {
   let parts: Uint8Array[] = [];
   const stream = new Unzlib({ dictionary: spdyDictionary }, (bytes) => void parts.push(bytes));
   return (block) => {
-    if (block.length > compressedBytesMax) throw new RangeError("the headers of a SPDY frame are too large");
+    stream.push(checked(block));
+    const inflated = concatBytes(parts);
     parts = [];
-    stream.push(block);
-    return concatBytes(parts);
+    return checked(inflated);
   };
+}
+
+function checked(block: Uint8Array): Uint8Array {
+  if (block.length > blockBytesMax) throw new RangeError("the headers of a SPDY frame are too large");
+  return block;
 }
 
 export function createCompressor(): BlockCodec {

@@ -2,6 +2,8 @@
 
 /** `unreadBytesMax` is the number of unread bytes at which `push` waits. */
 const unreadBytesMax = 1024 * 1024;
+/** A chunk costs this much besides its bytes. */
+const chunkBytes = 128;
 
 export class ReceiveQueue {
   readonly readable: ReadableStream<Uint8Array>;
@@ -26,7 +28,7 @@ export class ReceiveQueue {
   async push(bytes: Uint8Array): Promise<void> {
     if (this.#state !== "open") return;
     this.#chunks.push(bytes);
-    this.#size += bytes.length;
+    this.#size += bytes.length + chunkBytes;
     this.#wakeReader();
     while (this.#size > unreadBytesMax && this.#state === "open") {
       await new Promise<void>((resolve) => (this.#wakePusher = resolve));
@@ -53,7 +55,7 @@ export class ReceiveQueue {
     }
     const next = this.#chunks.shift();
     if (next) {
-      this.#size -= next.length;
+      this.#size -= next.length + chunkBytes;
       this.#controller.enqueue(next);
       this.#wakePusher();
       onRead(next.length);

@@ -49,16 +49,15 @@ describe("header compression", () => {
     const blocks = [
       utf8("\0\0\0\u0002streamtypeerror port 8080 accept-encoding"),
       utf8("accept-charset content-type text/html,image/png 301 Moved Permanently"),
-      crypto.getRandomValues(new Uint8Array(5000)),
-      utf8("abcabcabcabc".repeat(30_000)),
-      utf8(Array.from({ length: 2000 }, (_, index) => `line ${(index * 7919) % 1000}`).join("\n")),
+      crypto.getRandomValues(new Uint8Array(3000)),
+      utf8("abcabcabcabc".repeat(300)),
+      utf8(Array.from({ length: 400 }, (_, index) => `line ${(index * 7919) % 1000}`).join("\n")),
     ];
     const { Z_FIXED, Z_HUFFMAN_ONLY } = zlib.constants;
     for (const [level, strategy] of [[1], [9], [9, Z_FIXED], [6, Z_HUFFMAN_ONLY]] as const) {
       const decompress = createDecompressor();
-      const given = level === 6 ? blocks.filter(({ length }) => length < 100_000) : blocks;
-      const read = (await deflated(given, level, strategy)).map((block) => Buffer.from(decompress(block)));
-      expect(read.map((block, index) => block.equals(given[index]!))).toEqual(given.map(() => true));
+      const read = (await deflated(blocks, level, strategy)).map((block) => Buffer.from(decompress(block)));
+      expect(read.map((block, index) => block.equals(blocks[index]!))).toEqual(blocks.map(() => true));
     }
   });
 
@@ -251,5 +250,40 @@ describe("a connection", () => {
     await client.close();
     await server.closed;
     await expect(new Response(accepted!.readable).text()).rejects.toThrow("closed");
+  });
+});
+
+describe("a hostile peer", () => {
+  function serve(frames: (encode: (frame: SendableFrame) => Uint8Array) => readonly Uint8Array[]) {
+    const compress = createCompressor();
+    const opened: SpdyStream[] = [];
+    const bytes = {
+      readable: streamOf(frames((frame) => encodeFrame(frame, compress))),
+      writable: new WritableStream(),
+    };
+    const { closed } = new SpdyConnection(bytes, { role: "server", onStream: (stream) => void opened.push(stream) });
+    return closed.then(() => opened.length);
+  }
+  const open = (streamId: number, headers = {}): SendableFrame => ({
+    type: "synStream",
+    streamId,
+    headers,
+    fin: false,
+  });
+
+  test("gets no more than 2,048 streams", async () => {
+    expect(await serve((encode) => Array.from({ length: 3_000 }, (_, at) => encode(open(at * 2 + 1))))).toBe(2_048);
+  });
+
+  test("cannot open a stream twice", async () => {
+    await expect(serve((encode) => [encode(open(1)), encode(open(1))])).rejects.toThrow("opened twice");
+  });
+
+  test("cannot send headers that become large when they are inflated", async () => {
+    await expect(serve((encode) => [encode(open(1, { a: "x".repeat(100_000) }))])).rejects.toThrow("too large");
+  });
+
+  test("cannot announce a frame of 16 MiB", async () => {
+    await expect(serve(() => [Uint8Array.of(0, 0, 0, 1, 0, 255, 255, 255)])).rejects.toThrow("too large");
   });
 });

@@ -20,7 +20,8 @@ export interface WebSocketConnection {
 }
 
 export type WebSocketRole =
-  | { readonly type: "server" }
+  /** A server that expects only small messages names their largest size. */
+  | { readonly type: "server"; readonly messageBytesMax?: number }
   /** `newMask` returns four unpredictable bytes (RFC 6455 §5.3). */
   | { readonly type: "client"; readonly newMask: () => Uint8Array };
 
@@ -35,7 +36,7 @@ export const fragmentsMax = 16_384;
 export function createWebSocket(stream: ByteStream, role: WebSocketRole = { type: "server" }): WebSocketConnection {
   const reader = createByteReader(stream.readable);
   const writer = stream.writable.getWriter();
-  const messageBytesMax = messageBytesMaxOf[role.type];
+  const messageBytesMax = (role.type === "server" && role.messageBytesMax) || messageBytesMaxOf[role.type];
   let isClosed = false;
 
   async function write(opcode: number, payload: Uint8Array): Promise<void> {

@@ -202,7 +202,7 @@ describe("authorization", () => {
       "/Metrics",
       "\\exec\\default\\web",
       "//metrics/exec/default/web/app",
-      "https://x/metrics",
+      "https://metrics/exec/default/web/app",
       "/metrics/..\\exec/default/web/app",
     ];
     for (const path of paths) {
@@ -310,12 +310,11 @@ describe("connections", () => {
       const socket = connect(server.port, "127.0.0.1");
       socket.on("error", () => undefined);
       socket.on("close", () => closed++);
-      sockets.push(socket);
+      // The kernel's queue of new connections has 512 places.
+      if (sockets.push(socket) % 500 === 0) await until(() => world.pendingTimers === sockets.length);
     }
     expect(await (await healthz()).text()).toBe("ok");
     expect(closed).toBe(0);
-    // The kernel hands over silent connections later.
-    await until(() => world.pendingTimers === sockets.length);
     await world.advance(15_000);
     await until(() => closed === sockets.length);
   });
@@ -330,6 +329,19 @@ describe("connections", () => {
     expect(await (await healthz()).text()).toBe("ok");
     await world.advance(15_000);
     await ended;
+  });
+
+  test("strangers whose long heads never end lose their connections at 8 MiB", async () => {
+    let closed = 0;
+    const sockets = Array.from({ length: 80 }, () => {
+      const socket = connectTls({ host: "127.0.0.1", port: server.port, ca: authority.certificate });
+      socket.on("error", () => undefined).on("close", () => closed++);
+      socket.resume().write(`GET /healthz HTTP/1.1\r\nX-Long: ${"x".repeat(200_000)}`);
+      return socket;
+    });
+    await until(() => closed >= 38);
+    expect(await (await healthz()).text()).toBe("ok");
+    for (const socket of sockets) socket.destroy();
   });
 
   test("one with a request stays open", async () => {

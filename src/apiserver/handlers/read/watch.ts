@@ -64,6 +64,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     pauseDelivery: request.eventLoop.pauseDelivery,
     schedule: request.isLocal ? (wake) => queueMicrotask(wake) : request.eventLoop.wakeWatcher,
     bufferBytesMax: limits.watchBufferBytesMax,
+    backlog: cache.backlog,
     onClose: (why) => {
       cancelTimer();
       forget();
@@ -151,8 +152,11 @@ function startOf({ cache, selection }: WatchRequest, parameters: WatchParameters
   return events && { events };
 }
 
+/** Clients watch again when a watch ends, and their rights are then checked again. */
+const watchMsMax = 24 * 3_600_000;
+
 function lifetimeMs({ world, limits }: WatchRequest, { timeoutSeconds }: WatchParameters): number {
-  if (timeoutSeconds > 0) return timeoutSeconds * 1000;
+  if (timeoutSeconds > 0) return Math.min(timeoutSeconds * 1000, watchMsMax);
   return limits.watchTimeoutMinMs * (1 + world.random.float());
 }
 

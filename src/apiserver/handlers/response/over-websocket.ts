@@ -19,7 +19,10 @@ export async function overWebSocket(
   if (!response.ok || !response.body || key === null || !(isWatch || isLog)) return undefined;
   const fromClient = new TransformStream<Uint8Array>();
   const toClient = new TransformStream<Uint8Array>();
-  const socket = createWebSocket({ readable: fromClient.readable, writable: toClient.writable });
+  const socket = createWebSocket(
+    { readable: fromClient.readable, writable: toClient.writable },
+    { type: "server", messageBytesMax: 4096 },
+  );
   const offered = offeredProtocols(request.headers.get("sec-websocket-protocol")).protocols;
   // A browser that has offered protocols closes the socket unless one is chosen.
   const protocol = isLog ? offered.find((name) => logProtocols.includes(name)) : offered[0];

@@ -36,12 +36,17 @@ export const batchItemsMax = 1_000;
 /** This many pods of another process hold the thread for about 20 ms. */
 const itemsPerTurn = 64;
 
+/** A small patch has a large object as its answer. Beyond this size of all answers, a success has its code only. */
+const answerBytesMax = 16 * 1024 * 1024;
+
 type Serve = (item: RequestContext) => Promise<Response>;
 
 const writes: ReadonlySet<string> = new Set(["create", "update", "patch", "delete"]);
 
 export function isBatch(info: RequestInfo): info is ResourceRequestInfo {
-  return info.type === "resource" && info.resource === batchResource.resource && info.group === batchResource.group;
+  if (info.type !== "resource" || info.resource !== batchResource.resource) return false;
+  const { group, version, namespace, name } = info;
+  return group === batchResource.group && version === batchResource.version && namespace === "" && name === "";
 }
 
 /** The approximate number of items, before the body is read. */
@@ -65,9 +70,10 @@ export async function handleBatch(context: RequestContext, serve: Serve, limit: 
     return localResponse({ ...typeOfResult, items: withTimeLimit(documents, context.work, limit) });
   }
   const answering: Promise<readonly Uint8Array[]>[] = [];
+  const budget = { bytesLeft: answerBytesMax };
   for (const [index, item] of items.entries()) {
     if (index % itemsPerTurn === itemsPerTurn - 1) await context.eventLoop.yield();
-    answering.push(bytesOf(item, serve));
+    answering.push(bytesOf(item, serve, budget));
   }
   const answers = await Promise.all(answering);
   const chunks = answers.flatMap((answer, index) => (index === 0 ? answer : [comma, ...answer]));
@@ -125,11 +131,20 @@ async function readItems(context: RequestContext): Promise<readonly SentItem[]> 
 }
 
 /** Returns the JSON of one answer: its code, its warnings and its body. */
-async function bytesOf(context: ItemContext, serve: Serve): Promise<readonly Uint8Array[]> {
+async function bytesOf(
+  context: ItemContext,
+  serve: Serve,
+  budget: { bytesLeft: number },
+): Promise<readonly Uint8Array[]> {
   const response = await serve(context);
   const { answer } = context.item;
   const warnings = context.warnings.length === 0 ? "" : `"warnings":${JSON.stringify(context.warnings)},`;
-  const body = answer?.bytes() ?? [new Uint8Array(await response.arrayBuffer())];
+  const body =
+    response.ok && budget.bytesLeft < 0
+      ? [noBody]
+      : (answer?.bytes() ?? [new Uint8Array(await response.arrayBuffer())]);
+  for (const { length } of body) budget.bytesLeft -= length;
+  context.item.answer = undefined;
   return [encodeText(`{"code":${response.status},${warnings}"body":`), ...body, closing];
 }
 
@@ -145,6 +160,7 @@ async function documentOf(context: ItemContext, serve: Serve): Promise<object> {
 }
 
 const closing = encodeText("}");
+const noBody = encodeText("null");
 
 type ItemContext = RequestContext & { readonly item: BatchItem };
 type RequestFactory = (method: string, contentType: string | undefined) => Request;

@@ -28,6 +28,9 @@ export interface PortForwardOptions {
   readonly dial: (port: number) => Promise<ByteStream>;
 }
 
+/** This many connections may wait for their second stream. */
+const pairsMax = 256;
+
 export const portForwardSession = ({ world, transport, ports, dial }: PortForwardOptions): SessionOptions => ({
   protocols: {
     websocket:
@@ -55,11 +58,13 @@ async function servePortForward(
     const { streamtype, requestid = "", port = "" } = stream.headers;
     const isKnown = streamtype === "error" || streamtype === "data";
     const number = Number(port);
-    if (!isKnown || !Number.isInteger(number) || number < 1 || number > 65_535) {
+    const isFull = pairs.size >= pairsMax && !pairs.has(requestid);
+    if (isFull || !isKnown || !Number.isInteger(number) || number < 1 || number > 65_535) {
       return void stream.reset().catch(() => undefined);
     }
-    void stream.reply().catch(() => undefined);
     const pair = pairs.get(requestid) ?? newPair(requestid);
+    if (pair[streamtype] !== undefined) return void stream.reset().catch(() => undefined);
+    void stream.reply().catch(() => undefined);
     pair[streamtype] = stream;
     if (!pair.error || !pair.data) return;
     pair.cancel();

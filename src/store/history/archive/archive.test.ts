@@ -154,3 +154,12 @@ describe("limits", () => {
     expect(untilDone).toThrow("larger than");
   });
 });
+
+test("a list of the versions of a large object ends at 16 MiB", () => {
+  const archive = openNew();
+  for (let revision = 1; revision <= 30; revision++) {
+    archive.append([change("/a", revision, String(revision % 10).repeat(1024 * 1024))], moments(revision));
+  }
+  const versions = archive.versions({ key: "/a", limit: 1_000 });
+  expect([versions.length, versions[0]!.revision]).toEqual([17, 30]);
+});

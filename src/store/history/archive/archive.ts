@@ -17,6 +17,9 @@ import type {
 } from "#store/mvcc/index.ts";
 import { compress, decompress } from "./compress.ts";
 
+/** A list of versions ends with the one that exceeds this size. */
+const versionsBytesMax = 16 * 1024 * 1024;
+
 export interface Change {
   readonly key: string;
   readonly revision: number;
@@ -217,12 +220,20 @@ export class Archive {
     if (newest === undefined) return [];
     const older = this.#db
       .query<OlderRow, [number, number]>("SELECT * FROM older WHERE key = ? ORDER BY revision DESC LIMIT ?")
-      .all(newest.id, limit - 1);
-    let newer: Uint8Array | undefined;
-    return [{ ...newest, isWhole: 1 }, ...older].map(({ revision, isWhole, value }) => {
-      newer = value === null ? undefined : decompress(value, isWhole ? undefined : newer);
-      return { revision, timeMs: this.#timeOf(revision), value: newer };
-    });
+      .iterate(newest.id, limit - 1);
+    const versions: HistoryVersion[] = [];
+    let bytes = 0;
+    const add = ({ revision, isWhole, value: stored }: Pick<OlderRow, "revision" | "isWhole" | "value">): void => {
+      const value = stored === null ? undefined : decompress(stored, isWhole ? undefined : versions.at(-1)?.value);
+      versions.push({ revision, timeMs: this.#timeOf(revision), value });
+      bytes += value?.length ?? 0;
+    };
+    add({ ...newest, isWhole: 1 });
+    for (const row of older) {
+      if (bytes > versionsBytesMax) break;
+      add(row);
+    }
+    return versions;
   }
 
   /**

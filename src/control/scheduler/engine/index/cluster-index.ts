@@ -14,6 +14,8 @@ import { Topology } from "./topology.ts";
 
 /** Then all counts are dropped, and those still in use are made again. Each takes at least 4 bytes a node. */
 const countsMax = 4096;
+/** The same holds for topologies, whose keys any pod can choose. */
+const topologiesMax = 256;
 
 export interface ExistingTerm {
   readonly term: PodTerm;
@@ -84,7 +86,12 @@ export class ClusterIndex implements ClusterObserver {
 
   topology(key: string): Topology {
     let topology = this.#topologies.get(key);
-    if (!topology) this.#topologies.set(key, (topology = new Topology(key, this.slots)));
+    if (topology) return topology;
+    if (this.#topologies.size >= topologiesMax) {
+      this.#topologies.clear();
+      this.#forgetCounts();
+    }
+    this.#topologies.set(key, (topology = new Topology(key, this.slots)));
     return topology;
   }
 

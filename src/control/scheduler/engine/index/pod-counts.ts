@@ -49,7 +49,9 @@ export class PodCount {
   byDomain(topology: Topology, key = "", includes?: (node: NodeInfo) => boolean): DomainCounts {
     const name = `${topology.key};${key}`;
     let counts = this.#domains.get(name);
-    if (!counts) this.#domains.set(name, (counts = new DomainCounts(this, topology, this.#slots, includes)));
+    if (counts?.topology !== topology) {
+      this.#domains.set(name, (counts = new DomainCounts(this, topology, this.#slots, includes)));
+    }
     counts.refresh();
     return counts;
   }

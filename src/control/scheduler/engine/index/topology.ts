@@ -12,6 +12,9 @@ export class Topology {
   /** Increases whenever a node changes its domain. */
   version = 0;
   readonly #ids = new Map<string, number>();
+  /** `#values` holds the label's value by domain. A domain without nodes is in `#free`, and the next new value gets it. */
+  readonly #values: string[] = [];
+  readonly #free: number[] = [];
   /** `#nodes` counts the nodes by domain. */
   readonly #nodes: number[] = [];
   /** `#sharedCount` counts the domains with more than one node. */
@@ -24,8 +27,9 @@ export class Topology {
     for (let slot = 0; slot < slots.end; slot++) this.update(slot, slots.at(slot), slots.capacity);
   }
 
+  /** All domains are below this number. */
   get size(): number {
-    return this.#ids.size;
+    return this.#nodes.length;
   }
 
   /** Returns the most domains that nodes can be in, where nodes without the label form one of their own. */
@@ -51,6 +55,10 @@ export class Topology {
     const before = this.domains[slot]!;
     if (before === domain) return;
     if (before !== noDomain && --this.#nodes[before]! === 1) this.#sharedCount -= 1;
+    if (before !== noDomain && this.#nodes[before] === 0) {
+      this.#ids.delete(this.#values[before]!);
+      this.#free.push(before);
+    }
     if (domain !== noDomain && ++this.#nodes[domain]! === 2) this.#sharedCount += 1;
     this.domains[slot] = domain;
     this.version += 1;
@@ -59,7 +67,8 @@ export class Topology {
   #idOf(value: string): number {
     let id = this.#ids.get(value);
     if (id !== undefined) return id;
-    id = this.#nodes.push(0) - 1;
+    id = this.#free.pop() ?? this.#nodes.push(0) - 1;
+    this.#values[id] = value;
     this.#ids.set(value, id);
     return id;
   }

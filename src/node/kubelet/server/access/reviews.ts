@@ -26,11 +26,15 @@ const bytesMax = 8 * 1024 * 1024;
 const timeoutMs = 10_000;
 /** Strangers can cause any number of questions. */
 const questionsMax = 16;
+/** A question fails at once if this many wait for their answer. */
+const pendingMax = 256;
+const tokenLengthMax = 16 * 1024;
 
 /** All methods reject when the API server does not answer. */
 export class Reviews {
   readonly #options: ReviewsOptions;
   readonly #questions = new Semaphore(questionsMax);
+  #pending = 0;
   /** `null` means that the token is invalid. */
   readonly #users: LoadingCache<User | null>;
   readonly #decisions: LoadingCache<boolean>;
@@ -43,6 +47,7 @@ export class Reviews {
   }
 
   userOf(token: string): User | null | Promise<User | null> {
+    if (token.length > tokenLengthMax) return null;
     return this.#users.get(
       token,
       () => this.#reviewToken(token),
@@ -73,8 +78,10 @@ export class Reviews {
     return status?.allowed === true && status.denied !== true;
   }
 
-  #ask<Review>(group: string, plural: string, spec: object): Promise<Review> {
+  async #ask<Review>(group: string, plural: string, spec: object): Promise<Review> {
     const { client, world } = this.#options;
+    if (this.#pending >= pendingMax) throw new Error("too many questions wait for the API server");
+    this.#pending++;
     return this.#questions.run(async () => {
       const { promise: late, reject } = Promise.withResolvers<never>();
       const cancel = world.clock.after(timeoutMs, () => reject(new Error("the API server does not answer")));
@@ -82,6 +89,7 @@ export class Reviews {
       try {
         return (await Promise.race([answer.then((each) => each.json()), late])) as Review;
       } finally {
+        this.#pending--;
         cancel();
       }
     });

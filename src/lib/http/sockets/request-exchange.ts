@@ -1,22 +1,26 @@
 /** One exchange of a connection becomes a `Request`, and its `Response` or its tunnel becomes the answer. */
 import { concatBytes, type Logger } from "#lib/base/index.ts";
-import type { BodyEvents, Header, RequestHead, ServerStream } from "#lib/http/index.ts";
-import type { Tunnel } from "../types.ts";
+import type { BodyEvents, Header, RequestHead, ServerStream, Tunnel } from "../message.ts";
 
-/** The promise does not reject. Only an upgrade can give a tunnel. */
+/** A rejection breaks the exchange off. Only an upgrade can give a tunnel. */
 export type Serve = (request: Request, isUpgrade: boolean) => Promise<Response | Tunnel>;
 
 export interface ExchangeOptions {
   readonly serve: Serve;
   readonly log: Logger;
+  /** The exchange holds this many further bytes for its client. It gives them back with a negative count. */
+  readonly hold: (bytes: number) => void;
 }
 
 /** Most bodies are complete within these limits. They need no stream, and a malformed one never reaches a handler. */
 const gathering = { bytesMax: 16 * 1024, msMax: 100 };
 /** A response is written in pieces of this size, so that a client that does not read holds little. */
 const pieceBytes = 64 * 1024;
+const nextBytesMax = 1024 * 1024;
 /** A response up to this length is taken as a whole, which is faster than its stream. */
 const wholeBytesMax = 1024 * 1024;
+/** A head is in memory as text, in its `Request`, and parsed. The estimate for each exchange includes a small one. */
+const heads = { copies: 4, smallBytes: 2 * 1024 };
 const hopByHop: ReadonlySet<string> = new Set(["connection", "keep-alive", "transfer-encoding", "upgrade", "date"]);
 
 /** What the client sends goes to a sink. */
@@ -145,8 +149,10 @@ export class Exchange implements BodyEvents {
   // --- The response
 
   async #answer(body: Uint8Array | ReadableStream<Uint8Array> | null): Promise<void> {
-    const { serve, log } = this.#options;
+    const { serve, log, hold } = this.#options;
     const request = this.#requestWith(body);
+    const heldBytes = heldBytesOf(this.#head);
+    if (heldBytes > 0) hold(heldBytes);
     try {
       const isUpgrade = this.#head.upgrade !== undefined && body === null;
       const answer = await (request ? serve(request, isUpgrade) : new Response("bad request\n", { status: 400 }));
@@ -157,6 +163,7 @@ export class Exchange implements BodyEvents {
       this.#stream.abort();
       this.onAborted(new Error("the response has broken off"));
     }
+    if (heldBytes > 0) hold(-heldBytes);
   }
 
   async #respond(response: Response): Promise<void> {
@@ -212,20 +219,31 @@ export class Exchange implements BodyEvents {
   }
 
   /** Returns a promise only if the client has to read first. */
-  #write(bytes: Uint8Array): Promise<void> | undefined {
+  #write(bytes: Uint8Array, from = 0): Promise<void> | undefined {
     const stream = this.#stream;
-    for (let at = 0; at < bytes.length && !this.#gone.signal.aborted; at += pieceBytes) {
+    for (let at = from; at < bytes.length && !this.#gone.signal.aborted; at += pieceBytes) {
       stream.write(bytes.length <= pieceBytes ? bytes : bytes.subarray(at, at + pieceBytes));
       if (!stream.isFull) continue;
-      return new Promise<void>((resolve) => (this.#onDrained = resolve)).then(() =>
-        this.#write(bytes.subarray(at + pieceBytes)),
-      );
+      const drained = new Promise<void>((resolve) => (this.#onDrained = resolve));
+      // The stream of a response has the next piece ready meanwhile.
+      const heldBytes = bytes.length + Math.min(bytes.length, nextBytesMax);
+      this.#options.hold(heldBytes);
+      return drained.then(() => {
+        this.#options.hold(-heldBytes);
+        return this.#write(bytes, at + pieceBytes);
+      });
     }
     return undefined;
   }
 }
 
 const answered = new Error("the response is complete");
+
+function heldBytesOf({ target, headers }: RequestHead): number {
+  let bytes = target.length;
+  for (const [name, value] of headers) bytes += name.length + value.length + 32;
+  return bytes < heads.smallBytes ? 0 : bytes * heads.copies;
+}
 
 function headersOf(given: Headers): readonly Header[] {
   const headers: Header[] = [["date", httpDate()]];

@@ -1,0 +1,83 @@
+/**
+ * Bounds the size of all objects, as etcd's `--quota-backend-bytes` does. Each server keeps every object in memory, so without
+ * a bound, one user could end all servers at once. Deletions, and changes that add nothing, are always possible.
+ */
+import { type ApiError, forbidden, type ResourceDefinition } from "#api/index.ts";
+import { resourceName } from "./keys.ts";
+
+export interface StoreQuotaOptions {
+  readonly bytesMax: number;
+  /** Returns the size of the objects of each resource, by a name for messages. */
+  readonly usage: () => Iterable<readonly [resource: string, bytes: number]>;
+}
+
+export interface Growth {
+  readonly definition: ResourceDefinition;
+  readonly namespace: string;
+  readonly name: string;
+  readonly bytes: number;
+  /** The value is undefined for a new object. */
+  readonly formerBytes: number | undefined;
+}
+
+/** A problem is reported from this share of the quota. */
+const warningShare = 0.8;
+/** Up to this share, the cluster's own objects can be created, and others can grow a little, as a status does. */
+const reserveShare = 1.2;
+const littleBytes = 4 * 1024;
+const systemNamespaces: ReadonlySet<string> = new Set(["kube-system", "kube-node-lease"]);
+
+export class StoreQuota {
+  readonly #options: StoreQuotaOptions;
+  /** The objects have at most this size, if no other server writes. To add up the real one takes longer. */
+  #estimatedBytes = Infinity;
+  #bytesSinceSum = 0;
+
+  constructor(options: StoreQuotaOptions) {
+    this.#options = options;
+  }
+
+  /** Throws Forbidden if the store has no room for the write. */
+  check(growth: Growth): void {
+    const { bytesMax } = this.#options;
+    const added = growth.bytes - (growth.formerBytes ?? 0);
+    if (added <= 0) return;
+    this.#bytesSinceSum += added;
+    if (this.#estimatedBytes + this.#bytesSinceSum <= bytesMax && this.#bytesSinceSum < bytesMax / 100) return;
+    this.#bytesSinceSum = 0;
+    this.#estimatedBytes = this.#usedBytes();
+    if (this.#estimatedBytes + added > bytesMax * (mayUseReserve(growth, added) ? reserveShare : 1)) {
+      throw this.#refusal(growth);
+    }
+  }
+
+  /** Returns undefined while the store has enough room. */
+  problem(): string | undefined {
+    const { bytesMax, usage } = this.#options;
+    const used = this.#usedBytes();
+    if (used < bytesMax * warningShare) return undefined;
+    const [resource, bytes] = [...usage()].reduce((a, b) => (b[1] > a[1] ? b : a));
+    return (
+      `the objects need ${mebibytes(used)} of ${mebibytes(bytesMax)} MiB, and new ones are refused at that limit; ` +
+      `delete some (${resource} have ${mebibytes(bytes)} MiB), or give all servers a larger --store-size`
+    );
+  }
+
+  #usedBytes(): number {
+    let sum = 0;
+    for (const [, bytes] of this.#options.usage()) sum += bytes;
+    return sum;
+  }
+
+  #refusal({ definition, name }: Growth): ApiError {
+    const reason = `the store is full at ${mebibytes(this.#options.bytesMax)} MiB; "agent status" says what to do`;
+    return forbidden(resourceName(definition), name, reason);
+  }
+}
+
+function mayUseReserve({ definition, namespace, formerBytes }: Growth, added: number): boolean {
+  if (formerBytes !== undefined) return added <= littleBytes;
+  return systemNamespaces.has(namespace) || (definition.group === "" && definition.plural === "nodes");
+}
+
+const mebibytes = (bytes: number): number => Math.round(bytes / 2 ** 20);

@@ -1,0 +1,165 @@
+/**
+ * A port with TLS whose handler takes a `Request` and returns a `Response`: that of the API server, and that of the kubelet
+ * (decision 0002). It counts all memory that a connection holds. Clients without credentials have limits of their own.
+ */
+import { X509Certificate } from "node:crypto";
+import { type Clock, Connections, type Logger } from "#lib/base/index.ts";
+import { openFilesMax } from "#lib/base/io.ts";
+import type { HttpClient } from "../client.ts";
+import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
+import type { OnRequest, TlsMaterial } from "../message.ts";
+import { listenHttp } from "./listen.ts";
+import { Exchange, type Serve } from "./request-exchange.ts";
+import { loadTlsContext } from "./tls-context.ts";
+
+export interface RequestClient {
+  readonly address: string;
+  /** The value is undefined without a certificate, and `rejected` if no authority of the port vouches for it. */
+  readonly certificate: VerifiedCertificate | "rejected" | undefined;
+  /** Says that the client has shown valid credentials. Its connection then counts as that of a user. */
+  trust(): void;
+}
+
+export interface VerifiedCertificate {
+  /** `commonName` is the first CN of the subject, and `organizations` are its O values. */
+  readonly commonName: string | undefined;
+  readonly organizations: readonly string[];
+  /** The key is SPKI in PEM. */
+  readonly publicKey: string;
+  isSignedBy(authorityPem: string): boolean;
+}
+
+export interface RequestServerOptions {
+  readonly hostname: string;
+  /** With 0, the kernel chooses a free port. */
+  readonly port: number;
+  /** `ca` has the authorities of client certificates. */
+  readonly tls: TlsMaterial;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Only the bytes of a head are limited, because impersonation needs one header for each group. */
+  readonly headBytesMax: number;
+  /** The connections of strangers, and those of users, hold at most this much memory. One address may use half of it. */
+  readonly heldBytesMax: Readonly<Record<"strangers" | "users", number>>;
+  /** `Connections` describes this timeout. */
+  readonly firstRequestMs?: number | undefined;
+  /** The server calls `onClient` once for each connection, after the handshake. */
+  readonly onClient: (client: RequestClient) => Serve;
+}
+
+export interface RequestServer {
+  readonly port: number;
+  /** New connections use these certificates; existing ones are not affected. */
+  reload(tls: TlsMaterial): void;
+  /** Closes the port and all connections. Further calls do nothing. */
+  close(): Promise<void>;
+}
+
+/** Clients give up idle connections sooner than this, so none of their requests meets one that is being closed. */
+const timeouts = { requestHeadMs: 30_000, idleMs: 15 * 60_000, sendMs: 30 * 60_000 };
+
+/** Throws if the port is taken. */
+export function serveRequests(options: RequestServerOptions): RequestServer {
+  const { hostname, port, log, headBytesMax } = options;
+  let context = loadTlsContext(options.tls);
+  const limits = new PortLimits(options);
+
+  function onRequest(client: HttpClient, connection: LimitedConnection): OnRequest {
+    const trust = () => limits.promote(connection);
+    const serve = options.onClient({ address: client.address, certificate: certificateOf(client), trust });
+    const exchangeOptions = { serve, log, hold: (bytes: number) => limits.hold(connection, bytes) };
+    return (head, stream) => {
+      limits.connections.requested(connection);
+      return new Exchange(head, stream, exchangeOptions);
+    };
+  }
+
+  const http = listenHttp({
+    at: { hostname, port },
+    chooseTls: () => ({ type: "terminate", context, authority: "clients" }),
+    onRequest,
+    limits,
+    timeouts,
+    http1: { limits: { bytesMax: headBytesMax, headersMax: Infinity }, answersAfterEnd: true },
+    http2: { limits: { streamsMax: 1_000, headerBlockBytesMax: headBytesMax, headerListBytesMax: headBytesMax } },
+  });
+  return {
+    port: http.port,
+    reload: (tls) => void (context = loadTlsContext(tls)),
+    close: () => http.close(0),
+  };
+}
+
+function certificateOf({ certificate }: HttpClient): RequestClient["certificate"] {
+  if (certificate?.presented === undefined) return undefined;
+  if (certificate.failure !== undefined) return "rejected";
+  const parsed = new X509Certificate(certificate.presented.toString());
+  const { CN = [], O = [] } = parsed.toLegacyObject().subject ?? {};
+  return {
+    commonName: [CN].flat()[0],
+    organizations: [O].flat(),
+    publicKey: parsed.publicKey.export({ type: "spki", format: "pem" }).toString(),
+    isSignedBy: (pem) => parsed.verify(new X509Certificate(pem).publicKey),
+  };
+}
+
+/** Strangers have limits of their own, so that they cannot cost a user a connection. */
+class PortLimits {
+  readonly connections: Connections<LimitedConnection>;
+  readonly #strangers: ClientLimits;
+  readonly #users: ClientLimits;
+  /** The map has the bytes of the buffers of each connection, and those that its exchanges hold. */
+  readonly #held = new Map<LimitedConnection, { buffers: number; exchanges: number }>();
+
+  constructor({ clock, firstRequestMs, heldBytesMax }: RequestServerOptions) {
+    this.#strangers = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: heldBytesMax.strangers });
+    this.#users = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: heldBytesMax.users });
+    this.connections = new Connections({
+      clock,
+      close: (connection) => connection.terminate(),
+      firstRequestMs,
+      openFilesMax: openFilesMax(),
+      // A request may need a second file, towards a kubelet, a webhook or a pod.
+      filesPerConnection: 2,
+    });
+  }
+
+  add(connection: LimitedConnection): void {
+    this.#held.set(connection, { buffers: 0, exchanges: 0 });
+    this.#strangers.add(connection);
+    this.connections.add(connection.address, connection);
+  }
+
+  promote(connection: LimitedConnection): void {
+    if (!this.#strangers.delete(connection)) return;
+    this.#users.add(connection);
+    this.connections.authenticated(connection);
+  }
+
+  setHeld(connection: LimitedConnection, bytes: number): void {
+    const held = this.#held.get(connection);
+    if (held === undefined) return;
+    held.buffers = bytes;
+    this.#report(connection, bytes + held.exchanges);
+  }
+
+  /** A negative count gives bytes back. */
+  hold(connection: LimitedConnection, bytes: number): void {
+    const held = this.#held.get(connection);
+    if (held === undefined) return;
+    held.exchanges += bytes;
+    this.#report(connection, held.buffers + held.exchanges);
+  }
+
+  delete(connection: LimitedConnection): void {
+    this.#held.delete(connection);
+    this.#strangers.delete(connection);
+    this.#users.delete(connection);
+    this.connections.delete(connection);
+  }
+
+  #report(connection: LimitedConnection, bytes: number): void {
+    this.#strangers.setHeld(connection, bytes);
+    this.#users.setHeld(connection, bytes);
+  }
+}

@@ -1,0 +1,146 @@
+/** What a client can make the API server keep, and the bound of each (docs/memory.md). */
+import { describe, expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { listenLocally, testPki } from "../integration/apiserver/certificates.ts";
+import { configMap, configMaps } from "../integration/apiserver/fixtures.ts";
+import { startServer, type TestServer } from "../integration/apiserver/harness.ts";
+
+const mebibyte = 1024 * 1024;
+const large = (name: string, bytes = 900_000) => configMap(name, {}, { x: "y".repeat(bytes) });
+
+describe("a connection that holds too much is closed", () => {
+  /** The client gives no window, so that it takes no byte of any response. */
+  async function stalledClient(api: TestServer) {
+    const { ca, admin } = await testPki();
+    const listener = await listenLocally(api, { heldBytesMax: { strangers: mebibyte, users: 16 * mebibyte } });
+    const tls = { ca: ca.certificate, cert: admin.certificate, key: admin.key };
+    const session = connect(`https://127.0.0.1:${listener.port}`, { ...tls, settings: { initialWindowSize: 0 } });
+    session.on("error", () => undefined);
+    return {
+      closed: new Promise((resolve) => session.once("close", resolve)),
+      /** Resolves with false if the connection has ended before the head of the response. */
+      get: (path: string) =>
+        new Promise<boolean>((resolve) => {
+          if (session.destroyed) return resolve(false);
+          const stream = session.request({ ":path": path });
+          stream.on("response", () => resolve(true)).on("close", () => resolve(false));
+          stream.on("error", () => undefined);
+        }),
+      async [Symbol.asyncDispose]() {
+        session.destroy();
+        await listener.close();
+      },
+    };
+  }
+
+  async function answeredOf(count: number, get: () => Promise<boolean>): Promise<number> {
+    let answered = 0;
+    while (answered < count && (await get())) answered++;
+    return answered;
+  }
+
+  test("by responses that it does not read", async () => {
+    await using api = await startServer();
+    await api.call("POST", configMaps, large("large"));
+    await using client = await stalledClient(api);
+    expect(await answeredOf(20, () => client.get(`${configMaps}/large`))).toBeWithin(3, 10);
+    await client.closed;
+  });
+
+  test("by watches with long heads", async () => {
+    await using api = await startServer();
+    await using client = await stalledClient(api);
+    const path = `${configMaps}?watch=1&pad=${"x".repeat(50_000)}`;
+    expect(await answeredOf(200, () => client.get(path))).toBeWithin(30, 50);
+    await client.closed;
+  });
+
+  test("but not by what it has read", async () => {
+    await using api = await startServer();
+    await api.call("POST", configMaps, large("large"));
+    const { ca, admin } = await testPki();
+    const listener = await listenLocally(api, { heldBytesMax: { strangers: mebibyte, users: 8 * mebibyte } });
+    const session = connect(`https://127.0.0.1:${listener.port}`, {
+      ca: ca.certificate,
+      cert: admin.certificate,
+      key: admin.key,
+    });
+    for (let count = 0; count < 30; count++) {
+      await once(session.request({ ":path": `${configMaps}/large?pad=${"x".repeat(50_000)}` }).resume(), "end");
+    }
+    expect(session.destroyed).toBe(false);
+    session.destroy();
+    await listener.close();
+  });
+});
+
+test("of watches that lag behind different objects, the earliest ends when all together hold too much", async () => {
+  await using api = await startServer({ limits: { watchBacklogBytesMax: 4 * mebibyte } });
+  const ended = async () => /reason="slow"\} (\d+)/.exec((await api.call("GET", "/metrics")).text)?.[1] ?? "0";
+  async function lag(name: string, watches: number): Promise<void> {
+    for (let count = 0; count < watches; count++) {
+      await api.watch(`${configMaps}?watch=1&fieldSelector=metadata.name%3D${name}`);
+    }
+    await api.call("POST", configMaps, large(name, 500_000));
+    for (let size = 1; size <= 6; size++) await api.call("PUT", `${configMaps}/${name}`, large(name, 500_000 + size));
+  }
+  await lag("shared", 10);
+  expect(await ended()).toBe("0");
+  await lag("other", 1);
+  expect(await ended()).toBe("10");
+});
+
+test("a selector with a thousand requirements is refused", async () => {
+  await using api = await startServer();
+  const selector = Array.from({ length: 1_000 }, (_, index) => `k${index}`).join();
+  expect((await api.call("GET", `${configMaps}?watch=1&labelSelector=${selector}`)).code).toBe(400);
+});
+
+describe("a batch", () => {
+  const batches = "/apis/kubun.dev/v1alpha1/batch";
+
+  test("of small patches of a large object is carried out, and its answer stays small", async () => {
+    await using api = await startServer();
+    await api.call("POST", configMaps, large("large"));
+    const item = {
+      method: "PATCH",
+      path: `${configMaps}/large`,
+      contentType: "application/merge-patch+json",
+      body: {},
+    };
+    const { body, text } = await api.call("POST", batches, { items: Array.from({ length: 40 }, () => item) });
+    expect(new Set(body.items.map(({ code }: { code: number }) => code))).toEqual(new Set([200]));
+    expect(text.length).toBeWithin(16 * mebibyte, 18 * mebibyte);
+  });
+
+  test("has one path, so that it adds no series to the metrics", async () => {
+    await using api = await startServer();
+    for (const path of [batches.replace("v1alpha1", "invented"), `${batches}/name/invented`]) {
+      expect((await api.call("POST", path, { items: [] })).code).toBe(404);
+    }
+    expect((await api.call("GET", "/metrics")).text).not.toContain("invented");
+  });
+});
+
+test("a full store refuses new objects and growth, says so, and has room again after a deletion", async () => {
+  await using api = await startServer({ limits: { storeBytesMax: 5 * mebibyte } });
+  const create = (name: string, bytes?: number) => api.call("POST", configMaps, large(name, bytes));
+  await api.call("POST", configMaps, configMap("held", { finalizers: ["example.com/hold"] }));
+  expect(api.server.storeProblem()).toBeUndefined();
+  for (const name of "abcde") expect((await create(name)).code).toBe(201);
+  await api.call("GET", configMaps);
+  const refused = await create("f");
+  expect([refused.code, refused.body.message]).toEqual([403, expect.stringContaining("the store is full at 5 MiB")]);
+  expect(api.server.storeProblem()).toMatch(/of 5 MiB.*configmaps have 4 MiB.*--store-size/);
+  for (let count = 0; (await create(`small-${count}`, 10_000)).code === 201; count++) expect(count).toBeLessThan(100);
+
+  const replace = async (bytes: number) => (await api.call("PUT", `${configMaps}/a`, large("a", bytes))).code;
+  expect([await replace(1_000_000), await replace(901_000)]).toEqual([403, 200]);
+  const ofSystem = await api.call("POST", "/api/v1/namespaces/kube-system/configmaps", large("own", 50_000));
+  expect(ofSystem.code).toBe(201);
+  for (const name of ["held", "b", "c"]) expect((await api.call("DELETE", `${configMaps}/${name}`)).code).toBe(200);
+  await api.call("GET", configMaps);
+  expect(api.server.storeProblem()).toBeUndefined();
+  expect((await create("f")).code).toBe(201);
+});
