@@ -6,7 +6,7 @@ import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { Segment } from "#lab/chaos/segment.ts";
-import { selfImage } from "./images.ts";
+import { bunImage, importBun } from "./images.ts";
 
 const nowMs = Date.now();
 
@@ -36,8 +36,7 @@ describe.skipIf(cannotRun(obstacle)).each(clusters)("a pod extends the API %s", 
       await server.join(machines[0]!.address, token.trim());
     }
     for (const server of servers) {
-      const built = await server.cli(["image", "build-self", "--data-dir", server.dataDirectory]);
-      if (built.code !== 0) throw new Error(built.stderr);
+      await importBun(server);
     }
     ca = await createAuthority({ commonName: "extension", nowMs, validDays: 2 });
     await apply(...(await extension()));
@@ -52,7 +51,7 @@ describe.skipIf(cannotRun(obstacle)).each(clusters)("a pod extends the API %s", 
   const apply = (...objects: readonly object[]) =>
     cluster.must(["apply", "-f", "-"], { stdin: objects.map((each) => JSON.stringify(each)).join("\n---\n") });
 
-  /** The script is in a ConfigMap. The image of the agent contains Bun, which runs it. */
+  /** The script is in a ConfigMap. */
   async function extension(): Promise<readonly object[]> {
     const names = { commonName: "extension", dnsNames: ["extension.default.svc"] };
     const own = await issueCertificate(ca, { ...names, usages: ["server"], nowMs, validDays: 2 });
@@ -64,12 +63,9 @@ describe.skipIf(cannotRun(obstacle)).each(clusters)("a pod extends the API %s", 
     const script = readFileSync("test/extension/server.ts", "utf8");
     const container = {
       name: "server",
-      image: selfImage,
-      command: ["/agent", "/scripts/server.ts"],
-      env: [
-        { name: "BUN_BE_BUN", value: "1" },
-        { name: "EXTENSION", value: JSON.stringify(settings) },
-      ],
+      image: bunImage,
+      command: ["/bun", "/scripts/server.ts"],
+      env: [{ name: "EXTENSION", value: JSON.stringify(settings) }],
       readinessProbe: { tcpSocket: { port: 8443 }, periodSeconds: 1 },
       volumeMounts: [{ name: "scripts", mountPath: "/scripts" }],
     };

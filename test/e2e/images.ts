@@ -1,4 +1,4 @@
-/** Images for tests: a root file system with busybox, and the agent itself. */
+/** Images for tests: a root file system with busybox, one with Bun, and the agent itself. */
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,18 +6,31 @@ import { cachedTool } from "#scripts/tools.ts";
 import { agentPath, type Cluster, run } from "../support/cluster.ts";
 
 export const busyboxImage = "kubun.local/busybox:1";
+export const bunImage = "kubun.local/bun:1";
 export const selfImage = "kubun.local/agent:latest";
 
 export async function buildSelf(cluster: Cluster): Promise<void> {
   await must([agentPath, "image", "build-self", "--data-dir", cluster.dataDirectory]);
 }
 
-export async function importBusybox(cluster: Cluster): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "kubun-busybox-"));
+export const importBusybox = (cluster: Cluster): Promise<void> =>
+  importImage(cluster, busyboxImage, async (archive) => writeFileSync(archive, await busyboxTar()));
+
+/** The image has `/bun`, the program that runs this test, and its libraries. */
+export const importBun = (cluster: Cluster): Promise<void> =>
+  importImage(cluster, bunImage, async (archive) => {
+    const libraries = (await must(["ldd", process.execPath])).match(/\/\S+/g) ?? [];
+    const rename = `--transform=s,^${process.execPath.slice(1)}$,bun,`;
+    const paths = [process.execPath, ...libraries].map((path) => path.slice(1));
+    await must(["tar", "-C", "/", "--dereference", rename, "-cf", archive, ...paths]);
+  });
+
+async function importImage(cluster: Cluster, name: string, write: (archive: string) => Promise<void>): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "kubun-image-"));
   try {
-    const archive = join(folder, "busybox.tar");
-    writeFileSync(archive, await busyboxTar());
-    await must([agentPath, "image", "import", archive, "--name", busyboxImage, "--data-dir", cluster.dataDirectory]);
+    const archive = join(folder, "image.tar");
+    await write(archive);
+    await must([agentPath, "image", "import", archive, "--name", name, "--data-dir", cluster.dataDirectory]);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

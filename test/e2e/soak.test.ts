@@ -124,8 +124,11 @@ async function sample(cluster: Cluster): Promise<Sample> {
   return eventually("no trace of pods is left", async () => {
     const { pauses, monitors, devices, sandboxes, cgroups, podFolders, fds } = await take();
     // The connections of aborted watches take a moment to close.
-    const isAtRest = pauses + monitors + devices + sandboxes + cgroups.length + podFolders === 0 && fds < fdsAtRestMax;
-    return isAtRest ? await take() : undefined;
+    expect({ pauses, monitors, devices, sandboxes, cgroups: cgroups.length, podFolders }).toSatisfy((counts) =>
+      Object.values(counts).every((count) => count === 0),
+    );
+    expect(fds).toBeLessThan(fdsAtRestMax);
+    return take();
   });
 }
 

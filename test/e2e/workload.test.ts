@@ -43,6 +43,10 @@ describe.skipIf(cannotRun(obstacle))("workload", () => {
     expect(await answering(url, 3)).toEqual(await podNames());
   });
 
+  test("the program has its dashboard and its documentation", async () => {
+    for (const site of ["/ui/", "/docs/"]) expect(await cluster.must(["get", "--raw", site])).toContain("<html");
+  });
+
   test("ClusterIP answers from the host", async () => {
     const ip = await cluster.must(["get", "service", "web", "-o", "jsonpath={.spec.clusterIP}"]);
     expect(await answering(`http://${ip}/`, 3)).toEqual(await podNames());

@@ -1,5 +1,5 @@
 /** The real World: system clock, random numbers, and a log on stderr. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import type { Clock, Random, World } from "./world.ts";
 
@@ -49,10 +49,15 @@ const compiledRoot = "/$bunfs/root/";
 
 /**
  * Returns the path of a folder that the build embeds in the binary. Without a binary, it is that of the folder below
- * `dist`.
+ * `dist`. Throws if the binary lacks the folder.
  */
-export const builtPath = (name: string): string =>
-  Bun.main.startsWith(compiledRoot) ? compiledRoot + name : `${import.meta.dir}/../../../dist/${name}`;
+export function builtPath(name: string): string {
+  if (!Bun.main.startsWith(compiledRoot)) return `${import.meta.dir}/../../../dist/${name}`;
+  // Bun keeps the whole path in a program of machine code, and only its last part in one of bytecode.
+  const path = [`${compiledRoot}dist/${name}`, compiledRoot + name].find((each) => existsSync(each));
+  if (path === undefined) throw new Error(`this program was built without its folder ${name}`);
+  return path;
+}
 
 /** Returns how many files and connections this process may have open. */
 export function openFilesMax(): number {

@@ -10,6 +10,7 @@ import { connect } from "node:tls";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
+import { until } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 
 const ports = { api: 6443, kubelet: 10250, peers: 2380, etcd: 2379 } as const;
@@ -177,8 +178,9 @@ describe.skipIf(cannotRun(obstacle))("CIS benchmark", () => {
   test("3.2 reading a Secret is in the audit log, and the Secret is not", async () => {
     await node.must(["create", "secret", "generic", "login", "--from-literal=password=correct-horse"]);
     await node.must(["get", "secret", "login", "-o", "yaml"]);
-    const seen = cluster.auditEvents().filter(({ objectRef }) => objectRef?.name === "login");
-    expect(seen.map(({ verb }) => verb)).toContain("get");
+    await until(() =>
+      cluster.auditEvents().some(({ verb, objectRef }) => verb === "get" && objectRef?.name === "login"),
+    );
     expect(JSON.stringify(cluster.auditEvents())).not.toMatch(/correct-horse|Y29ycmVjdC1ob3JzZQ/);
   });
 });

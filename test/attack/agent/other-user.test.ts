@@ -18,6 +18,7 @@ describe.skipIf(cannotRun(obstacle))("another user of the machine", () => {
   /** Of the attacker. It has the programs, because the repository may be in a folder that he may not enter. */
   const home = testFolder();
   const agent = join(home, "agent");
+  const bun = join(home, "bun");
   const as = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups", "--"];
   const runAs = (command: readonly string[], env = {}) =>
     run([...as, ...command], { cwd: home, env: { HOME: home, ...env } });
@@ -25,7 +26,8 @@ describe.skipIf(cannotRun(obstacle))("another user of the machine", () => {
   beforeAll(() => {
     copyFileSync(process.env.KUBUN_AGENT ?? "dist/agent", agent);
     copyFileSync(join(import.meta.dir, "on-node/attacks.ts"), join(home, "attacks.ts"));
-    for (const path of [home, agent, join(home, "attacks.ts")]) chmodSync(path, 0o755);
+    copyFileSync(process.execPath, bun);
+    for (const path of [home, agent, bun, join(home, "attacks.ts")]) chmodSync(path, 0o755);
     chownSync(home, user, user);
   });
 
@@ -91,8 +93,8 @@ describe.skipIf(cannotRun(obstacle))("another user of the machine", () => {
 
     const attacks = Object.values(userAttacks).flat();
     test.each(attacks.map(([what, , refusal]) => [what, refusal] as const))("%s", async (what, refusal) => {
-      const program = [agent, join(home, "attacks.ts"), JSON.stringify({ what, targets })];
-      const { stdout, stderr } = await cluster.besides(() => runAs(program, { BUN_BE_BUN: "1" }));
+      const program = [bun, join(home, "attacks.ts"), JSON.stringify({ what, targets })];
+      const { stdout, stderr } = await cluster.besides(() => runAs(program));
       expect({ stdout, stderr }).toEqual({ stdout: refusal, stderr: "" });
     });
 
@@ -139,9 +141,9 @@ describe.skipIf(cannotRun(obstacle))("another user of the machine", () => {
 
     test("takes the port of the API, with a process whose name would change the administrator's terminal", async () => {
       const program = join(home, "\u001B[2Jx");
-      symlinkSync(agent, program);
+      symlinkSync(bun, program);
       const script = `Bun.listen({ port: 6443, hostname: "127.0.0.1", socket: { data() {} } }); console.log("listens")`;
-      await using taker = Bun.spawn([...as, program, "-e", script], { env: { BUN_BE_BUN: "1" }, stdout: "pipe" });
+      await using taker = Bun.spawn([...as, program, "-e", script], { stdout: "pipe" });
       await taker.stdout.getReader().read();
       const { code, stderr } = await start(join(home, "new"), ["--bind", "127.0.0.1"]);
       expect({ code, stderr }).toEqual({

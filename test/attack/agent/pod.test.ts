@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { RouteSocket } from "#lib/netlink/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
-import { buildSelf, busyboxImage, importBusybox, selfImage } from "../../e2e/images.ts";
+import { bunImage, busyboxImage, importBun, importBusybox } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster, other } from "./attacked-cluster.ts";
@@ -28,7 +28,7 @@ describe.skipIf(cannotRun(obstacle))("a pod", () => {
     using route = new RouteSocket();
     route.addAddress({ interfaceIndex: route.link("lo")!.index, address: `${nodeAddress}/32` });
     await node.start();
-    await Promise.all([buildSelf(node), importBusybox(node)]);
+    await Promise.all([importBun(node), importBusybox(node)]);
     cluster = await AttackedCluster.of(node);
     const victimName = "server";
     attacker = await startProgram("default", "attacker");
@@ -47,9 +47,8 @@ describe.skipIf(cannotRun(obstacle))("a pod", () => {
     const data = Object.fromEntries(names.map((file) => [file, readFileSync(join(program, file), "utf8")]));
     const container = {
       name: "c",
-      image: selfImage,
-      command: ["/agent", "/program/main.ts"],
-      env: [{ name: "BUN_BE_BUN", value: "1" }],
+      image: bunImage,
+      command: ["/bun", "/program/main.ts"],
       volumeMounts: [{ name: "program", mountPath: "/program" }],
     };
     await node.must(["apply", "-n", namespace, "-f", "-"], {

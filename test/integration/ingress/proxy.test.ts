@@ -9,7 +9,7 @@ import {
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { ConnectionPool } from "#lib/http/io.ts";
-import { until } from "../../support/eventually.ts";
+import { eventually, until } from "../../support/eventually.ts";
 import { address, startTestProxy, type TestProxy } from "./test-proxy.ts";
 
 interface ServeOptions {
@@ -367,7 +367,9 @@ describe("what one client does", () => {
     servers.push(server);
     serve("shared", [(server.address() as AddressInfo).port], { appProtocol: "kubernetes.io/h2c" });
     const idle = Array.from({ length: 40 }, () => open("GET /shared/large HTTP/1.1\r\nhost: a\r\n\r\n")[0].pause());
-    await until(() => asked === idle.length && front.limits.usage.heldBytes > idle.length * 64 * 1024);
+    // The kernel takes megabytes of each response first, which is slow on a busy machine.
+    const isStalled = () => asked === idle.length && front.limits.usage.heldBytes > idle.length * 64 * 1024;
+    await eventually("the proxy holds a part of each response", async () => isStalled());
     expect(await (await fetch(`${url}/shared/small`)).text()).toBe("small");
     for (const socket of idle) socket.destroy();
   }, 60_000);
