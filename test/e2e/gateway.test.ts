@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(obstacle))("Gateway", () => {
 });
 
 describe.skipIf(cannotRun(obstacle))("Gateways with addresses of their own", () => {
-  test("two of them serve the same host and port, for clients beside the nodes", async () => {
+  test("two of them serve a shared host on the same port, for clients beside the nodes", async () => {
     using segment = new Segment(2);
     const [first, second] = segment.machines.map(({ name, inside }) => {
       return new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside });
@@ -132,6 +132,9 @@ describe.skipIf(cannotRun(obstacle))("Gateways with addresses of their own", () 
       expect([own, other].toSorted()).toEqual(["192.168.78.200", "192.168.78.201"]);
       const ask = (address: string) => statusOf("shop.example.com", "/", 80, address);
       await eventually("an answer", async () => (await ask(own)) === 200 || undefined);
+      // A host has one owner in the whole cluster, whichever Gateway serves it.
+      expect(await ask(other)).not.toBe(500);
+      await first.must(["patch", "hostclaim", "shop.example.com", "--type=merge", "-p", '{"spec":{"sharedWith":["other"]}}']);
       // The other namespace has no Service `web`.
       await eventually("the answer of the other Gateway", async () => (await ask(other)) === 500 || undefined);
     } finally {
