@@ -134,7 +134,14 @@ describe.skipIf(cannotRun(obstacle))("Gateways with addresses of their own", () 
       await eventually("an answer", async () => (await ask(own)) === 200 || undefined);
       // A host has one owner in the whole cluster, whichever Gateway serves it.
       expect(await ask(other)).not.toBe(500);
-      await first.must(["patch", "hostclaim", "shop.example.com", "--type=merge", "-p", '{"spec":{"sharedWith":["other"]}}']);
+      await first.must([
+        "patch",
+        "hostclaim",
+        "shop.example.com",
+        "--type=merge",
+        "-p",
+        '{"spec":{"sharedWith":["other"]}}',
+      ]);
       // The other namespace has no Service `web`.
       await eventually("the answer of the other Gateway", async () => (await ask(other)) === 500 || undefined);
     } finally {
