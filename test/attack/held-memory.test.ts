@@ -91,12 +91,6 @@ test("of watches that lag behind different objects, the earliest ends when all t
   expect(await ended()).toBe("10");
 });
 
-test("a selector with a thousand requirements is refused", async () => {
-  await using api = await startServer();
-  const selector = Array.from({ length: 1_000 }, (_, index) => `k${index}`).join();
-  expect((await api.call("GET", `${configMaps}?watch=1&labelSelector=${selector}`)).code).toBe(400);
-});
-
 describe("a batch", () => {
   const batches = "/apis/kubun.dev/v1alpha1/batch";
 

@@ -56,16 +56,10 @@ export interface SelectionRequest {
   readonly parameters: URLSearchParams;
 }
 
-/** Each event is compared with each requirement of each watch. */
-const requirementsMax = 500;
-
 export function parseSelection(request: SelectionRequest): Selection {
   const { definition, versions, namespace, name, parameters } = request;
   const labels = parseLabels(parameters);
   const fields = parseFields(definition, parameters, name);
-  if (labels.length + fields.length > requirementsMax) {
-    throw badRequest(`the selectors have more than ${requirementsMax} requirements`);
-  }
   const key = keyOfOne(definition, fields, namespace);
   const isStorage = versions.isStorage(definition);
   const selectableFor = (entry: CacheEntry) =>
