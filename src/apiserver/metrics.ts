@@ -132,6 +132,7 @@ const verbs: Readonly<Record<string, string>> = {
 const hasShortNames = ({ group, version, resource, subresource }: ResourceRequestInfo): boolean =>
   group.length + version.length + resource.length + subresource.length <= 512;
 
+const plainNames = /^[\w.-]*$/;
 const connecting: ReadonlySet<string> = new Set(["attach", "exec", "portforward", "proxy"]);
 
 /** Labels have no object names, and all paths that are not resources share one series for each verb. */
@@ -143,6 +144,9 @@ function requestLabels(info: RequestInfo | undefined, isResource: boolean): stri
   }
   const { group, version, resource, subresource, name, namespace } = info;
   const scope = name !== "" || info.verb === "create" ? "resource" : namespace === "" ? "cluster" : "namespace";
-  const of = formatLabels({ group, version, resource, subresource, scope });
+  // Each write of a batch passes here, so plain names take the short way.
+  const of = plainNames.test(group + version + resource + subresource)
+    ? `group="${group}",version="${version}",resource="${resource}",subresource="${subresource}",scope="${scope}"`
+    : formatLabels({ group, version, resource, subresource, scope });
   return `${component},verb="${connecting.has(subresource) ? "CONNECT" : verb}",${of}`;
 }

@@ -3,7 +3,6 @@ import { getKey, equalJson, isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import { type PathElement, fieldElement, sortElements } from "./path-element.ts";
 import { entryOf, type FieldSet, none, withoutTrees } from "./field-set.ts";
-import { keepText } from "./field-set-json.ts";
 import {
   asList,
   asMap,
@@ -143,7 +142,7 @@ function everythingFlat(value: JsonMap | undefined, shape: StructShape): FieldSe
   if (entry === undefined) {
     const within: MutableFieldSet = {};
     for (const field of shape.fields.values()) if (fieldValue(value, field) !== undefined) within[field.element] = none;
-    entries.set(present, (entry = keepText(entryOf(true, within)!)));
+    entries.set(present, (entry = entryOf(true, within)!));
   }
   return entry;
 }
