@@ -1,62 +1,87 @@
 /**
- * Namespaces with a Deployment and a Service come and go, always with new names. After a rest in which Events expire and
- * caches may forget, the heap must be about as small as it was before.
+ * A week of everyday work in simulated time, always with new names. Each round has a roll-out, two CronJobs, and a namespace
+ * that comes and goes. Nothing in the heap may be larger at the end than after the first day. `KUBUN_ROUND_MINUTES=1` makes
+ * twenty times as many rounds.
  */
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
-import { ClusterLife } from "./cluster-life.ts";
+import { followCollections } from "../support/collection-sizes.ts";
+import { ClusterLife, jobImage } from "./cluster-life.ts";
 
-const { namespaces, deployments, services } = resourceReferences;
-const warmUpRounds = 20;
-const rounds = 60;
-/** Events live for an hour, and the limit of their rate remembers an object for 125 minutes. */
-const restMs = 130 * 60_000;
-/** If the caches never forget, each round leaves about 1,500. */
-const objectsPerRoundMax = 150;
+const { cronJobs, namespaces, deployments, secrets, services } = resourceReferences;
+const roundMinutes = Number(process.env.KUBUN_ROUND_MINUTES ?? 20);
+const roundsOfADay = (24 * 60) / roundMinutes;
+/** The two looks find Events, timers and caches at slightly different points of their lives. */
+const mayBe = (first: number): number => first * 1.1 + 32;
 
-test("rounds of churn leave almost nothing in the heap", async () => {
-  await using life = await ClusterLife.begin(1, 1);
-  for (let round = 0; round < warmUpRounds; round++) await deployAndDelete(life, `warm-up-${round}`);
-  const before = await objectsAtRest(life);
-  for (let round = 0; round < rounds; round++) await deployAndDelete(life, `round-${round}`);
-  const after = await objectsAtRest(life);
-  expect(life.nodes.stats.started).toBe(2 * (warmUpRounds + rounds));
-  expect((after - before) / rounds).toBeLessThan(objectsPerRoundMax);
-});
+test(
+  "no collection is larger after a week than after its first day",
+  async () => {
+    using collections = followCollections();
+    await using life = await ClusterLife.begin(1, 1);
+    const { client } = life.cluster;
+    await life.during(client.create(deployments, deploymentOf("web", "default", 3)));
+    for (const name of ["a", "b"]) await life.during(client.create(cronJobs, cronJobOf(name)));
+    const look = () => {
+      life.clearLog();
+      const sizes = collections.sizes();
+      // These counts cover arrays and tables of our own. Compiled code is left out, because it depends on the machine.
+      const { Object: objects = 0, Array: arrays = 0, string: strings = 0 } = heapStats().objectTypeCounts;
+      return new Map([...sizes, ...Object.entries({ objects, arrays, strings })]);
+    };
+    let first = look();
+    for (let round = 1; round <= 7 * roundsOfADay; round++) {
+      await life.during(work(life, round));
+      await restUntil(life, round * roundMinutes * 60_000);
+      if (round === roundsOfADay) first = look();
+    }
+    const grown = [...look()].filter(([place, size]) => size > mayBe(first.get(place) ?? 0));
+    expect(grown.map(([place, size]) => `${place}: ${first.get(place) ?? 0} → ${size}`)).toEqual([]);
+    expect(life.nodes.stats.started).toBeGreaterThan(7 * roundsOfADay * 5);
+    expect(first.size).toBeGreaterThan(10);
+  },
+  7 * roundsOfADay * 3_000,
+);
 
-async function deployAndDelete(life: ClusterLife, name: string): Promise<void> {
-  const { cluster } = life;
-  const { client } = cluster;
-  const metadata = { name, namespace: name };
+function deploymentOf(name: string, namespace: string, replicas: number) {
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers: [{ name, image: `example.test/${name}` }] } };
-  const known = cluster.informers.informer(namespaces);
-  const round = async (): Promise<void> => {
-    await client.create(namespaces, { apiVersion: "v1", kind: "Namespace", metadata: { name } });
-    const spec = { replicas: 2, selector: { matchLabels: labels }, template };
-    await client.create(deployments, { apiVersion: "apps/v1", kind: "Deployment", metadata, spec });
-    const ports = [{ port: 80 }];
-    await client.create(services, { apiVersion: "v1", kind: "Service", metadata, spec: { selector: labels, ports } });
-    await cluster.until(() => cluster.deployments.get(`${name}/${name}`)?.status?.readyReplicas === 2);
-    await client.delete(namespaces, { name });
-    await cluster.until(() => known.get(name) === undefined, known);
-  };
-  await life.during(round());
+  return { metadata: { name, namespace }, spec: { replicas, selector: { matchLabels: labels }, template } };
 }
 
-/** Counts only plain objects and strings, because the amount of compiled code depends on the speed of the machine. */
-async function objectsAtRest(life: ClusterLife): Promise<number> {
-  for (let ms = 0; ms < restMs; ms += expiryIntervalMs) {
-    await life.pass(expiryIntervalMs);
-    expireCaches();
-  }
+function cronJobOf(name: string) {
+  const template = { spec: { restartPolicy: "Never" as const, containers: [{ name, image: jobImage }] } };
+  const spec = { schedule: `*/${roundMinutes} * * * *`, jobTemplate: { spec: { backoffLimit: 0, template } } };
+  return { metadata: { name, namespace: "default" }, spec };
+}
+
+async function work({ cluster }: ClusterLife, round: number): Promise<void> {
+  const { client } = cluster;
+  const name = `round-${round}`;
+  const metadata = { name, namespace: name };
+  const containers = [{ name: "web", image: `example.test/${name}` }];
+  const change = { spec: { template: { spec: { containers } } } };
+  await client.patch(deployments, { name: "web", namespace: "default" }, change, { type: "merge" });
+  await client.create(namespaces, { metadata: { name } });
+  await client.create(secrets, { metadata, stringData: { name } });
+  await client.create(deployments, deploymentOf(name, name, 1));
+  await client.create(services, { metadata, spec: { selector: { app: name }, ports: [{ port: 80 }] } });
+  await cluster.until(() => cluster.deployments.get(`${name}/${name}`)?.status?.readyReplicas === 1);
+  await client.delete(namespaces, { name });
+  const known = cluster.informers.informer(namespaces);
+  await cluster.until(() => known.get(name) === undefined, known);
+}
+
+/** The store in memory does not compact itself, and no cache has a clock. */
+async function restUntil(life: ClusterLife, endMs: number): Promise<void> {
   const { storage } = life.cluster.api;
-  await life.during(storage.compact(storage.revision));
-  await life.pass(60_000);
+  const { revision } = storage;
+  do {
+    await life.pass(expiryIntervalMs, expiryIntervalMs / 4);
+    expireCaches();
+  } while (life.elapsedMs < endMs);
+  await life.during(storage.compact(revision));
   life.clearLog();
-  Bun.gc(true);
-  const { Object: objects = 0, string: strings = 0 } = heapStats().objectTypeCounts;
-  return objects + strings;
 }

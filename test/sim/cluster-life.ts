@@ -72,8 +72,13 @@ export class ClusterLife {
     return passing(this.#world, work);
   }
 
-  pass(ms: number): Promise<void> {
-    return this.during(new Promise((resolve) => void this.#world.clock.after(ms, resolve)));
+  /** Longer steps are faster, and suit a cluster that has little to do. */
+  pass(ms: number, step = stepMs): Promise<void> {
+    return passing(this.#world, new Promise((resolve) => void this.#world.clock.after(ms, resolve)), step);
+  }
+
+  get elapsedMs(): number {
+    return this.#world.clock.monotonicMs();
   }
 
   /** The changes of objects of these kinds during `ms`. */
@@ -110,13 +115,13 @@ export const workloadResources = [
 ] as unknown as readonly ResourceReference<KubeObject>[];
 
 /** Requests and responses need turns of the real event loop, so some pass between two steps of the simulated clock. */
-async function passing<T>(world: FakeWorld, work: Promise<T>): Promise<T> {
+async function passing<T>(world: FakeWorld, work: Promise<T>, step = stepMs): Promise<T> {
   let isOver = false;
   const over = () => void (isOver = true);
   work.then(over, over);
   while (!isOver) {
     for (let turn = 0; turn < 2; turn++) await new Promise<void>((resolve) => void setImmediate(resolve));
-    await world.advance(stepMs);
+    await world.advance(step);
   }
   return work;
 }

@@ -1,0 +1,43 @@
+/** Finds the Maps and Sets of this process that hold many entries, and names each by the code that fills it. */
+
+/** A collection is noted when it reaches this size. */
+const sizeMin = 16;
+
+/** Follows all collections that grow from now on, until the result is disposed. */
+export function followCollections(): Disposable & { sizes(): ReadonlyMap<string, number> } {
+  type Collection = Map<unknown, unknown> | Set<unknown>;
+  const { set } = Map.prototype;
+  const { add } = Set.prototype;
+  const known = new WeakSet<Collection>();
+  let noted: { readonly place: string; readonly collection: WeakRef<Collection> }[] = [];
+  const note = (collection: Collection): void => {
+    if (collection.size !== sizeMin || known.has(collection)) return;
+    known.add(collection);
+    const place = /\/(src\/[^)\s]+?:\d+)/.exec(new Error("where").stack!)?.[1];
+    if (place !== undefined) noted.push({ place, collection: new WeakRef(collection) });
+  };
+  Map.prototype.set = function (key, value) {
+    note(this);
+    return set.call(this, key, value);
+  };
+  Set.prototype.add = function (value) {
+    note(this);
+    return add.call(this, value);
+  };
+  return {
+    /** Returns the entries of the living collections, added up by place. */
+    sizes() {
+      Bun.gc(true);
+      noted = noted.filter(({ collection }) => collection.deref() !== undefined);
+      // The notes of dead collections must not count as objects of the program.
+      Bun.gc(true);
+      const sizes = new Map<string, number>();
+      for (const { place, collection } of noted) sizes.set(place, (sizes.get(place) ?? 0) + collection.deref()!.size);
+      return sizes;
+    },
+    [Symbol.dispose]() {
+      Map.prototype.set = set;
+      Set.prototype.add = add;
+    },
+  };
+}
