@@ -50,6 +50,12 @@ const work: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   "pods: a batch of 1,000": (client) => client.send("POST", "/apis/kubun.dev/v1alpha1/batch", bodies.batch),
   "pods: 3,000 creations, 200 at a time": (client) =>
     timeAll(3_000, 200, (index) => client.send("POST", pods, idlePod(`pod-${index}`))),
+  // This pod is just too small for the thread that takes large objects.
+  "400 variables: create": (client) => client.send("POST", pods, idlePod("wide", { env: env.slice(0, 400) })),
+  "400 variables: 400 reads as YAML, 200 at a time": (client) =>
+    timeAll(400, 200, () => client.send("GET", `${pods}/wide`, undefined, "application/yaml")),
+  "400 variables: 400 patches without effect, 200 at a time": (client) =>
+    timeAll(400, 200, () => client.send("PATCH", `${pods}/wide`, { metadata: {} })),
   "pods: 60 lists, 20 at a time": (client) =>
     timeAll(60, 20, () => client.send("GET", `${pods}?labelSelector=changed`)),
   "pods: 10,000 reads, 200 at a time": (client) => timeAll(10_000, 200, () => client.send("GET", `${pods}/pod-1`)),

@@ -35,20 +35,34 @@ test("requests that come together begin in several turns, in their order", async
     await eventLoop.begin();
     begun.push(id);
   };
-  const ids = Array.from({ length: 20 }, (_, index) => index);
+  const ids = Array.from({ length: 80 }, (_, index) => index);
   const requests = ids.map(request);
   await Promise.resolve();
   const perTurn = [begun.length];
   // This one comes later, so it does not overtake those that wait.
   await loop.nextTurn();
-  requests.push(request(20));
-  while (begun.length < 21) {
+  requests.push(request(80));
+  while (begun.length < 81) {
     perTurn.push(begun.length - perTurn.reduce((sum, count) => sum + count, 0));
     await loop.nextTurn();
   }
   await Promise.all(requests);
-  expect(begun).toEqual([...ids, 20]);
-  expect(Math.max(...perTurn)).toBeLessThan(5);
+  expect(begun).toEqual([...ids, 80]);
+  expect(Math.max(...perTurn)).toBe(16);
+});
+
+test("expensive requests share their turn with few others", async () => {
+  const loop = createLoop();
+  const eventLoop = new EventLoop(loop.clock);
+  let begun = 0;
+  for (let index = 0; index < 40; index++) {
+    void Promise.resolve(eventLoop.begin()).then(() => (loop.work(15), begun++));
+  }
+  await Promise.resolve();
+  for (let turn = 1; turn <= 10; turn++) {
+    expect(begun).toBe(4 * turn);
+    await loop.nextTurn();
+  }
 });
 
 test("loops that begin together share the first turn, and have one each afterwards", async () => {

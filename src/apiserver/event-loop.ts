@@ -3,8 +3,11 @@ import type { Clock } from "#lib/base/index.ts";
 
 /** Loops over many objects let others work after this time. */
 const sliceMs = 10;
-/** At most this many requests begin in one turn of the event loop. A pod costs about 2 ms. */
-const requestsPerTurn = 4;
+/**
+ * This many requests begin in one turn of the event loop. One can cost 15 ms, but most cost 0.3 ms. The writes of a turn share
+ * one sync and one write to their socket, so a crowd of cheap requests is served a quarter faster in large turns.
+ */
+const requestsPerTurn = { min: 4, max: 16 };
 /** Work on this many bytes takes less than a millisecond, so the clock is not read more often. */
 const clockBytes = 16 * 1024;
 
@@ -20,6 +23,7 @@ export class EventLoop {
   #last: Promise<void> = Promise.resolve();
   /** `#current` holds what has happened in this turn, if anything has. */
   #current: { readonly startMs: number; requests: number } | undefined;
+  #requestsMax = requestsPerTurn.min;
   /** `#waiting` holds the requests that wait for a later turn, oldest first. */
   readonly #waiting: (() => void)[] = [];
   /** This Pause is shared by all watches, because one event can go to many. */
@@ -37,7 +41,7 @@ export class EventLoop {
   /** Begins the work of one request. Returns a promise to wait for if enough requests have begun in this turn. */
   begin(): Promise<void> | undefined {
     const turn = this.#turn();
-    if (turn.requests < requestsPerTurn) {
+    if (turn.requests < this.#requestsMax) {
       turn.requests++;
       return undefined;
     }
@@ -94,11 +98,14 @@ export class EventLoop {
     return this.#current;
   }
 
-  /** Requests that have waited begin before new ones. */
+  /** Requests that have waited begin before new ones. The next turn is larger only after a full and short one. */
   #end(): void {
+    const { startMs, requests } = this.#current!;
     this.#current = undefined;
+    const fitting = Math.floor((requests * sliceMs) / Math.max(1, this.#clock.monotonicMs() - startMs));
+    this.#requestsMax = Math.max(requestsPerTurn.min, Math.min(fitting, 2 * requests, requestsPerTurn.max));
     if (this.#waiting.length === 0) return;
-    const next = this.#waiting.splice(0, requestsPerTurn);
+    const next = this.#waiting.splice(0, this.#requestsMax);
     this.#turn().requests = next.length;
     for (const resolve of next) resolve();
   }

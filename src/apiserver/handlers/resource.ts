@@ -206,13 +206,13 @@ async function watchObjects(request: ResourceRequest): Promise<Response> {
   const { form, encoding } = negotiateStream(accept, protobufType(definition) !== undefined);
   const includeObject = includeObjectOf(context);
   const { versions, metrics } = parts;
-  const isLocal = form === "object" && acceptsLocalObjects(context.request);
+  const isLocal = form !== "table" && acceptsLocalObjects(context.request);
   const now = () => parts.world.clock.now();
   const stream = await watch({
     ...parts,
     selection: selectionOf(request),
     encoders: isLocal
-      ? localEncoders({ versions, definition })
+      ? localEncoders({ versions, definition }, form)
       : watchEncoders({ versions, definition, form, encoding, includeObject, now }),
     parameters: context.url.searchParams,
     signal: context.request.signal,

@@ -47,6 +47,22 @@ test("an event is decoded once for all of them, and equals that of other clients
   abort.abort();
 });
 
+test("an event with only metadata equals that of other clients", async () => {
+  await using api = await startServer();
+  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  const { resourceVersion } = (await client.list(resource)).metadata;
+  const taking = take(client.watch(resource, { resourceVersion, metadataOnly: true }), 2);
+  const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
+  const elsewhere = await api.watch(`${configMaps}?resourceVersion=${resourceVersion}`, { headers: { accept } });
+  await api.call("POST", configMaps, configMap("new"));
+  await api.call("DELETE", `${configMaps}/new`);
+  for (const event of await taking) {
+    const said = (await elsewhere.next())!;
+    delete said.object.metadata.managedFields;
+    expect([event.object.kind, event]).toEqual(["PartialObjectMetadata", said as never]);
+  }
+});
+
 test("lists share objects with events for clients that do not change them", async () => {
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });

@@ -132,19 +132,19 @@ export function watchEncoders(options: FormOptions): WatchEncoders {
 }
 
 /** Returns the encoders for watchers in this process. All of them get the same objects, and nothing is encoded. */
-export function localEncoders(served: Served): WatchEncoders {
-  const { definition } = served;
+export function localEncoders(served: Served, form: "object" | "metadata"): WatchEncoders {
   const event = (type: WatchEventType, object: object): LocalEvent => ({ type, object: object as KubeObject });
+  const inForm = (object: DeepReadonly<KubeObject>) =>
+    form === "metadata" ? partialMetadata(object as KubeObject) : object;
   const plain: EventEncoder = {
-    key: `local ${groupVersion(definition)}`,
-    encode: (type, entry) => event(type, localObjectOf(served, entry)),
+    key: `local ${form} ${groupVersion(served.definition)}`,
+    encode: (type, entry) => event(type, inForm(localObjectOf(served, entry))),
   };
   return {
-    ...framings.json,
     first: plain,
     rest: plain,
     error: (status) => event("ERROR", status),
-    bookmark: (object) => event("BOOKMARK", object),
+    bookmark: (object) => event("BOOKMARK", inForm(object)),
   };
 }
 

@@ -1,6 +1,6 @@
 /**
  * HPACK (RFC 7541) encodes header blocks as bytes. The decoder is complete. The encoder has no Huffman code, because
- * gRPC sends few and short fields, mostly the same ones.
+ * processor time is scarcer than the few bytes that it saves.
  */
 import { buildHuffmanTree, endOfString, staticTable } from "./hpack-tables.ts";
 import type { Header, HuffmanNode } from "./hpack-tables.ts";
@@ -16,7 +16,11 @@ export const tableBytesDefault = 4_096;
 /** RFC 7541 §4.1 adds this to each entry's length. */
 const entryOverhead = 32;
 const tableSizeZero = 0x20;
-const staticIndexes = new Map(staticTable.map((header, i) => [header.join("\0"), i + 1]));
+/** The map has the index of each value, by name. */
+const staticIndexes = new Map<string, Map<string, number>>();
+for (const [at, [name, value]] of staticTable.entries()) {
+  staticIndexes.set(name, (staticIndexes.get(name) ?? new Map<string, number>()).set(value, at + 1));
+}
 const staticNames = new Map(staticTable.map(([name], i) => [name, i + 1] as const).reverse());
 
 export interface HpackLimits {
@@ -123,27 +127,27 @@ export class HpackEncoder {
 
   /** Each block must be sent, in the order of the calls, or not be encoded with `remember`. */
   encode(headers: readonly Header[], remember: boolean): Uint8Array {
-    const bytes: number[] = [];
+    // The block grows as text with one character for each byte, because the engine then copies names and values at once.
+    let block = "";
     if (this.#mustAnnounce) {
       this.#mustAnnounce = false;
       this.#inserted++;
-      bytes.push(tableSizeZero);
+      block = String.fromCharCode(tableSizeZero);
     }
     for (const [name, value] of headers) {
-      const field = `${name}\0${value}`;
-      const at = this.#indexed.get(field);
-      const index = at === undefined ? staticIndexes.get(field) : staticTable.length + this.#inserted - at;
+      const at = this.#indexed.size === 0 ? undefined : this.#indexed.get(`${name}\0${value}`);
+      const index = at === undefined ? staticIndexes.get(name)?.get(value) : staticTable.length + this.#inserted - at;
       if (index !== undefined) {
-        writeInteger(bytes, index, { prefixBits: 7, flags: 0x80 });
+        block += integerText(index, prefixes.indexedField);
         continue;
       }
       const isNew = remember && this.#remember(name, value);
       const nameAt = staticNames.get(name) ?? 0;
-      writeInteger(bytes, nameAt, isNew ? { prefixBits: 6, flags: 0x40 } : { prefixBits: 4, flags: 0 });
-      if (nameAt === 0) writeString(bytes, name);
-      writeString(bytes, value);
+      block += integerText(nameAt, isNew ? prefixes.insertedLiteral : prefixes.plainLiteral);
+      if (nameAt === 0) block += stringText(name);
+      block += stringText(value);
     }
-    return Uint8Array.from(bytes);
+    return Buffer.from(block, "latin1");
   }
 
   /** Inserts a field only while the table has room, so no field is ever evicted. */
@@ -227,23 +231,21 @@ function decodeHuffman(bytes: Uint8Array, from: number, to: number): string {
   return text;
 }
 
-function writeInteger(
-  bytes: number[],
-  value: number,
-  { prefixBits, flags }: { readonly prefixBits: number; readonly flags: number },
-): void {
-  const mask = (1 << prefixBits) - 1;
-  if (value < mask) {
-    bytes.push(flags | value);
-    return;
-  }
-  bytes.push(flags | mask);
+/** An integer begins in the low `bits` of a byte, whose high bits are `flags` (RFC 7541 §5.1 and §6). */
+const prefixes = {
+  indexedField: { bits: 7, flags: 0x80 },
+  insertedLiteral: { bits: 6, flags: 0x40 },
+  plainLiteral: { bits: 4, flags: 0 },
+  length: { bits: 7, flags: 0 },
+} as const;
+
+function integerText(value: number, { bits, flags }: { readonly bits: number; readonly flags: number }): string {
+  const mask = (1 << bits) - 1;
+  if (value < mask) return String.fromCharCode(flags | value);
+  let text = String.fromCharCode(flags | mask);
   let rest = value - mask;
-  for (; rest >= 0x80; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80);
-  bytes.push(rest);
+  for (; rest >= 0x80; rest >>>= 7) text += String.fromCharCode((rest & 0x7f) | 0x80);
+  return text + String.fromCharCode(rest);
 }
 
-function writeString(bytes: number[], text: string): void {
-  writeInteger(bytes, text.length, { prefixBits: 7, flags: 0 });
-  for (let i = 0; i < text.length; i++) bytes.push(text.charCodeAt(i) & 0xff);
-}
+const stringText = (text: string): string => integerText(text.length, prefixes.length) + text;
