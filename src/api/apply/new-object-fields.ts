@@ -4,7 +4,6 @@
  */
 import { isJsonObject } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import type { KubeObject } from "../meta/object.ts";
 import { compare } from "./compare.ts";
 import { difference, type FieldSet, union, withoutTrees } from "./field-set.ts";
 import { keepText } from "./field-set-json.ts";
@@ -27,27 +26,8 @@ const byOutline = new Cache<string, KnownFields>({
   ageMs: 5 * 60_000,
   bytesOf: (_, outline) => 12 * outline.length,
 });
-/** The key is the JSON of the object without its name. The sets are those of `byOutline`. */
-const byText = new Cache<string, KnownFields>({
-  name: "field-sets-by-text",
-  bytesMax: 1024 * 1024,
-  ageMs: 5 * 60_000,
-  bytesOf: () => 50,
-});
 
-/** Objects of one controller differ only in their names. Comparing their JSON is cheaper than making an outline. */
 export function fieldsOfNew(object: object, version: ApplyVersion): FieldSet {
-  const { metadata, ...rest } = object as Partial<KubeObject>;
-  const { name = "", ...meta } = metadata ?? {};
-  const text = JSON.stringify([name === "", meta, rest]);
-  const known = byText.get(text);
-  if (known?.version === version) return known.fields;
-  const fields = fieldsByOutline(object, version);
-  if (text.length <= outlineLengthMax) byText.set(text, { version, fields });
-  return fields;
-}
-
-function fieldsByOutline(object: object, version: ApplyVersion): FieldSet {
   const outline = outlineOf(object, shapeOfType(version.type));
   const known = byOutline.get(outline);
   if (known?.version === version) return known.fields;

@@ -3,7 +3,6 @@
  * made once and kept with its type.
  */
 import { isJsonObject } from "#lib/base/index.ts";
-import { Cache } from "#lib/cache/index.ts";
 import { zeroScalar } from "../codec/scalars.ts";
 import type { Field, ListType, StructType, Type } from "../schema/index.ts";
 import { type PathElement, fieldElement, keyedElement, valueElement } from "./path-element.ts";
@@ -237,28 +236,9 @@ function elementOfSet(item: unknown): Indexed {
   return { element: valueElement(item) };
 }
 
-/**
- * `elementsByValue` holds elements of lists with one key, by the value of that key. The same few values come again and
- * again.
- */
-const elementsByValue = new Cache<string, { readonly name: string; readonly element: PathElement }>({
-  name: "field-list-elements",
-  bytesMax: 512 * 1024,
-  ageMs: 5 * 60_000,
-  bytesOf: ({ element }) => 50 + element.length,
-});
-
-function elementByOneKey(name: string, value: string): Indexed {
-  let known = elementsByValue.get(value);
-  if (known?.name !== name) elementsByValue.set(value, (known = { name, element: keyedElement({ [name]: value }) }));
-  return known;
-}
-
 function elementByKeys(keys: readonly ListKey[], item: unknown): Indexed {
   if (item === null) return { problem: "associative list with keys may not have a null element" };
   if (!isJsonObject(item)) return { problem: "associative list with keys may not have non-map elements" };
-  const only = keys.length === 1 ? keys[0]!.name : undefined;
-  if (only !== undefined && typeof item[only] === "string") return elementByOneKey(only, item[only]);
   const found: Record<string, unknown> = {};
   let count = 0;
   for (const { name, default: fallback } of keys) {

@@ -3,7 +3,7 @@ import type { UserInfo } from "../types.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode, Decision, GrantedRules } from "./authorizer.ts";
 import { grantText, type Grant, type HeldRule, type RbacIndex } from "./rbac-index.ts";
-import { allowsName } from "./rule-match.ts";
+import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
 
 export function createRbacAuthorizer(index: RbacIndex): AuthorizerMode {
   return {
@@ -15,9 +15,11 @@ export function createRbacAuthorizer(index: RbacIndex): AuthorizerMode {
 function decide(index: RbacIndex, user: UserInfo, attributes: Attributes): Decision {
   const isPath = attributes.type === "path";
   const effectiveRules = index.effectiveRulesOf(user, isPath ? "" : attributes.namespace);
-  const held = isPath
-    ? effectiveRules.onPath(attributes)[0]
-    : effectiveRules.onResource(attributes).find(({ rule }) => allowsName(rule, attributes.name));
+  const held = effectiveRules.rules.find(({ rule }) =>
+    isPath
+      ? matchesPath(rule, attributes.verb, attributes.path)
+      : matchesResource(rule, attributes) && allowsName(rule, attributes.name),
+  );
   if (held !== undefined) return new AllowedBy(held.grant);
   return {
     allowed: false,

@@ -5,8 +5,6 @@
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
-import type { PathAttributes, ResourceAttributes } from "./attributes.ts";
-import { matchesPath, matchesResource } from "./rule-match.ts";
 
 export const rbacGroup = "rbac.authorization.k8s.io";
 
@@ -26,46 +24,15 @@ export interface Grant {
   readonly subject: Subject;
 }
 
-/** `Matches` holds the rules that match a request, for all users together. */
-type Matches = Cache<string, readonly HeldRule[]>;
-
 /**
  * `EffectiveRules` holds the rules of a user in a namespace, cluster-wide ones first. `problems` names missing roles.
  */
-export class EffectiveRules {
+export interface EffectiveRules {
   readonly rules: readonly HeldRule[];
   readonly problems: readonly string[];
-  /** `#id` is the prefix of this object's keys in `#matches`. */
-  readonly #id: string;
-  readonly #matches: Matches;
-
-  constructor(rules: readonly HeldRule[], problems: readonly string[], id: string, matches: Matches) {
-    this.rules = rules;
-    this.problems = problems;
-    this.#id = id;
-    this.#matches = matches;
-  }
-
-  /**
-   * Returns the rules that allow this, without a look at resourceNames. The result is cached, since clients repeat the
-   * same few requests.
-   */
-  onResource(attributes: ResourceAttributes): readonly HeldRule[] {
-    const { verb, group, resource } = attributes;
-    return this.#remember(`${verb} ${group} ${resource}`, ({ rule }) => matchesResource(rule, attributes));
-  }
-
-  onPath({ verb, path }: PathAttributes): readonly HeldRule[] {
-    return this.#remember(`${verb} ${path}`, ({ rule }) => matchesPath(rule, verb, path));
-  }
-
-  #remember(request: string, isMatch: (held: HeldRule) => boolean): readonly HeldRule[] {
-    return this.#matches.getOrCreate(this.#id + request, () => this.rules.filter(isMatch));
-  }
 }
 
 const heldRuleBytes = 40;
-const ageMs = 5 * 60_000;
 
 export class RbacIndex {
   /** The key is `<namespace>/<name>`. ClusterRoles have no namespace. */
@@ -74,27 +41,20 @@ export class RbacIndex {
   /** The grants are indexed by subject, and then by the namespace of the binding. */
   readonly #bySubject = new Map<string, Map<string, Set<Grant>>>();
   /**
-   * The key consists of namespace, user and groups. Any change of a role or binding clears both caches. Clients without
-   * credentials choose parts of the keys of both.
+   * The key consists of namespace, user and groups. Any change of a role or binding clears the cache. Clients without
+   * credentials choose parts of the keys.
    */
   readonly #effectiveRules = new Cache<string, EffectiveRules>({
     name: "rbac-rules",
     bytesMax: 16 * 1024 * 1024,
-    ageMs,
+    ageMs: 5 * 60_000,
     bytesOf: ({ rules, problems }) => 200 + heldRuleBytes * rules.length + 150 * problems.length,
-  });
-  readonly #matches: Matches = new Cache({
-    name: "rbac-matches",
-    bytesMax: 4 * 1024 * 1024,
-    ageMs,
-    bytesOf: (rules) => 50 + heldRuleBytes * rules.length,
   });
   /**
    * `#lastOfUser` is the last result for a UserInfo object, which stays the same for a connection. It spares building a
    * key.
    */
   #lastOfUser = new WeakMap<UserInfo, { readonly namespace: string; readonly effectiveRules: EffectiveRules }>();
-  #lastId = 0;
 
   setRole({ metadata, rules = [] }: Role | ClusterRole): void {
     this.#roles.set(`${metadata.namespace ?? ""}/${metadata.name}`, rules);
@@ -155,7 +115,6 @@ export class RbacIndex {
 
   #forget(): void {
     this.#effectiveRules.clear();
-    this.#matches.clear();
     this.#lastOfUser = new WeakMap();
   }
 
@@ -171,7 +130,7 @@ export class RbacIndex {
         else for (const rule of found) rules.push({ rule, grant });
       }
     }
-    return new EffectiveRules(rules, [...problems], `${++this.#lastId} `, this.#matches);
+    return { rules, problems: [...problems] };
   }
 
   #grantsOf(subject: string, namespace: string): Set<Grant> {

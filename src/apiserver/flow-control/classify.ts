@@ -1,6 +1,5 @@
 /** Finds the FlowSchema of a request: the first matching one by precedence. Pure. */
 import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "#api/types/flowcontrol.v1.ts";
-import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
 
 export interface FlowRequest {
@@ -26,13 +25,7 @@ interface SubjectRules {
 
 export class Classifier {
   readonly #schemas: readonly FlowSchema[];
-  /** The cache holds the schemas whose subjects match a user, by name and groups. Few of all schemas do. */
-  readonly #candidates = new Cache<string, readonly SubjectRules[]>({
-    name: "flow-schemas-by-user",
-    bytesMax: 4 * 1024 * 1024,
-    ageMs: 10 * 60_000,
-    bytesOf: (candidates) => 150 * candidates.length,
-  });
+  /** The map has the schemas whose subjects match a user. Few of all schemas do. */
   readonly #ofUser = new WeakMap<UserInfo, readonly SubjectRules[]>();
 
   constructor(schemas: Iterable<FlowSchema>) {
@@ -51,16 +44,11 @@ export class Classifier {
   }
 
   #candidatesOf(user: UserInfo): readonly SubjectRules[] {
-    let candidates = this.#ofUser.get(user);
-    if (candidates === undefined) this.#ofUser.set(user, (candidates = this.#candidatesByName(user)));
-    return candidates;
+    return this.#ofUser.getOrInsertComputed(user, () => this.#schemasOf(user));
   }
 
-  #candidatesByName(user: UserInfo): readonly SubjectRules[] {
-    const key = `${user.username}\n${user.groups.join("\n")}`;
-    const known = this.#candidates.get(key);
-    if (known !== undefined) return known;
-    const found = this.#schemas.flatMap((schema) => {
+  #schemasOf(user: UserInfo): readonly SubjectRules[] {
+    return this.#schemas.flatMap((schema) => {
       const matching = (schema.spec?.rules ?? []).filter(({ subjects }) =>
         subjects.some((each) => isSubject(each, user)),
       );
@@ -68,8 +56,6 @@ export class Classifier {
       const nonResourceRules = matching.flatMap((rule) => rule.nonResourceRules ?? []);
       return matching.length === 0 ? [] : [{ schema, resourceRules, nonResourceRules }];
     });
-    this.#candidates.set(key, found);
-    return found;
   }
 }
 
