@@ -1,4 +1,4 @@
-/** Builds the binaries of earlier commits into .cache/tools, for test/e2e/mixed-versions.test.ts. */
+/** Builds the binaries of earlier commits into .cache/tools, for test/e2e/mixed-versions.test.ts and bench/earlier.ts. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { mustRun } from "./run.ts";
@@ -29,9 +29,11 @@ export function builtAgent(version: EarlierVersion): string | undefined {
 
 /** Rejects with the output of the step that fails. */
 export async function ensureEarlierAgents(): Promise<void> {
-  for (const version of earlierVersions) {
-    if (!builtAgent(version)) await build(commitOf(version)!);
-  }
+  for (const version of earlierVersions) await ensureEarlierAgent(version);
+}
+
+export async function ensureEarlierAgent(version: EarlierVersion): Promise<void> {
+  if (!builtAgent(version)) await build(commitOf(version)!);
 }
 
 /** The previous commit is the last one whose sources differ from the present ones, unless KUBUN_PREVIOUS names another. */

@@ -237,6 +237,22 @@ export const benchmarks: readonly Benchmark[] = [
     agentBench: ["reconcile"],
   },
   {
+    name: "earlier",
+    title: "Beside an earlier kubun",
+    about:
+      "`agent bench` of this commit and of the oldest compatible one, in turns. A lead above 1 means that this commit is better. The million pods have one round.",
+    goals: [
+      { title: "SchedulingBasic, lead", figure: ["rows", { what: "SchedulingBasic, pods/s" }, "lead"], atLeast: 1.5 },
+      {
+        title: "1,000 Deployments, lead",
+        figure: ["rows", { what: "1,000 Deployments settle, ms" }, "lead"],
+        atLeast: 2,
+      },
+      { title: "a million pods, lead", figure: ["rows", { what: "all pods run, s" }, "lead"], atLeast: 2 },
+      { title: "a million pods, MB", figure: ["rows", { what: "peak memory, MB" }, "now"], atMost: 8_192 },
+    ],
+  },
+  {
     name: "autoscaler-plans",
     title: "The decisions of the autoscalers",
     about: "A what-if for 5,000 full nodes and 1,000 pending pods, and simulated days with failing providers.",
