@@ -17,7 +17,6 @@ await using cluster = await startNodes({ servers: 3 });
 const { agent, machine } = cluster.nodes[0]!;
 const kubeconfig = `${agent.kubeconfig}.outside`;
 writeFileSync(kubeconfig, readFileSync(agent.kubeconfig, "utf8").replace("127.0.0.1", machine.address));
-using client = new Client(kubeconfig);
 
 const rows: { readonly when: string; readonly leaderMegabytes: number; readonly followerMegabytes: number }[] = [];
 function look(when: string): void {
@@ -30,6 +29,7 @@ function look(when: string): void {
 
 await Bun.sleep(30_000);
 look("before");
+using client = new Client(kubeconfig);
 await timeAll(numberFlag("--pods", 10_000), 32, (index) =>
   client.send("POST", pods, podOf(`pod-${index}`, { schedulerName: "none" })),
 );

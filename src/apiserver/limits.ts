@@ -47,7 +47,7 @@ export const defaultLimits: Limits = {
   drainMs: 1_000,
   watchWindowEvents: 8192,
   watchWindowBytes: 32 * 1024 * 1024,
-  watchWindowMs: 300_000,
+  watchWindowMs: 180_000,
   watchBufferBytesMax: 16 * 1024 * 1024,
   watchBacklogBytesMax: 128 * 1024 * 1024,
   cacheWaitMs: 3_000,

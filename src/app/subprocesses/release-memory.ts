@@ -1,4 +1,5 @@
 /** Gives back memory that a process no longer needs. No timer of this file keeps the process alive. */
+import { collectGarbageWhenIdle } from "#lib/base/io.ts";
 import { unmapUnusedCode } from "#lib/linux/io.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 
@@ -10,6 +11,7 @@ const idleShare = 0.05;
 export function releaseMemoryWhenIdle(): void {
   setInterval(expireCaches, expiryIntervalMs).unref();
   dropCompiledCodeOnce();
+  collectGarbageWhenIdle();
 }
 
 /**

@@ -1,5 +1,7 @@
 /** The real World: system clock, random numbers, and a log on stderr. */
+import { heapSize } from "bun:jsc";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { IdleCollections, lookIntervalMs } from "./idle-collections.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import type { Clock, Random, World } from "./world.ts";
 
@@ -43,6 +45,18 @@ export function createSystemWorld(options: { readonly level: LogLevel }): World 
 export function startThread(entry: `src/${string}.ts`): Worker {
   const isCompiled = Bun.main.startsWith(compiledRoot);
   return new Worker(isCompiled ? compiledRoot + entry : new URL(`../../../${entry}`, import.meta.url));
+}
+
+/** Each thread that lives long calls this once. Its timer does not keep the process alive. */
+export function collectGarbageWhenIdle(): void {
+  const collections = new IdleCollections();
+  let before = process.cpuUsage();
+  setInterval(() => {
+    const { user, system } = process.cpuUsage(before);
+    before = process.cpuUsage();
+    const busyShare = (user + system) / 1000 / lookIntervalMs;
+    if (collections.isDue({ processBytes: process.memoryUsage.rss(), heapBytes: heapSize(), busyShare })) Bun.gc(true);
+  }, lookIntervalMs).unref();
 }
 
 const compiledRoot = "/$bunfs/root/";

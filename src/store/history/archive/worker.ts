@@ -1,6 +1,7 @@
 /** Entry file of the thread that holds the history file. thread.ts starts it. */
 import { rmSync } from "node:fs";
 import { setPriority } from "node:os";
+import { collectGarbageWhenIdle } from "#lib/base/io.ts";
 import { serveThread } from "#lib/rpc/io.ts";
 import { Archive } from "./archive.ts";
 import { type ArchiveFunctions, type ArchiveSetup, withOwnBytes } from "./thread.ts";
@@ -9,6 +10,7 @@ let archive: Archive;
 
 // This call lowers the priority of this thread alone: the other threads of the agent run first.
 setPriority(10);
+collectGarbageWhenIdle();
 
 serveThread<ArchiveFunctions>({
   open,

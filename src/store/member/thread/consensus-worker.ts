@@ -1,6 +1,6 @@
 /** The thread of the consensus, with log and peers. consensus-thread.ts starts it and sends the setup. */
 import { LoopLag } from "#lib/metrics/index.ts";
-import { createSystemWorld } from "#lib/base/io.ts";
+import { collectGarbageWhenIdle, createSystemWorld } from "#lib/base/io.ts";
 import type { ThreadSetup, ThreadSetupAnswer } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
 import { SyncTimes } from "../log/sync-times.ts";
@@ -31,6 +31,7 @@ function begin({ directory, logLevel, syncTimes, peers: peerOptions, ...sizes }:
   const peers = peerOptions === undefined ? undefined : createPeerTransport({ world, ...peerOptions });
   const lag = new LoopLag(world.clock);
   lag.start();
+  collectGarbageWhenIdle();
   const disk = createFileDisk({ syncsInline: true, syncTimes: new SyncTimes(syncTimes) });
   const { segmentSizeBytes, reserveBytes } = sizes;
   const common = { world, disk, directory, peers, onCrashPoint: () => {} };
