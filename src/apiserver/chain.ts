@@ -233,7 +233,7 @@ const takeSeat =
  */
 const limitRequestsPerTurn: Middleware = (context, next) => {
   const isWaiting = context.info.type === "resource" && !acceptsLocalObjects(context.request);
-  const waiting = isWaiting ? context.eventLoop.begin() : undefined;
+  const waiting = isWaiting ? context.eventLoop.begin(context.user.username) : undefined;
   return waiting === undefined ? next(context) : waiting.then(() => next(context));
 };
 

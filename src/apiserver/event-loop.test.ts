@@ -32,7 +32,7 @@ test("requests that come together begin in several turns, in their order", async
   const eventLoop = new EventLoop(loop.clock);
   const begun: number[] = [];
   const request = async (id: number) => {
-    await eventLoop.begin();
+    await eventLoop.begin("busy");
     begun.push(id);
   };
   const ids = Array.from({ length: 80 }, (_, index) => index);
@@ -56,13 +56,24 @@ test("expensive requests share their turn with few others", async () => {
   const eventLoop = new EventLoop(loop.clock);
   let begun = 0;
   for (let index = 0; index < 40; index++) {
-    void Promise.resolve(eventLoop.begin()).then(() => (loop.work(15), begun++));
+    void Promise.resolve(eventLoop.begin("busy")).then(() => (loop.work(15), begun++));
   }
   await Promise.resolve();
-  for (let turn = 1; turn <= 10; turn++) {
-    expect(begun).toBe(4 * turn);
+  for (let turn = 1; turn <= 20; turn++) {
+    expect(begun).toBe(2 * turn);
     await loop.nextTurn();
   }
+});
+
+test("a request does not wait behind all those of another user", async () => {
+  const loop = createLoop();
+  const eventLoop = new EventLoop(loop.clock);
+  const begun: string[] = [];
+  for (const user of [...Array<string>(80).fill("busy"), "modest"]) {
+    void Promise.resolve(eventLoop.begin(user)).then(() => begun.push(user));
+  }
+  await loop.nextTurn();
+  expect(begun.indexOf("modest")).toBe(3);
 });
 
 test("loops that begin together share the first turn, and have one each afterwards", async () => {

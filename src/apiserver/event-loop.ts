@@ -7,7 +7,7 @@ const sliceMs = 10;
  * This many requests begin in one turn of the event loop. One can cost 15 ms, but most cost 0.3 ms. The writes of a turn share
  * one sync and one write to their socket, so a crowd of cheap requests is served a quarter faster in large turns.
  */
-const requestsPerTurn = { min: 4, max: 16 };
+const requestsPerTurn = { min: 2, max: 16 };
 /** Work on this many bytes takes less than a millisecond, so the clock is not read more often. */
 const clockBytes = 16 * 1024;
 
@@ -24,8 +24,8 @@ export class EventLoop {
   /** `#current` holds what has happened in this turn, if anything has. */
   #current: { readonly startMs: number; requests: number } | undefined;
   #requestsMax = requestsPerTurn.min;
-  /** `#waiting` holds the requests that wait for a later turn, oldest first. */
-  readonly #waiting: (() => void)[] = [];
+  /** `#waiting` holds the requests of each user that wait for a later turn, oldest first. Its first user is served next. */
+  readonly #waiting = new Map<string, (() => void)[]>();
   /** This Pause is shared by all watches, because one event can go to many. */
   readonly pauseDelivery: Pause;
 
@@ -39,13 +39,13 @@ export class EventLoop {
   }
 
   /** Begins the work of one request. Returns a promise to wait for if enough requests have begun in this turn. */
-  begin(): Promise<void> | undefined {
+  begin(username: string): Promise<void> | undefined {
     const turn = this.#turn();
     if (turn.requests < this.#requestsMax) {
       turn.requests++;
       return undefined;
     }
-    return new Promise((resolve) => void this.#waiting.push(resolve));
+    return new Promise((resolve) => void this.#waiting.getOrInsertComputed(username, () => []).push(resolve));
   }
 
   /**
@@ -104,9 +104,14 @@ export class EventLoop {
     this.#current = undefined;
     const fitting = Math.floor((requests * sliceMs) / Math.max(1, this.#clock.monotonicMs() - startMs));
     this.#requestsMax = Math.max(requestsPerTurn.min, Math.min(fitting, 2 * requests, requestsPerTurn.max));
-    if (this.#waiting.length === 0) return;
-    const next = this.#waiting.splice(0, this.#requestsMax);
-    this.#turn().requests = next.length;
-    for (const resolve of next) resolve();
+    // Users take turns: one that has more requests goes to the end of the map, where this loop meets it again.
+    for (const [username, queue] of this.#waiting) {
+      const turn = this.#turn();
+      if (turn.requests === this.#requestsMax) return;
+      turn.requests++;
+      queue.shift()!();
+      this.#waiting.delete(username);
+      if (queue.length > 0) this.#waiting.set(username, queue);
+    }
   }
 }
