@@ -1,5 +1,5 @@
 /** Gives back memory that a process no longer needs. No timer of this file keeps the process alive. */
-import { collectGarbageWhenIdle } from "#lib/base/io.ts";
+import { collectGarbageWhenIdle, meterBusyShare } from "#lib/base/io.ts";
 import { unmapUnusedCode } from "#lib/linux/io.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 
@@ -20,12 +20,12 @@ export function releaseMemoryWhenIdle(): void {
  * a busy process.
  */
 function dropCompiledCodeOnce(): void {
-  let usedMs = 0;
+  const busyShare = meterBusyShare();
+  let looks = 0;
   const timer = setInterval(() => {
-    const { user, system } = process.cpuUsage();
-    const before = usedMs;
-    usedMs = (user + system) / 1000;
-    if (before === 0 || usedMs - before > windowMs * idleShare) return;
+    const isBusy = busyShare() > idleShare;
+    // The first window holds the start itself.
+    if (looks++ === 0 || isBusy) return;
     clearInterval(timer);
     // `shrink` does its work after this callback has returned.
     Bun.shrink();

@@ -47,15 +47,24 @@ export function startThread(entry: `src/${string}.ts`): Worker {
   return new Worker(isCompiled ? compiledRoot + entry : new URL(`../../../${entry}`, import.meta.url));
 }
 
+/** Returns a function that tells the share of one core that this process has used since the call before. */
+export function meterBusyShare(): () => number {
+  let before = { usage: process.cpuUsage(), atMs: performance.now() };
+  return () => {
+    const { user, system } = process.cpuUsage(before.usage);
+    const elapsedMs = performance.now() - before.atMs;
+    before = { usage: process.cpuUsage(), atMs: performance.now() };
+    return (user + system) / 1000 / elapsedMs;
+  };
+}
+
 /** Each thread that lives long calls this once. Its timer does not keep the process alive. */
 export function collectGarbageWhenIdle(): void {
   const collections = new IdleCollections();
-  let before = process.cpuUsage();
+  const busyShare = meterBusyShare();
   setInterval(() => {
-    const { user, system } = process.cpuUsage(before);
-    before = process.cpuUsage();
-    const busyShare = (user + system) / 1000 / lookIntervalMs;
-    if (collections.isDue({ processBytes: process.memoryUsage.rss(), heapBytes: heapSize(), busyShare })) Bun.gc(true);
+    const usage = { processBytes: process.memoryUsage.rss(), heapBytes: heapSize(), busyShare: busyShare() };
+    if (collections.isDue(usage)) Bun.gc(true);
   }, lookIntervalMs).unref();
 }
 
