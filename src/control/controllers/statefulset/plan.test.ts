@@ -219,3 +219,9 @@ describe("a member", () => {
     expect(owners("Retain", "Delete", true)).toEqual(["Pod"]);
   });
 });
+
+test("two billion replicas are planned in bounded steps", () => {
+  const replicas = 2_000_000_000;
+  expect(next("nn", { replicas })).toBe("+2");
+  expect(next("n-n", { replicas, ...parallel }).split(" ")).toHaveLength(500);
+});

@@ -46,6 +46,9 @@ interface PodsPlan {
   readonly remove: readonly Pod[];
 }
 
+/** One plan creates this many pods at most, whatever `replicas` says. Their events lead to the next plan. */
+const createMax = 500;
+
 const nothing: PodsPlan = { create: [], remove: [] };
 
 function planPods(facts: StatefulSetFacts): PodsPlan {
@@ -55,7 +58,9 @@ function planPods(facts: StatefulSetFacts): PodsPlan {
   const isOrdered = statefulSet.spec?.podManagementPolicy !== "Parallel";
   const create: Pod[] = [];
   const remove: Pod[] = [];
-  for (const [ordinal, pod] of wanted) {
+  const endOrdinal = startOf(statefulSet) + replicasOf(statefulSet);
+  for (let ordinal = startOf(statefulSet); ordinal < endOrdinal && create.length < createMax; ordinal++) {
+    const pod = wanted.get(ordinal);
     if (!pod) create.push(newMember(statefulSet, revisionFor(facts, ordinal), ordinal));
     // Even a pod that has succeeded is replaced: the pods of a StatefulSet run for ever.
     else if (isPodTerminal(pod) && !isTerminating(pod)) remove.push(pod);
@@ -64,7 +69,7 @@ function planPods(facts: StatefulSetFacts): PodsPlan {
   }
   if (isOrdered && surplus.length > 0) return { create, remove: nextSurplus(facts, surplus) };
   remove.push(...surplus.filter((pod) => !isTerminating(pod)));
-  return { create, remove: [...remove, ...planUpdate(facts, [...wanted.values()])] };
+  return { create, remove: [...remove, ...planUpdate(facts, wanted)] };
 }
 
 /**
@@ -76,15 +81,14 @@ function nextSurplus(facts: StatefulSetFacts, [highest, ...others]: readonly Pod
   return isAvailable(facts, highest) || others.every((pod) => isAvailable(facts, pod)) ? [highest] : [];
 }
 
-/** Returns wanted pods from the lowest ordinal, and surplus pods from the highest. */
+/** Returns wanted pods by their ordinals, and surplus pods from the highest. */
 function byOrdinal({ statefulSet, pods }: StatefulSetFacts) {
   const start = startOf(statefulSet);
-  const wanted = new Map<number, Pod | undefined>();
-  for (let each = start; each < start + replicasOf(statefulSet); each++) wanted.set(each, undefined);
+  const wanted = new Map<number, Pod>();
   const surplus: Pod[] = [];
   for (const pod of pods) {
     const ordinal = ordinalOf(statefulSet, pod)!;
-    if (wanted.has(ordinal)) wanted.set(ordinal, pod);
+    if (ordinal >= start && ordinal < start + replicasOf(statefulSet)) wanted.set(ordinal, pod);
     else surplus.push(pod);
   }
   surplus.sort((a, b) => ordinalOf(statefulSet, b)! - ordinalOf(statefulSet, a)!);
@@ -104,15 +108,17 @@ function partitionOf({ spec }: StatefulSet): number {
  * Returns the pods of other revisions that can be deleted now, from the highest ordinal. Pods that are not available do
  * not count for `maxUnavailable`.
  */
-function planUpdate(facts: StatefulSetFacts, members: readonly (Pod | undefined)[]): readonly Pod[] {
+function planUpdate(facts: StatefulSetFacts, members: ReadonlyMap<number, Pod>): readonly Pod[] {
   const { statefulSet, update } = facts;
   const { type, rollingUpdate } = statefulSet.spec?.updateStrategy ?? {};
   if (type === "OnDelete") return [];
   const wished = resolveIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, replicasOf(statefulSet), "down") ?? 1;
-  let budget = Math.max(1, wished) - members.filter((pod) => !pod || !isAvailable(facts, pod)).length;
+  const available = [...members.values()].filter((pod) => isAvailable(facts, pod)).length;
+  let budget = Math.max(1, wished) - (replicasOf(statefulSet) - available);
   const remove: Pod[] = [];
-  for (const pod of members.slice(partitionOf(statefulSet)).toReversed()) {
-    if (!pod || isTerminating(pod) || isPodTerminal(pod) || revisionOf(pod) === update.metadata.name) continue;
+  for (const [ordinal, pod] of [...members].sort(([a], [b]) => b - a)) {
+    if (ordinal < startOf(statefulSet) + partitionOf(statefulSet)) break;
+    if (isTerminating(pod) || isPodTerminal(pod) || revisionOf(pod) === update.metadata.name) continue;
     if (isAvailable(facts, pod) && --budget < 0) break;
     remove.push(pod);
   }
