@@ -16,6 +16,8 @@ const toAdmin = (name: string) => ({
 });
 const everything = { apiGroups: ["*"], resources: ["*"], verbs: ["*"] };
 
+const hundred = Array.from({ length: 100 }, (_, index) => `x${index}`);
+
 const rights: readonly Attack[] = [
   ["binds itself to cluster-admin", "editor", post(`${rbac}/namespaces/${own}/rolebindings`, toAdmin("x")), 403],
   ["binds itself in the whole cluster", "editor", post(`${rbac}/clusterrolebindings`, toAdmin("x")), 403],
@@ -39,6 +41,31 @@ const rights: readonly Attack[] = [
     "owner",
     post(`${rbac}/namespaces/${own}/roles`, { metadata: { name: "x" }, rules: [everything] }),
     [403, "attempting to grant RBAC permissions not currently held"],
+  ],
+  [
+    "asks for a hundred million rights in one small rule",
+    "owner",
+    post(`${rbac}/namespaces/${own}/roles`, {
+      metadata: { name: "x" },
+      rules: [{ apiGroups: hundred, resources: hundred, verbs: hundred, resourceNames: hundred }],
+    }),
+    [403, "and more"],
+  ],
+  [
+    "grants what it has in a million repeats",
+    "owner",
+    post(`${rbac}/namespaces/${own}/roles`, {
+      metadata: { name: "x" },
+      rules: [
+        {
+          apiGroups: hundred.map(() => ""),
+          resources: hundred.map(() => "pods"),
+          verbs: hundred.map(() => "get"),
+          resourceNames: hundred,
+        },
+      ],
+    }),
+    [403, "too many rights to compare"],
   ],
   [
     "binds cluster-admin, as owner of the namespace",

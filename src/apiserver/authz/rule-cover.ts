@@ -1,44 +1,70 @@
 /** Whether the rules that a user holds cover the rules that the user wants to grant. */
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
-import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
+import { allowsName, hasOrStar, hasResource, matchesPath } from "./rule-match.ts";
 
-/** Returns the single rights in `wanted` that no rule of `owned` covers. */
-export function missingRules(owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] {
-  const singles = wanted.flatMap(breakDown);
-  return singles.filter((single) => !owned.some((rule) => covers(rule, single)));
+/** A Budget ends a comparison early. A rule of a kilobyte can stand for millions of rights. */
+export interface Budget {
+  /** `steps` counts down, about once for each comparison of two texts. If it ends below 0, the result is incomplete. */
+  steps: number;
 }
 
 /**
- * Splits a rule into single rights: one verb on one resource of one group with at most one name, or one verb on one
- * path.
+ * Returns the single rights in `wanted` that no rule of `owned` covers. A single right is one verb on one resource of one
+ * group with at most one name, or one verb on one path.
  */
-function breakDown(rule: PolicyRule): PolicyRule[] {
-  const singles: PolicyRule[] = [];
-  for (const verb of rule.verbs) {
-    for (const group of rule.apiGroups ?? []) {
-      for (const resource of rule.resources ?? []) {
-        const single = { apiGroups: [group], resources: [resource], verbs: [verb] };
-        const names = rule.resourceNames ?? [];
-        if (names.length === 0) singles.push(single);
-        else for (const name of names) singles.push({ ...single, resourceNames: [name] });
+export function missingRules(
+  owned: readonly PolicyRule[],
+  wanted: readonly PolicyRule[],
+  budget: Budget = { steps: Infinity },
+): PolicyRule[] {
+  const missing: PolicyRule[] = [];
+  const note = (right: PolicyRule): void => {
+    budget.steps -= stepsOfMissingByte * ruleText(right).length;
+    missing.push(right);
+  };
+  /** Yields each value with those of `rules` that allow it. `listOf` returns the list that the test reads. */
+  function* narrowed(
+    rules: readonly PolicyRule[],
+    values: readonly string[] | undefined,
+    listOf: (rule: PolicyRule) => readonly string[] | undefined,
+    allows: (list: readonly string[], value: string, rule: PolicyRule) => boolean,
+  ): Generator<readonly [value: string, rules: readonly PolicyRule[]]> {
+    const cost = rules.reduce((sum, rule) => sum + stepsOfRule + (listOf(rule)?.length ?? 0), stepsOfValue);
+    budget.steps -= rules.length;
+    for (const value of values ?? []) {
+      if ((budget.steps -= cost) < 0) return;
+      yield [value, rules.filter((rule) => allows(listOf(rule) ?? [], value, rule))];
+    }
+  }
+  for (const { apiGroups, resources, verbs, resourceNames = [], nonResourceURLs } of wanted) {
+    if (budget.steps < 0) break;
+    for (const [group, ofGroup] of narrowed(owned, apiGroups, (rule) => rule.apiGroups, hasOrStar)) {
+      for (const [resource, ofResource] of narrowed(ofGroup, resources, (rule) => rule.resources, hasResource)) {
+        for (const [verb, ofVerb] of narrowed(ofResource, verbs, (rule) => rule.verbs, hasOrStar)) {
+          const names = resourceNames.length > 0 ? resourceNames : [""];
+          const hasName = (_: unknown, name: string, rule: PolicyRule) => allowsName(rule, name);
+          for (const [name, covering] of narrowed(ofVerb, names, (rule) => rule.resourceNames, hasName)) {
+            const single = { apiGroups: [group], resources: [resource], verbs: [verb] };
+            if (covering.length === 0) note(names === resourceNames ? { ...single, resourceNames: [name] } : single);
+          }
+        }
       }
     }
-    for (const path of rule.nonResourceURLs ?? []) singles.push({ nonResourceURLs: [path], verbs: [verb] });
+    for (const [verb, ofVerb] of narrowed(owned, nonResourceURLs && verbs, (rule) => rule.verbs, hasOrStar)) {
+      const hasPath = (_: unknown, path: string, rule: PolicyRule) => matchesPath(rule, verb, path);
+      for (const [path, covering] of narrowed(ofVerb, nonResourceURLs, (rule) => rule.nonResourceURLs, hasPath)) {
+        if (covering.length === 0) note({ nonResourceURLs: [path], verbs: [verb] });
+      }
+    }
   }
-  return singles;
+  return missing;
 }
 
-function covers(
-  owned: PolicyRule,
-  { verbs, apiGroups, resources, resourceNames, nonResourceURLs }: PolicyRule,
-): boolean {
-  const [verb = ""] = verbs;
-  const path = nonResourceURLs?.[0];
-  if (path !== undefined) return matchesPath(owned, verb, path);
-  const group = apiGroups?.[0] ?? "";
-  const resource = resources?.[0] ?? "";
-  return matchesResource(owned, { verb, group, resource }) && allowsName(owned, resourceNames?.[0] ?? "");
-}
+/** To look at one value, or at one rule, takes as long as this many comparisons of texts. */
+const stepsOfValue = 50;
+const stepsOfRule = 4;
+/** A missing right goes into a message, which must stay small. */
+const stepsOfMissingByte = 100;
 
 /** Joins rules that differ only in their verbs. */
 export function compactRules(rules: readonly PolicyRule[]): PolicyRule[] {

@@ -28,10 +28,11 @@ function coversPath(pattern: string, path: string): boolean {
 }
 
 /** `*` matches everything, `*\/scale` that subresource of all resources, and `pods` no subresource. */
-function hasResource(list: readonly string[], resource: string): boolean {
+export function hasResource(list: readonly string[], resource: string): boolean {
   if (hasOrStar(list, resource)) return true;
   const slash = resource.indexOf("/");
   return slash >= 0 && list.includes(`*${resource.slice(slash)}`);
 }
 
-const hasOrStar = (list: readonly string[], value: string): boolean => list.includes(value) || list.includes("*");
+export const hasOrStar = (list: readonly string[], value: string): boolean =>
+  list.includes(value) || list.includes("*");

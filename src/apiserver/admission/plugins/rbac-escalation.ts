@@ -63,14 +63,24 @@ function rulesOf(context: PluginContext, { kind, name }: RoleRef, namespace: str
   throw notFound({ group: rbacGroup, resource: kind === "Role" ? "roles" : "clusterroles" }, name);
 }
 
+/** These steps take about 50 ms. A role of a thousand rules needs less than half of them. */
+const stepsMax = 20_000_000;
+
 function confirmHeld(
   context: PluginContext,
   { definition, namespace, name, user }: AdmissionRequest,
   rules: readonly PolicyRule[],
 ): void {
-  const missing = compactRules(missingRules(context.rulesHeld(user, namespace), rules));
-  if (missing.length === 0) return;
-  const texts = [...new Set(missing.map(ruleText))].sort();
+  const budget = { steps: stepsMax };
+  const missing = missingRules(context.rulesHeld(user, namespace), rules, budget);
+  if (missing.length === 0 && budget.steps >= 0) return;
+  if (missing.length === 0) {
+    const why =
+      "the role has too many rights to compare them with those of the user; split it, or use the verb escalate or bind";
+    throw forbidden(resourceName(definition), name, why);
+  }
+  const texts = [...new Set(compactRules(missing).map(ruleText))].sort();
+  if (budget.steps < 0) texts.push("and more");
   const who = `user ${JSON.stringify(user.username)} (groups=${quotedList(user.groups)})`;
   const why = `${who} is attempting to grant RBAC permissions not currently held:\n${texts.join("\n")}`;
   throw forbidden(resourceName(definition), name, why);
