@@ -65,10 +65,15 @@ export class AuditLog {
 
   /** Returns whether to log a refused request that the policy has at None. */
   logsRefusal(username: string, address: string | undefined): boolean {
+    return this.#logsRefusals && !this.omitsRefusal(username, address);
+  }
+
+  /** Returns whether the user has caused too many refusals. With a policy of the administrator, none is left out. */
+  omitsRefusal(username: string, address: string | undefined): boolean {
     if (!this.#logsRefusals) return false;
-    const isLogged = this.#refusals.take(`${username} ${address}`, this.#options.world.clock.monotonicMs());
-    if (!isLogged) this.#omittedRefusals++;
-    return isLogged;
+    const isOmitted = !this.#refusals.take(`${username} ${address}`, this.#options.world.clock.monotonicMs());
+    if (isOmitted) this.#omittedRefusals++;
+    return isOmitted;
   }
 
   /**

@@ -68,7 +68,7 @@ function fieldsOf(request: AuditedRequest, record: AuditRecord, { stage, afterMs
     level: record.level,
     auditID: id,
     stage,
-    requestURI: auditedUri(request.url, info),
+    requestURI: bounded(auditedUri(request.url, info), isDenied(status) ? deniedTextMax : Infinity),
     verb: info.verb,
     user: userOf(authenticatedUser),
     impersonatedUser: isImpersonated ? userOf(user) : undefined,
@@ -85,6 +85,10 @@ function fieldsOf(request: AuditedRequest, record: AuditRecord, { stage, afterMs
 }
 
 const userAgentMax = 1024;
+/** Anybody can cause the event of a denied request, so it must be small. */
+const deniedTextMax = 1024;
+
+const isDenied = (status: Partial<Status> | undefined): boolean => status?.code === 401 || status?.code === 403;
 
 function userOf(user: UserInfo | undefined): object {
   if (user === undefined) return {};
@@ -92,17 +96,20 @@ function userOf(user: UserInfo | undefined): object {
   return { username, uid: uid || undefined, groups, extra };
 }
 
+/** The client chooses these texts. No real one is longer. */
+const shortName = (text: string | undefined): string | undefined => (text ? bounded(text, 512) : undefined);
+
 function objectReference(info: ResourceRequestInfo, url: URL, { object }: AuditRecord): object {
   const { resource, namespace, group, version, subresource } = info;
   return {
-    resource,
-    namespace: namespace || object?.namespace || undefined,
-    name: targetName(info, url) || object?.name || undefined,
+    resource: shortName(resource),
+    namespace: shortName(namespace || object?.namespace),
+    name: shortName(targetName(info, url) || object?.name),
     uid: object?.uid || undefined,
-    apiGroup: group || undefined,
-    apiVersion: version,
+    apiGroup: shortName(group),
+    apiVersion: shortName(version),
     resourceVersion: object?.resourceVersion || undefined,
-    subresource: subresource || undefined,
+    subresource: shortName(subresource),
   };
 }
 
@@ -125,9 +132,15 @@ function statusOf({ status, message, reason, details, code }: Partial<Status>, r
   return {
     metadata: {},
     status,
-    message: message === undefined ? undefined : bounded(message),
+    message: message === undefined ? undefined : bounded(message, isDenied({ code }) ? deniedTextMax : undefined),
     reason,
-    details: details && { ...details, causes },
+    details: details && {
+      ...details,
+      name: shortName(details.name),
+      group: shortName(details.group),
+      kind: shortName(details.kind),
+      causes,
+    },
     code,
   };
 }

@@ -109,6 +109,7 @@ class Journal {
     if (context.authenticatedUser === undefined) return isKnown ? this.#notAuthenticated(context, error) : undefined;
     const record = context.audit ?? (isKnown ? this.#refusal(context, error) : undefined);
     if (record === undefined) return undefined;
+    if (record === context.audit && this.#isFlood(context, error)) return undefined;
     if (!isKnown) return this.reached(context, record, "Panic", panicStatus(error));
     if (!isLongRunning(context.info)) return this.reached(context, record, "ResponseComplete", error.status);
     const started = this.reached(context, record, "ResponseStarted", error.status);
@@ -118,13 +119,20 @@ class Journal {
 
   /** As upstream, requests without a valid user only reach the stage ResponseStarted. */
   #notAuthenticated(context: RequestContext, error: ApiError): Written {
-    const record = this.recordFor(context) ?? this.#refusal(context, error);
-    if (record === undefined) return undefined;
+    const ofPolicy = this.recordFor(context);
+    const record = ofPolicy ?? this.#refusal(context, error);
+    if (record === undefined || (ofPolicy !== undefined && this.#isFlood(context, error))) return undefined;
     const { connectionUser } = context;
     if (connectionUser !== undefined) record.annotate(certificateAnnotation, connectionUser.username);
     const isRefused = error.code === 401;
     const status = isRefused ? { ...error.status, message: attemptedMethods(context) } : error.status;
     return this.reached(context, record, isRefused ? "ResponseStarted" : "ResponseComplete", status);
+  }
+
+  /** Anybody can ask for a Secret, which the default policy logs. So the rate of refusals counts for such requests, too. */
+  #isFlood({ request, authenticatedUser }: RequestContext, error: unknown): boolean {
+    const isDenied = error instanceof ApiError && (error.code === 401 || error.code === 403);
+    return isDenied && this.#log.omitsRefusal(authenticatedUser?.username ?? "", remoteAddressOf(request));
   }
 
   /** Makes the record for a refused request that the policy has at None. */

@@ -182,6 +182,18 @@ describe("refused requests", () => {
     expect(api.events()).toHaveLength(1);
   });
 
+  test("a stranger who asks for Secrets with long names adds few and small events", async () => {
+    await using api = await startAudited();
+    api.events();
+    const path = `/api/v1/namespaces/default/secrets/${"a".repeat(20_000)}`;
+    for (const headers of [{}, bearer]) {
+      for (let count = 0; count < 500; count++) await api.call("GET", path, undefined, { headers, user: null });
+      const events = api.events();
+      expect(events.length).toBeWithin(150, 400);
+      expect(JSON.stringify(events[0]).length).toBeLessThan(10_000);
+    }
+  });
+
   test("an event that cannot be stored refuses the request in the strict mode only", async () => {
     let isStored = true;
     await using api = await startAudited(everything("Metadata"), {}, () => Promise.resolve(isStored));
