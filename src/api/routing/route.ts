@@ -270,6 +270,7 @@ export interface RouteProblem {
     | "HostTakenFromWildcard"
     | "InvalidPath"
     | "PathConflict"
+    | "TooManyCertificates"
     | "UnsupportedBackend";
   readonly message: string;
   readonly subject: string;

@@ -161,3 +161,11 @@ test("only classes of kubun are served", () => {
   expect(isServed(ingress("n/a", { ingressClassName: "nginx" }), { get })).toBe(true);
   expect(isServed(ingress("n/a", {}), { get })).toBe(false);
 });
+
+test("an Ingress with thousands of hosts is served, but gets few certificates and says so", () => {
+  const hosts = Array.from({ length: 5_000 }, (_, index) => `h${index}.test`);
+  const spec = { tls: [{ hosts }], rules: hosts.map((host) => rule(host, path("/", "web"))) };
+  const { routes, certificates, problems } = planIngresses([ingress("a/x", spec)]);
+  expect([routes.length, certificates.length]).toEqual([5_000, 200]);
+  expect(problems).toMatchObject([{ reason: "TooManyCertificates", subject: "h200.test" }]);
+});

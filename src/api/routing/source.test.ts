@@ -3,17 +3,34 @@ import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import type { HostClaim } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { RoutingSource } from "./source.ts";
 
-test("subscribers learn only of changes that can concern the plan", () => {
+function createSource() {
+  const world = createFakeWorld();
   const ingresses = new MemoryInformer<Ingress>();
   const services = new MemoryInformer<Service>();
-  const source = new RoutingSource({
-    ingresses,
-    services,
-    claims: new MemoryInformer<HostClaim>(),
-    classes: new MemoryInformer<IngressClass>(),
-  });
+  const others = { claims: new MemoryInformer<HostClaim>(), classes: new MemoryInformer<IngressClass>() };
+  const source = new RoutingSource({ ingresses, services, ...others }, { clock: world.clock, share: 0.1 });
+  return { world, ingresses, services, source };
+}
+
+test("after a slow plan, a thousand changes lead to one call, when the pause is over", async () => {
+  const { world, ingresses, source } = createSource();
+  let calls = 0;
+  source.subscribe(() => calls++);
+  const beganMs = world.clock.monotonicMs();
+  await world.advance(20);
+  source.pauseAfter(beganMs);
+  for (let index = 0; index < 1_000; index++) ingresses.put({ metadata: { namespace: "n", name: `a${index}` } });
+  await world.advance(179);
+  expect(calls).toBe(0);
+  await world.advance(1);
+  expect(calls).toBe(1);
+});
+
+test("subscribers learn only of changes that can concern the plan", () => {
+  const { ingresses, services, source } = createSource();
   const calls = { plain: 0, withStatus: 0 };
   source.subscribe(() => calls.plain++);
   source.subscribe(() => calls.withStatus++, { withStatus: true });

@@ -1,6 +1,6 @@
 /** The objects that routes follow from, for the proxy and for each controller. */
 import type { GatewayInformers, Informer, InformerChange } from "#api/client/index.ts";
-import { equalJson } from "#lib/base/index.ts";
+import { type Cancel, type Clock, equalJson } from "#lib/base/index.ts";
 import { type HostClaim, keyOf, type KubeObject } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
@@ -17,6 +17,17 @@ export interface RoutingInformers {
   readonly gateways?: Pick<GatewayInformers, "objects" | "subscribe">;
 }
 
+/** A plan covers all objects, and thousands of them can change one by one. So after a slow plan, changes are merged. */
+export interface Pace {
+  readonly clock: Clock;
+  /** While changes keep coming, plans take at most this share of the time. */
+  readonly share: number;
+}
+
+/** A plan is fast if it takes less than `slowMs`. No change waits for longer than `pauseMsMax`. */
+const slowMs = 5;
+const pauseMsMax = 2_000;
+
 export class RoutingSource {
   readonly informers: RoutingInformers;
   /** Does not wait for Gateways: their definitions may be missing. */
@@ -27,7 +38,11 @@ export class RoutingSource {
    */
   readonly #usedServices = new Set<string>();
 
-  constructor(informers: RoutingInformers) {
+  readonly #pace: Pace;
+  #restsUntilMs = 0;
+
+  constructor(informers: RoutingInformers, pace: Pace) {
+    this.#pace = pace;
     const { ingresses, classes, services, claims } = informers;
     this.informers = informers;
     this.synced = Promise.all([ingresses.synced, classes.synced, services.synced, claims.synced]).then(() => undefined);
@@ -41,7 +56,17 @@ export class RoutingSource {
    * `handler` is called when the next plan may differ from the last one; `withStatus`: also when only a status has changed.
    * Returns how to end that.
    */
-  subscribe(handler: () => void, { withStatus = false } = {}): () => void {
+  subscribe(onDue: () => void, { withStatus = false } = {}): () => void {
+    let cancelRest: Cancel | undefined;
+    const handler = (): void => {
+      if (cancelRest !== undefined) return;
+      const restMs = this.#restsUntilMs - this.#pace.clock.monotonicMs();
+      if (restMs <= 0) return onDue();
+      cancelRest = this.#pace.clock.after(restMs, () => {
+        cancelRest = undefined;
+        onDue();
+      });
+    };
     const onChange = (change?: InformerChange<KubeObject>) =>
       withStatus || !isOfStatus(change) ? handler() : undefined;
     const { ingresses, classes, services, claims, gateways } = this.informers;
@@ -52,7 +77,7 @@ export class RoutingSource {
       services.subscribe(({ object }) => (this.#usedServices.has(keyOf(object)) ? handler() : undefined)),
       gateways?.subscribe(onChange),
     ];
-    return () => cancels.forEach((cancel) => cancel?.());
+    return () => [...cancels, cancelRest].forEach((cancel) => cancel?.());
   }
 
   /** If `problemOfData` is absent, all Secrets and ConfigMaps count as valid. */
@@ -60,6 +85,7 @@ export class RoutingSource {
     userOfPort,
     problemOfData = () => undefined,
   }: Pick<GatewayFacts, "userOfPort"> & Partial<Pick<GatewayFacts, "problemOfData">>): RoutingPlan {
+    const beganMs = this.#pace.clock.monotonicMs();
     this.#usedServices.clear();
     const objects = this.informers.gateways?.objects;
     const services = { get: (key: string) => this.findService(key) };
@@ -69,11 +95,20 @@ export class RoutingSource {
       port >= 1024 || [80, 443, ...gatewayPorts].includes(port)
         ? undefined
         : "their own programs, unless the annotation kubun.dev/gateway-ports of the IngressClass kubun names it";
-    return planRouting(
+    const plan = planRouting(
       this.served,
       objects && { ...objects, services, userOfPort: (port) => userOfPort(port) ?? keeperOf(port), problemOfData },
       this.informers.claims.list(),
     );
+    this.pauseAfter(beganMs);
+    return plan;
+  }
+
+  /** `plan` calls this. A subscriber with more work for each plan calls it again, with the monotonic time of its beginning. */
+  pauseAfter(beganMs: number): void {
+    const { clock, share } = this.#pace;
+    const tookMs = clock.monotonicMs() - beganMs;
+    if (tookMs >= slowMs) this.#restsUntilMs = beganMs + Math.min(tookMs / share, pauseMsMax);
   }
 
   /** Finds a Service by `namespace/name`. Until the next plan, subscribers learn of changes of this Service. */

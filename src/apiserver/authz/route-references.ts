@@ -34,20 +34,26 @@ export function routeReferences(list: (of: ResourceName, namespace: string) => r
   return (object) => {
     const { namespace } = object;
     const routes = ["httproutes", "grpcroutes"].flatMap((resource) => ofGateways<KubeObject>(resource, namespace));
+    const name = nameOfReference(object);
+    const ingresses = servedIngresses({ list: () => ofIngresses<Ingress>("ingresses", namespace) }, classes);
+    if (ingresses.some((each) => namesOf(each).has(name))) return true;
     const named = [
-      ...servedIngresses({ list: () => ofIngresses<Ingress>("ingresses", namespace) }, classes).flatMap(
-        referencesOfIngress,
-      ),
       ...routes.flatMap((route) => referencesOf({ filters: annotationsOfRoute(route).filters, backends: [] })),
       ...ofGateways<BackendTlsPolicy>("backendtlspolicies", namespace).flatMap(referencesOfPolicy),
     ];
     const grants = { list: () => ofGateways<ReferenceGrant>("referencegrants", namespace) };
     return (
-      named.some((each) => nameOfReference(each) === nameOfReference(object)) ||
+      named.some((each) => nameOfReference(each) === name) ||
       ofGateways<Gateway>("gateways").some((gateway) => isReferenceOf(gateway, grants, object))
     );
   };
 }
+
+const namesByIngress = new WeakMap<Ingress, ReadonlySet<string>>();
+
+/** Each node asks for each Secret of a namespace, so an Ingress is read once and not for each of them. */
+const namesOf = (ingress: Ingress): ReadonlySet<string> =>
+  namesByIngress.getOrInsertComputed(ingress, () => new Set(referencesOfIngress(ingress).map(nameOfReference)));
 
 const kinds: Readonly<Record<string, DataReference["kind"]>> = { secrets: "Secret", configmaps: "ConfigMap" };
 

@@ -76,10 +76,8 @@ interface PortTables {
   readonly isOnlyPassthrough: boolean;
 }
 
-/** From this number of routes on, rebuilding the tables may use only `planShare` of the time. */
-const manyRoutes = 200;
+/** While changes keep coming, to rebuild the tables may take this share of the time. */
 const planShare = 0.25;
-const planPauseMsMax = 500;
 /** At its start, the proxy waits this long for the Secrets of its routes. */
 const dataMsMax = 10_000;
 
@@ -98,12 +96,11 @@ export class IngressProxy {
   #settings: ProxySettings;
   #unsubscribe: (() => void) | undefined;
   #isPlanned = false;
-  #nextPlanAtMs = 0;
 
   constructor(options: IngressOptions) {
     const { clock } = options.world;
     this.#options = options;
-    this.#source = new RoutingSource(options);
+    this.#source = new RoutingSource(options, { clock: options.world.clock, share: planShare });
     this.#settings = settingsOf(options.classes);
     const data = (this.#data = new ReferencedData(options));
     const failures = (this.#failures = new RecentFailures(clock));
@@ -257,18 +254,14 @@ export class IngressProxy {
     return this.#filters.handle({ ...found, isQuestion: true }, { stream, record: {} });
   }
 
-  /** Many changes arrive in one turn of the event loop. While they keep coming, plans take a part of the time only. */
+  /** Many changes arrive in one turn of the event loop. */
   #planSoon(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
-    const { clock } = this.#options.world;
-    const plan = (): void => {
+    queueMicrotask(() => {
       this.#isPlanned = false;
       if (this.#unsubscribe) this.#plan();
-    };
-    const waitMs = this.#nextPlanAtMs - clock.monotonicMs();
-    if (waitMs > 0) clock.after(waitMs, plan);
-    else queueMicrotask(plan);
+    });
   }
 
   #plan(): void {
@@ -309,9 +302,6 @@ export class IngressProxy {
       ]),
     );
     if (this.#unsubscribe) onPorts(ofGateways, hasIngresses);
-    const tookMs = world.clock.monotonicMs() - startMs;
-    this.#nextPlanAtMs = all.every(({ routes }) => routes.length < manyRoutes)
-      ? 0
-      : startMs + Math.min(tookMs / planShare, planPauseMsMax);
+    this.#source.pauseAfter(startMs);
   }
 }

@@ -11,7 +11,15 @@ import { annotationsOfIngress } from "../annotations/read.ts";
 import { conflictMessage, type HostOwners, wildcardOf } from "../hosts.ts";
 import type { Route, RouteCertificate, RouteFilters, RouteProblem, Routes, WeightedBackend } from "../route.ts";
 import { parseTemplate } from "../template.ts";
-import { certificatesOf, type IngressRule, pathOf, rulesOf, wwwRedirectsOf } from "./rules.ts";
+import {
+  certificatesMax,
+  certificatesOf,
+  wantedCertificatesOf,
+  type IngressRule,
+  pathOf,
+  rulesOf,
+  wwwRedirectsOf,
+} from "./rules.ts";
 
 /** Turns `Ingress shop/web` into `shop/web`. */
 export const keyOfOwner = (owner: string): string => owner.slice(owner.indexOf(" ") + 1);
@@ -59,8 +67,8 @@ class Planner {
   /** Returns the rules whose hosts the namespace of the Ingress may name. */
   admit(ingress: Ingress): readonly IngressRule[] {
     const rules = rulesOf(ingress);
-    const refused = [...new Set(rules.map(({ host }) => host))].filter((host) => !this.#claim(ingress, host));
-    return refused.length === 0 ? rules : rules.filter(({ host }) => !refused.includes(host));
+    const refused = new Set([...new Set(rules.map(({ host }) => host))].filter((host) => !this.#claim(ingress, host)));
+    return refused.size === 0 ? rules : rules.filter(({ host }) => !refused.has(host));
   }
 
   noteHosts(ingress: Ingress, rules: readonly IngressRule[]): void {
@@ -86,6 +94,11 @@ class Planner {
     for (const each of certificatesOf(ingress)) {
       const hosts = each.hosts.filter((host) => host.startsWith("*") || !this.#owners.rivalOf(host, namespace));
       if (hosts.length > 0) this.certificates.push({ ...each, hosts, owner, namespace, ownerNamespace: namespace });
+    }
+    const [uncertified] = wantedCertificatesOf(ingress)[certificatesMax]?.hosts ?? [];
+    if (uncertified !== undefined) {
+      const message = `an Ingress gets ${certificatesMax} certificates at most, so ${uncertified} and the hosts after it have none. Name one Secret for many hosts, or split the Ingress`;
+      this.problems.push({ key: keyOf(ingress), reason: "TooManyCertificates", message, subject: uncertified });
     }
     for (const host of new Set(rules.map((each) => each.host)))
       if (host.startsWith("*")) this.#noteStrangers(ingress, host);
@@ -236,8 +249,14 @@ const ownerOf = (ingress: Ingress): string => `Ingress ${keyOf(ingress)}`;
 const placeOf = ({ host, path, pathType }: Omit<IngressRule, "backend">): string =>
   `${host} ${pathType === "Exact" ? "=" : ""}${path}`;
 
-/** An entry without hosts stands for all hosts of the Ingress. */
-const hasTlsEntry = ({ spec }: Ingress, host: string): boolean =>
-  (spec?.tls ?? []).some(
-    ({ hosts }) => hosts?.some((each) => [host, wildcardOf(host)].includes(each.toLowerCase())) ?? true,
+const tlsHosts = new WeakMap<Ingress, ReadonlySet<string | undefined>>();
+
+/** An entry without hosts stands for all hosts of the Ingress. The set has undefined for it. */
+function hasTlsEntry(ingress: Ingress, host: string): boolean {
+  const hosts = tlsHosts.getOrInsertComputed(
+    ingress,
+    ({ spec }) =>
+      new Set((spec?.tls ?? []).flatMap((entry) => entry.hosts?.map((each) => each.toLowerCase()) ?? [undefined])),
   );
+  return hosts.has(undefined) || hosts.has(host) || hosts.has(wildcardOf(host) ?? host);
+}

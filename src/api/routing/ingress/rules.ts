@@ -2,7 +2,7 @@
 import { PatternError } from "#api/cel/index.ts";
 import type { Ingress, IngressBackend } from "#api/types/networking.v1.ts";
 import { annotationsOfIngress } from "../annotations/read.ts";
-import { secretsOf } from "../certificates.ts";
+import { type SecretForHosts, secretsOf } from "../certificates.ts";
 import type { HostUse } from "../hosts.ts";
 import { literalStartOf, Pattern, patternCompiler } from "../pattern.ts";
 import { referencesOf, referencesOfTls } from "../references.ts";
@@ -50,9 +50,19 @@ export function wwwRedirectsOf(ingress: Ingress): readonly (readonly [from: stri
     .filter(([from]) => !hosts.has(from));
 }
 
+/** Each node watches each Secret of a certificate, and the leader makes a key for each automatic one. */
+export const certificatesMax = 200;
+
+const wantedCertificates = new WeakMap<Ingress, readonly SecretForHosts[]>();
+
 /** The hosts of rules, aliases and redirects get a certificate each, unless the Ingress names one. */
-export const certificatesOf = (ingress: Ingress) =>
-  secretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]);
+export const wantedCertificatesOf = (ingress: Ingress): readonly SecretForHosts[] =>
+  wantedCertificates.getOrInsertComputed(ingress, () =>
+    secretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]),
+  );
+
+/** The certificates that the Ingress names come first. */
+export const certificatesOf = (ingress: Ingress) => wantedCertificatesOf(ingress).slice(0, certificatesMax);
 
 /** A wildcard among the `tls` entries is no use of it: many namespaces have copies of one such certificate. */
 export function hostUsesOf(ingress: Ingress): readonly HostUse[] {

@@ -8,6 +8,9 @@ import { RoutingSource } from "#api/routing/index.ts";
 import { within } from "#lib/base/index.ts";
 import type { ControllerContext, Watch } from "../controller.ts";
 
+/** Six controllers plan, on the thread of the API server. */
+const planShare = 0.05;
+
 /** Without the definitions of the Gateway API, there is nothing to wait for. */
 const gatewaysMsMax = 5_000;
 
@@ -22,7 +25,10 @@ export function followRouting(
   const services = informers.informer(resourceReferences.services);
   const claims = informers.informer(hostClaims, { isOptional: true });
   const gateways = new GatewayInformers(informers);
-  const source = new RoutingSource({ ingresses, classes, services, claims, gateways });
+  const source = new RoutingSource(
+    { ingresses, classes, services, claims, gateways },
+    { clock: world.clock, share: planShare },
+  );
   const watch: Watch = {
     synced: source.synced,
     start(enqueue) {

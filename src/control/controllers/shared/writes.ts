@@ -97,7 +97,15 @@ function writeFinalizers<T extends KubeObject>(
 
 /** An object that cannot be written does not hold up the others. Rejects with the first error when all are done. */
 export async function writeAll<T>(objects: readonly T[], write: (object: T) => Promise<unknown>): Promise<void> {
-  const results = await Promise.allSettled(objects.map(write));
+  const results: PromiseSettledResult<unknown>[] = [];
+  for (let start = 0; start < objects.length; start += writesAtOnceMax) {
+    results.push(
+      ...(await Promise.allSettled(objects.slice(start, start + writesAtOnceMax).map((each) => write(each)))),
+    );
+  }
   const failed = results.find((each) => each.status === "rejected");
   if (failed) throw failed.reason;
 }
+
+/** Writes that begin together hold the thread together, and one object of a tenant can cause thousands. */
+const writesAtOnceMax = 100;
