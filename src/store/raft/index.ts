@@ -7,3 +7,4 @@ export { members } from "./quorum.ts";
 export { Raft } from "./raft.ts";
 export type { DurableState, Persist, FollowerStatus, RaftStatus, Ready } from "./raft.ts";
 export type { RaftOptions, ReadState, Role } from "./state.ts";
+export { isVoter } from "./quorum.ts";

@@ -1,6 +1,7 @@
 /** The thread of the consensus, with log and peers. consensus-thread.ts starts it and sends the setup. */
+import { writeSync } from "node:fs";
 import { LoopLag } from "#lib/metrics/index.ts";
-import { collectGarbageWhenIdle, createSystemWorld } from "#lib/base/io.ts";
+import { collectGarbageWhenIdle, createSystemWorld, createTextLogger, systemClock } from "#lib/base/io.ts";
 import type { ThreadSetup, ThreadSetupAnswer } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
 import { SyncTimes } from "../log/sync-times.ts";
@@ -36,7 +37,18 @@ function begin({ directory, logLevel, syncTimes, peers: peerOptions, ...sizes }:
   const { segmentSizeBytes, reserveBytes } = sizes;
   const common = { world, disk, directory, peers, onCrashPoint: () => {} };
   const host = new LocalConsensus({ ...common, segmentSizeBytes, reserveBytes });
-  void new ThreadServer({ port, host, clock: world.clock, lag, peers });
+  void new ThreadServer({ port, host, clock: world.clock, lag, peers, onHang });
   self.onmessage = ({ data }: MessageEvent<ThreadMessage>) => port.onMessage(data);
   return peers?.port ?? 0;
+}
+
+/** The stream of standard error may need the main thread, so this writes to the descriptor. */
+function onHang(action: "handOver" | "abort"): void {
+  const log = createTextLogger({ level: "error", clock: systemClock, write: (line) => void writeSync(2, line) });
+  if (action === "handOver") return log.error("the main thread of this server hangs, so another server takes the lead");
+  try {
+    log.error("the main thread of this server has hung for two minutes, so the process ends; please report this");
+  } finally {
+    process.kill(process.pid, "SIGKILL");
+  }
 }

@@ -248,6 +248,8 @@ export class ThreadClient implements ConsensusHost {
   async #answer(call: ThreadCall): Promise<unknown> {
     const events = this.#events!;
     switch (call.type) {
+      case "ping":
+        return undefined;
       case "install":
         return events.install(call.meta);
       case "takeSnapshot":

@@ -24,6 +24,7 @@ export type ThreadCall =
   | { readonly type: "abandon" }
   | { readonly type: "lag" }
   // These calls go to the member.
+  | { readonly type: "ping" }
   | { readonly type: "install"; readonly meta: SnapshotMeta }
   | { readonly type: "takeSnapshot"; readonly from: MemberId; readonly stream: number }
   | { readonly type: "openSnapshot"; readonly message: SnapshotMessage };

@@ -2,9 +2,9 @@
  * The consensus' side of a consensus that runs on a thread of its own. Events are sent together, once per turn of the
  * event loop.
  */
-import type { Cancel, Clock } from "#lib/base/index.ts";
+import { type Cancel, type Clock, repeat } from "#lib/base/index.ts";
 import type { LoopLag } from "#lib/metrics/index.ts";
-import type { Configuration, FollowerStatus } from "#store/raft/index.ts";
+import { type Configuration, type FollowerStatus, isVoter } from "#store/raft/index.ts";
 import type { ConsensusHost, ConsensusHostEvents } from "../consensus/consensus-host.ts";
 import type { TlsPeers } from "../peers/tls-peers.ts";
 import type { SavedSession } from "../consensus/sessions.ts";
@@ -13,6 +13,7 @@ import { ThreadCalls } from "./thread-calls.ts";
 import { encodeCommitted, readProposals } from "./thread-codec.ts";
 import { toPort } from "./thread-messages.ts";
 import type { Port, ThreadCall, ThreadEvent, ThreadMessage } from "./thread-messages.ts";
+import { Watchdog, type WatchdogAction, watchdogTickMs } from "./watchdog.ts";
 
 export interface ThreadServerOptions {
   readonly port: Port;
@@ -20,6 +21,8 @@ export interface ThreadServerOptions {
   readonly clock: Clock;
   readonly lag: LoopLag;
   readonly peers: Pick<TlsPeers, "reload" | "setAlternatives"> | undefined;
+  /** `onHang` is called while the thread of the member does not answer. With `abort`, it must end the process. */
+  readonly onHang?: (action: Extract<WatchdogAction, "handOver" | "abort">) => void;
 }
 
 /** `followersMs` is the interval at which the state of the followers is sent. */
@@ -36,6 +39,7 @@ export class ThreadServer {
   /** `#toldFollowers` is the JSON of the followers that was sent last. */
   #toldFollowers = "[]";
   #cancelFollowers: Cancel | undefined;
+  #cancelWatchdog: Cancel | undefined;
   /** The member's ids of reads, by the consensus' id of the read that confirms them. */
   readonly #reads = new Map<number, number[]>();
 
@@ -95,6 +99,7 @@ export class ThreadServer {
         await host.start(call.start, this.#hostEvents());
         this.#flush();
         this.#watchFollowers();
+        this.#watchMember();
         return undefined;
       case "changeMembership":
         return host.changeMembership(call.target);
@@ -102,11 +107,13 @@ export class ThreadServer {
         return host.offerSnapshot(call.from, call.message);
       case "close":
         this.#cancelFollowers?.();
+        this.#cancelWatchdog?.();
         await host.close();
         this.#flush();
         return undefined;
       case "abandon":
         this.#cancelFollowers?.();
+        this.#cancelWatchdog?.();
         return host.abandon();
       case "lag":
         return lag.histogram();
@@ -163,6 +170,23 @@ export class ThreadServer {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
     queueMicrotask(() => this.#flush());
+  }
+
+  #watchMember(): void {
+    const { host, clock, onHang } = this.#options;
+    if (onHang === undefined) return;
+    const watchdog = new Watchdog();
+    const answered = () => watchdog.answered();
+    this.#cancelWatchdog = repeat(clock, watchdogTickMs, () => {
+      const action = watchdog.tick(host.isLeader);
+      if (action === "ping") void this.#calls.call({ type: "ping" }).then(answered, answered);
+      if (action === "abort") onHang(action);
+      if (action !== "handOver") return;
+      const { followers, configuration } = host.status();
+      const voters = followers.filter(({ member, isActive }) => isActive && isVoter(configuration, member));
+      const [best] = voters.toSorted((a, b) => b.match - a.match);
+      if (best !== undefined && host.transferLeadership(best.member)) onHang(action);
+    });
   }
 
   /** The followers and the disk change without other events, so they are checked regularly. */
