@@ -91,6 +91,13 @@ test("of watches that lag behind different objects, the earliest ends when all t
   expect(await ended()).toBe("10");
 });
 
+test("a thousand requirements are refused in a watch, which would compare them at each write", async () => {
+  await using api = await startServer();
+  const selector = Array.from({ length: 1_000 }, (_, index) => `k${index}`).join();
+  expect((await api.call("GET", `${configMaps}?watch=1&labelSelector=${selector}`)).code).toBe(400);
+  expect((await api.call("GET", `${configMaps}?labelSelector=${selector}`)).code).toBe(200);
+});
+
 describe("a batch", () => {
   const batches = "/apis/kubun.dev/v1alpha1/batch";
 

@@ -27,6 +27,8 @@ export interface Selection {
   readonly key: string | undefined;
   /** `isFiltered` is false if the selection has every object of the namespace. */
   readonly isFiltered: boolean;
+  /** `requirements` counts those of both selectors. */
+  readonly requirements: number;
   matches(entry: CacheEntry): boolean;
   readonly trigger: Trigger | undefined;
 }
@@ -70,6 +72,7 @@ export function parseSelection(request: SelectionRequest): Selection {
     namespace,
     key,
     isFiltered,
+    requirements: labels.length + fields.length,
     matches(entry) {
       if (key !== undefined && entry.key !== key) return false;
       if (namespace !== "" && entry.namespace !== namespace) return false;

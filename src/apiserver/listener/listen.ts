@@ -1,4 +1,5 @@
 /** Listens for clients with TLS, HTTP/1.1 and HTTP/2, and gives their requests to the API server (decision 0002). */
+import { totalmem } from "node:os";
 import type { Logger } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
@@ -32,7 +33,7 @@ const materialOf = ({ key, cert, clientCa }: ListenOptions["tls"]) => ({ key, ce
 
 export async function listen(server: ApiServer, options: ListenOptions): Promise<Listener> {
   const http = serveRequests({
-    heldBytesMax: { strangers: 32 * 1024 * 1024, users: 1024 * 1024 * 1024 },
+    heldBytesMax: { strangers: 32 * 1024 * 1024, users: Math.min(1024 * 1024 * 1024, totalmem() / 8) },
     ...options,
     tls: materialOf(options.tls),
     clock: systemClock,

@@ -1,5 +1,5 @@
 /** WATCH: the first events, and the end of the watch. */
-import { expired, forbiddenField, invalid, notSupported, type FieldError } from "#api/index.ts";
+import { badRequest, expired, forbiddenField, invalid, notSupported, type FieldError } from "#api/index.ts";
 import type { World } from "#lib/base/index.ts";
 import {
   type WatchChunk,
@@ -39,6 +39,9 @@ export interface WatchRequest {
 export async function watch(request: WatchRequest): Promise<ReadableStream<WatchChunk>> {
   const { world, cache, limits, selection, encoders } = request;
   const parameters = parseWatchParameters(request.parameters);
+  if (selection.requirements > requirementsMax) {
+    throw badRequest(`the selectors of a watch may have ${requirementsMax} requirements at most`);
+  }
   await becomeFresh(cache, parameters);
   const pause = request.eventLoop.pauses();
   // The start of the stream then finds nearly all entries parsed.
@@ -210,3 +213,6 @@ function singleEvent(event: Encoded): ReadableStream<WatchChunk> {
     },
   });
 }
+
+/** Each write is compared with the selectors of all its watchers at once. Upstream has no limit, and no real client nears this one. */
+const requirementsMax = 100;
