@@ -9,6 +9,7 @@ import { limit } from "../connection/follow.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { mapLimited } from "../diagnosis/map-limited.ts";
+import { formatMemoryAccount } from "../diagnosis/memory-account.ts";
 import { Redaction, withoutCredentials } from "../diagnosis/redaction.ts";
 import { logSources, machineSources, objectSources } from "../diagnosis/support-files.ts";
 import { UsageError } from "../errors.ts";
@@ -80,7 +81,11 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
   });
   const nodes = (state["nodes"] ?? []).slice(0, nodesMax).map(({ metadata }) => metadata.name);
   await bundle.addText("members.json", () => read(problemSources.members.path));
-  await bundle.addText("metrics/apiserver.txt", () => read("/metrics"));
+  const metrics = await bundle.attempt("metrics/apiserver.txt", () => read("/metrics"));
+  if (metrics !== undefined) {
+    await bundle.addText("metrics/apiserver.txt", () => metrics);
+    await bundle.addText("memory.txt", () => formatMemoryAccount(metrics));
+  }
   const texts = [
     ["certificates.json", problemSources.certificates.path],
     ...nodes.map((node) => [`metrics/node-${node}.txt`, `/api/v1/nodes/${node}/proxy/metrics`] as const),

@@ -20,6 +20,8 @@ export interface Report {
 type Figures = Readonly<Record<string, unknown>>;
 
 const count = (value: unknown): string => Math.round(Number(value)).toLocaleString("en");
+/** The rows have three digits, too. */
+const about = (value: unknown): string => Number(value).toLocaleString("en", { maximumSignificantDigits: 3 });
 const percentiles = "Half of the cases were faster than the median, and 99 of 100 faster than the slowest percent.";
 const processorTime = "Processor time is that of the whole control plane, with its clients and simulated nodes.";
 const statistics: Readonly<Record<string, string>> = { P50: "median", P99: "slowest percent" };
@@ -49,7 +51,7 @@ export function reportStore(figures: Figures): Report {
       [/^reopenMs$/, () => `a start with ${count(figures["reopenKeys"])} keys`, "ms"],
     ]),
     legend: ["Each write has 256 bytes, and is on the disk before it is answered.", percentiles],
-    verdict: `This disk carries ${count(figures["put1WritersPerSecond"])} changes a second for one client, and ${count(figures["put1000WritersPerSecond"])} for many.`,
+    verdict: `This disk carries ${about(figures["put1WritersPerSecond"])} changes a second for one client, and ${about(figures["put1000WritersPerSecond"])} for many.`,
   };
 }
 
@@ -70,32 +72,29 @@ export function reportApi(figures: Figures): Report {
       `Lists run one at a time, and other requests ${count(figures["concurrency"])} at a time, without a network.`,
       percentiles,
     ],
-    verdict: `This machine answers ${count(figures["getPerSecond"])} reads or ${count(figures["patchPerSecond"])} changes of pods a second.`,
+    verdict: `This machine answers ${about(figures["getPerSecond"])} reads or ${about(figures["patchPerSecond"])} changes of pods a second.`,
   };
 }
 
 export function reportReconcile(figures: Figures): Report {
   const deployments = (number: string) => (number === "1" ? "one Deployment" : `${count(number)} Deployments at once`);
   const replicas = count(figures["replicas"]);
+  const idlePercent = Number(figures["idleCpuMicrosecondsPerMinute"]) / 600_000;
   return {
-    rows: rowsOf(figures, [
+    rows: rowsOf({ ...figures, ...(idlePercent >= 0 && { idlePercent }) }, [
       [/^change(\d+)Settled(P\d+)Ms$/, (number, of) => `scaling ${deployments(number)}, ${statistics[of]}`, "ms"],
       [/^rollout(\d+)Ms$/, (number) => `rolling out ${deployments(number)}`, "ms"],
       [/^largeReadyMs$/, () => `starting ${replicas} replicas`, "ms"],
       [/^nodeLossReplacedMs$/, () => "replacing the pods of a lost node", "ms"],
       [/^newLeaderFirstReconcileMs$/, () => "the first work of a new leader", "ms"],
-      [
-        /^idleCpuMicrosecondsPerMinute$/,
-        () => `processor time for ${count(figures["nodes"])} idle nodes`,
-        "µs a minute",
-      ],
+      [/^idlePercent$/, () => `processor time for ${count(figures["nodes"])} idle nodes`, "% of a core"],
     ]),
     legend: [
       "Each time ends when the new pods are ready. Simulated pods start at once, unless --start-ms delays them.",
       percentiles,
       processorTime,
     ],
-    verdict: `The controllers of this machine start ${replicas} pods in ${(Number(figures["largeReadyMs"]) / 1000).toFixed(1)} seconds.`,
+    verdict: `The controllers of this machine start ${replicas} pods in ${about(Number(figures["largeReadyMs"]) / 1000)} seconds.`,
   };
 }
 
@@ -121,7 +120,7 @@ export function reportScheduler(all: readonly SchedulerFigures[]): Report {
       percentiles,
       processorTime,
     ],
-    verdict: `This machine finds nodes for ${count(slowest.podsPerSecond)} pods a second or more, in a cluster of ${count(slowest.nodes)} nodes.`,
+    verdict: `This machine finds nodes for ${about(slowest.podsPerSecond)} pods a second or more, in a cluster of ${count(slowest.nodes)} nodes.`,
   };
 }
 
