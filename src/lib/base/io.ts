@@ -1,5 +1,4 @@
 /** The real World: system clock, random numbers, and a log on stderr. */
-import { heapSize } from "bun:jsc";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { IdleCollections, lookIntervalMs } from "./idle-collections.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
@@ -60,6 +59,8 @@ export function meterBusyShare(): () => number {
 
 /** Each thread that lives long calls this once. Its timer does not keep the process alive. */
 export function collectGarbageWhenIdle(): void {
+  // An import would keep Node and Deno from loading this file.
+  const { heapSize } = process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc");
   const collections = new IdleCollections();
   const busyShare = meterBusyShare();
   setInterval(() => {
