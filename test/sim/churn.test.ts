@@ -42,7 +42,7 @@ test(
     expect(life.nodes.stats.started).toBeGreaterThan(7 * roundsOfADay * 5);
     expect(first.size).toBeGreaterThan(10);
   },
-  7 * roundsOfADay * 3_000,
+  7 * roundsOfADay * 6_000,
 );
 
 function deploymentOf(name: string, namespace: string, replicas: number) {

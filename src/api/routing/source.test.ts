@@ -4,6 +4,7 @@ import type { HostClaim } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { ingressController } from "./settings.ts";
 import { RoutingSource } from "./source.ts";
 
 function createSource() {
@@ -12,21 +13,37 @@ function createSource() {
   const services = new MemoryInformer<Service>();
   const others = { claims: new MemoryInformer<HostClaim>(), classes: new MemoryInformer<IngressClass>() };
   const source = new RoutingSource({ ingresses, services, ...others }, { clock: world.clock, share: 0.1 });
-  return { world, ingresses, services, source };
+  return { world, ingresses, services, ...others, source };
 }
 
-test("after a slow plan, a thousand changes lead to one call, when the pause is over", async () => {
-  const { world, ingresses, source } = createSource();
+/** Returns the numbers of calls that a thousand changes cause within 179 and 180 ms after a plan of 20 ms. */
+async function callsAfterPlanOf(hosts: number): Promise<readonly number[]> {
+  const { world, ingresses, classes, source } = createSource();
+  classes.put({ metadata: { name: "kubun" }, spec: { controller: ingressController } });
+  const backend = { service: { name: "web", port: { number: 80 } } };
+  const http = { paths: [{ path: "/", pathType: "Prefix" as const, backend }] };
+  const rules = Array.from({ length: hosts }, (_, index) => ({ host: `h${index}.test`, http }));
+  ingresses.put({ metadata: { namespace: "n", name: "first" }, spec: { ingressClassName: "kubun", rules } });
   let calls = 0;
   source.subscribe(() => calls++);
+  calls = 0;
   const beganMs = world.clock.monotonicMs();
+  source.plan({ userOfPort: () => undefined });
   await world.advance(20);
   source.pauseAfter(beganMs);
   for (let index = 0; index < 1_000; index++) ingresses.put({ metadata: { namespace: "n", name: `a${index}` } });
   await world.advance(179);
-  expect(calls).toBe(0);
+  const early = calls;
   await world.advance(1);
-  expect(calls).toBe(1);
+  return [early, calls];
+}
+
+test("after a large plan, a thousand changes lead to one call, when the pause is over", async () => {
+  expect(await callsAfterPlanOf(200)).toEqual([0, 1]);
+});
+
+test("a small plan is followed by no pause, however long it has taken", async () => {
+  expect(await callsAfterPlanOf(10)).toEqual([1_000, 1_000]);
 });
 
 test("subscribers learn only of changes that can concern the plan", () => {

@@ -17,15 +17,16 @@ export interface RoutingInformers {
   readonly gateways?: Pick<GatewayInformers, "objects" | "subscribe">;
 }
 
-/** A plan covers all objects, and thousands of them can change one by one. So after a slow plan, changes are merged. */
+/** A plan covers all objects, and thousands of them can change one by one. So after a large plan, changes are merged. */
 export interface Pace {
   readonly clock: Clock;
   /** While changes keep coming, plans take at most this share of the time. */
   readonly share: number;
 }
 
-/** A plan is fast if it takes less than `slowMs`. No change waits for longer than `pauseMsMax`. */
-const slowMs = 5;
+/** A plan with fewer entries is slow only on a busy machine, where a pause would not help. */
+const manyEntries = 200;
+/** No change waits for longer. */
 const pauseMsMax = 2_000;
 
 export class RoutingSource {
@@ -40,6 +41,7 @@ export class RoutingSource {
 
   readonly #pace: Pace;
   #restsUntilMs = 0;
+  #isLarge = false;
 
   constructor(informers: RoutingInformers, pace: Pace) {
     this.#pace = pace;
@@ -100,6 +102,8 @@ export class RoutingSource {
       objects && { ...objects, services, userOfPort: (port) => userOfPort(port) ?? keeperOf(port), problemOfData },
       this.informers.claims.list(),
     );
+    const entries = [plan.ingresses.routes, plan.ingresses.problems, plan.uses, plan.gateways?.routes ?? []];
+    this.#isLarge = entries.reduce((sum, { length }) => sum + length, 0) >= manyEntries;
     this.pauseAfter(beganMs);
     return plan;
   }
@@ -108,7 +112,7 @@ export class RoutingSource {
   pauseAfter(beganMs: number): void {
     const { clock, share } = this.#pace;
     const tookMs = clock.monotonicMs() - beganMs;
-    if (tookMs >= slowMs) this.#restsUntilMs = beganMs + Math.min(tookMs / share, pauseMsMax);
+    if (this.#isLarge) this.#restsUntilMs = beganMs + Math.min(tookMs / share, pauseMsMax);
   }
 
   /** Finds a Service by `namespace/name`. Until the next plan, subscribers learn of changes of this Service. */
