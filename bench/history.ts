@@ -3,7 +3,7 @@
  * and without a history, and bytes on the disk per write. `bun bench/history.ts [--rounds N] [--writes N] [-o json]`
  */
 import { Database } from "bun:sqlite";
-import { mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -69,15 +69,17 @@ async function measure(keepsHistory: boolean): Promise<Round> {
   await history?.start();
   const api = await startServer({ world, storage: member.storage, ...(history ? { history } : {}) });
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  const catchUp = () => history?.resolve({ revision: member.storage.revision });
   const bytesNow = async (): Promise<number> => {
-    await history?.resolve({ revision: member.storage.revision });
+    await catchUp();
     return history ? usedBytes(path) : 0;
   };
   const before = await bytesNow();
   const createsPerSecond = await rate(api, (index) => ["POST", pods, pod(`pod-${index}`)]);
-  const caughtUp = performance.now();
+  const lastWriteMs = performance.now();
+  await catchUp();
+  const lagMs = performance.now() - lastWriteMs;
   const created = await bytesNow();
-  const lagMs = performance.now() - caughtUp;
   const patchesPerSecond = await rate(api, (index) => [
     "PATCH",
     `${pods}/pod-${index}/status`,
@@ -97,9 +99,11 @@ async function measure(keepsHistory: boolean): Promise<Round> {
   };
 }
 
-/** The size of the file without its free pages. */
+/** Returns the size of the file without its free pages. The archive locks its file, so a copy is read. */
 function usedBytes(path: string): number {
-  using file = new Database(path, { readonly: true });
+  const copy = join(mkdtempSync(`${path}-copy-`), "history.db");
+  for (const suffix of ["", "-wal"]) if (existsSync(path + suffix)) copyFileSync(path + suffix, copy + suffix);
+  using file = new Database(copy);
   const read = (what: string) => Number(Object.values(file.query(`PRAGMA ${what}`).get() as object)[0]);
   return (read("page_count") - read("freelist_count")) * read("page_size");
 }
