@@ -41,6 +41,7 @@ const layers: Record<string, readonly string[]> = {
   "api/crd": ["api/cel", "api", "lib/base"],
   "api/policies": ["api/cel", "api", "lib/base"],
   "api/client": ["api", "lib/cache", "lib/base"],
+  "api/compose": ["api/client", "api", "lib/base"],
   "api/routing": ["api/client", "api/cel", "api", "lib/base"],
 
   "apiserver/encryption": ["api", "store/mvcc", "lib/grpc", "lib/cache", "lib/metrics", "lib/base"],
@@ -178,7 +179,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/base",
   ],
 
-  dashboard: ["control/scheduler", "api/client", "api", "lib/base"],
+  dashboard: ["control/scheduler", "node/runtime", "api/compose", "api/client", "api", "lib/base"],
 
   app: ["*"],
   cli: [
@@ -194,6 +195,7 @@ const layers: Record<string, readonly string[]> = {
     "control/autoscaler",
     "control/scheduler",
     "node/runtime",
+    "api/compose",
     "api/routing",
     "api/client",
     "api",
@@ -267,6 +269,7 @@ const filesWithIo: readonly string[] = [
   "node/announcer/neighbour-device.ts",
   "node/dns/{tcp-listener,udp-listener,upstream}.ts",
   "node/images/io.ts",
+  "node/images/registry/{content,manifests,registry,uploads}.ts",
   "node/ingress/{io,listener,password-hashes}.ts",
   "node/kubelet/linux/**",
   "node/kubelet/server/{https-server,pods-socket}.ts",
@@ -281,7 +284,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/embedded/agent/**",
   "node/runtime/embedded/shim/**",
   "node/runtime/embedded/{cgroup,connection,device-cgroup,files}.ts",
-  "node/runtime/images/{archive-writer,archive,blobs,build-self,layered-root,registry,service,store,unpack,unpacker,untar}.ts",
+  "node/runtime/images/{archive-writer,archive,blobs,build-self,fill-volume,layered-root,registry,service,store,unpack,unpacker,untar}.ts",
   "node/runtime/logs/{log-files,read-cri-log}.ts",
   "node/runtime/streams/dial.ts",
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",

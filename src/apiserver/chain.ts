@@ -16,7 +16,15 @@ import { statusResponse } from "./handlers/response/responses.ts";
 import type { Logger, World } from "#lib/base/index.ts";
 import type { Metrics } from "./metrics.ts";
 import { timeLimit, type TimeLimit, wishedTimeoutMs } from "./time-limit.ts";
-import { isLongRunning, isTrue, requestInfo, type RequestInfo, type ResourceRequestInfo } from "./request-info.ts";
+import { challengeRegistryClients } from "./image-registry.ts";
+import {
+  isLongRunning,
+  isRegistryPath,
+  isTrue,
+  requestInfo,
+  type RequestInfo,
+  type ResourceRequestInfo,
+} from "./request-info.ts";
 import type { Limits } from "./limits.ts";
 import { serveSites, type Sites } from "./sites.ts";
 
@@ -44,6 +52,7 @@ export function chain(options: ChainOptions): readonly Middleware[] {
     answerErrors(options.world.log, options.metrics),
     countRequest(options.world, options.metrics),
     serveSites(options.sites),
+    (context, next) => (isRegistryPath(context.url.pathname) ? challengeRegistryClients(context, next) : next(context)),
     options.audit.auditResponse,
     refuseWhenClosing(options.isOpen),
     readRequestInfo,
@@ -127,7 +136,10 @@ const compressLarge =
   async (context, next) => {
     const response = await next(context);
     const isLarge = Number(response.headers.get("content-length") ?? "0") >= limits.gzipBytesMin;
-    const isReady = !(isLarge || isWatchList(context, response)) || response.headers.has("content-encoding");
+    const isReady =
+      !(isLarge || isWatchList(context, response)) ||
+      response.headers.has("content-encoding") ||
+      isRegistryPath(context.info.path);
     if (isReady || !acceptsGzip(context.request.headers.get("accept-encoding"))) return response;
     const headers = new Headers(response.headers);
     headers.set("content-encoding", "gzip");

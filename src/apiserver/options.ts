@@ -51,6 +51,8 @@ export interface ApiServerOptions {
    * to `server`.
    */
   readonly extension?: (server: Pick<ApiServer, "handle">) => (request: ExtensionRequest) => Promise<Response>;
+  /** Answers the paths below `/v2/`. Their requests are authorized as those for ClusterImages are. */
+  readonly imageRegistry?: ((request: Request) => Promise<Response>) | undefined;
   /** These static sites are served without credentials. */
   readonly sites?: Sites;
   /** The default is `defaultAccess`. */

@@ -113,5 +113,9 @@ const longRunning: ReadonlySet<string> = new Set(["attach", "exec", "log", "port
 
 /** The client decides how long such a request lasts. */
 export function isLongRunning(info: RequestInfo): boolean {
-  return info.type === "resource" && (info.verb === "watch" || longRunning.has(info.subresource));
+  if (info.type === "path") return isRegistryPath(info.path) && info.verb !== "head";
+  return info.verb === "watch" || longRunning.has(info.subresource);
 }
+
+/** The image registry has these paths. */
+export const isRegistryPath = (path: string): boolean => path.startsWith("/v2/") || path === "/v2";

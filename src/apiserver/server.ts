@@ -25,6 +25,7 @@ import { overWebSocket } from "./handlers/response/over-websocket.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
 import { handleBatch, isBatch } from "./handlers/write/batch.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "./non-resource-paths.ts";
+import { isRegistryPath } from "./request-info.ts";
 import type { ApiServerOptions } from "./options.ts";
 import { startPeriodicTasks } from "./periodic-tasks.ts";
 import { collectFlowControl, collectWatchCache } from "./state-metrics.ts";
@@ -138,7 +139,10 @@ function createHandlers(
     const { info, url } = context;
     const remote = aggregator.find(url.pathname);
     if (remote !== undefined) return aggregator.serve(remote, context);
-    if (info.type === "path") return respondToPath(context);
+    if (info.type === "path")
+      return options.imageRegistry && isRegistryPath(info.path)
+        ? options.imageRegistry(context.request)
+        : respondToPath(context);
     const handled = handleResource(parts, context, info);
     const { audit: record } = context;
     return record?.has("RequestResponse")

@@ -25,6 +25,7 @@ import { history } from "./server/history.ts";
 import { lostEntries } from "./server/lost-entries.ts";
 import { nodeRecords, registration } from "./server/node-records.ts";
 import { earlyPodNetwork, serverPodNetwork } from "./server/pod-network.ts";
+import { imageRegistry } from "./server/image-registry.ts";
 import { probeResponder } from "./server/probe-responder.ts";
 import { quorum } from "./server/quorum.ts";
 import { snapshotSchedule } from "./server/snapshot-schedule.ts";
@@ -43,6 +44,7 @@ export const serverComponents: ComponentList = [
   auditLog,
   accessSettings,
   loopLag,
+  imageRegistry,
   apiServer,
   accessFiles,
   clientOfServer,

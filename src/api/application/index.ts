@@ -1,1 +1,1 @@
-export { type Application, managedBy, manifestsOf } from "./manifests.ts";
+export { type Application, imageIdAnnotation, literalText, managedBy, manifestsOf } from "./manifests.ts";

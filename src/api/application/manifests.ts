@@ -24,6 +24,8 @@ export interface Application {
 /** `agent deploy` changes only objects with this label. */
 export const managedBy = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
 
+export const imageIdAnnotation = "kubun.dev/image-id";
+
 /**
  * Returns the objects in the order in which they are applied. `imageId` is the id of a loaded image. It is part of the
  * pod template, so that another image under the same name starts a roll-out.
@@ -78,7 +80,7 @@ function deploymentOf(application: Application, imageId: string | undefined): De
       // Without a probe, a program that ends at once would count as ready.
       ...(port === undefined ? { minReadySeconds: 3 } : {}),
       template: {
-        metadata: { labels: { app: name }, ...(imageId ? { annotations: { "kubun.dev/image-id": imageId } } : {}) },
+        metadata: { labels: { app: name }, ...(imageId ? { annotations: { [imageIdAnnotation]: imageId } } : {}) },
         spec: {
           // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
           enableServiceLinks: false,
@@ -93,15 +95,15 @@ function deploymentOf(application: Application, imageId: string | undefined): De
 }
 
 /** The kubelet replaces `$(NAME)` and `$$`. Docker passes both unchanged. */
-const literal = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
+export const literalText = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
 
 function containerOf({ name, image, args, port, env, volumes, memory }: Application): Container {
   const volumeMounts = volumes.map(({ path }) => ({ name: volumeName(path), mountPath: path }));
   return {
     name,
     image,
-    ...(args.length > 0 ? { args: args.map(literal) } : {}),
-    ...(env.size > 0 ? { env: Array.from(env, ([key, value]) => ({ name: key, value: literal(value) })) } : {}),
+    ...(args.length > 0 ? { args: args.map(literalText) } : {}),
+    ...(env.size > 0 ? { env: Array.from(env, ([key, value]) => ({ name: key, value: literalText(value) })) } : {}),
     ...(volumes.length > 0 ? { volumeMounts } : {}),
     ...(memory === undefined ? {} : { resources: { limits: { memory } } }),
     ...(port !== undefined && {

@@ -8,6 +8,7 @@ export interface ClusterImage extends KubeObject {
     readonly architecture: string;
     readonly id: string;
     readonly digest: string;
+    readonly pushedDigest?: string;
     readonly sizeBytes: number;
     readonly nodeName: string;
     readonly nodeRole: "server" | "worker";
@@ -42,5 +43,11 @@ export const { reference: clusterImages, definition: clusterImageDefinition } = 
     { name: "Bytes", type: "integer", jsonPath: ".spec.sizeBytes" },
     { name: "Id", type: "string", jsonPath: ".spec.id", priority: 1 },
   ],
-  spec: object(properties, Object.keys(properties)),
+  spec: object(
+    {
+      ...properties,
+      pushedDigest: digest("Of a pushed image: the digest of the manifest or index that its client has sent."),
+    },
+    Object.keys(properties),
+  ),
 });

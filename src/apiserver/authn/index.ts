@@ -2,6 +2,8 @@
 import { unauthorized } from "#api/index.ts";
 import type { Logger } from "#lib/base/index.ts";
 import { anonymous, type RequestContext } from "../context.ts";
+import { basicPassword } from "../image-registry.ts";
+import { isRegistryPath } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 import type { AnonymousAccess } from "./configuration.ts";
 import { TokenError, withAuthenticated } from "./token-authenticator.ts";
@@ -19,7 +21,9 @@ export interface Credentials {
 export function authenticate(credentials: Credentials, context: RequestContext): UserInfo | Promise<UserInfo> {
   const { connectionUser, request } = context;
   if (connectionUser !== undefined) return connected(connectionUser);
-  const token = bearerToken(request.headers);
+  const token =
+    bearerToken(request.headers) ??
+    (isRegistryPath(context.url.pathname) ? basicPassword(request.headers.get("authorization") ?? "") : undefined);
   if (token !== undefined) return ownerOf(credentials, token);
   // An `authorization` header that is no bearer token is invalid.
   const isAnonymous = !request.headers.has("authorization") && mayBeAnonymous(credentials.anonymous, context.url);

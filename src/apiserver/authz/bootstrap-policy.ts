@@ -173,6 +173,8 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("patch", "kubun.dev", "alertreceivers/status"),
     paths("get", "/kubun/v1/*"),
   ],
+  // No subject has this role until an administrator binds it. It decides what all nodes run under any name.
+  "kubun:image-pusher": [rule("create get list update", "kubun.dev", "clusterimages")],
   "kubun:network-policies": [
     rule("list watch", core, "namespaces pods"),
     rule("list watch", "networking.k8s.io", "networkpolicies"),

@@ -83,6 +83,9 @@ export function remoteImageCommands(
     save: remote("save"),
     import: remote("import"),
     pull: remote("pull"),
+    adopt: remote("adopt"),
+    pushed: remote("pushed"),
+    blobPath: remote("blobPath"),
     buildSelf: remote("buildSelf"),
     remove: remote("remove"),
   };

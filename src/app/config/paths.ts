@@ -17,6 +17,8 @@ export interface DataPaths {
   readonly member: string;
   readonly kubelet: string;
   readonly runtime: string;
+  /** `registry` has the uploads and tags of `docker push`. */
+  readonly registry: string;
   readonly network: string;
   readonly dns: string;
   readonly backups: string;
@@ -64,6 +66,7 @@ export function dataPaths(root: string): DataPaths {
     member: join(root, "member"),
     kubelet: join(root, "kubelet"),
     runtime: join(root, "runtime"),
+    registry: join(root, "registry"),
     network: join(root, "network"),
     dns: join(root, "dns"),
     backups: join(root, "backups"),

@@ -22,6 +22,7 @@ import { componentStatuses } from "./component-statuses.ts";
 import { encryption } from "./encryption.ts";
 import { history } from "./history.ts";
 import { administrator, localClient, nodeState, nodeUser } from "./identities.ts";
+import { imageRegistry } from "./image-registry.ts";
 import { nodeMetrics } from "./metrics.ts";
 import { problemMetrics } from "./problem-metrics.ts";
 import { builtSites } from "./sites.ts";
@@ -53,6 +54,7 @@ export const apiServer = defineComponent({
     audit: auditLog,
     access: accessSettings,
     loopLag,
+    imageRegistry,
   },
   async start({
     world,
@@ -68,6 +70,7 @@ export const apiServer = defineComponent({
     audit,
     access,
     loopLag,
+    imageRegistry,
   }) {
     const { pki } = certificates;
     const { storage, member } = store;
@@ -105,6 +108,7 @@ export const apiServer = defineComponent({
           readSnapshotSchedule: () => readScheduleStatus(world, storage),
           binaries: config.disabled.has("upgrade") ? undefined : binaries,
         }),
+      imageRegistry,
       sites: config.disabled.has("web") ? undefined : builtSites(),
       version: versionInfo,
       kubelet: createKubeletConnector(kubeletClientTls(pki)),

@@ -1,15 +1,17 @@
-/** `agent image …`: images of this node, through the admin socket of its agent. */
-import { createWriteStream, statSync } from "node:fs";
+/** `agent image …`: images of this node, through the admin socket of its agent. `load` also works through a kubeconfig. */
+import { createWriteStream, existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { askAgent } from "#app/index.ts";
+import { askAgent, dataPaths } from "#app/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { receiveFromSocket } from "#node/images/io.ts";
 import { applyChanges, fullName } from "#node/runtime/images/index.ts";
 import type { ImageStatus } from "#node/runtime/index.ts";
 import { writeFileDurably } from "#store/backup/index.ts";
-import { findDataDirectory } from "../connection/local-node.ts";
+import { findDataDirectory, listedKubeconfig, writerOf } from "../connection/local-node.ts";
+import { type ConnectionOptions, findKubeconfig, openSession } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
+import { sendArchive } from "../images/send-archive.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
@@ -17,7 +19,7 @@ import { asTyped } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 
-export interface ImageOptions {
+export interface ImageOptions extends ConnectionOptions {
   readonly dataDir?: string;
   readonly output?: "table" | "json" | "yaml";
   readonly name?: string;
@@ -88,12 +90,27 @@ export async function saveImages(io: Io, images: readonly string[], options: Sav
 }
 
 export async function loadImage(io: Io, archive: string, options: ImageOptions): Promise<void> {
+  if (!isForLocalNode(options)) {
+    const session = await openSession(io, options);
+    const { names, sentBytes } = await withFile(archive, (path) => sendArchive(io, session, path));
+    io.out(names.map((name) => `loaded ${name}\n`).join(""));
+    return io.error(`${formatBytes(sentBytes)} were sent; the cluster had the rest.\n`);
+  }
   const loaded = await withProgress(io, `loading ${archive}`, () =>
     withFile(archive, (path) => askAgent(agentOf(options), "loadImages", { path })),
   );
   const names = resultOf(io, loaded);
   io.out(names.map((name) => `loaded ${name}\n`).join(""));
   await suggestDeploy(io, names[0], options);
+}
+
+/** A worker has no kubeconfig, and the administrator of a server need not send the archive to their own machine. */
+function isForLocalNode(options: ImageOptions): boolean {
+  if (options.dataDir !== undefined) return true;
+  if (options.context !== undefined) return false;
+  const isChosen = options.kubeconfig !== undefined || listedKubeconfig() !== undefined;
+  if (isChosen) return writerOf(findKubeconfig(options.kubeconfig)) !== undefined;
+  return existsSync(dataPaths(findDataDirectory(options)).node);
 }
 
 export async function importImage(io: Io, [tar = "", given]: readonly string[], options: ImageOptions): Promise<void> {
@@ -149,7 +166,7 @@ function resultOf<T>(io: Io, { result, warnings }: { readonly result: T; readonl
   return result;
 }
 
-function agentOf(options: Pick<ImageOptions, "dataDir">): { readonly dataDirectory: string } {
+function agentOf(options: Pick<ImageOptions, "dataDir" | "kubeconfig">): { readonly dataDirectory: string } {
   return { dataDirectory: findDataDirectory(options) };
 }
 

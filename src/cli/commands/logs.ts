@@ -35,7 +35,7 @@ export async function logs(io: Io, words: readonly string[], options: LogsOption
   if (more.length > 0) throw new UsageError("logs takes one pod; use -l to select several");
   if (target !== undefined && options.selector)
     throw new UsageError("name a pod, or select pods with -l; do not use both");
-  const query = queryOf(options);
+  const query = logQueryOf(options);
   const session = await openSession(io, options);
   const asked = options.container ?? container;
   const pods = options.selector ? await podsBy(session, options.selector) : [await podOf(io, session, target)];
@@ -56,7 +56,8 @@ export async function logs(io: Io, words: readonly string[], options: LogsOption
   throwCollected(options.follow ? await allAtOnce(streams) : await oneByOne(streams));
 }
 
-function queryOf(options: LogsOptions): URLSearchParams {
+/** Returns the parameters of `pods/log`. */
+export function logQueryOf(options: LogsOptions): URLSearchParams {
   const query = new URLSearchParams();
   if (options.follow) query.set("follow", "true");
   if (options.previous) query.set("previous", "true");

@@ -1,5 +1,6 @@
 /** Finds the node of this machine, also if it was started with `--data-dir` or `--write-kubeconfig`. */
 import { existsSync, lstatSync, readFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
 import { dirname, resolve } from "node:path";
 import { dataPaths, defaultDataDirectory } from "#app/index.ts";
 
@@ -46,6 +47,23 @@ export function writerOf(kubeconfig: string): string | undefined {
 export function onlyRunningNode(): string | undefined {
   const [only, ...others] = runningNodes();
   return others.length === 0 ? only : undefined;
+}
+
+/**
+ * Returns the name of the node that runs on this machine, and not in a container of it. Machines of other networks have the same
+ * addresses, and containers have the same kernel, so both must agree.
+ */
+export function nodeOfThisMachine(
+  nodes: readonly {
+    readonly name: string;
+    readonly address: string | undefined;
+    readonly bootId: string | undefined;
+  }[],
+): string | undefined {
+  const bootId = readText("/proc/sys/kernel/random/boot_id").trim();
+  const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+  return nodes.find((node) => node.bootId === bootId && addresses.some(({ address }) => address === node.address))
+    ?.name;
 }
 
 const hasNode = (directory: string): boolean => existsSync(dataPaths(directory).node);

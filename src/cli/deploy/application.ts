@@ -65,7 +65,7 @@ function hostsOf(name: string, { host, internal, port }: ApplicationFlags): read
 }
 
 /** Parses `NAME=VALUE`, or `NAME` for the value that it has here. */
-function parseVariable(text: string): [string, string] {
+export function parseVariable(text: string): [string, string] {
   const [, name, given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   const value = name === undefined ? undefined : (given ?? process.env[name]);
   if (name !== undefined && value !== undefined) return [name, value];

@@ -77,14 +77,16 @@ export class AgentCommand extends Command {
   runs(action: (words: readonly string[], options: never) => Promise<number | void>): this {
     return this.action(async () => {
       const words = this.args;
-      const options = { ...this.root().opts<object>(), ...withoutUndefined(this.opts()) } as never;
+      const options = this.#flags() as never;
       const code = await action(words, options);
       if (typeof code === "number") this.reportExit(code);
     });
   }
 
-  root(): AgentCommand {
-    return this.parent instanceof AgentCommand ? this.parent.root() : this;
+  /** A flag wins over the same flag of a command before it. */
+  #flags(): object {
+    const inherited = this.parent instanceof AgentCommand ? this.parent.#flags() : {};
+    return { ...inherited, ...withoutUndefined(this.opts()) };
   }
 }
 

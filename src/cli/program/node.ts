@@ -2,12 +2,14 @@
 import { flagGroups, type NodeFlag } from "#app/config/index.ts";
 import type { Io } from "../terminal/io.ts";
 import type { AgentCommand } from "./command.ts";
+import { defineLocal } from "./local.ts";
 
 /** `agent --help` lists the commands in this order. */
 export const nodeCommands = [
   defineUp,
   defineJoin,
   defineInstall,
+  defineLocal,
   defineLeave,
   defineStatus,
   defineCheck,
@@ -229,8 +231,15 @@ function defineImage(program: AgentCommand, io: Io): void {
     .examples("agent image pull docker.io/library/nginx:1.29")
     .runs(async ([reference = ""], options) => (await load()).pullImage(io, reference, options));
   define("load <archive>", "load an archive of docker save, or an OCI layout")
-    .examples("agent image load web.tar", "docker save web:1 | agent image load -")
+    .connected()
+    .examples("agent image load web.tar", "docker save web:1 | agent image load - --kubeconfig prod.yaml")
     .runs(async ([archive = ""], options) => (await load()).loadImage(io, archive, options));
+  image
+    .define("login", "let docker push and podman push reach the cluster, with the credentials of the kubeconfig")
+    .option("--certs-dir <dir>", "where to write the certificates (default: where Docker and Podman look)")
+    .connected()
+    .examples("sudo agent image login && docker push 127.0.0.1:6443/shop:1")
+    .runs(async (_words, options) => (await import("../images/login.ts")).login(io, options));
   define("save <image...>", "write loaded images to an archive")
     .option("-o, --output <file>", "file to write (default: standard output)")
     .option("--force", "replace the file if it exists")

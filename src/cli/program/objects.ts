@@ -1,10 +1,12 @@
 /** Commands that read and change objects, as kubectl has them. */
 import type { Io } from "../terminal/io.ts";
 import type { AgentCommand } from "./command.ts";
+import { defineCompose } from "./compose.ts";
 
 /** `agent --help` lists the commands in this order. */
 export const objectCommands = [
   defineDeploy,
+  defineCompose,
   defineApply,
   defineGet,
   defineDescribe,

@@ -1,13 +1,21 @@
 /**
- * Writes tar archives (ustar and pax). All entries belong to root and have the time 0, so equal files give equal bytes.
+ * Writes tar archives (ustar and pax). By default, entries belong to root and have the time 0, so equal files give equal bytes.
  */
 import { blockBytes, paddedSize } from "./header.ts";
 
-export type NewEntry = { readonly name: string; readonly mode: number } & (
-  | { readonly type: "directory" }
-  | { readonly type: "symlink"; readonly target: string }
-  | { readonly type: "file"; readonly size: number; readonly read: () => AsyncIterable<Uint8Array> | Uint8Array[] }
-);
+export type NewEntry = { readonly name: string; readonly mode: number } & Origin &
+  (
+    | { readonly type: "directory" }
+    | { readonly type: "symlink"; readonly target: string }
+    | { readonly type: "file"; readonly size: number; readonly read: () => AsyncIterable<Uint8Array> | Uint8Array[] }
+  );
+
+interface Origin {
+  readonly uid?: number;
+  readonly gid?: number;
+  /** The time is in whole seconds since the epoch. */
+  readonly mtime?: number;
+}
 
 export const fileEntry = (name: string, mode: number, content: Uint8Array): NewEntry => ({
   type: "file",
@@ -31,23 +39,28 @@ const typeFlags = { file: "0", symlink: "2", directory: "5" } as const;
 
 /** The size field has eleven octal digits. */
 const sizeMax = 8 ** 11 - 1;
+/** The fields of owners have seven. */
+const idMax = 8 ** 7 - 1;
 const encode = (text: string) => new TextEncoder().encode(text);
 
 function* headersOf(entry: NewEntry): Iterable<Uint8Array> {
-  const { name, mode } = entry;
+  const { name, mode, uid = 0, gid = 0, mtime = 0 } = entry;
   const size = entry.type === "file" ? entry.size : 0;
   const target = entry.type === "symlink" ? entry.target : "";
   const records = encode(
     (encode(name).length > 100 ? paxRecord("path", name) : "") +
       (encode(target).length > 100 ? paxRecord("linkpath", target) : "") +
-      (size > sizeMax ? paxRecord("size", String(size)) : ""),
+      (size > sizeMax ? paxRecord("size", String(size)) : "") +
+      (uid > idMax ? paxRecord("uid", String(uid)) : "") +
+      (gid > idMax ? paxRecord("gid", String(gid)) : ""),
   );
   if (records.length > 0) {
     yield headerOf({ flag: "x", name: "PaxHeader", mode: 0o644, size: records.length, target: "" });
     yield records;
     yield new Uint8Array(paddedSize(records.length) - records.length);
   }
-  yield headerOf({ flag: typeFlags[entry.type], name, mode, size: size > sizeMax ? 0 : size, target });
+  const origin = { uid: Math.min(uid, idMax), gid: Math.min(gid, idMax), mtime: Math.max(0, mtime) };
+  yield headerOf({ flag: typeFlags[entry.type], name, mode, size: size > sizeMax ? 0 : size, target, ...origin });
 }
 
 /** The length at the start counts its own digits. */
@@ -57,7 +70,7 @@ function paxRecord(key: string, value: string): string {
   return `${bytes + String(bytes + String(bytes).length).length}${rest}`;
 }
 
-interface Fields {
+interface Fields extends Origin {
   readonly flag: string;
   readonly name: string;
   readonly mode: number;
@@ -77,10 +90,10 @@ function headerOf(entry: Fields): Uint8Array {
   for (let last = header.subarray(0, 100).findLastIndex(Boolean); entry.flag === "0" && header[last] === 0x2f;)
     header[last--] = 0;
   putNumber(100, 7, entry.mode);
-  putNumber(108, 7, 0);
-  putNumber(116, 7, 0);
+  putNumber(108, 7, entry.uid ?? 0);
+  putNumber(116, 7, entry.gid ?? 0);
   putNumber(124, 11, entry.size);
-  putNumber(136, 11, 0);
+  putNumber(136, 11, entry.mtime ?? 0);
   put(156, 1, entry.flag);
   put(157, 100, entry.target);
   put(257, 8, "ustar\x0000");

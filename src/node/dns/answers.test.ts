@@ -1,5 +1,6 @@
 import { cidrOf } from "#lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
+import { aliasesAnnotation, readyFirstAnnotation } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { systemClock } from "#lib/base/io.ts";
@@ -33,6 +34,11 @@ const endpointSlices = new MemoryInformer<EndpointSlice>().put(
   ),
   slice("db", ["fd00::7"], [{ name: "sql", port: 5432 }], { suffix: "v6", addressType: "IPv6" }),
 );
+const aliased = service("my-db", "None", [], { publishNotReadyAddresses: true });
+const annotations = { [aliasesAnnotation]: "my_db,db.internal,web", [readyFirstAnnotation]: "true" };
+services.put({ ...aliased, metadata: { ...aliased.metadata, annotations } });
+const serving = (address: string, isServing: boolean) => ({ address, conditions: { ready: true, serving: isServing } });
+endpointSlices.put(slice("my-db", [serving("10.42.3.1", false), serving("10.42.3.2", true)], []));
 const zone = createLiveZone({
   clock: systemClock,
   services,
@@ -150,4 +156,12 @@ describe("names of the cluster", () => {
   test.each(table)("%s %s", (name, type, expected) => {
     expect(ask(name, type)).toBe(expected);
   });
+});
+
+test("an alias leads to the pods that are ready, only in its namespace, and never hides a Service", () => {
+  for (const alias of ["my_db", "db.internal"]) {
+    expect(ask(`${alias}.default.svc.cluster.local`, "A")).toMatch(/^NOERROR\n[^\n]* 10.42.3.2$/);
+  }
+  expect(ask("my_db.other.svc.cluster.local", "A")).toStartWith("NXDOMAIN");
+  expect(ask("web.default.svc.cluster.local", "A")).toEndWith("10.43.0.80");
 });

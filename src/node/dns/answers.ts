@@ -3,6 +3,7 @@
  * below the cluster domain mean, given the Services and EndpointSlices.
  *
  *   <service>.<ns>.svc.<domain>              A: the cluster IP, or each ready endpoint of a headless Service
+ *   <alias>.<ns>.svc.<domain>                A: those of all Services with this alias; this form is kubun's own
  *   <host>.<service>.<ns>.svc.<domain>       A: one endpoint of a headless Service
  *   _<port>._<protocol>.<service>.<ns>.svc…  SRV: port and target; for headless Services one for each endpoint
  *   <a-b-c-d>.<ns>.pod.<domain>              A: the address itself
@@ -16,6 +17,7 @@
  * the right one; those questions must not leave this machine.
  */
 import { canonicalIp, type Cidr, cidrHas, familyOf, formatIpBytes, isIp, parseIp } from "#lib/base/index.ts";
+import { readyFirstAnnotation } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { recordTypes, type Answer, type DnsRecord } from "./wire.ts";
@@ -31,6 +33,8 @@ export interface Zone {
   /** Reverse names of all addresses in these networks of the cluster belong to the zone and are never forwarded. */
   readonly networks: readonly Cidr[];
   service(key: string): Service | undefined;
+  /** The key is `namespace/alias`. */
+  servicesWithAlias(key: string): readonly Service[];
   slices(serviceKey: string): readonly EndpointSlice[];
   hasNamespace(namespace: string): boolean;
   servicesAt(clusterIp: string): readonly Service[];
@@ -86,7 +90,12 @@ function apex(question: NameAndType, zone: Zone): Resolution {
 
 function below(labels: readonly string[], question: NameAndType, zone: Zone): Resolution {
   const kind = labels.at(-1);
-  if (kind === "svc") return serviceName(labels.slice(0, -1), question, zone);
+  if (kind === "svc") {
+    const own = labels.slice(0, -1);
+    const resolution = serviceName(own, question, zone);
+    const isAbsent = resolution.type === "answer" && resolution.code === "NXDOMAIN";
+    return (isAbsent && aliasName(own, question, zone)) || resolution;
+  }
   if (kind === "pod") return podName(labels.slice(0, -1), question, zone);
   const { name } = question;
   const { ttl } = zone;
@@ -121,6 +130,15 @@ function serviceName(labels: readonly string[], question: NameAndType, zone: Zon
   }
 }
 
+/** Returns undefined if no Service of the namespace has the alias. */
+function aliasName(labels: readonly string[], question: NameAndType, zone: Zone): Resolution | undefined {
+  const namespace = labels.at(-1);
+  const services = zone.servicesWithAlias(`${namespace}/${labels.slice(0, -1).join(".")}`);
+  if (services.length === 0) return undefined;
+  const addresses = services.flatMap((each) => addressesOf(each, zone.slices(`${namespace}/${each.metadata.name}`)));
+  return withAddresses(addresses, question, zone);
+}
+
 interface Owner {
   readonly service: Service;
   readonly slices: readonly EndpointSlice[];
@@ -135,11 +153,20 @@ function wholeService(owner: Owner): Resolution {
     const parts = ports.map((port) => portRecords(owner, port.name ?? "", port.protocol ?? "TCP"));
     return withTargets(parts.flat(), question, zone);
   }
-  const addresses = isHeadless(service)
-    ? readyEndpoints(owner.slices).map((endpoint) => endpoint.addresses[0] ?? "")
-    : clusterIps(service);
-  const { name } = question;
-  const records = [...new Set(addresses)].map((address) => addressRecord(name, address, zone));
+  return withAddresses(addressesOf(service, owner.slices), question, zone);
+}
+
+function addressesOf(service: Service, slices: readonly EndpointSlice[]): readonly string[] {
+  if (!isHeadless(service)) return clusterIps(service);
+  const all = readyEndpoints(slices);
+  const isReadyFirst = service.metadata.annotations?.[readyFirstAnnotation] === "true";
+  // With `publishNotReadyAddresses`, only `serving` tells whether the pod is ready.
+  const first = isReadyFirst ? all.filter(({ conditions }) => conditions?.serving && !conditions.terminating) : [];
+  return (first.length > 0 ? first : all).map((endpoint) => endpoint.addresses[0] ?? "");
+}
+
+function withAddresses(addresses: readonly string[], question: NameAndType, zone: Zone): Resolution {
+  const records = [...new Set(addresses)].map((address) => addressRecord(question.name, address, zone));
   return found(records, question, zone);
 }
 

@@ -1,6 +1,6 @@
 /** The cluster's zone, read from informers. */
 import { canonicalIp, type Cidr, type Clock, ipFamilies } from "#lib/base/index.ts";
-import { nodeAddressOf } from "#api/index.ts";
+import { aliasesOf, nodeAddressOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Informer } from "#api/client/index.ts";
@@ -41,6 +41,7 @@ export function createLiveZone(options: LiveZoneOptions): LiveZone {
     (slice.endpoints ?? []).map((each) => canonicalIp(each.addresses[0] ?? "") ?? ""),
   );
   services.addIndex("clusterIP", clusterIps);
+  services.addIndex("alias", (service) => aliasesOf(service).map((name) => `${service.metadata.namespace}/${name}`));
   const perNamespace = new Map<string, number>();
   function count(service: Service, step: 1 | -1): void {
     const namespace = service.metadata.namespace ?? "";
@@ -78,6 +79,7 @@ export function createLiveZone(options: LiveZoneOptions): LiveZone {
       return services.hasSynced && endpointSlices.hasSynced;
     },
     service: (key) => services.get(key),
+    servicesWithAlias: (key) => services.byIndex("alias", key),
     slices: (key) => endpointSlices.byIndex("service", key),
     hasNamespace: (namespace) => perNamespace.has(namespace),
     servicesAt: (address) => services.byIndex("clusterIP", address),

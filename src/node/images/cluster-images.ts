@@ -17,6 +17,8 @@ import {
   type LoadOptions,
   type OwnImage,
   type OwnImages,
+  parseReference,
+  referenceName,
 } from "#node/runtime/images/index.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "#node/runtime/index.ts";
 import { Keeper } from "./keeper.ts";
@@ -96,7 +98,7 @@ export class ClusterImages {
     if (this.#isStopped) return;
     this.#keeper = new Keeper({
       ...this.#options,
-      images: () => [...this.#entries.list()].filter((entry) => this.#entryOf(entry.spec.reference) === entry),
+      images: () => this.#ownEntries(),
       holds: ({ spec }) => images.holds(spec),
       copy: ({ spec }) => this.#names.run(spec.reference, () => this.#keep(spec.reference)),
       onComplete: () => images.removeLeftovers(),
@@ -129,6 +131,35 @@ export class ClusterImages {
     await this.#known;
     const reference = fullName(image);
     return reference === undefined ? "other" : this.#stateOf(reference);
+  }
+
+  /**
+   * Tools such as Skaffold name a pushed image by its digest. Resolves with the tag that has this digest now, or else with
+   * `image` itself.
+   */
+  async tagOf(image: string): Promise<string> {
+    if (!image.includes("@") || fullName(image) === undefined) return image;
+    await this.#known;
+    const wanted = parseReference(image);
+    const entry = this.#ownEntries().find(
+      ({ spec }) =>
+        spec.reference.startsWith(`${referenceName(wanted)}:`) &&
+        [spec.pushedDigest, spec.digest].includes(wanted.digest),
+    );
+    return entry?.spec.reference ?? image;
+  }
+
+  /** Lists the pushed images of the cluster for this processor. Rejects while they are not known. */
+  async pushed(): Promise<readonly Pick<OwnImage, "reference" | "digest">[]> {
+    await this.#known;
+    if (!this.#entries.hasSynced) throw new Error("the images of the cluster are not known yet; try again");
+    return this.#ownEntries().flatMap(({ spec: { reference, digest, pushedDigest } }) =>
+      pushedDigest ? [{ reference, digest }] : [],
+    );
+  }
+
+  #ownEntries(): readonly ClusterImage[] {
+    return [...this.#entries.list()].filter((entry) => this.#entryOf(entry.spec.reference) === entry);
   }
 
   /** Copies the image of the cluster, or pulls from a registry if the name means none. Resolves with the image id. */

@@ -11,7 +11,7 @@
  *                   tries another node; none anywhere means reject, so that it fails at once
  */
 import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "#lib/base/index.ts";
-import { familiesOf } from "#api/index.ts";
+import { familiesOf, onLoopbackAnnotation } from "#api/index.ts";
 import type { Endpoint, EndpointHints, EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { LoadBalancerIngress, Service, ServicePort } from "#api/types/core.v1.ts";
 
@@ -211,7 +211,7 @@ const ingressPorts: ReadonlySet<number> = new Set([80, 443]);
  * belongs to a node, which shares it among Services and with its own programs. Only this node has rules for it.
  */
 function balancedAddresses(
-  { spec, status }: Service,
+  { metadata, spec, status }: Service,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },
   { ownAddresses = [], family }: PlanOptions,
 ): (Pick<Frontend, "address"> & Pick<Frontend, "yieldsToPrograms">)[] {
@@ -220,7 +220,9 @@ function balancedAddresses(
   const isGiven = ({ ports }: LoadBalancerIngress) =>
     ports?.some((each) => each.port === port && each.protocol === protocol && each.error === undefined);
   const isHere = ingress.some((each) => ownAddresses.includes(each.ip ?? "") && isGiven(each));
-  const shared = ofFamily(isHere ? ownAddresses : [], family).map((address) => ({
+  // Programs of the node trust the low ports of its loopback address, such as that of their name server.
+  const loopback = metadata.annotations?.[onLoopbackAnnotation] === "true" && port >= 1024 ? ["127.0.0.1"] : [];
+  const shared = ofFamily(isHere ? [...ownAddresses, ...loopback] : [], family).map((address) => ({
     address,
     ...(ingressPorts.has(port) ? {} : { yieldsToPrograms: true }),
   }));

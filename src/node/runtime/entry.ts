@@ -6,7 +6,10 @@ export async function runShim(argv: readonly string[]): Promise<void> {
   await run(argv);
 }
 
-/** `agent init unpack …` extracts one image layer. `agent init cni …` is the CNI plugin for CRI runtimes. */
+/**
+ * `agent init unpack …` extracts one image layer. `agent init cni …` is the CNI plugin for CRI runtimes. `agent init node up …`
+ * runs `agent up …` as the first program of a container.
+ */
 export async function runInit(argv: readonly string[]): Promise<void> {
   const [what, ...rest] = argv;
   switch (what) {
@@ -17,6 +20,10 @@ export async function runInit(argv: readonly string[]): Promise<void> {
     case "cni": {
       const { runCniPlugin } = await import("./cri/cni-plugin.ts");
       return runCniPlugin(rest);
+    }
+    case "node": {
+      const { runAsNode } = await import("./embedded/agent/in-container.ts");
+      return runAsNode(rest);
     }
     default:
       throw new Error(`init: unknown command ${JSON.stringify(what)}`);

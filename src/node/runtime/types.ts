@@ -155,6 +155,19 @@ export interface ImageStatus {
    * runtime does not tell.
    */
   readonly tcpPorts?: readonly number[];
+  /** This field and the next are absent if the image has none, or the runtime does not tell. */
+  readonly healthcheck?: ImageHealthcheck;
+  /** `volumes` has the paths of `VOLUME`. */
+  readonly volumes?: readonly string[];
+}
+
+/** `ImageHealthcheck` is the `HEALTHCHECK` of an image. A value of 0 stands for Docker's default. */
+export interface ImageHealthcheck {
+  readonly command: readonly string[];
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+  readonly startPeriodMs: number;
+  readonly retries: number;
 }
 
 export interface RuntimeVersion {
@@ -173,6 +186,8 @@ export interface RuntimeVersion {
    * reported.
    */
   readonly supplementalGroupsPolicy: boolean;
+  /** `imageOverrides` says whether `ContainerConfig.overrides` and `Mount.isFilledFromImage` work. The default is false. */
+  readonly imageOverrides?: boolean;
 }
 
 export interface SandboxConfig {
@@ -261,6 +276,7 @@ export interface ContainerConfig {
   readonly targetContainerId?: string;
   /** An example is `SIGQUIT`. The default is the image's signal. */
   readonly stopSignal?: string;
+  readonly overrides?: ProcessOverrides;
   /** The container may use these devices of the host. */
   readonly devices?: readonly DeviceMapping[];
   /** Hooks run one after another when all mounts are complete, before the container's own process. */
@@ -276,6 +292,24 @@ export interface ContainerConfig {
   readonly logPath: string;
 }
 
+/** `ProcessOverrides` has settings of the process that CRI lacks. */
+export interface ProcessOverrides {
+  /** It takes the place of the image's user, and has the same form. */
+  readonly user?: string | undefined;
+  /** The process gets these groups of the image's /etc/group, too. */
+  readonly groups?: readonly string[] | undefined;
+  /** These parts of the image's command line are left out. */
+  readonly without?: readonly ("entrypoint" | "cmd")[] | undefined;
+  readonly limits?: readonly ResourceLimit[] | undefined;
+}
+
+/** The fields are the arguments of setrlimit(2). -1 means no limit. */
+export interface ResourceLimit {
+  readonly resource: number;
+  readonly soft: number;
+  readonly hard: number;
+}
+
 export interface Mount {
   readonly hostPath: string;
   /**
@@ -285,6 +319,8 @@ export interface Mount {
   readonly isResolved?: boolean;
   /** The volume is a folder of the node's own. The options `noexec` and `nosuid` of its disk are not meant for it. */
   readonly isInDataDirectory?: boolean;
+  /** If the folder is empty, it first gets the files that the image has at `containerPath`, and their owner. */
+  readonly isFilledFromImage?: boolean;
   readonly containerPath: string;
   readonly readOnly: boolean;
   /** Together with `readOnly`, this field makes mounts below the path read-only, too (KEP-3857). */

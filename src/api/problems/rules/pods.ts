@@ -1,4 +1,5 @@
 /** Problems of pods. Each pod has at most one cause, and the pods of a workload with the same cause are one problem. */
+import { containerOptionsOf, staysDown } from "../../kinds/core/v1/pod/container-options.ts";
 import { usesVolume } from "../../kinds/storage/local-volumes.ts";
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
 import { controllerOf } from "../../meta/owners.ts";
@@ -87,6 +88,8 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
     if (scheduled?.reason === "SchedulingGated" || !context.isOverdue(since)) return undefined;
     return { code: "PodUnschedulable", since, detail: scheduled?.message, next: `plan pod/${metadata.name}` };
   }
+  if (isKeptDown(pod))
+    return status!.containerStatuses!.some(({ state }) => state?.terminated?.exitCode) ? failureOf(pod) : undefined;
   for (const container of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {
     const cause = waitingCause(pod, container) ?? restartCause(pod, container, context);
     if (cause) return cause;
@@ -96,6 +99,16 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   if (!context.isOverdue(since)) return undefined;
   const code = status?.phase === "Running" ? "PodNotReady" : "PodNotStarted";
   return { code, since, detail: context.warningOf(metadata)?.message };
+}
+
+/** Returns whether all containers have ended, and their options let none start again. */
+function isKeptDown(pod: Pod): boolean {
+  const { containerStatuses = [] } = pod.status ?? {};
+  const isDown = ({ name, state, restartCount: restarts }: ContainerStatus) => {
+    const { exitCode, reason } = state?.terminated ?? {};
+    return exitCode !== undefined && staysDown(containerOptionsOf(pod, name), { exitCode, reason, restarts });
+  };
+  return containerStatuses.length > 0 && containerStatuses.every(isDown);
 }
 
 function unreadySince({ metadata, status }: Pod): string | undefined {

@@ -1,5 +1,12 @@
 /** Translates pods and containers to the configuration of the runtime. */
-import { aggregateRequests, fenceAfterMs, isSidecar, quantityValue, zeroQuantity } from "#api/index.ts";
+import {
+  aggregateRequests,
+  containerOptionsOf,
+  fenceAfterMs,
+  isSidecar,
+  quantityValue,
+  zeroQuantity,
+} from "#api/index.ts";
 import type { Container, Pod, SeccompProfile, SecurityContext } from "#api/types/core.v1.ts";
 import type {
   ContainerConfig,
@@ -68,7 +75,10 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
         : [],
     ),
   );
-  const sysctls = (spec.securityContext?.sysctls ?? []).map(({ name, value }) => [name, value] as const);
+  const sysctls = [
+    ...containers.flatMap(({ name }) => Object.entries(containerOptionsOf(pod, name)?.sysctls ?? {})),
+    ...(spec.securityContext?.sysctls ?? []).map(({ name, value }) => [name, value] as const),
+  ];
   return {
     podNamespace: pod.metadata.namespace!,
     podName: pod.metadata.name!,
@@ -241,7 +251,9 @@ function containerSecurity(
   // Admission has not seen ephemeral containers.
   if (own.appArmorProfile?.type === "Localhost")
     throw new ContainerConfigError("this node applies no AppArmor profiles");
-  if (own.runAsNonRoot ?? ofPod.runAsNonRoot) verifyNonRoot(pod, container, runAsUser, image);
+  if (own.runAsNonRoot ?? ofPod.runAsNonRoot) {
+    verifyNonRoot(pod, container, runAsUser, { user: containerOptionsOf(pod, container.name)?.user ?? image.user });
+  }
   const ofVolumes = ofPod.fsGroup === undefined ? [] : [ofPod.fsGroup];
   const groups = [...(ofPod.supplementalGroups ?? []), ...ofVolumes, ...injection.groups];
   return {

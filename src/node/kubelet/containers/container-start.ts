@@ -1,7 +1,9 @@
 /** Takes one container from nothing to running: image, configuration, create, start, postStart hook. */
+import { containerOptionsOf } from "#api/index.ts";
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
 import { untilAborted, type World } from "#lib/base/index.ts";
 import {
+  type ContainerConfig,
   type ContainerStatus,
   type ImageStatus,
   type Mount,
@@ -21,6 +23,7 @@ import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { containerConfigOf, type NodeSeccomp } from "./container-config.ts";
 import { checkMountsSupported, imageVolumeMountsOf } from "./container-mounts.ts";
+import { differencesFromDocker, withOptions } from "./container-options.ts";
 import { type ClusterNames, hostsFileOf } from "./dns.ts";
 import type { DownwardFacts } from "./downward-api.ts";
 import { readEnvFiles } from "./env-file.ts";
@@ -79,11 +82,12 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   async function start(request: StartRequest): Promise<StartFailure | undefined> {
     const { pod, container, signal } = request;
     await references.synced(pod.metadata.uid!);
-    const image = await ensureImages(request);
+    const name = await images.tagOf(container.image!);
+    const image = await ensureImages({ ...request, container: { ...container, image: name } });
     if (signal.aborted) return undefined;
     if (isStartFailure(image)) return image;
 
-    const created = await create(request, image).catch((error: unknown) => creationFailed(request, error));
+    const created = await create(request, image, name).catch((error: unknown) => creationFailed(request, error));
     if (typeof created !== "string") return created;
     events.container(pod, container, "Normal", "Created", "Container created");
     const refusal = await untilAborted(request.network, signal);
@@ -139,8 +143,8 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     return { step, reason, message, retryAtMs: world.clock.now() + retryMs };
   }
 
-  /** Resolves with the id of the container. */
-  async function create(request: StartRequest, image: ImageStatus): Promise<string> {
+  /** Resolves with the id of the container. The runtime has the image under `name`. */
+  async function create(request: StartRequest, image: ImageStatus, name: string): Promise<string> {
     const { pod, container, attempt, round, sandboxId, leftover, facts } = request;
     const features = options.features;
     checkMountsSupported(pod, container, features);
@@ -150,7 +154,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       references: references.in(pod.metadata.namespace!),
       services: options.services(),
       facts,
-      files: await readEnvFiles(host, container, (name) => volumes.directoryOf(pod, name)),
+      files: await readEnvFiles(host, container, (volume) => volumes.directoryOf(pod, volume)),
     });
     const imageMounts = imageVolumeMountsOf(pod, container).map((each) => imageMountOf(each, env));
     const claimed = await options.devices.injectionFor(pod, container);
@@ -172,7 +176,21 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       seccomp: options.seccomp,
     });
     if (leftover !== undefined) await runtime.removeContainer(leftover);
-    return runtime.createContainer(sandboxId, config);
+    return runtime.createContainer(sandboxId, applyOptions(request, image, { ...config, image: name }));
+  }
+
+  function applyOptions(
+    { pod, container }: StartRequest,
+    image: ImageStatus,
+    config: ContainerConfig,
+  ): ContainerConfig {
+    const own = containerOptionsOf(pod, container.name);
+    if (own === undefined) return config;
+    const input = { pod, container, image, options: own, features: options.features };
+    for (const message of differencesFromDocker(config, input)) {
+      events.container(pod, container, "Warning", "DiffersFromDocker", message);
+    }
+    return withOptions(config, input);
   }
 
   /** Returns /etc/hosts and the file for the termination message, unless the container mounts something else there. */

@@ -16,7 +16,7 @@
  * The plan depends on states, not on events (level-triggered), so it may be made any number of times.
  */
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { parseTime } from "#api/index.ts";
+import { containerOptionsOf, parseTime, staysDown } from "#api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import type { ResizeView } from "../resize/pod-resize.ts";
 import { roundOf } from "./rounds.ts";
@@ -404,7 +404,7 @@ function isChanged(container: Container, { annotations }: ContainerStatus): bool
 }
 
 /**
- * Returns `wait` if the restart delay is not over. Otherwise it returns the back-off that is in force after this start.
+ * Returns `wait` if the restart delay is not over, or the container stays down. Otherwise it returns the back-off that is in force after this start.
  */
 function planRestart(
   builder: PlanBuilder,
@@ -417,6 +417,8 @@ function planRestart(
   // The delay is for a container that would only fail in the same way again.
   const isReplaced = isChanged(container, latest) || view.replaced.get(latest.id) === "Resized";
   if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
+  const ended = { ...latest, restarts: latest.attempt };
+  if (!view.replaced.has(latest.id) && staysDown(containerOptionsOf(view.pod, container.name), ended)) return "wait";
   const decision = decideRestart(latest, previous, view.nowMs, view.restartDelayMsMax);
   if (decision.type === "restart") return decision.backoff;
   const delay = formatGoDuration(decision.delayMs);

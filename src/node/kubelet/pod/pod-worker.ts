@@ -22,6 +22,7 @@ import { TerminationMessages } from "../containers/termination-message.ts";
 import type { PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
+import { healthcheckOf } from "../probes/healthcheck.ts";
 import type { ProbeManager, ProbeTarget } from "../probes/probe-manager.ts";
 import { PodResize, type ResizeRefusal, type SavedSizes } from "../resize/pod-resize.ts";
 import { shutdownFailure } from "../shutdown/plan.ts";
@@ -391,7 +392,9 @@ export class PodWorker {
       const last = reportedStatus(this.#pod, name);
       const isSame = last?.containerID?.endsWith(`//${id}`) ?? false;
       const reported = { started: isSame && last?.started === true, ready: isSame && last?.ready === true };
-      return [{ containerId: id, container, podIp, startedAtMs, reported, isTerminating }];
+      return [
+        { containerId: id, container, healthcheck: healthcheckOf(status), podIp, startedAtMs, reported, isTerminating },
+      ];
     });
     this.#options.probes.watch(this.#uid, targets);
   }

@@ -4,6 +4,7 @@ import type { Cancel } from "#lib/base/index.ts";
 import type { ProbeResult } from "../pod/plan.ts";
 import type { ProbeRun } from "../stats/probe-metrics.ts";
 import { type HandlerDependencies, runHandler } from "./handlers.ts";
+import { type Healthcheck, startingPauseMs } from "./healthcheck.ts";
 import {
   initialDelayMsOf,
   initialProbeState,
@@ -17,6 +18,8 @@ import {
 export interface ProbeTarget {
   readonly containerId: string;
   readonly container: Container;
+  /** A health check takes the place of the readiness probe. */
+  readonly healthcheck?: Healthcheck | undefined;
   readonly podIp: string;
   readonly startedAtMs: number;
   /**
@@ -59,12 +62,14 @@ interface Prober {
   target: ProbeTarget;
   readonly states: Map<ProbeKind, ProbeState>;
   readonly timers: Map<ProbeKind, Cancel>;
+  wasReady: boolean;
   isStopped: boolean;
 }
 
 const kinds: readonly ProbeKind[] = ["startup", "liveness", "readiness"];
 
-const probeOf = (container: Container, kind: ProbeKind): Probe | undefined => container[`${kind}Probe`];
+const probeOf = ({ container, healthcheck }: ProbeTarget, kind: ProbeKind): Probe | undefined =>
+  (kind === "readiness" && healthcheck?.probe) || container[`${kind}Probe`];
 
 export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
   const { world } = options;
@@ -72,9 +77,16 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
   const containersOfPods = new Map<string, readonly string[]>();
 
   function start(podUid: string, target: ProbeTarget): void {
-    const prober: Prober = { podUid, target, states: new Map(), timers: new Map(), isStopped: false };
+    const prober: Prober = {
+      podUid,
+      target,
+      states: new Map(),
+      timers: new Map(),
+      wasReady: target.reported.ready,
+      isStopped: false,
+    };
     for (const kind of kinds) {
-      if (!probeOf(target.container, kind)) continue;
+      if (!probeOf(target, kind)) continue;
       const { started, ready } = target.reported;
       prober.states.set(kind, initialProbeState(kind, kind === "startup" ? started : kind === "readiness" && ready));
     }
@@ -88,7 +100,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     for (const kind of kinds) {
       if (!prober.states.has(kind) || prober.timers.has(kind)) continue;
       if (kind === "startup" ? startup!.passing : startup && !startup.passing) continue;
-      const probe = probeOf(prober.target.container, kind)!;
+      const probe = probeOf(prober.target, kind)!;
       const delayMs = initialDelayMsOf(probe);
       const dueInMs = prober.target.startedAtMs + delayMs - world.clock.now();
       // The clock may have been set back since the start of the container.
@@ -104,7 +116,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
   async function run(prober: Prober, kind: ProbeKind): Promise<void> {
     const { target, podUid } = prober;
     const { container } = target;
-    const probe = probeOf(container, kind)!;
+    const probe = probeOf(target, kind)!;
     if (prober.isStopped || (target.isTerminating && kind !== "readiness")) return;
     const beganMs = world.clock.monotonicMs();
     const { ok, output, isDoubtful } = await runHandler(options, probe, { ...target, timeoutMs: timeoutMsOf(probe) });
@@ -116,12 +128,20 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     const before = prober.states.get(kind)!;
     const after = stepProbe(before, ok, probe);
     prober.states.set(kind, after);
-    if (!ok || isDoubtful) options.onProblem({ podUid, container, kind, ok, output });
+    const isHealthcheck = kind === "readiness" && target.healthcheck !== undefined;
+    if (isHealthcheck) prober.wasReady ||= ok;
+    const ageMs = world.clock.now() - target.startedAtMs;
+    const isStarting = isHealthcheck && !prober.wasReady && ageMs < target.healthcheck.startingMsMax;
+    // Docker calls a container unhealthy only after all retries.
+    const isProblem = isHealthcheck ? after.failed && !isStarting : !ok;
+    if (isProblem || isDoubtful) options.onProblem({ podUid, container, kind, ok, output });
     if (before.passing !== after.passing || before.failed !== after.failed) options.onChange(podUid);
     if (kind === "startup" && after.passing) return scheduleFirst(prober);
     // The container is restarted now, and the new instance gets probes of its own.
     if (after.failed && kind !== "readiness") return;
-    schedule(prober, kind, Math.max(0, periodMsOf(probe) - (world.clock.monotonicMs() - beganMs)));
+    const tookMs = world.clock.monotonicMs() - beganMs;
+    const pauseMs = Math.max(0, periodMsOf(probe) - tookMs);
+    schedule(prober, kind, isStarting ? Math.min(pauseMs, startingPauseMs({ ageMs, tookMs })) : pauseMs);
   }
 
   function end(containerId: string): void {
@@ -141,7 +161,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
       for (const target of targets) {
         const prober = probers.get(target.containerId);
         if (prober) prober.target = target;
-        else if (kinds.some((kind) => probeOf(target.container, kind))) start(podUid, target);
+        else if (kinds.some((kind) => probeOf(target, kind))) start(podUid, target);
       }
     },
     resultOf(containerId) {

@@ -50,8 +50,16 @@ export async function ensurePauseImage(api: Docker): Promise<void> {
   if (process.arch !== "x64" && process.arch !== "arm64") {
     throw new RuntimeError("Unsupported", `there is no sandbox program for ${process.arch}`);
   }
-  const rootfs = pauseRootfs(pauseProgram(process.arch));
-  const [repo, tag] = pauseImage.split(":");
+  await importImage(api, pauseImage, pauseRootfs(pauseProgram(process.arch)));
+}
+
+/** `name` has the form `repository:tag`, and `rootfs` is a tar. */
+export async function importImage(
+  api: Docker,
+  name: string,
+  rootfs: Iterable<unknown> | AsyncIterable<Uint8Array>,
+): Promise<void> {
+  const [repo, tag] = name.split(":");
   const { Readable } = await import("node:stream");
   const progress = await api.importImage(Readable.from(rootfs) as never, { repo, tag } as never);
   await new Promise<void>((resolve, reject) =>

@@ -239,6 +239,23 @@ function enableControllers(root: string, path: string): void {
   }
 }
 
+/**
+ * The root group of a container is an ordinary one to the kernel. In version 2, it can pass controllers on to the groups of pods
+ * only if it has no processes itself (cgroups(7), "no internal processes"). So they move into a group below it.
+ */
+export function vacateRootCgroup(layout = detectCgroups()): void {
+  const root = layout?.mounts["unified"];
+  if (root === undefined || !existsSync(join(root, "cgroup.type"))) return;
+  mkdirSync(join(root, "node"), { recursive: true });
+  for (const pid of readFileSync(join(root, "cgroup.procs"), "utf8").split("\n").filter(Boolean)) {
+    try {
+      writeFileSync(join(root, "node/cgroup.procs"), pid);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
+  }
+}
+
 /** Says how many processes of the group the kernel has killed for want of memory. */
 export function readOomKills(layout: CgroupLayout, path: string): number {
   const file =

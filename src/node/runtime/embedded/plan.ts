@@ -210,6 +210,9 @@ function joinGroups(plan: ProcessPlan): Step[] {
     ...limit(RLIMIT.NOFILE, plan.filesMax, plan.filesMax),
     // No core files, unless the container asks for them with `ulimit -c`.
     ...limit(RLIMIT.CORE, 0, -1),
+    ...(plan.process.limits ?? []).map(({ resource, soft, hard }) =>
+      step("prlimit64", `set resource limit ${resource} to ${soft}:${hard}`, [0, resource, { words: [soft, hard] }, 0]),
+    ),
   ];
 }
 

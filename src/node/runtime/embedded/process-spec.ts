@@ -39,7 +39,8 @@ export function resolveProcess(context: ProcessContext): ProcessSpec {
   if (argv.length === 0 || argv[0] === "") throw new RuntimeError("CreateFailed", "no command specified");
   try {
     const user = resolveUser({
-      imageUser: image.user,
+      imageUser: config.overrides?.user ?? image.user,
+      groupNames: config.overrides?.groups,
       runAsUser: security.runAsUser,
       runAsUserName: security.runAsUserName,
       runAsGroup: security.runAsGroup,
@@ -56,6 +57,7 @@ export function resolveProcess(context: ProcessContext): ProcessSpec {
       workingDirectory: config.workingDirectory || image.workingDirectory || "/",
       user,
       capabilities,
+      ...(config.overrides?.limits && { limits: config.overrides.limits }),
       noNewPrivileges: !security.allowPrivilegeEscalation && !privileged,
       seccomp: security.seccomp !== "unconfined" && !privileged,
       ...compileProfile(context, capabilities),
@@ -81,7 +83,8 @@ function compileProfile({ config, seccompProfile }: ProcessContext, capabilities
 /** `command` replaces the entry point and also drops the image's arguments; `args` replaces only these. */
 function resolveArguments(config: ContainerConfig, image: ImageProcessConfig): readonly string[] {
   if (config.command.length > 0) return [...config.command, ...config.args];
-  return [...image.entrypoint, ...(config.args.length > 0 ? config.args : image.cmd)];
+  const kept = (part: "entrypoint" | "cmd") => (config.overrides?.without?.includes(part) ? [] : image[part]);
+  return [...kept("entrypoint"), ...(config.args.length > 0 ? config.args : kept("cmd"))];
 }
 
 /** Later values win. Each name appears once, at the position of its first entry. */

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { formats } from "#lib/base/index.ts";
 import type { Capability } from "./capabilities.ts";
-import type { ContainerConfig, SandboxConfig } from "../types.ts";
+import type { ContainerConfig, ResourceLimit, SandboxConfig } from "../types.ts";
 import type { ResolvedUser } from "./users.ts";
 
 export const recordVersion = formats.containerRecord.writes;
@@ -76,6 +76,8 @@ export interface ProcessSpec {
   readonly workingDirectory: string;
   readonly user: ResolvedUser;
   readonly capabilities: readonly Capability[];
+  /** These limits replace the usual ones. */
+  readonly limits?: readonly ResourceLimit[];
   readonly noNewPrivileges: boolean;
   readonly seccomp: boolean;
   /** `seccompFilter` is `struct sock_filter[]` in base64. If it is absent, the default filter applies. */

@@ -7,6 +7,7 @@ export interface UserRequest {
   readonly runAsUserName?: string | undefined;
   readonly runAsGroup?: number | undefined;
   readonly supplementalGroups: readonly number[];
+  readonly groupNames?: readonly string[] | undefined;
   readonly hasStrictGroups?: boolean | undefined;
   /** `passwd` and `group` have the contents of the image's files, and are empty if it has none. */
   readonly passwd: string;
@@ -48,7 +49,8 @@ export function resolveUser(request: UserRequest): ResolvedUser {
     rootEntry && !request.hasStrictGroups
       ? groups.filter((group) => group.members.includes(rootEntry.name)).map(({ gid }) => gid)
       : [];
-  const all = [gid, ...[...request.supplementalGroups, ...listed].sort((a, b) => a - b)];
+  const named = (request.groupNames ?? []).flatMap((name) => findGroup(groups, name) ?? []);
+  const all = [gid, ...[...request.supplementalGroups, ...named, ...listed].sort((a, b) => a - b)];
   return { uid, gid, groups: [...new Set(all)], home: rootEntry?.home || "/" };
 }
 

@@ -1,6 +1,6 @@
 /** Image archives: what `docker save` writes, and OCI layouts. */
 import { closeSync, createReadStream, createWriteStream, openSync, readSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { RuntimeError } from "../types.ts";
@@ -52,6 +52,10 @@ export class ImageArchive implements Disposable {
     if (this.#entries.has("manifest.json")) return this.#dockerImages();
     if (this.#entries.has("index.json")) return this.#layoutImages();
     throw malformed("neither manifest.json nor index.json is in the archive");
+  }
+
+  has(digest: string): boolean {
+    return this.#entries.has(this.#blobPath(digest));
   }
 
   /** Returns a small blob by digest. */
@@ -176,7 +180,7 @@ function indexEntries(path: string): ReadonlyMap<string, ArchiveEntry> {
         if (entry.type === "file") entries.set(name, { offset: content, size: entry.size });
         // docker save shares equal layers by links, symbolic ones being relative.
         if (entry.type === "hardlink") links.push([name, entry.linkName.replace(/^\.\//, "")]);
-        if (entry.type === "symlink") links.push([name, join(name, "..", entry.linkName)]);
+        if (entry.type === "symlink") links.push([name, posix.join(name, "..", entry.linkName)]);
         offset = content + paddedSize(entry.size);
         pax = new Map();
         gnuName = gnuLink = undefined;

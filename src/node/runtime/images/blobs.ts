@@ -1,5 +1,5 @@
 /** Files by their digest: the original form of images that were loaded here or copied from other nodes. */
-import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
+import { existsSync, linkSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { digestMismatch, type Descriptor } from "./manifest.ts";
@@ -14,6 +14,8 @@ export type BlobDescriptor = Pick<Descriptor, "digest" | "size">;
 export interface BlobLease extends Disposable {
   /** Returns whether the blob is there already. */
   holds(digest: string): boolean;
+  /** Makes sure of a blob whose content has been verified. It costs no room if `path` is on the same file system. */
+  link(digest: string, path: string): Promise<void>;
   /** With `expected`, other content is refused with ImagePullFailed. */
   add(content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, expected?: string): Promise<BlobDescriptor>;
 }
@@ -49,8 +51,19 @@ export class Blobs {
   lease(): BlobLease {
     const digests = new Set<string>();
     this.#leases.add(digests);
+    const holds = (digest: string) => this.get(digest) !== undefined && digests.add(digest).has(digest);
     return {
-      holds: (digest) => this.get(digest) !== undefined && digests.add(digest).has(digest),
+      holds,
+      link: async (digest, path) => {
+        if (holds(digest)) return;
+        try {
+          linkSync(path, this.#pathOf(digest));
+          digests.add(digest);
+        } catch (error) {
+          if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
+          await this.#add(Bun.file(path).stream(), digest, digests);
+        }
+      },
       add: (content, expected) => this.#add(content, expected, digests),
       [Symbol.dispose]: () => {
         this.#leases.delete(digests);

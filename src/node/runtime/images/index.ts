@@ -3,6 +3,7 @@ export { applyChanges, type RunConfig } from "./changes.ts";
 export { type Credentials, type HostTls, type Mirror, parseEndpoint, type Registries } from "./registries.ts";
 export { download } from "./download.ts";
 export type {
+  Adoption,
   BlobSource,
   ImageToSave,
   ImportOptions,
@@ -11,4 +12,11 @@ export type {
   OwnImages,
   TaggedImage,
 } from "./own-images.ts";
-export { fullName } from "./reference.ts";
+export { digestPattern, fullName, imageNameHeader, localRegistry, parseReference, referenceName } from "./reference.ts";
+export {
+  choosePlatform,
+  type ImageManifest,
+  manifestMediaTypes,
+  type ParsedManifest,
+  parseManifest,
+} from "./manifest.ts";

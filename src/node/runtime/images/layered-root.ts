@@ -1,5 +1,5 @@
 /** Paths in the root file system that overlayfs makes of several layers, without mounting it. */
-import { lstatSync, readlinkSync, type Stats } from "node:fs";
+import { lstatSync, readdirSync, readlinkSync, type Stats } from "node:fs";
 import { join } from "node:path";
 import { getExtendedAttribute } from "#lib/linux/io.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
@@ -30,6 +30,17 @@ export class LayeredRoot {
       if (found !== "absent") return found;
     }
     return undefined;
+  }
+
+  /** Returns the files of a directory by their names. `path` is free of symbolic links. */
+  list(path: string): ReadonlyMap<string, LayeredFile> {
+    const parts = path.split("/").filter(Boolean);
+    const names = this.#layers.flatMap((layer) => {
+      const found = findInLayer(layer, parts);
+      return typeof found === "object" && found.stats.isDirectory() ? readdirSync(found.path) : [];
+    });
+    const files = [...new Set(names)].sort().map((name) => [name, this.find(`${path}/${name}`)] as const);
+    return new Map(files.filter((entry): entry is [string, LayeredFile] => entry[1] !== undefined));
   }
 
   /** Follows symbolic links within the root. Parts that do not exist stay as they are. */

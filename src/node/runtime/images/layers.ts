@@ -2,7 +2,7 @@
 import { RuntimeError } from "../types.ts";
 import { type Descriptor, digestMismatch, type ImageManifest, parseImageConfig } from "./manifest.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
-import { type TarSource, Unpacker } from "./unpacker.ts";
+import type { TarSource, Unpacker } from "./unpacker.ts";
 
 export interface Installation {
   readonly manifest: ImageManifest;
@@ -13,6 +13,8 @@ export interface Installation {
   readonly origin: string;
   /** A layer of the store is used only if the image brings its content, too. It may be of a private image. */
   readonly mustProveLayers?: boolean;
+  /** These blobs are known to have these diff ids. The keys are their digests. */
+  readonly proven?: ReadonlyMap<string, string>;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -34,9 +36,9 @@ export class Layers {
   readonly #unpacker: Unpacker;
   readonly #running = new Map<string, Promise<unknown>>();
 
-  constructor(store: ImageStore, agentCommand: readonly string[]) {
+  constructor(store: ImageStore, unpacker: Unpacker) {
     this.#store = store;
-    this.#unpacker = new Unpacker(agentCommand);
+    this.#unpacker = unpacker;
   }
 
   /** Resolves with the id of the image. */
@@ -49,7 +51,10 @@ export class Layers {
     const settled = await Promise.allSettled(
       manifest.layers.map((layer, index) => {
         const source = { diffId: diffIds[index]!, digest: layer.digest, origin, open: () => image.open(layer) };
-        const isUnproven = image.mustProveLayers === true && source.digest !== source.diffId;
+        const isUnproven =
+          image.mustProveLayers === true &&
+          source.digest !== source.diffId &&
+          image.proven?.get(source.digest) !== source.diffId;
         return isUnproven ? this.extract(source, signal) : this.#findOrExtract(source, signal);
       }),
     );

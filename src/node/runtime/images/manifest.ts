@@ -1,6 +1,6 @@
 /** OCI and Docker manifests, image indexes and configurations. */
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
-import { RuntimeError } from "../types.ts";
+import { type ImageHealthcheck, RuntimeError } from "../types.ts";
 import { digestPattern } from "./reference.ts";
 
 export interface Descriptor {
@@ -19,6 +19,7 @@ export interface ImageConfig {
   readonly diffIds: readonly string[];
   /** `tcpPorts` has the ports of `EXPOSE`, in ascending order. */
   readonly tcpPorts: readonly number[];
+  readonly healthcheck?: ImageHealthcheck;
   readonly process: ImageProcessConfig;
 }
 
@@ -102,6 +103,7 @@ export function parseImageConfig(text: string): ImageConfig {
   return {
     diffIds,
     tcpPorts: tcpPortsOf(config["ExposedPorts"]),
+    ...healthcheckOf(config),
     process: {
       entrypoint: strings(config["Entrypoint"]),
       cmd: strings(config["Cmd"]),
@@ -112,6 +114,23 @@ export function parseImageConfig(text: string): ImageConfig {
       ...(config["Volumes"] ? { volumes: Object.keys(config["Volumes"]) } : {}),
     },
   };
+}
+
+/** The test begins with `CMD`, `CMD-SHELL` or `NONE`. Times are in nanoseconds. */
+function healthcheckOf(config: Record<string, unknown>): Pick<ImageConfig, "healthcheck"> {
+  const given = (config["Healthcheck"] ?? {}) as Record<string, unknown>;
+  const [kind, ...words] = strings(given["Test"]);
+  if ((kind !== "CMD" && kind !== "CMD-SHELL") || words.length === 0) return {};
+  const shell = config["Shell"] ? strings(config["Shell"]) : ["/bin/sh", "-c"];
+  const numberOf = (key: string) => Math.max(0, Number(given[key]) || 0);
+  const healthcheck = {
+    command: kind === "CMD" ? words : [...shell, ...words],
+    intervalMs: numberOf("Interval") / 1e6,
+    timeoutMs: numberOf("Timeout") / 1e6,
+    startPeriodMs: numberOf("StartPeriod") / 1e6,
+    retries: numberOf("Retries"),
+  };
+  return { healthcheck };
 }
 
 /** The keys are `80/tcp`, `53/udp`, or `80` for TCP. */

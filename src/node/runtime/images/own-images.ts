@@ -12,6 +12,8 @@ export interface OwnImages {
    * held.
    */
   load(path: string, options?: LoadOptions): Promise<readonly string[]>;
+  /** Takes an image over from the registry of this server. Resolves with the image id. */
+  adopt(adoption: Adoption, options?: LoadOptions): Promise<string>;
   /** Imports a plain root file system as tar. Resolves with the image id. */
   import(path: string, options: ImportOptions & LoadOptions): Promise<string>;
   /**
@@ -39,6 +41,8 @@ export interface OwnImages {
   removeLeftovers(): void;
   /** Returns undefined for a text that is not the digest of a blob of this node. */
   blob(digest: string): Blob | undefined;
+  /** Returns the path of the file that `blob` returns. */
+  blobPath(digest: string): string | undefined;
   /** Returns all `name:tag` of this node, in full form. */
   tags(): ReadonlyMap<string, TaggedImage>;
 }
@@ -52,6 +56,15 @@ export interface OwnImage {
   readonly digest: string;
   /** `sizeBytes` is the size of the layers as they are transferred. */
   readonly sizeBytes: number;
+  /** A pushed image has the digest that its client has seen. It is that of an index, or equals `digest`. */
+  readonly pushedDigest?: string;
+}
+
+export interface Adoption extends Required<Pick<OwnImage, "digest" | "pushedDigest">> {
+  /** It has the blobs that this node lacks, each under the digits of its digest. They have been verified. */
+  readonly folder: string;
+  /** The names are in full form. */
+  readonly references: readonly string[];
 }
 
 export interface TaggedImage {

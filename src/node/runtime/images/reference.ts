@@ -22,6 +22,9 @@ const nameLengthMax = 255;
 /** `localRegistry` is the registry in names of images that no registry has. */
 export const localRegistry = "kubun.local";
 
+/** `agent image load` pushes a manifest by its digest, and gives its names in this header, with commas between them. */
+export const imageNameHeader = "kubun-image-names";
+
 /** `web` → `docker.io/library/web:latest`. Returns undefined for a text that is no reference. */
 export function fullName(text: string): string | undefined {
   try {

@@ -1,15 +1,17 @@
 /** Pulls, loads, builds and copies images into the store. */
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
+import { errorMessage, KeyedLock, untilAborted, type World } from "#lib/base/index.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
-import { type ImageService, type ImageStatus, type RegistryAuth, RuntimeError } from "../types.ts";
+import { type ImageService, type ImageStatus, type Mount, type RegistryAuth, RuntimeError } from "../types.ts";
 import { type ImageToWrite, writeArchive } from "./archive-writer.ts";
 import { ImageArchive } from "./archive.ts";
 import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
 import { selfTar } from "./build-self.ts";
 import { defaultPace, type Pace } from "./download.ts";
+import { fillVolume } from "./fill-volume.ts";
+import { LayeredRoot } from "./layered-root.ts";
 import { Layers } from "./layers.ts";
 import {
   choosePlatform,
@@ -17,14 +19,24 @@ import {
   digestMismatch,
   formatManifest,
   type ImageManifest,
+  parseImageConfig,
   parseManifest,
   type Platform,
 } from "./manifest.ts";
-import type { BlobSource, ImageToSave, ImportOptions, LoadOptions, OwnImages, TaggedImage } from "./own-images.ts";
+import type {
+  Adoption,
+  BlobSource,
+  ImageToSave,
+  ImportOptions,
+  LoadOptions,
+  OwnImages,
+  TaggedImage,
+} from "./own-images.ts";
 import { formatReference, localRegistry, parseReference, type Reference, referenceName } from "./reference.ts";
 import { endpointsOf, noRegistries, type Registries, settingsOf } from "./registries.ts";
 import { RegistryClient } from "./registry.ts";
 import { type ImageRecord, ImageStore, loadedTagsOf, statusOf } from "./store.ts";
+import { Unpacker } from "./unpacker.ts";
 
 export interface EmbeddedImagesOptions {
   readonly world: World;
@@ -70,13 +82,16 @@ export class EmbeddedImageService implements EmbeddedImages {
   readonly #store: ImageStore;
   readonly #blobs: Blobs;
   readonly #layers: Layers;
+  readonly #unpacker: Unpacker;
+  readonly #volumes = new KeyedLock();
   readonly #pulls = new Map<string, SharedPull>();
 
   constructor(options: EmbeddedImagesOptions) {
     this.#options = options;
     this.#store = new ImageStore({ world: options.world, directory: options.directory, inUse: options.layersInUse });
     this.#blobs = new Blobs(join(options.directory, "blobs"), this.#store);
-    this.#layers = new Layers(this.#store, options.agentCommand);
+    this.#unpacker = new Unpacker(options.agentCommand);
+    this.#layers = new Layers(this.#store, this.#unpacker);
   }
 
   start(): void {
@@ -91,6 +106,20 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   readFile(image: FoundImage, path: string): string {
     return this.#store.readFile(image.layers, path);
+  }
+
+  /** Does what `Mount.isFilledFromImage` promises. Rejects with `CreateFailed`. */
+  async fill({ layers, directories = [] }: FoundImage, { hostPath, containerPath: path }: Mount): Promise<void> {
+    const root = new LayeredRoot(layers.toReversed().map((number) => this.#store.layerPath(number)));
+    const unpin = this.#store.pin(layers);
+    try {
+      await this.#volumes.run(hostPath, () => fillVolume(hostPath, { root, directories, path }, this.#unpacker));
+    } catch (error) {
+      const message = `the volume at ${path} cannot get the files of the image: ${errorMessage(error)}`;
+      throw new RuntimeError("CreateFailed", message, error);
+    } finally {
+      unpin();
+    }
   }
 
   /** Removes layers that only removed containers used. */
@@ -232,6 +261,25 @@ export class EmbeddedImageService implements EmbeddedImages {
     return names;
   }
 
+  async adopt({ folder, digest, pushedDigest, references }: Adoption, { onLoaded }: LoadOptions = {}): Promise<string> {
+    using lease = this.#blobs.lease();
+    const link = (blob: string) => lease.link(blob, join(folder, blob.slice("sha256:".length)));
+    await link(digest);
+    const { config, layers } = await this.#manifestOf(digest);
+    for (const blob of [config, ...layers]) {
+      await link(blob.digest);
+      // Other nodes take no more bytes than the manifest names.
+      if (this.blob(blob.digest)!.size !== blob.size)
+        throw new Error(`${blob.digest} does not have ${blob.size} bytes`);
+    }
+    const id = await this.#installBlobs(digest, { repoTags: references, isCopy: false, mustProveLayers: true });
+    const sizeBytes = layers.reduce((sum, { size }) => sum + size, 0);
+    await Promise.all(
+      references.map(async (reference) => onLoaded?.({ reference, id, digest, sizeBytes, pushedDigest })),
+    );
+    return id;
+  }
+
   import(path: string, options: ImportOptions & LoadOptions): Promise<string> {
     return this.#importTar(Bun.file(path).stream(), options);
   }
@@ -340,7 +388,22 @@ export class EmbeddedImageService implements EmbeddedImages {
       open: (layer) => this.#openBlob(layer),
       origin: localRegistry,
       mustProveLayers,
+      proven: await this.#provenLayers(manifest),
     });
+  }
+
+  /** An installed image has shown what its blobs contain, so one changed layer does not make all be unpacked again. */
+  async #provenLayers({ layers }: ImageManifest): Promise<ReadonlyMap<string, string>> {
+    const proven = new Map<string, string>();
+    for (const { blobs = [] } of this.#store.list()) {
+      if (!layers.some(({ digest }) => !proven.has(digest) && blobs.includes(digest))) continue;
+      // An image without a name has lost its blobs.
+      const manifest = await this.#manifestOf(blobs[0]!).catch(() => undefined);
+      const config = manifest && (await this.#blobs.get(manifest.config.digest)?.text());
+      if (!manifest || !config) continue;
+      parseImageConfig(config).diffIds.forEach((diffId, index) => proven.set(manifest.layers[index]!.digest, diffId));
+    }
+    return proven;
   }
 
   async #manifestOf(digest: string): Promise<ImageManifest> {
@@ -355,6 +418,10 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   blob(digest: string): Blob | undefined {
     return this.#blobs.get(digest);
+  }
+
+  blobPath(digest: string): string | undefined {
+    return this.#blobs.get(digest)?.name;
   }
 
   tags(): ReadonlyMap<string, TaggedImage> {

@@ -28,7 +28,7 @@ import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import { readJson, writeJson } from "../embedded/files.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import { inheritedDirectories, LayeredRoot } from "./layered-root.ts";
-import type { ImageStatus } from "../types.ts";
+import type { ImageHealthcheck, ImageStatus } from "../types.ts";
 
 export interface ImageRecord {
   readonly version: 1;
@@ -41,6 +41,7 @@ export interface ImageRecord {
   readonly process: ImageProcessConfig;
   /** `tcpPorts` is absent in older records. */
   readonly tcpPorts?: readonly number[];
+  readonly healthcheck?: ImageHealthcheck;
   readonly directories?: readonly DirectoryAttributes[];
   /** `blobs` has the digests of the image's original files. An image from a registry has none. */
   readonly blobs?: readonly string[];
@@ -285,7 +286,8 @@ export function loadedTagsOf({ repoTags, repoDigests, blobs = [], loadedTags }: 
 }
 
 export function statusOf(image: ImageRecord): ImageStatus {
-  const { id, repoTags, repoDigests, sizeBytes, copiedTags = [], tcpPorts = [] } = image;
+  const { id, repoTags, repoDigests, sizeBytes, copiedTags = [], tcpPorts = [], healthcheck } = image;
+  const { volumes } = image.process;
   // An image that was loaded here is kept as long as it has that name, also if a registry has given it another one.
   const pinned = loadedTagsOf(image).some((tag) => !copiedTags.includes(tag));
   return {
@@ -296,6 +298,8 @@ export function statusOf(image: ImageRecord): ImageStatus {
     pinned,
     user: image.process.user,
     ...(tcpPorts.length > 0 && { tcpPorts }),
+    ...(healthcheck && { healthcheck }),
+    ...(volumes && { volumes }),
   };
 }
 

@@ -97,7 +97,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
   }
 
   async version() {
-    const mounts = { imageMounts: true, recursiveReadOnlyMounts: true };
+    const mounts = { imageMounts: true, recursiveReadOnlyMounts: true, imageOverrides: true };
     const users = { userNamespaces: true, supplementalGroupsPolicy: true };
     return { runtimeName: "simulated", runtimeVersion: "1.0.0", podCgroups: true, ...mounts, ...users };
   }

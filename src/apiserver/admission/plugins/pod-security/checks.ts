@@ -1,4 +1,5 @@
 /** The checks of the Pod Security Standards, with upstream's messages. Pure. */
+import { containerOptionsOf } from "#api/index.ts";
 import type { Container, PodSpec } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 
@@ -31,6 +32,7 @@ export const checks: readonly Check[] = [
     overrides: "capabilities_baseline",
     find: findUnrestrictedCapabilities,
   },
+  { id: "containerOptions", level: "baseline", find: findContainerOptions },
   { id: "hostNamespaces", level: "baseline", find: findHostNamespaces },
   { id: "hostPathVolumes", level: "baseline", find: findHostPaths },
   { id: "hostPorts", level: "baseline", find: findHostPorts },
@@ -134,6 +136,24 @@ function findUnrestrictedCapabilities(pod: SubjectPod): Finding | undefined {
   const added = forbiddenCapabilities(pod, reason, (name) => name === "NET_BIND_SERVICE");
   if (added) details.push(added.detail);
   return details.length === 0 ? undefined : { reason, detail: details.join("; ") };
+}
+
+/** These limits give a process no share of the machine beyond its control group. */
+const harmlessUlimits: ReadonlySet<string> = new Set("as core cpu data fsize locks nofile nproc rss stack".split(" "));
+
+/** This check is kubun's own. Devices need `hostPath` volumes, which another check forbids. */
+function findContainerOptions(pod: SubjectPod): Finding | undefined {
+  const settingsOf = ({ name }: Container): readonly string[] => {
+    const { ulimits = {}, sysctls = {} } = containerOptionsOf(pod, name) ?? {};
+    return [
+      ...Object.keys(ulimits).filter((each) => !harmlessUlimits.has(each)),
+      ...Object.keys(sysctls).filter((each) => !safeSysctls.has(each)),
+    ];
+  };
+  const bad = names(pod, (container) => settingsOf(container).length > 0);
+  if (bad.length === 0) return undefined;
+  const detail = `${named(bad)} must not set ${quote(sorted(containers(pod).flatMap(settingsOf)))}`;
+  return { reason: "forbidden ulimits or sysctls", detail };
 }
 
 function findHostNamespaces({ spec }: SubjectPod): Finding | undefined {

@@ -197,7 +197,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async version() {
     const mounts = { imageMounts: true, recursiveReadOnlyMounts: true };
     const users = { userNamespaces: true, supplementalGroupsPolicy: true };
-    return { runtimeName: "kubun", runtimeVersion, podCgroups: true, ...mounts, ...users };
+    return { runtimeName: "kubun", runtimeVersion, podCgroups: true, imageOverrides: true, ...mounts, ...users };
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
@@ -276,6 +276,9 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async createContainer(sandboxId: string, config: ContainerConfig): Promise<string> {
     return this.#locks.run(sandboxId, async () => {
       const profile = await readSeccompProfile(config.security);
+      for (const mount of config.mounts) {
+        if (mount.isFilledFromImage) await this.images.fill(this.#image(config.image), mount);
+      }
       const host = this.#started();
       const sandbox = this.#sandbox(sandboxId);
       const existing = [...sandbox.containers.values()].find(

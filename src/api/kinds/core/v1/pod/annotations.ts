@@ -1,7 +1,8 @@
-/** The rules for annotations with a meaning: mirror pods, deletion cost, fences, and seccomp and AppArmor profiles. */
+/** The rules for annotations with a meaning: mirror pods, deletion cost, fences, options of containers, and seccomp and AppArmor profiles. */
 import { forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
+import { containerOptionsPrefix, parseContainerOptions } from "./container-options.ts";
 import { fenceAnnotation, parseFence } from "./fence.ts";
 import { validateLocalDescendingPath } from "./paths.ts";
 
@@ -26,6 +27,9 @@ export function validatePodAnnotations(annotations: Annotations, spec: PodSpec, 
       errors.push(invalidValue(field, value, "must be a 32bit integer"));
     } else if (key === fenceAnnotation && parseFence(value) === undefined) {
       errors.push(invalidValue(field, value, "must be a duration of at least 5s, such as 10s"));
+    } else if (key.startsWith(containerOptionsPrefix)) {
+      const problem = problemOfOptions(key.slice(containerOptionsPrefix.length), value, spec);
+      if (problem !== undefined) errors.push(invalidValue(field, value, problem));
     } else if (key === seccompPod || key.startsWith(seccompContainer)) {
       errors.push(...validateSeccomp(value, `${path}.${key}`));
     } else if (key.startsWith(appArmorContainer)) {
@@ -35,6 +39,17 @@ export function validatePodAnnotations(annotations: Annotations, spec: PodSpec, 
   return errors;
 }
 
+function problemOfOptions(name: string, text: string, spec: PodSpec): string | undefined {
+  if (![...(spec.containers ?? []), ...(spec.initContainers ?? [])].some((each) => each.name === name)) {
+    return "container not found";
+  }
+  const options = parseContainerOptions(text);
+  if (typeof options === "string") return options;
+  const isShared = (sysctl: string) => (sysctl.startsWith("net.") ? spec.hostNetwork : spec.hostIPC);
+  const ofHost = Object.keys(options.sysctls ?? {}).find(isShared);
+  return ofHost && `may not set ${ofHost} in a namespace of the host`;
+}
+
 export function validatePodAnnotationUpdate(next: Annotations, old: Annotations, path: string): FieldError[] {
   const errors: FieldError[] = [];
   // A node without connection to the cluster would use the old fence, and the controller that replaces the pod the new one.
@@ -42,8 +57,10 @@ export function validatePodAnnotationUpdate(next: Annotations, old: Annotations,
     [mirrorAnnotation, "mirror pod annotation"],
     [fenceAnnotation, "the fence of a pod"],
   ]);
-  const isFixed = (key: string): boolean => names.has(key) || key.startsWith(appArmorContainer);
-  const nameOf = (key: string): string => names.get(key) ?? "AppArmor annotations";
+  const isFixed = (key: string): boolean =>
+    names.has(key) || key.startsWith(appArmorContainer) || key.startsWith(containerOptionsPrefix);
+  const nameOf = (key: string): string =>
+    names.get(key) ?? (key.startsWith(appArmorContainer) ? "AppArmor annotations" : "the options of a container");
   for (const [key, value] of Object.entries(old ?? {})) {
     if (!isFixed(key) || next?.[key] === value) continue;
     errors.push(forbiddenField(`${path}[${key}]`, `may not remove or update ${nameOf(key)}`));

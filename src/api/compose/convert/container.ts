@@ -1,0 +1,198 @@
+/** The process of a service, as a container and its options (decision 0113). */
+import { literalText } from "#api/application/index.ts";
+import { type ContainerOptions, isNamespacedSysctl, ulimitNames } from "#api/index.ts";
+import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, Signal } from "#api/types/core.v1.ts";
+import { parseComposeDuration } from "../load/short-forms.ts";
+import { objectName, shortHash } from "../names.ts";
+import { compact, type ServiceContext, serviceMetadata } from "./context.ts";
+import { toBase64 } from "./storage.ts";
+
+export interface Process {
+  readonly container: Container;
+  readonly options: ContainerOptions;
+  /** The variables are in a Secret, because Compose files keep passwords there. */
+  readonly secret: Secret | undefined;
+}
+
+/** A service with `build` and without `image` has the name that Docker Compose gives its image. */
+export const imageOf = ({ project, name, service }: Pick<ServiceContext, "project" | "name" | "service">): string =>
+  service.image ?? `${project.name}-${name}`.toLowerCase();
+
+export const secondsOf = (duration: string | undefined): number | undefined =>
+  duration === undefined ? undefined : Math.ceil(parseComposeDuration(duration) / 1000);
+
+/** `routedPort` gets requests of an Ingress. With `isBalanced`, proxies must learn of a pod's end before it stops. */
+export function processOf(
+  context: ServiceContext,
+  { routedPort, isBalanced }: { routedPort: number | undefined; isBalanced: boolean },
+): Process {
+  const { service, name } = context;
+  const { entrypoint, command } = service;
+  const variables = Object.entries(service.environment ?? {}).filter(
+    (entry): entry is [string, string] => entry[1] !== null,
+  );
+  const isKey = ([key]: readonly [string, string]) => /^[\w-][\w.-]*$/.test(key);
+  const data = Object.fromEntries(
+    variables.filter(isKey).map(([key, value]) => [key, toBase64(new TextEncoder().encode(value))]),
+  );
+  const secret: Secret | undefined = variables.some(isKey)
+    ? { apiVersion: "v1", kind: "Secret", metadata: serviceMetadata(context, `-env-${shortHash(data)}`), data }
+    : undefined;
+  const { readinessProbe, healthcheck } = healthOf(context, routedPort);
+  const { securityContext, user } = securityOf(context);
+  const container: Container = compact({
+    name: objectName(name),
+    image: imageOf(context),
+    imagePullPolicy: service.pull_policy === "never" ? "Never" : "IfNotPresent",
+    command: entrypoint?.map(literalText),
+    args: command?.map(literalText),
+    workingDir: service.working_dir,
+    envFrom: secret && [{ secretRef: { name: secret.metadata.name! } }],
+    env: variables.filter((each) => !isKey(each)).map(([key, value]) => ({ name: key, value: literalText(value) })),
+    resources: resourcesOf(context),
+    readinessProbe,
+    lifecycle: lifecycleOf(context, isBalanced),
+    securityContext,
+    stdin: service.stdin_open || undefined,
+    tty: service.tty || undefined,
+  });
+  const pids = service.pids_limit ?? service.deploy?.resources?.limits?.pids ?? 0;
+  const options: ContainerOptions = compact({
+    user,
+    groups: service.group_add?.filter((group) => !isId(group)),
+    // An entrypoint, also an empty one, drops the command of the image.
+    without:
+      entrypoint?.length === 0
+        ? (["entrypoint", "cmd"] as const)
+        : !entrypoint && command?.length === 0
+          ? (["cmd"] as const)
+          : undefined,
+    ulimits: ulimitsOf(context),
+    pidsLimit: pids > 0 ? pids : undefined,
+    sysctls: sysctlsOf(context),
+    healthcheck,
+  });
+  return { container, options, secret };
+}
+
+export const isId = (text: string): boolean => /^\d+$/.test(text);
+
+/** A health check holds traffic back, and restarts nothing. */
+function healthOf(
+  { service }: ServiceContext,
+  routedPort: number | undefined,
+): { readinessProbe?: Probe | undefined; healthcheck?: ContainerOptions["healthcheck"] } {
+  const {
+    test: [kind, ...words] = [],
+    disable,
+    interval,
+    timeout,
+    retries,
+    start_period: startPeriod,
+  } = service.healthcheck ?? {};
+  const isOff = disable === true || kind === "NONE";
+  const startPeriodSeconds = secondsOf(startPeriod);
+  if (!isOff && words.length > 0) {
+    const readinessProbe = {
+      exec: { command: kind === "CMD" ? words : ["/bin/sh", "-c", ...words] },
+      periodSeconds: secondsOf(interval) || 30,
+      timeoutSeconds: secondsOf(timeout) || 30,
+      failureThreshold: retries || 3,
+    };
+    return { readinessProbe, healthcheck: { startPeriodSeconds: startPeriodSeconds ?? 0 } };
+  }
+  // A program may take long to open its port. Docker would not call it unhealthy for that.
+  const readinessProbe =
+    routedPort === undefined ? undefined : { tcpSocket: { port: routedPort }, periodSeconds: 5, failureThreshold: 60 };
+  const ofImage = compact({
+    ofImage: true,
+    startPeriodSeconds,
+    intervalSeconds: secondsOf(interval),
+    timeoutSeconds: secondsOf(timeout),
+    retries,
+  });
+  return { readinessProbe, healthcheck: isOff ? readinessProbe && { ofImage: false } : ofImage };
+}
+
+/** A limit reserves nothing in Docker, and would in Kubernetes without a request of its own. */
+function resourcesOf({ service }: ServiceContext): ResourceRequirements {
+  const { limits = {}, reservations = {} } = service.deploy?.resources ?? {};
+  const ofQuota = service.cpu_quota === undefined ? undefined : service.cpu_quota / (service.cpu_period || 100_000);
+  const cpu = (cpus: number | undefined) => (cpus !== undefined && cpus > 0 ? `${Math.ceil(cpus * 1000)}m` : undefined);
+  const memory = (bytes: string | undefined) => (Number(bytes) > 0 ? bytes : undefined);
+  const most = compact({
+    cpu: cpu(service.cpus ?? limits.cpus ?? ofQuota),
+    memory: memory(service.mem_limit ?? limits.memory),
+  });
+  const least = compact({
+    cpu: cpu(reservations.cpus) ?? (most.cpu && "0"),
+    memory: memory(service.mem_reservation ?? reservations.memory) ?? (most.memory && "0"),
+  });
+  return compact({ limits: most, requests: least }) as ResourceRequirements;
+}
+
+function lifecycleOf({ service, notes, at }: ServiceContext, isBalanced: boolean): Container["lifecycle"] {
+  const hookOf = (key: "post_start" | "pre_stop") => {
+    const [first, ...more] = service[key] ?? [];
+    if (more.length > 0) notes.refuse(at(key), "a container has one such hook; join the commands with sh -c");
+    return first && { exec: { command: [...first.command] } };
+  };
+  const signal = service.stop_signal?.toUpperCase();
+  if (signal !== undefined && isId(signal))
+    notes.refuse(at("stop_signal"), "write the name of the signal, such as SIGINT");
+  return compact({
+    postStart: hookOf("post_start"),
+    preStop: hookOf("pre_stop") ?? (isBalanced ? { sleep: { seconds: 1 } } : undefined),
+    stopSignal: signal?.replace(/^(SIG)?/, "SIG") as Signal | undefined,
+  });
+}
+
+function securityOf({ service, notes, at }: ServiceContext): {
+  securityContext: SecurityContext;
+  user: string | undefined;
+} {
+  const [user = "", group] = service.user?.split(":") ?? [];
+  const isNumeric = isId(user) && (group === undefined || isId(group));
+  const capabilities = (names: readonly string[] | undefined) =>
+    names?.map((each) => each.toUpperCase().replace(/^CAP_/, ""));
+  const settings = (service.security_opt ?? []).map((each) => each.replace("=", ":"));
+  for (const [index, setting] of settings.entries()) {
+    const path = at("security_opt", index);
+    if (/^(no-new-privileges(:true|:false)?|(seccomp|apparmor):unconfined|label:disable)$/.test(setting)) continue;
+    if (/^(seccomp|apparmor):/.test(setting))
+      notes.refuse(path, "kubun cannot apply this profile, and the container must not run without it");
+    else notes.warn(path, "has no effect, because kubun has no such setting");
+  }
+  const hasNoNewPrivileges = settings.some((each) => /^no-new-privileges(:true)?$/.test(each));
+  if (hasNoNewPrivileges && service.privileged)
+    notes.warn(at("security_opt"), "no-new-privileges has no effect in a privileged container");
+  const securityContext = compact<SecurityContext>({
+    privileged: service.privileged || undefined,
+    allowPrivilegeEscalation: hasNoNewPrivileges && !service.privileged ? false : undefined,
+    readOnlyRootFilesystem: service.read_only || undefined,
+    capabilities: compact({ add: capabilities(service.cap_add), drop: capabilities(service.cap_drop) }),
+    runAsUser: isNumeric ? Number(user) : undefined,
+    runAsGroup: isNumeric && group !== undefined ? Number(group) : undefined,
+    seccompProfile: { type: settings.includes("seccomp:unconfined") ? "Unconfined" : "RuntimeDefault" },
+  });
+  // `${UID}:${GID}` without variables leaves only the colon, which Docker takes for root.
+  return { securityContext, user: isNumeric ? undefined : service.user || undefined };
+}
+
+function ulimitsOf({ service, notes, at }: ServiceContext): ContainerOptions["ulimits"] {
+  const entries = Object.entries(service.ulimits ?? {}).map(([name, value]) => {
+    if (!ulimitNames.includes(name))
+      notes.refuse(at("ulimits", name), `Linux has no such limit; it has ${ulimitNames.join(", ")}`);
+    return [name, typeof value === "number" ? { soft: value, hard: value } : { soft: value.soft, hard: value.hard }];
+  });
+  return Object.fromEntries(entries) as ContainerOptions["ulimits"];
+}
+
+function sysctlsOf({ service, notes, at }: ServiceContext): ContainerOptions["sysctls"] {
+  for (const name of Object.keys(service.sysctls ?? {})) {
+    const isOfNode =
+      !isNamespacedSysctl(name) || (name.startsWith("net.") ? service.network_mode : service.ipc) === "host";
+    if (isOfNode) notes.refuse(at("sysctls", name), "this setting belongs to the whole machine; set it on the nodes");
+  }
+  return service.sysctls;
+}

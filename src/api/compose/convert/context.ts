@@ -1,0 +1,109 @@
+/** What the parts of a conversion share. */
+import type { KubeObject } from "#api/index.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import type { ComposeService, Environment, Files, Path, Project } from "../model.ts";
+import { composeLabels, objectName, projectLabel } from "../names.ts";
+import type { Notes } from "../notes.ts";
+
+/** The cluster on which a project is to run. */
+export interface Target {
+  readonly namespace: string;
+  /** It is undefined if the objects are only printed. */
+  readonly nodes?: readonly TargetNode[] | undefined;
+  /** Returns the node that has this path of the user's machine under the same name. */
+  readonly nodeWithPath?: (path: string) => string | undefined;
+  /** Returns what a name means now. A pod whose image has changed under its name is replaced. */
+  readonly resolveImage?: (image: string) => { readonly image: string; readonly id?: string | undefined };
+}
+
+export interface TargetNode {
+  readonly name: string;
+  readonly address: string | undefined;
+  /** All that runs on one kernel since its start has the same `bootId`. */
+  readonly bootId: string | undefined;
+  /** The node is a container, and has these folders of the machine around it. */
+  readonly sharedFolders: readonly string[];
+}
+
+/** The value is `TargetNode.sharedFolders`, with one folder on each line. */
+export const sharedFoldersAnnotation = "kubun.dev/shared-folders";
+
+export interface Context {
+  readonly project: Project;
+  readonly directory: string;
+  readonly environment: Environment;
+  readonly files: Files;
+  readonly target: Target;
+  readonly notes: Notes;
+}
+
+export interface ServiceContext extends Context {
+  readonly name: string;
+  readonly service: ComposeService;
+  readonly extension: ServiceExtension;
+  /** Returns the path of a key of the service. */
+  readonly at: (...steps: Path) => Path;
+}
+
+/** `ServiceExtension` is the key `x-kubun` of a service. */
+export interface ServiceExtension {
+  readonly host?: string | readonly string[];
+  readonly port?: number | string;
+  readonly node?: string;
+}
+
+export function projectMetadata({ project, target }: Context, name: string): ObjectMeta {
+  return { name, namespace: target.namespace, labels: { [composeLabels.project]: projectLabel(project.name) } };
+}
+
+export const selectorOf = ({ project, name }: ServiceContext) => ({
+  [composeLabels.project]: projectLabel(project.name),
+  [composeLabels.service]: objectName(name),
+});
+
+/** `suffix` tells the objects of one kind apart that a service has. */
+export function serviceMetadata(
+  context: ServiceContext,
+  suffix = "",
+  annotations: ObjectMeta["annotations"] = {},
+): KubeObject["metadata"] {
+  return {
+    name: objectName(context.name) + suffix,
+    namespace: context.target.namespace,
+    labels: selectorOf(context),
+    annotations: { [composeLabels.service]: context.name, ...annotations },
+  };
+}
+
+/** Returns the extension, and refuses keys and types that `types` does not list. */
+export function readExtension<T extends object>(
+  value: unknown,
+  types: Readonly<Record<keyof T, readonly string[]>>,
+  path: Path,
+  notes: Notes,
+): T {
+  const known = Object.keys(types).join(", ");
+  if (value === undefined) return {} as T;
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+    notes.refuse(path, `the value must be a mapping with keys such as ${known}`);
+    return {} as T;
+  }
+  const isRight = ([key, each]: [string, unknown]): boolean => {
+    const allowed = Object.hasOwn(types, key) ? types[key as keyof T] : undefined;
+    const type = Array.isArray(each) && each.every((item) => typeof item === "string") ? "list" : typeof each;
+    if (allowed?.includes(type)) return true;
+    notes.refuse(
+      [...path, key],
+      allowed ? `the value must be a ${allowed.join(" or ")}` : `kubun has no such key; it has ${known}`,
+    );
+    return false;
+  };
+  return Object.fromEntries(Object.entries(value).filter(isRight)) as T;
+}
+
+/** Leaves out fields that are undefined, empty lists and empty maps. */
+export function compact<T extends object>(fields: T): T {
+  const isEmpty = (value: unknown) =>
+    value === undefined || (typeof value === "object" && value !== null && Object.keys(value).length === 0);
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value))) as T;
+}

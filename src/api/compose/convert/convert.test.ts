@@ -1,0 +1,177 @@
+import { describe, expect, test } from "bun:test";
+import { aliasesOf, containerOptionsOf } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { Ingress, NetworkPolicy } from "#api/types/networking.v1.ts";
+import { serviceKeys } from "../load/validate.ts";
+import { convert } from "../test-project.ts";
+import { serviceTable } from "./keys.ts";
+
+const fileOf = (keys: string, rest = "") => `services:\n  web: {image: a, ${keys}}\n${rest}`;
+const nodes = ["m1", "m2"].map((name) => ({ name, address: undefined, bootId: undefined, sharedFolders: [] }));
+
+function web(...parameters: Parameters<typeof convert>) {
+  const conversion = convert(...parameters);
+  const { spec } = conversion.get<Deployment>("Deployment/web");
+  const { metadata = {}, spec: pod } = spec!.template;
+  return {
+    ...conversion,
+    spec: spec!,
+    pod: pod!,
+    container: pod!.containers[0]!,
+    options: containerOptionsOf({ metadata }, "web"),
+  };
+}
+
+describe("keys", () => {
+  test("each key of the specification has a verdict", () => {
+    expect(serviceKeys.filter((key) => !Object.hasOwn(serviceTable, key))).toEqual([]);
+  });
+
+  test("a key without an effect gives a warning with its line", () => {
+    expect(convert(fileOf("logging: {driver: syslog}")).warnings).toEqual([
+      expect.stringMatching(/^compose.yaml:2: services.web.logging: has no effect/),
+    ]);
+  });
+
+  test.each([
+    ["volumes: ['/var/run/docker.sock:/s']", "socket of Docker"],
+    ["security_opt: ['seccomp:strict.json']", "must not run without it"],
+    ["sysctls: {vm.swappiness: 1}", "whole machine"],
+    ["network_mode: 'container:x'", "a pod of its own"],
+    ["x-kubun: {hosts: a}", "kubun has no such key"],
+  ])("%s is refused", (keys, reason) => expect(() => convert(fileOf(keys))).toThrow(reason));
+});
+
+describe("the process", () => {
+  test("keeps what Kubernetes would expand", () => {
+    expect(web(fileOf("command: ['$$(A)']")).container.args).toEqual(["$$(A)"]);
+  });
+
+  test("has its variables in a Secret, whose name changes with them", () => {
+    const secretOf = (value: string) =>
+      web(fileOf(`environment: {A: ${value}}`)).container.envFrom![0]!.secretRef!.name;
+    expect(secretOf("one")).not.toBe(secretOf("two"));
+    expect(JSON.stringify(web(fileOf("environment: {A: hunter2}")).spec)).not.toContain("hunter2");
+  });
+
+  test("is held back by its health check, and never restarted", () => {
+    const { container } = web(fileOf("healthcheck: {test: [CMD, ok], interval: 2s}"));
+    expect(container.readinessProbe).toMatchObject({ exec: { command: ["ok"] }, periodSeconds: 2 });
+    expect(container.livenessProbe).toBeUndefined();
+  });
+
+  test("reserves nothing for a limit", () => {
+    expect(web(fileOf("mem_limit: 1m")).container.resources).toEqual({
+      limits: { memory: "1048576" },
+      requests: { memory: "0" },
+    });
+  });
+
+  test("starts again only if the file says so", () => {
+    expect(web(fileOf("")).options?.restart).toBe("no");
+    expect(web(fileOf("restart: always")).options?.restart).toBeUndefined();
+    expect(web(fileOf("restart: 'on-failure:2'")).options).toMatchObject({ restart: "on-failure", restartsMax: 2 });
+  });
+
+  test("is a Job if another service waits for its end", () => {
+    const file = fileOf("depends_on: {once: {condition: service_completed_successfully}}", "  once: {image: a}");
+    expect(convert(file).keys).toContain("Job/once");
+  });
+});
+
+describe("storage", () => {
+  test("a service with a volume stops before its successor starts, and one without does not", () => {
+    expect(web(fileOf("volumes: ['data:/d']", "volumes: {data: }")).spec.strategy?.type).toBe("Recreate");
+    expect(web(fileOf("ports: ['8080:80']")).spec.strategy?.rollingUpdate?.maxUnavailable).toBe(0);
+  });
+
+  test("two volumes never become one claim", () => {
+    expect(() => convert(fileOf("volumes: ['a_b:/a', 'a-b:/b']", "volumes: {a_b: , a-b: }"))).toThrow(
+      "would both be the claim a-b",
+    );
+  });
+
+  test("a folder ties the service to the node that has it", () => {
+    const { pod } = web(fileOf("volumes: ['./site:/s']"), { nodes, nodeWithPath: () => "m2" });
+    expect(JSON.stringify(pod.affinity?.nodeAffinity)).toContain('["m2"]');
+  });
+
+  test("from another machine, a small file is copied and a folder is refused", () => {
+    expect(
+      web(fileOf("volumes: ['./a.conf:/a:ro']"), { nodes }, { "a.conf": "x" }).pod.volumes![0]!.secret,
+    ).toBeDefined();
+    expect(() => convert(fileOf("volumes: ['./site:/s']"), { nodes })).toThrow(
+      "no node of the cluster sees /home/jane/shop/site",
+    );
+  });
+});
+
+describe("the network", () => {
+  test("a service has all of its names", () => {
+    const file = "services: {my_db: {image: a, container_name: pg, networks: {default: {aliases: [db.internal]}}}}";
+    expect(aliasesOf(convert(file).get<Service>("Service/my-db"))).toEqual(["my_db", "pg", "db.internal"]);
+  });
+
+  test("a port on the loopback address is opened nowhere else", () => {
+    const { container, keys } = web(fileOf("ports: ['127.0.0.1:8080:80']"));
+    expect(container.ports).toEqual([{ containerPort: 80, hostPort: 8080, hostIP: "127.0.0.1", protocol: "TCP" }]);
+    expect(keys.filter((key) => key.endsWith("-ports"))).toEqual([]);
+  });
+
+  test("an internal network has no way out", () => {
+    const { spec } = convert(fileOf("networks: [back]", "networks: {back: {internal: true}}")).get<NetworkPolicy>(
+      "NetworkPolicy/network-back",
+    );
+    expect(spec!.egress).toEqual([{ to: [{ podSelector: spec!.podSelector! }] }]);
+  });
+});
+
+describe("routes", () => {
+  const labelled = (labels: Readonly<Record<string, string>>) => convert(fileOf(`labels: ${JSON.stringify(labels)}`));
+  const router = { "traefik.http.routers.a.rule": "Host(`a.example`)" };
+
+  test("one line gives a host with HTTPS", () => {
+    const { spec } = convert(fileOf("x-kubun: {host: a.example, port: 3000}")).get<Ingress>("Ingress/web");
+    expect(spec).toMatchObject({
+      tls: [{ hosts: ["a.example"] }],
+      rules: [{ http: { paths: [{ backend: { service: { port: { number: 3000 } } } }] } }],
+    });
+  });
+
+  test("the labels of Traefik and Caddy are read", () => {
+    expect(labelled(router).services.get("web")!.urls).toEqual(["https://a.example/"]);
+    expect(
+      labelled({ caddy: "b.example", "caddy.reverse_proxy": "{{upstreams 80}}" }).services.get("web")!.urls,
+    ).toEqual(["https://b.example/"]);
+  });
+
+  test("an allow list is kept", () => {
+    const { keys, get } = labelled({
+      ...router,
+      "traefik.http.routers.a.middlewares": "lan",
+      "traefik.http.middlewares.lan.ipallowlist.sourcerange": "10.0.0.0/8",
+    });
+    const { metadata } = get(keys.find((key) => key.startsWith("Ingress/"))!);
+    expect(metadata.annotations).toMatchObject({ "nginx.ingress.kubernetes.io/allowlist-source-range": "10.0.0.0/8" });
+  });
+
+  test.each([
+    ["a middleware of a file", { ...router, "traefik.http.routers.a.middlewares": "auth@file" }],
+    ["a private entry point", { ...router, "traefik.http.routers.a.entrypoints": "vpn" }],
+    ["a rule about clients", { "traefik.http.routers.a.rule": "Host(`a.example`) && ClientIP(`10.0.0.1`)" }],
+    [
+      "a protected path beside it",
+      {
+        ...router,
+        "traefik.http.routers.b.rule": "Host(`a.example`) && PathPrefix(`/admin`)",
+        "traefik.http.routers.b.middlewares": "auth@file",
+      },
+    ],
+    ["users of Caddy", { caddy: "a.example", "caddy.reverse_proxy": "{{upstreams}}", "caddy.basicauth.jane": "x" }],
+  ])("a host with %s is not served", (_, labels) => {
+    const { keys, warnings } = labelled(labels);
+    expect(keys.filter((key) => key.startsWith("Ingress/"))).toEqual([]);
+    expect(warnings.join()).toContain("a.example is not served");
+  });
+});

@@ -1,0 +1,139 @@
+/** Turns a project into ordinary objects of Kubernetes. Pure. */
+import type { KubeObject } from "#api/index.ts";
+import type { LoadedProject } from "../load/load-project.ts";
+import type { Files, Project } from "../model.ts";
+import { serviceOf } from "../names.ts";
+import { Notes } from "../notes.ts";
+import { processOf } from "./container.ts";
+import { type Context, readExtension, type ServiceContext, type ServiceExtension, type Target } from "./context.ts";
+import { judgeKeys } from "./keys.ts";
+import { exposureOf, networkPoliciesOf } from "./network.ts";
+import { routingsOf } from "./routes.ts";
+import { type Attachment, attachmentsOf } from "./storage.ts";
+import { type Placement, type Workload, workloadOf } from "./workload.ts";
+
+export interface Conversion {
+  readonly project: Project;
+  readonly namespace: string;
+  /** These objects belong to no single service. */
+  readonly shared: readonly KubeObject[];
+  readonly services: ReadonlyMap<string, ConvertedService>;
+  /** The files have these services, but no profile enables them. Their objects stay as they are. */
+  readonly disabled: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+export interface ConvertedService {
+  readonly workload: Workload;
+  /** These objects must exist before the workload. Several services may have the same claim. */
+  readonly objects: readonly KubeObject[];
+  readonly externals: readonly NonNullable<Attachment["external"]>[];
+  readonly urls: readonly string[];
+}
+
+/** Throws a ComposeError that names everything that cannot work. */
+export function convertProject(loaded: LoadedProject, files: Files, target: Target): Conversion {
+  const { project, directory, environment, disabled } = loaded;
+  const notes = new Notes(loaded.locate, new Set(loaded.warnings));
+  const context: Context = { project, directory, environment, files, target, notes };
+  judgeKeys(project, notes);
+  const contexts = Object.keys(project.services).map((name) => serviceContextOf(context, name));
+  if (contexts.length === 0)
+    notes.refuse(
+      [],
+      disabled.length > 0 ? "no profile enables a service; pass --profile" : "the project has no service",
+    );
+  const attachments = new Map(contexts.map((each) => [each.name, attachmentsOf(each)]));
+  const routings = routingsOf(contexts);
+  const services = contexts.map((each): [string, ConvertedService] => {
+    const own = attachments.get(each.name)!;
+    const { objects: routes, urls, port: routedPort } = routings.get(each.name)!;
+    const exposure = exposureOf(each);
+    const process = processOf(each, { routedPort, isBalanced: exposure.isBalanced || routedPort !== undefined });
+    const workload = workloadOf(each, {
+      process,
+      exposure,
+      attachments: own,
+      placement: placementOf(each, contexts, attachments),
+    });
+    const objects = [
+      ...own.flatMap(({ object }) => object ?? []),
+      ...(process.secret ? [process.secret] : []),
+      ...exposure.objects,
+      ...routes,
+    ];
+    return [each.name, { workload, objects, urls, externals: own.flatMap(({ external }) => external ?? []) }];
+  });
+  const conversion = {
+    project,
+    disabled,
+    namespace: target.namespace,
+    shared: networkPoliciesOf(context),
+    services: new Map(services),
+  };
+  refuseClashes(conversion, notes);
+  notes.check();
+  return { ...conversion, warnings: notes.warnings };
+}
+
+/** Returns each object once, in an order in which they can be applied. */
+export function objectsOf(
+  { shared, services }: Pick<Conversion, "shared" | "services">,
+  names: Iterable<string> = services.keys(),
+): readonly KubeObject[] {
+  const chosen = Array.from(names, (name) => services.get(name)!);
+  const all = [...shared, ...chosen.flatMap(({ objects }) => objects), ...chosen.map(({ workload }) => workload)];
+  return [...new Map(all.map((object) => [keyOf(object), object])).values()];
+}
+
+export const keyOf = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
+
+function serviceContextOf(context: Context, name: string): ServiceContext {
+  const service = context.project.services[name]!;
+  const at: ServiceContext["at"] = (...steps) => ["services", name, ...steps];
+  const types = { host: ["string", "list"], port: ["number", "string"], node: ["string"] };
+  const extension = readExtension<ServiceExtension>(service["x-kubun"], types, at("x-kubun"), context.notes);
+  const { nodes } = context.target;
+  if (extension.node !== undefined && nodes?.length && !nodes.some((node) => node.name === extension.node)) {
+    context.notes.refuse(
+      at("x-kubun", "node"),
+      `the cluster has no such node; it has ${nodes.map((node) => node.name).join(", ")}`,
+    );
+  }
+  return { ...context, name, service, extension, at };
+}
+
+/** A claim lies on one node. So all services that are linked by claims, however indirectly, run there. */
+function placementOf(
+  context: ServiceContext,
+  all: readonly ServiceContext[],
+  attachments: ReadonlyMap<string, readonly Attachment[]>,
+): Placement {
+  const claimsOf = ({ name }: ServiceContext) =>
+    attachments.get(name)!.flatMap(({ source }) => source.persistentVolumeClaim?.claimName ?? []);
+  const group = new Set([context]);
+  for (const member of group) {
+    for (const other of all) if (claimsOf(other).some((claim) => claimsOf(member).includes(claim))) group.add(other);
+  }
+  const members = [...group];
+  const nodes = new Set(
+    members.flatMap(({ name, extension }) => [extension, ...attachments.get(name)!].flatMap(({ node }) => node ?? [])),
+  );
+  if (nodes.size > 1)
+    context.notes.refuse(context.at(), `its volumes tie it to several nodes: ${[...nodes].join(", ")}`);
+  // The scheduler keeps the users of a single claim together by itself.
+  const needsAffinity = members.length > 1 && new Set(members.flatMap(claimsOf)).size > 1;
+  return { node: [...nodes][0], companions: needsAffinity ? members.map(({ name }) => name).sort() : [] };
+}
+
+/** The services `a_b` and `a-b` would get objects of the same name, and so would `web-http` and the routes of `web`. */
+function refuseClashes({ services }: Pick<Conversion, "services">, notes: Notes): void {
+  const all = [...services.values()]
+    .flatMap(({ objects }) => objects)
+    .filter((object) => serviceOf(object) !== undefined);
+  for (const [key, twins] of Map.groupBy(all, keyOf)) {
+    const [first, second] = new Set(twins.map(serviceOf));
+    if (second !== undefined)
+      notes.refuse(["services", second], `this service and ${first} would both have the ${key}; rename one of them`);
+  }
+}

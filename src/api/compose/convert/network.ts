@@ -1,0 +1,180 @@
+/** Names, published ports and networks, as Services and NetworkPolicies. */
+import { aliasesAnnotation, type KubeObject, onLoopbackAnnotation, readyFirstAnnotation } from "#api/index.ts";
+import type { ContainerPort, Protocol, Service, ServiceSpec } from "#api/types/core.v1.ts";
+import type { NetworkPolicy, NetworkPolicySpec } from "#api/types/networking.v1.ts";
+import { rangeOf } from "../load/short-forms.ts";
+import type { ComposeService, Network, Project } from "../model.ts";
+import { objectName } from "../names.ts";
+import { compact, type Context, projectMetadata, selectorOf, type ServiceContext, serviceMetadata } from "./context.ts";
+
+export interface Exposure {
+  readonly objects: readonly KubeObject[];
+  /** These ports belong to one pod, so its successor cannot start beside it. */
+  readonly hostPorts: readonly ContainerPort[];
+  /** A Service divides the connections of a published port among the ready pods. */
+  readonly isBalanced: boolean;
+}
+
+interface Published {
+  readonly target: number;
+  readonly protocol: Protocol;
+  /** It is 0 if the cluster chooses it. */
+  readonly port: number;
+  readonly address: string | undefined;
+}
+
+export const portsSuffix = "-ports";
+
+export function exposureOf(context: ServiceContext): Exposure {
+  const ports = publishedOf(context);
+  const own = ports.filter(needsHostPort);
+  const balanced = ports.filter((each) => each.port > 0 && !needsHostPort(each));
+  const anywhere = ports.filter(({ port }) => port === 0);
+  const fromOutside = ports.filter(({ address }) => !/^(127\.|::1$)/.test(address ?? ""));
+  const servicePorts = (list: readonly Published[]) =>
+    list.map(({ port, target, protocol }) => ({
+      name: `${protocol.toLowerCase()}-${port || target}`,
+      port: port || target,
+      targetPort: target,
+      protocol,
+    }));
+  const loadBalancer: ServiceSpec = {
+    type: "LoadBalancer",
+    allocateLoadBalancerNodePorts: false,
+    ports: servicePorts(balanced),
+  };
+  const objects = [
+    nameOf(context),
+    balanced.length > 0 && serviceWith(context, portsSuffix, loadBalancer, { [onLoopbackAnnotation]: "true" }),
+    anywhere.length > 0 && serviceWith(context, "-node-ports", { type: "NodePort", ports: servicePorts(anywhere) }),
+    fromOutside.length > 0 &&
+      policyOf(serviceMetadata(context, portsSuffix), {
+        podSelector: { matchLabels: selectorOf(context) },
+        ingress: [{ ports: fromOutside.map(({ target, protocol }) => ({ port: target, protocol })) }],
+      }),
+  ];
+  return {
+    objects: objects.filter((each) => each !== false),
+    hostPorts: own.map(({ port, target, protocol, address }) =>
+      compact({ containerPort: target, hostPort: port, protocol, hostIP: address }),
+    ),
+    isBalanced: balanced.length + anywhere.length > 0,
+  };
+}
+
+/** A load balancer has all addresses of a node, and gets neither a low port of its loopback nor one of the node ports. */
+const needsHostPort = ({ port, address }: Published): boolean =>
+  port > 0 && (address !== undefined || port < 1024 || (port >= 30_000 && port <= 32_767));
+
+function publishedOf({ service, notes, at }: ServiceContext): readonly Published[] {
+  if (service.network_mode === "host" && service.ports?.length) {
+    notes.warn(at("ports"), "has no effect, because the service has the network of its node");
+    return [];
+  }
+  const all = (service.ports ?? []).flatMap(
+    ({ target, published = "0", host_ip: given, protocol }, index): Published[] => {
+      const address = given === "0.0.0.0" || given === "::" || given === "" ? undefined : given;
+      const port = rangeOf(published || "0")?.[0];
+      if (port === undefined) notes.refuse(at("ports", index), `${published} is no port`);
+      else if (port === 0 && address !== undefined)
+        notes.refuse(
+          at("ports", index),
+          `name the port at ${address}; the cluster chooses only ports of all addresses`,
+        );
+      else return [{ target, port, address, protocol: protocol.toUpperCase() as Protocol }];
+      return [];
+    },
+  );
+  if (all.some(({ port, protocol }) => (port === 80 || port === 443) && protocol === "TCP")) {
+    notes.warn(
+      at("ports"),
+      "this takes a port from the Ingresses of its node; with x-kubun.host, applications share 80 and 443",
+    );
+  }
+  return [
+    ...new Map(
+      all.map((each) => [`${each.address} ${each.port || each.target} ${each.port === 0} ${each.protocol}`, each]),
+    ).values(),
+  ];
+}
+
+export function serviceWith(context: ServiceContext, suffix: string, spec: ServiceSpec, annotations = {}): Service {
+  const metadata = serviceMetadata(context, suffix, annotations);
+  return { apiVersion: "v1", kind: "Service", metadata, spec: { ...spec, selector: selectorOf(context) } };
+}
+
+/** The name leads to the pods themselves, and so to every port. A health check may ask for it before its pod is ready. */
+function nameOf(context: ServiceContext): Service {
+  const { project, service, name } = context;
+  const links = Object.values(project.services)
+    .flatMap((other) => other.links ?? [])
+    .map((link) => link.split(":"));
+  const names = [
+    name,
+    service.container_name ?? `${project.name}-${name}-1`,
+    service.hostname,
+    ...Object.values(service.networks ?? {}).flatMap((each) => each?.aliases ?? []),
+    ...links.filter(([target]) => target === name).map(([, alias]) => alias),
+  ];
+  const aliases = new Set(
+    names.flatMap((each) => each?.toLowerCase() || []).filter((each) => each !== objectName(name)),
+  );
+  const annotations = {
+    [readyFirstAnnotation]: "true",
+    ...(aliases.size > 0 && { [aliasesAnnotation]: [...aliases].join() }),
+  };
+  return serviceWith(context, "", { clusterIP: "None", publishNotReadyAddresses: true }, annotations);
+}
+
+/** `network_mode` stands for a network that the file does not declare. */
+function networksOf(
+  project: Project,
+  { networks = {}, network_mode: mode }: ComposeService,
+): readonly (readonly [string, Network])[] {
+  if (mode === "host") return [];
+  if (mode !== undefined)
+    return [[`mode-${mode}`, { name: `${project.name}_mode-${mode}`, internal: mode === "none" }]];
+  return Object.keys(networks).map((key) => [key, project.networks![key]!]);
+}
+
+const labelOf = ({ name }: Network) => ({ [`network.compose.kubun.dev/${objectName(name)}`]: "true" });
+
+export const networkLabelsOf = ({ project, service }: ServiceContext): Readonly<Record<string, string>> =>
+  Object.assign({}, ...networksOf(project, service).map(([, network]) => labelOf(network))) as Record<string, string>;
+
+/** Policies add up, as networks do: a pod is reached from each network that it is in. */
+export function networkPoliciesOf(context: Context): readonly NetworkPolicy[] {
+  const { project, notes } = context;
+  const networks = new Map(Object.values(project.services).flatMap((service) => networksOf(project, service)));
+  const limitsEgress = [...networks.values()].some(({ internal }) => internal);
+  return Array.from(networks, ([key, network]) => {
+    if (!["bridge", "overlay", undefined].includes(network.driver)) {
+      notes.refuse(
+        ["networks", key, "driver"],
+        "a pod has only the network of the cluster; an AddressPool gives addresses of yours (docs/services.md)",
+      );
+    }
+    const podSelector = { matchLabels: labelOf(network) };
+    // Other projects join a network by its name.
+    const isShared = network.name !== `${project.name}_${key}`;
+    if (isShared)
+      notes.warn(
+        ["networks", key],
+        "services of other projects in this network have names of the form SERVICE.PROJECT",
+      );
+    const peers = key === "mode-none" ? undefined : [{ podSelector, ...(isShared && { namespaceSelector: {} }) }];
+    const egress = network.internal ? (peers ? [{ to: peers }] : []) : [{}];
+    return policyOf(projectMetadata(context, `network-${objectName(key)}`), {
+      podSelector,
+      policyTypes: limitsEgress ? ["Ingress", "Egress"] : ["Ingress"],
+      ...compact({ ingress: peers && [{ from: peers }], egress: limitsEgress ? egress : undefined }),
+    });
+  });
+}
+
+const policyOf = (metadata: KubeObject["metadata"], spec: NetworkPolicySpec): NetworkPolicy => ({
+  apiVersion: "networking.k8s.io/v1",
+  kind: "NetworkPolicy",
+  metadata,
+  spec,
+});

@@ -1,0 +1,171 @@
+/** Host names with HTTPS, from `x-kubun.host` and from the labels of other proxies, as Ingresses. */
+import { checkDns1123Subdomain, type KubeObject } from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
+import type { Texts } from "../model.ts";
+import { shortHash } from "../names.ts";
+import { compact, type ServiceContext, serviceMetadata } from "./context.ts";
+import { serviceWith } from "./network.ts";
+import { anyHost, caddyRoutes, type Route, traefikRoutes } from "./proxy-labels.ts";
+import { toBase64 } from "./storage.ts";
+
+export interface Routing {
+  readonly objects: readonly KubeObject[];
+  readonly urls: readonly string[];
+  /** A pod without a health check is ready when it accepts connections at this port. */
+  readonly port: number | undefined;
+}
+
+interface Entry extends Omit<Route, "hosts"> {
+  readonly host: string;
+  readonly context: ServiceContext;
+}
+
+/**
+ * Returns the routing of each service, by its name. A host with a route that cannot be honoured is not served at all, because
+ * its other routes would take the requests that this one protects.
+ */
+export function routingsOf(contexts: readonly ServiceContext[]): ReadonlyMap<string, Routing> {
+  const shared = Object.assign({}, ...contexts.map(labelsOf)) as Texts;
+  const all = contexts.flatMap((context) =>
+    [...ownRoutes(context), ...traefikRoutes(labelsOf(context), shared), ...caddyRoutes(labelsOf(context))].flatMap(
+      (route) => entriesOf(context, route),
+    ),
+  );
+  const merged = [
+    ...Map.groupBy(all, ({ host, path, isExact = false }) => `${host} ${path} ${isExact}`).values(),
+  ].flatMap(asOne);
+  const blocked = merged.filter(({ obstacle }) => obstacle !== undefined);
+  const served = merged.filter((entry) => {
+    const { context, host, label } = entry;
+    const cause = blocked.find(
+      (each) => each === entry || each.host === host || (each.host === anyHost && each.context === context),
+    );
+    if (cause === undefined) return true;
+    const why = cause === entry ? cause.obstacle : `${cause.label} cannot be honoured`;
+    context.notes.warn(
+      pathOf(context, label),
+      `${host === anyHost ? "the route" : host} is not served, because ${why}`,
+    );
+    return false;
+  });
+  return new Map(
+    contexts.map((context) => [
+      context.name,
+      routingOf(
+        context,
+        served.filter((each) => each.context === context),
+      ),
+    ]),
+  );
+}
+
+const labelsOf = ({ service }: ServiceContext): Texts => ({ ...service.deploy?.labels, ...service.labels });
+const pathOf = ({ at }: ServiceContext, label: string) =>
+  label === "x-kubun" ? at(label, "host") : at("labels", label);
+
+function ownRoutes({ extension: { host = [], port } }: ServiceContext): readonly Route[] {
+  const hosts = [host].flat();
+  return hosts.length === 0 ? [] : [{ label: "x-kubun", hosts, path: "/", port: port?.toString(), needsTls: true }];
+}
+
+function entriesOf(context: ServiceContext, { hosts, ...route }: Route): readonly Entry[] {
+  const { notes, service } = context;
+  if (hosts.length === 0) notes.warn(pathOf(context, route.label), `has no effect, because ${route.obstacle}`);
+  const declared =
+    service.ports?.find(({ protocol }) => protocol === "tcp")?.target ?? service.expose?.[0]?.split(/[-/]/)[0];
+  const port = String(route.port || (declared ?? 80));
+  return hosts.map((given) => {
+    const host = given.toLowerCase();
+    const isHost = checkDns1123Subdomain(host.replace(/^\*\./, "")).length === 0 && !/^[\d.]+$/.test(host);
+    const isPort = /^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535;
+    const problem = !isHost ? `${JSON.stringify(given)} is no host name` : isPort ? undefined : `${port} is no port`;
+    if (problem && route.label === "x-kubun") notes.refuse(pathOf(context, route.label), problem);
+    return { ...route, context, host, port, obstacle: route.obstacle ?? problem };
+  });
+}
+
+/** Traefik often has one router with TLS and one without for the same requests. The stricter one counts. */
+function asOne(twins: readonly Entry[]): readonly Entry[] {
+  if (twins.some(({ obstacle }) => obstacle !== undefined)) return twins;
+  const distinct = (key: "allowedRanges" | "users" | "port" | "context") =>
+    new Set(twins.flatMap((each) => each[key] ?? []));
+  if ((["allowedRanges", "users", "port", "context"] as const).some((key) => distinct(key).size > 1)) {
+    return twins.map((each) => ({ ...each, obstacle: "several routes that differ take the same requests" }));
+  }
+  const first = (key: "allowedRanges" | "users") => twins.find((each) => each[key] !== undefined)?.[key];
+  return [
+    {
+      ...twins[0]!,
+      allowedRanges: first("allowedRanges"),
+      users: first("users"),
+      needsTls: twins.some((each) => each.needsTls),
+    },
+  ];
+}
+
+function routingOf(context: ServiceContext, entries: readonly Entry[]): Routing {
+  const ports = [...new Set(entries.map(({ port }) => Number(port)))];
+  if (ports.length === 0) return { objects: [], urls: [], port: undefined };
+  const service = serviceWith(context, "-http", { ports: ports.map((port) => ({ name: `http-${port}`, port })) });
+  const groups = Map.groupBy(entries, ({ allowedRanges, users, isBackendTls = false }) =>
+    allowedRanges || users || isBackendTls ? `-${shortHash([allowedRanges, users, isBackendTls])}` : "",
+  );
+  return {
+    objects: [
+      service,
+      ...[...groups].flatMap(([suffix, group]) => ingressOf(context, suffix, group, service.metadata.name!)),
+    ],
+    urls: entries.map(({ host, path }) => `https://${host}${path}`),
+    port: ports[0],
+  };
+}
+
+/** Annotations protect a whole Ingress, so all `entries` have the same protections. */
+function ingressOf(
+  context: ServiceContext,
+  suffix: string,
+  entries: readonly Entry[],
+  name: string,
+): readonly KubeObject[] {
+  const { allowedRanges, users, isBackendTls } = entries[0]!;
+  const secret: Secret | undefined =
+    users === undefined
+      ? undefined
+      : {
+          apiVersion: "v1",
+          kind: "Secret",
+          metadata: serviceMetadata(context, `-users${suffix}`),
+          data: { auth: toBase64(new TextEncoder().encode(users)) },
+        };
+  const settings = compact({
+    "allowlist-source-range": allowedRanges,
+    "auth-type": secret && "basic",
+    "auth-secret": secret?.metadata.name,
+    "backend-protocol": isBackendTls ? "HTTPS" : undefined,
+  });
+  const annotations = Object.fromEntries(
+    Object.entries(settings).map(([key, value]) => [`nginx.ingress.kubernetes.io/${key}`, value!]),
+  );
+  const rules = Array.from(
+    Map.groupBy(entries, ({ host }) => host),
+    ([host, own]) => ({
+      host,
+      http: {
+        paths: own.map(({ path, isExact, port }) => ({
+          path,
+          pathType: isExact ? "Exact" : "Prefix",
+          backend: { service: { name, port: { number: Number(port) } } },
+        })),
+      },
+    }),
+  );
+  const hosts = [...new Set(entries.filter(({ needsTls }) => needsTls).map(({ host }) => host))];
+  const ingress: Ingress = {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "Ingress",
+    metadata: serviceMetadata(context, suffix, annotations),
+    spec: { ...(hosts.length > 0 && { tls: [{ hosts }] }), rules },
+  };
+  return secret ? [secret, ingress] : [ingress];
+}

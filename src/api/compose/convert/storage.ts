@@ -1,0 +1,332 @@
+/** The volumes, folders, devices, secrets and configs of a service, as volumes of a pod. */
+import { isAbsolute, relative } from "node:path";
+import type { KubeObject } from "#api/index.ts";
+import type { ConfigMap, PersistentVolumeClaim, Secret, Volume, VolumeMount } from "#api/types/core.v1.ts";
+import { parseBytes } from "../load/short-forms.ts";
+import type { FileReference, Path, Project, ServiceVolume } from "../model.ts";
+import { objectName, shortHash } from "../names.ts";
+import { compact, projectMetadata, readExtension, type ServiceContext, serviceMetadata } from "./context.ts";
+
+/** `Attachment` is one mount of the container, with all that it needs. */
+export interface Attachment {
+  readonly mount: Omit<VolumeMount, "name">;
+  readonly source: Omit<Volume, "name">;
+  /** This claim, Secret or ConfigMap is created for it. */
+  readonly object?: KubeObject | undefined;
+  /** The user must have created this object. */
+  readonly external?:
+    { readonly kind: "PersistentVolumeClaim" | "Secret" | "ConfigMap"; readonly name: string } | undefined;
+  /** The pod must run on this node. */
+  readonly node?: string | undefined;
+  readonly isFilled?: boolean;
+  readonly isDevice?: boolean;
+}
+
+/** A claim gets this size, unless `x-kubun.size` names one. Most file systems do not enforce it. */
+export const defaultClaimSize = "10Gi";
+/** A Secret holds 1 MiB. */
+const fileBytesMax = 1_000_000;
+
+export function attachmentsOf(context: ServiceContext): readonly Attachment[] {
+  const { service, at, notes } = context;
+  const all = [
+    ...borrowed(context),
+    ...(service.volumes ?? []).map((volume, index) => volumeOf(context, volume, at("volumes", index))),
+    ...(service.tmpfs ?? []).map((entry, index) =>
+      notes.attempt(at("tmpfs", index), () => tmpfsOf(context, entry, at("tmpfs", index))),
+    ),
+    service.shm_size === undefined || service.ipc === "host" ? undefined : inMemory("/dev/shm", service.shm_size),
+    ...(service.devices ?? []).map((device, index) => deviceOf(context, device, at("devices", index))),
+    ...(service.secrets ?? []).map((each, index) => fileOf(context, "secrets", each, at("secrets", index))),
+    ...(service.configs ?? []).map((each, index) => fileOf(context, "configs", each, at("configs", index))),
+  ].filter((each) => each !== undefined);
+  return [...new Map(all.map((each) => [each.mount.mountPath, each])).values()];
+}
+
+/** `volumes_from` has entries such as `data` or `data:ro`. */
+function borrowed(context: ServiceContext): readonly (Attachment | undefined)[] {
+  const { project, service, at, notes } = context;
+  return (service.volumes_from ?? []).flatMap((entry, index) => {
+    const [name = "", mode] = entry.split(":");
+    if (name === "container")
+      return notes.refuse(at("volumes_from", index), "the cluster does not know the containers of Docker");
+    const lender = { ...context, name, service: project.services[name]! };
+    const own = (lender.service.volumes ?? [])
+      .filter(({ type }) => type !== "tmpfs")
+      .map((volume) =>
+        volumeOf(lender, { ...volume, read_only: volume.read_only || mode === "ro" }, at("volumes_from", index)),
+      );
+    return [...borrowed(lender), ...own];
+  });
+}
+
+function volumeOf(context: ServiceContext, volume: ServiceVolume, path: Path): Attachment | undefined {
+  const { type, source = "", target = "", read_only: isReadOnly } = volume;
+  if (!target.startsWith("/"))
+    return context.notes.refuse(path, `the path in the container must be absolute, and ${target} is not`);
+  const mount = compact({
+    mountPath: target,
+    readOnly: isReadOnly || undefined,
+    subPath: volume.volume?.subpath ?? volume.image?.subpath,
+  });
+  if (type === "bind") return bindOf(context, volume, mount, path);
+  if (type === "tmpfs") return { ...inMemory(target, volume.tmpfs?.size), mount };
+  if (type === "image") return { mount, source: { image: { reference: source } } };
+  if (type !== "volume") return context.notes.refuse(path, `a volume of the type ${type} needs Docker`);
+  const isFilled = volume.volume?.nocopy !== true;
+  if (source !== "") return namedVolumeOf(context, source, { mount, isFilled }, path);
+  // Each replica has an anonymous volume of its own.
+  if (replicasOf(context) > 1) return { mount, isFilled, source: { emptyDir: {} } };
+  return { mount, isFilled, ...claimOf(context, anonymousClaimName(context.name, target), {}) };
+}
+
+const anonymousClaimName = (service: string, path: string): string => `${objectName(service)}-${shortHash(path)}`;
+
+/** Returns the claims that the files name and that belong to the project. */
+export function claimNamesOf({ name: project, volumes = {}, services }: Project): readonly string[] {
+  const named = Object.entries(volumes).filter(([, { external }]) => !external);
+  const anonymous = Object.entries(services).flatMap(([name, service]) =>
+    (service.volumes ?? [])
+      .filter(({ type, source }) => type === "volume" && !source)
+      .map(({ target }) => anonymousClaimName(name, target)),
+  );
+  return [...named.map(([key, { name }]) => claimNameOf(project, key, name)), ...anonymous];
+}
+
+export const replicasOf = ({ service }: Pick<ServiceContext, "service">): number =>
+  service.scale ?? service.deploy?.replicas ?? 1;
+
+interface VolumeExtension {
+  readonly size?: string;
+  readonly storageClass?: string;
+}
+
+function namedVolumeOf(
+  context: ServiceContext,
+  key: string,
+  use: Pick<Attachment, "mount" | "isFilled">,
+  path: Path,
+): Attachment | undefined {
+  const { project, notes } = context;
+  const volume = project.volumes![key]!;
+  const { driver = "local", driver_opts: { type, o = "", device = "" } = {} } = volume;
+  const at = ["volumes", key];
+  const name = claimNameOf(project.name, key, volume.name);
+  if (volume.external) {
+    return {
+      ...use,
+      source: { persistentVolumeClaim: { claimName: name } },
+      external: { kind: "PersistentVolumeClaim", name },
+    };
+  }
+  if (driver !== "local")
+    return notes.refuse([...at, "driver"], "kubun has no plugins of Docker; name a class in x-kubun.storageClass");
+  const options = o.split(",").filter(Boolean);
+  if (options.includes("bind")) return bindOf(context, { type: "bind", source: device, target: "" }, use.mount, path);
+  const valueOf = (option: string) => options.find((each) => each.startsWith(`${option}=`))?.slice(option.length + 1);
+  if (type === "nfs" || type === "nfs4") {
+    const others = options.filter((each) => !/^(addr=.*|rw|ro)$/.test(each));
+    if (others.length > 0)
+      notes.warn([...at, "driver_opts"], `${others.join()} has no effect; an external volume can have such options`);
+    const [, server, folder = ""] = /^(.*):(\/.*)$/.exec(device) ?? [];
+    return {
+      mount: use.mount,
+      source: {
+        nfs: compact({
+          server: valueOf("addr") ?? server ?? "",
+          path: folder,
+          readOnly: options.includes("ro") || undefined,
+        }),
+      },
+    };
+  }
+  if (type !== undefined || device !== "") {
+    return notes.refuse(
+      [...at, "driver_opts"],
+      `kubun mounts folders and NFS, and not ${type ?? device}; create a claim, and declare the volume as external`,
+    );
+  }
+  const twin = Object.entries(project.volumes!).find(
+    ([other, each]) => each.name !== volume.name && claimNameOf(project.name, other, each.name) === name,
+  );
+  if (twin) return notes.refuse(at, `this volume and ${twin[0]} would both be the claim ${name}; rename one of them`);
+  const extension = readExtension<VolumeExtension>(
+    volume["x-kubun"],
+    { size: ["string"], storageClass: ["string"] },
+    [...at, "x-kubun"],
+    notes,
+  );
+  return { ...use, ...claimOf(context, name, extension) };
+}
+
+/** The namespace already tells the projects apart. */
+const claimNameOf = (project: string, key: string, name: string): string =>
+  objectName(name === `${project}_${key}` ? key : name);
+
+function claimOf(context: ServiceContext, name: string, { size = defaultClaimSize, storageClass }: VolumeExtension) {
+  const object: PersistentVolumeClaim = {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: projectMetadata(context, name),
+    spec: compact({
+      accessModes: ["ReadWriteOnce"],
+      resources: { requests: { storage: size } },
+      storageClassName: storageClass,
+    }),
+  };
+  return { object, source: { persistentVolumeClaim: { claimName: name } } };
+}
+
+const propagations: Readonly<Record<string, VolumeMount["mountPropagation"]>> = {
+  slave: "HostToContainer",
+  rslave: "HostToContainer",
+  shared: "Bidirectional",
+  rshared: "Bidirectional",
+};
+
+function bindOf(
+  context: ServiceContext,
+  { source = "", bind }: ServiceVolume,
+  given: Attachment["mount"],
+  path: Path,
+): Attachment | undefined {
+  const { target, files, notes, directory, extension, service } = context;
+  if (/(^|\/)(docker|podman)\.sock$/.test(source)) {
+    return notes.refuse(
+      path,
+      `${source} is the socket of Docker, which the cluster does not have; programs ask the Kubernetes API instead`,
+    );
+  }
+  const mountPropagation = propagations[bind?.propagation ?? ""];
+  if (mountPropagation === "Bidirectional" && !service.privileged)
+    return notes.refuse(path, "a shared mount needs privileged: true");
+  const mount = compact({ ...given, mountPropagation });
+  const local = target.nodeWithPath?.(source);
+  const isOfProject = !relative(directory, source).startsWith("..") && !isAbsolute(relative(directory, source));
+  const isOutOfReach = target.nodes !== undefined && isOfProject && local === undefined && extension.node === undefined;
+  if (!isOutOfReach) {
+    if (bind?.create_host_path === false && local !== undefined && !files.stat(source))
+      return notes.refuse(path, `${source} does not exist`);
+    return onNode(context, { mount, source: { hostPath: { path: source } } }, path);
+  }
+  const stat = files.stat(source);
+  if (!stat?.isFile || stat.sizeBytes > fileBytesMax) {
+    const remedy = "use a named volume, run this command on a node, or name a node that has the path in x-kubun.node";
+    return notes.refuse(path, `no node of the cluster sees ${source}; ${remedy}`);
+  }
+  if (!mount.readOnly)
+    notes.warn(path, "no node of the cluster sees this file, so the container gets a copy that it cannot change");
+  return copyOf(context, "secrets", files.read(source)!, { mountPath: mount.mountPath, mode: 0o555 });
+}
+
+/** A path of the machine binds the pod to one node. */
+function onNode(context: ServiceContext, attachment: Attachment, path: Path): Attachment | undefined {
+  const { target, extension, notes } = context;
+  const source = attachment.source.hostPath!.path;
+  const [first, ...others] = target.nodes ?? [];
+  const node = extension.node ?? target.nodeWithPath?.(source) ?? (others.length === 0 ? first?.name : undefined);
+  // Every machine has these files.
+  const isCommon = /^\/etc\/(localtime|timezone)$/.test(source);
+  if (isCommon) return attachment;
+  if (node !== undefined) return { ...attachment, node };
+  if (target.nodes !== undefined) return notes.refuse(path, `name the node that has ${source} in x-kubun.node`);
+  notes.warn(path, `${source} is a path of the node on which the pod runs; x-kubun.node names that node`);
+  return attachment;
+}
+
+function deviceOf(
+  context: ServiceContext,
+  device: NonNullable<ServiceContext["service"]["devices"]>[number],
+  path: Path,
+) {
+  const { source, target = source, permissions = "rwm" } = device;
+  if (!source.startsWith("/"))
+    return context.notes.refuse(path, "kubun gives a device of CDI to a pod through a ResourceClaim (docs/devices.md)");
+  const mount = compact({ mountPath: target, readOnly: permissions.includes("w") ? undefined : true });
+  return onNode(context, { mount, source: { hostPath: { path: source } }, isDevice: true }, path);
+}
+
+/** An entry is a path, with options such as `:size=64m,mode=1777`. */
+function tmpfsOf({ notes }: ServiceContext, entry: string, path: Path): Attachment {
+  const [mountPath = "", text = ""] = entry.split(":");
+  const options = text.split(",").filter((each) => !/^(|rw|exec|mode=1?777)$/.test(each));
+  const size = options.find((each) => each.startsWith("size="));
+  const others = options.filter((each) => each !== size);
+  if (others.length > 0)
+    notes.warn(path, `${others.join()} has no effect, because every user of the container may write and execute there`);
+  return inMemory(mountPath, size && String(parseBytes(size.slice("size=".length))));
+}
+
+const inMemory = (mountPath: string, sizeLimit: string | undefined): Attachment => ({
+  mount: { mountPath },
+  source: { emptyDir: compact({ medium: "Memory", sizeLimit: Number(sizeLimit) > 0 ? sizeLimit : undefined }) },
+});
+
+function fileOf(
+  context: ServiceContext,
+  section: "secrets" | "configs",
+  reference: FileReference,
+  path: Path,
+): Attachment | undefined {
+  const { project, files, environment, notes } = context;
+  const { source: key, target = key, uid = "0", gid = "0" } = reference;
+  const { name, external, file, content, environment: variable } = project[section]![key]!;
+  const mountPath = target.startsWith("/") ? target : `${section === "secrets" ? "/run/secrets" : ""}/${target}`;
+  const hasOwner = uid !== "0" || gid !== "0";
+  if (hasOwner) notes.warn(path, "uid and gid have no effect, so every user of the container may read the file");
+  const mode = (Number.parseInt(reference.mode ?? "444", 8) & 0o777) | (hasOwner ? 0o444 : 0);
+  if (external) {
+    const kind = section === "secrets" ? "Secret" : "ConfigMap";
+    return {
+      ...mountedKey(section, objectName(name), name, { mountPath, mode }),
+      external: { kind, name: objectName(name) },
+    };
+  }
+  if (file === undefined) {
+    const text = content ?? environment[variable!];
+    if (text === undefined) return notes.refuse([section, key], `the variable ${variable} is not set`);
+    return copyOf(context, section, new TextEncoder().encode(text), { mountPath, mode });
+  }
+  const stat = files.stat(file);
+  if (stat === undefined) return notes.refuse([section, key], `${file} does not exist`);
+  if (stat.isFile && stat.sizeBytes <= fileBytesMax)
+    return copyOf(context, section, files.read(file)!, { mountPath, mode });
+  return bindOf(context, { type: "bind", source: file, target: mountPath }, { mountPath, readOnly: true }, path);
+}
+
+interface FilePlace {
+  readonly mountPath: string;
+  readonly mode: number;
+}
+
+/** The name has a hash of the content, so that another content replaces the pods, and old pods keep theirs. */
+function copyOf(
+  context: ServiceContext,
+  section: "secrets" | "configs",
+  content: Uint8Array,
+  place: FilePlace,
+): Attachment {
+  const data = { content: toBase64(content) };
+  const metadata = serviceMetadata(context, `-file-${shortHash(data)}`);
+  const object: Secret | ConfigMap =
+    section === "secrets"
+      ? { apiVersion: "v1", kind: "Secret", metadata, data }
+      : { apiVersion: "v1", kind: "ConfigMap", metadata, binaryData: data };
+  return { ...mountedKey(section, metadata.name!, "content", place), object };
+}
+
+function mountedKey(
+  section: "secrets" | "configs",
+  name: string,
+  key: string,
+  { mountPath, mode }: FilePlace,
+): Attachment {
+  const items = [{ key, path: "content", mode }];
+  return {
+    mount: { mountPath, subPath: "content", readOnly: true },
+    source: section === "secrets" ? { secret: { secretName: name, items } } : { configMap: { name, items } },
+  };
+}
+
+export const toBase64 = (bytes: Uint8Array): string =>
+  btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));

@@ -1,0 +1,237 @@
+/** The pods of a service, and the Deployment, Job or DaemonSet that makes them. */
+import { imageIdAnnotation } from "#api/application/index.ts";
+import {
+  checkDns1123Label,
+  checkDns1123Subdomain,
+  checkQualifiedName,
+  type ContainerOptions,
+  containerOptionsPrefix,
+} from "#api/index.ts";
+import type { DaemonSet, Deployment, DeploymentStrategy } from "#api/types/apps.v1.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { Affinity, HostAlias, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
+import { isIp } from "#lib/base/index.ts";
+import { composeAnnotations, composeLabels, objectName, projectLabel, shortHash } from "../names.ts";
+import { isId, type Process, secondsOf } from "./container.ts";
+import { compact, selectorOf, type ServiceContext, serviceMetadata } from "./context.ts";
+import { type Exposure, networkLabelsOf } from "./network.ts";
+import { isProxyLabel } from "./proxy-labels.ts";
+import { type Attachment, replicasOf } from "./storage.ts";
+
+export type Workload = Deployment | Job | DaemonSet;
+
+export interface WorkloadParts {
+  readonly process: Process;
+  readonly attachments: readonly Attachment[];
+  readonly exposure: Exposure;
+  readonly placement: Placement;
+}
+
+export interface Placement {
+  readonly node: string | undefined;
+  /** The pod must run on the node of these services, because volumes tie them together. */
+  readonly companions: readonly string[];
+}
+
+export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workload {
+  const { service, notes, at } = context;
+  const restart = restartOf(context);
+  const replicas = replicasOf(context);
+  const isExclusive = needsExclusion(context, parts);
+  const template = templateOf(context, parts, { isExclusive, restart: isOneShot(context) ? {} : restart });
+  template.metadata!.annotations![composeAnnotations.templateHash] = shortHash([template, restart]);
+  const dependencies = Object.keys(service.depends_on ?? {}).join();
+  const metadata = serviceMetadata(context, "", dependencies ? { [composeAnnotations.dependsOn]: dependencies } : {});
+  if (isOneShot(context)) {
+    const isRepeated = restart.restart === "on-failure";
+    const spec: PodSpec = { ...template.spec!, restartPolicy: isRepeated ? "OnFailure" : "Never" };
+    const backoffLimit = isRepeated ? (restart.restartsMax ?? 2 ** 31 - 1) : 0;
+    const counts = { completions: replicas, parallelism: replicas, backoffLimit };
+    return { apiVersion: "batch/v1", kind: "Job", metadata, spec: { ...counts, template: { ...template, spec } } };
+  }
+  const common = { selector: { matchLabels: selectorOf(context) }, template };
+  const mode = service.deploy?.mode ?? "replicated";
+  if (mode === "global") return { apiVersion: "apps/v1", kind: "DaemonSet", metadata, spec: common };
+  if (mode !== "replicated") notes.refuse(at("deploy", "mode"), "kubun has the modes replicated and global");
+  const strategy: DeploymentStrategy = isExclusive
+    ? { type: "Recreate" }
+    : { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } };
+  return { apiVersion: "apps/v1", kind: "Deployment", metadata, spec: { replicas, strategy, ...common } };
+}
+
+/** Such a service is meant to end. A Job does not run it again on another node, as a Deployment would. */
+function isOneShot({ project, name, service }: ServiceContext): boolean {
+  const isAwaited = Object.values(project.services).some(
+    ({ depends_on: all = {} }) => Object.hasOwn(all, name) && all[name]!.condition === "service_completed_successfully",
+  );
+  return isAwaited || service.restart === "no" || service.deploy?.restart_policy?.condition === "none";
+}
+
+type Restart = Pick<ContainerOptions, "restart" | "restartsMax">;
+
+function restartOf({ service, notes, at }: ServiceContext): Restart {
+  const policy = service.deploy?.restart_policy;
+  const [word = "", count] = (policy ? (policy.condition ?? "any") : (service.restart ?? "no")).split(":");
+  if (["always", "unless-stopped", "any"].includes(word)) return {};
+  if (word === "on-failure")
+    return compact({ restart: "on-failure", restartsMax: policy?.max_attempts || Number(count) || undefined });
+  if (!["no", "none", ""].includes(word)) notes.refuse(at("restart"), "write no, always, unless-stopped or on-failure");
+  return { restart: "no" };
+}
+
+/** Two versions must not write the same files, or want the same port or device. */
+function needsExclusion({ service }: ServiceContext, { attachments, exposure }: WorkloadParts): boolean {
+  const isShared = ({ source, mount, isDevice }: Attachment) =>
+    isDevice || (!mount.readOnly && (source.persistentVolumeClaim ?? source.hostPath ?? source.nfs) !== undefined);
+  const hasPorts = exposure.hostPorts.length > 0 || service.network_mode === "host";
+  return attachments.some(isShared) || hasPorts || service.deploy?.update_config?.order === "stop-first";
+}
+
+function templateOf(
+  context: ServiceContext,
+  parts: WorkloadParts,
+  { isExclusive, restart }: { isExclusive: boolean; restart: Restart },
+): PodTemplateSpec {
+  const { service, target } = context;
+  const { process, attachments, exposure, placement } = parts;
+  const pathsOf = (key: "isFilled" | "isDevice") =>
+    attachments.filter((each) => each[key]).map(({ mount }) => mount.mountPath);
+  const options = compact({
+    ...process.options,
+    ...restart,
+    devices: pathsOf("isDevice"),
+    fillFromImage: pathsOf("isFilled"),
+  });
+  // A pod must not name one claim twice.
+  const volumeNameOf = ({ source }: Attachment, index: number) =>
+    source.persistentVolumeClaim ? `claim-${shortHash(source)}` : `volume-${index}`;
+  const volumes = new Map(attachments.map((each, index) => [volumeNameOf(each, index), each.source]));
+  const { image, id } = target.resolveImage?.(process.container.image!) ?? { image: process.container.image! };
+  const container = compact({
+    ...process.container,
+    image,
+    ports: [...exposure.hostPorts],
+    volumeMounts: attachments.map((each, index) => ({ name: volumeNameOf(each, index), ...each.mount })),
+  });
+  const annotations = compact({
+    ...annotationsOf(context),
+    [composeLabels.service]: context.name,
+    [containerOptionsPrefix + container.name]: JSON.stringify(options),
+    [imageIdAnnotation]: id,
+  }) as Record<string, string>;
+  const spec: PodSpec = compact({
+    containers: [container],
+    volumes: Array.from(volumes, ([name, source]) => ({ name, ...source })),
+    ...namespacesOf(context),
+    ...hostnameOf(context, isExclusive && replicasOf(context) === 1),
+    hostAliases: hostAliasesOf(context, placement),
+    dnsConfig: compact({
+      searches: service.dns_search?.filter((domain) => domain !== "."),
+      options: service.dns_opt?.map((option) => compact({ name: option.split(":")[0], value: option.split(":")[1] })),
+    }),
+    securityContext: compact({ supplementalGroups: service.group_add?.filter(isId).map(Number) }),
+    nodeSelector: service.platform?.includes("/")
+      ? { "kubernetes.io/arch": architectureOf(service.platform) }
+      : undefined,
+    affinity: affinityOf(context, placement),
+    runtimeClassName: service.runtime === "runc" ? undefined : service.runtime,
+    os: service.stop_signal === undefined ? undefined : { name: "linux" },
+    terminationGracePeriodSeconds: secondsOf(service.stop_grace_period) ?? 10,
+    // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
+    enableServiceLinks: false,
+    automountServiceAccountToken: false,
+  });
+  return { metadata: { labels: { ...selectorOf(context), ...networkLabelsOf(context) }, annotations }, spec };
+}
+
+function architectureOf(platform: string): string {
+  const name = platform.split("/")[1]!;
+  return name === "x86_64" ? "amd64" : name === "aarch64" ? "arm64" : name;
+}
+
+/** Labels of Docker may have any value, as annotations may. */
+function annotationsOf({ service, notes, at }: ServiceContext): Readonly<Record<string, string>> {
+  const entries = Object.entries({ ...service.deploy?.labels, ...service.labels, ...service.annotations });
+  const isKept = ([key]: readonly [string, string]): boolean => {
+    if (isProxyLabel(key)) return false;
+    if (checkQualifiedName(key).length === 0) return true;
+    notes.warn(at("labels", key), "has no effect, because an annotation cannot have this name");
+    return false;
+  };
+  return Object.fromEntries(entries.filter(isKept));
+}
+
+function namespacesOf({ service, notes, at }: ServiceContext): Partial<PodSpec> {
+  const ordinary = { network_mode: ["bridge", "default", "none"], pid: [""], ipc: ["private", "shareable", "none"] };
+  for (const key of ["network_mode", "pid", "ipc"] as const) {
+    const mode = service[key];
+    if (mode && mode !== "host" && !ordinary[key].includes(mode)) {
+      notes.refuse(
+        at(key),
+        `${mode} cannot work, because each service is a pod of its own; only the containers of one pod share that`,
+      );
+    }
+  }
+  return {
+    ...(service.network_mode === "host" && { hostNetwork: true }),
+    ...(service.pid === "host" && { hostPID: true }),
+    ...(service.ipc === "host" && { hostIPC: true }),
+    // The pause process is then process 1 and reaps orphans, and the program gets signals as any other does.
+    ...(service.init && service.pid !== "host" && { shareProcessNamespace: true }),
+  };
+}
+
+/** The only pod of a service has its name in /etc/hosts, so it knows its own address from its first moment. */
+function hostnameOf({ service, name, notes, at }: ServiceContext, isSingle: boolean): Partial<PodSpec> {
+  const { hostname } = service;
+  if (!hostname) return isSingle && service.network_mode !== "host" ? { hostname: objectName(name) } : {};
+  if (service.network_mode === "host")
+    notes.warn(at("hostname"), "has no effect, because the service has the name of its node");
+  else if (checkDns1123Label(hostname).length === 0) return { hostname };
+  else if (checkDns1123Subdomain(hostname).length === 0 && hostname.length <= 64) return { hostnameOverride: hostname };
+  else {
+    notes.warn(
+      at("hostname"),
+      `the pod calls itself ${objectName(hostname)}, because a host name has only a-z, 0-9, - and .`,
+    );
+    return { hostname: objectName(hostname) };
+  }
+  return {};
+}
+
+function hostAliasesOf({ service, target, directory, notes, at }: ServiceContext, { node }: Placement): HostAlias[] {
+  const machine = node ?? target.nodeWithPath?.(directory);
+  const gateway = (target.nodes?.find(({ name }) => name === machine) ?? target.nodes?.[0])?.address;
+  const entries = (service.extra_hosts ?? []).flatMap((entry, index) => {
+    const [hostname = "", given = ""] = entry.split("=");
+    const ip = given === "host-gateway" ? gateway : given;
+    if (ip !== undefined && isIp(ip) && checkDns1123Subdomain(hostname.toLowerCase()).length === 0)
+      return [{ ip, hostname: hostname.toLowerCase() }];
+    if (ip === undefined) notes.warn(at("extra_hosts", index), "has no effect, because no address of a node is known");
+    else notes.refuse(at("extra_hosts", index), "write a host name and an IP address, as in db.example.com=192.0.2.7");
+    return [];
+  });
+  return Array.from(
+    Map.groupBy(entries, ({ ip }) => ip),
+    ([ip, own]) => ({ ip, hostnames: own.map(({ hostname }) => hostname) }),
+  );
+}
+
+function affinityOf({ project }: ServiceContext, { node, companions }: Placement): Affinity | undefined {
+  if (node !== undefined) {
+    const matchFields = [{ key: "metadata.name", operator: "In" as const, values: [node] }];
+    return {
+      nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchFields }] } },
+    };
+  }
+  if (companions.length === 0) return undefined;
+  const labelSelector = {
+    matchLabels: { [composeLabels.project]: projectLabel(project.name) },
+    matchExpressions: [{ key: composeLabels.service, operator: "In", values: companions.map(objectName) }],
+  };
+  return {
+    podAffinity: {
+      requiredDuringSchedulingIgnoredDuringExecution: [{ labelSelector, topologyKey: "kubernetes.io/hostname" }],
+    },
+  };
+}

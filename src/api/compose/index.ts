@@ -1,0 +1,16 @@
+export { imageOf } from "./convert/container.ts";
+export { sharedFoldersAnnotation, type Target } from "./convert/context.ts";
+export { type Conversion, convertProject, objectsOf } from "./convert/convert.ts";
+export { type LoadedProject, loadProject, readEnvironment } from "./load/load-project.ts";
+export { loadPasted } from "./load/pasted.ts";
+export { withDependencies } from "./load/selection.ts";
+export { parseCommand } from "./load/short-forms.ts";
+export type { Build, ComposeService, Environment, Files, Project } from "./model.ts";
+export { composeLabels, objectName, serviceOf } from "./names.ts";
+export { claimNamesOf } from "./convert/storage.ts";
+export { type ContainerState, containerStateOf } from "./run/container-state.ts";
+export { down, restart, stop } from "./run/down.ts";
+export { pull, surveyCluster } from "./run/images.ts";
+export { deleteObject } from "./run/objects.ts";
+export { isOneOff, Observer, podsOf, type Site, type Snapshot, takeSnapshot } from "./run/observer.ts";
+export { ensureNamespace, up } from "./run/up.ts";

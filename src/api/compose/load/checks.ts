@@ -1,0 +1,74 @@
+/** The rules of a project that no schema can express: references lead somewhere, and settings do not contradict each other. */
+import type { ComposeService, Project } from "../model.ts";
+import type { Notes } from "../notes.ts";
+import { dependenciesOf, withDependencies } from "./selection.ts";
+
+/** `disabled` has the services that no profile enables. */
+export function checkProject(project: Project, disabled: readonly string[], notes: Notes): void {
+  const containerNames = new Map<string, string>();
+  for (const [name, service] of Object.entries(project.services)) {
+    const refuse = (key: string, text: string) => notes.refuse(["services", name, ...(key ? [key] : [])], text);
+    for (const [key, text] of [...conflictsOf(service), ...missingOf(project, service)]) refuse(key, text);
+    for (const [other, { required }] of Object.entries(service.depends_on ?? {})) {
+      if (Object.hasOwn(project.services, other) || (!required && disabled.includes(other))) continue;
+      refuse("depends_on", disabled.includes(other) ? `no profile enables ${other}` : `there is no service ${other}`);
+    }
+    if (withDependencies(project, dependenciesOf(project, name)).includes(name)) {
+      refuse("depends_on", `${name} depends on itself, through ${dependenciesOf(project, name).join(" or ")}`);
+    }
+    const { container_name: containerName } = service;
+    if (containerName === undefined) continue;
+    if (containerNames.has(containerName))
+      refuse("container_name", `${containerNames.get(containerName)} has this name, too`);
+    containerNames.set(containerName, name);
+  }
+  for (const section of ["secrets", "configs"] as const) {
+    for (const [name, { external, file, environment, content }] of Object.entries(project[section] ?? {})) {
+      const sources = [file, environment, content].filter((each) => each !== undefined).length;
+      if (sources > 1 || (sources === 0 && !external))
+        notes.refuse([section, name], "name exactly one source, such as file");
+    }
+  }
+}
+
+type Finding = readonly [key: string, text: string];
+
+function* conflictsOf(service: ComposeService): Iterable<Finding> {
+  const { image, build, healthcheck, deploy, scale } = service;
+  if (!image && !build) yield ["", "a service needs image or build"];
+  if (build?.dockerfile && build.dockerfile_inline) yield ["build", "use dockerfile or dockerfile_inline, not both"];
+  if (service.network_mode && Object.keys(service.networks ?? {}).length > 0)
+    yield ["networks", "use network_mode or networks, not both"];
+  if (!["CMD", "CMD-SHELL", "NONE", undefined].includes(healthcheck?.test?.[0])) {
+    yield ["healthcheck", "the test must begin with CMD, CMD-SHELL or NONE"];
+  }
+  if (service.container_name && (scale ?? deploy?.replicas ?? 1) > 1)
+    yield ["container_name", "several replicas cannot have one name"];
+  const { limits, reservations } = deploy?.resources ?? {};
+  const twins = {
+    scale: [scale, deploy?.replicas],
+    cpus: [service.cpus, limits?.cpus],
+    mem_limit: [service.mem_limit, limits?.memory],
+    mem_reservation: [service.mem_reservation, reservations?.memory],
+    pids_limit: [service.pids_limit, limits?.pids],
+  };
+  for (const [key, [own, ofDeploy]] of Object.entries(twins)) {
+    if (own !== undefined && ofDeploy !== undefined && own !== ofDeploy)
+      yield [key, "deploy has another value for this"];
+  }
+}
+
+function* missingOf(project: Project, service: ComposeService): Iterable<Finding> {
+  const references = {
+    networks: Object.keys(service.networks ?? {}),
+    volumes: (service.volumes ?? []).flatMap(({ type, source }) => (type === "volume" && source ? [source] : [])),
+    secrets: [...(service.secrets ?? []), ...(service.build?.secrets ?? [])].map(({ source }) => source),
+    configs: (service.configs ?? []).map(({ source }) => source),
+  };
+  for (const section of ["networks", "volumes", "secrets", "configs"] as const) {
+    for (const name of references[section]) {
+      if (!Object.hasOwn(project[section] ?? {}, name))
+        yield [section, `${name} is not declared under the top-level key ${section}`];
+    }
+  }
+}

@@ -1,0 +1,122 @@
+/** What a project has without saying so: the network `default`, names, dependencies, and the variables of its files. */
+import type { JsonObject } from "#lib/base/index.ts";
+import type { ComposeService, Dependency, Files, Path, Project } from "../model.ts";
+import type { Notes } from "../notes.ts";
+import { parseDotenv, parseRawEnv } from "./dotenv.ts";
+import type { Variables } from "./interpolate.ts";
+
+export function mapValues<T, U>(
+  record: Readonly<Record<string, T>> | undefined,
+  map: (value: T, key: string) => U,
+): Record<string, U> {
+  return Object.fromEntries(Object.entries(record ?? {}).map(([key, value]) => [key, map(value, key)]));
+}
+
+export function withDefaults(merged: JsonObject, { name, directory }: { name: string; directory: string }): Project {
+  const { version: _, ...file } = merged as unknown as Project & { readonly version?: string };
+  const named = <T extends { readonly external?: boolean }>(section: Readonly<Record<string, T | null>> | undefined) =>
+    mapValues(section, (value, key) => ({ name: value?.external ? key : `${name}_${key}`, ...value }));
+  return {
+    ...file,
+    name,
+    services: mapValues(file.services, (service) => serviceWithDefaults(service, directory)),
+    networks: named({ default: null, ...file.networks }),
+    volumes: named(file.volumes),
+    secrets: named(file.secrets),
+    configs: named(file.configs),
+  };
+}
+
+function serviceWithDefaults(service: ComposeService, directory: string): ComposeService {
+  const { build, networks, network_mode: mode, secrets } = service;
+  const dependencies = { ...impliedDependencies(service), ...service.depends_on };
+  const hasNetworks = mode !== undefined || Object.keys(networks ?? {}).length > 0;
+  return {
+    ...service,
+    ...(!hasNetworks && { networks: { default: null } }),
+    ...(Object.keys(dependencies).length > 0 && { depends_on: dependencies }),
+    ...(secrets && { secrets: secrets.map((each) => ({ target: `/run/secrets/${each.source}`, ...each })) }),
+    ...(build && {
+      build: {
+        ...(build.dockerfile_inline === undefined && { dockerfile: "Dockerfile" }),
+        ...build,
+        context: build.context ?? directory,
+      },
+    }),
+  };
+}
+
+function impliedDependencies({
+  links = [],
+  volumes_from: lenders = [],
+  ...service
+}: ComposeService): Record<string, Dependency> {
+  const started = { condition: "service_started", required: true } as const;
+  const shared = [service.network_mode, service.ipc, service.pid].flatMap(
+    (mode) => /^service:(.*)/.exec(mode ?? "")?.[1] ?? [],
+  );
+  const nameOf = (entry: string) => entry.split(":")[0]!;
+  return Object.fromEntries([
+    ...lenders.filter((each) => !each.startsWith("container:")).map((each) => [nameOf(each), started]),
+    ...[...links.map(nameOf), ...shared].map((name) => [name, { ...started, restart: true }]),
+  ]);
+}
+
+interface Surroundings {
+  readonly files: Files;
+  readonly variables: Variables;
+  readonly notes: Notes;
+}
+
+interface EnvFile {
+  readonly path: string;
+  readonly required?: boolean;
+  readonly format?: string;
+}
+
+/** Reads `env_file` and `label_file`, and gives variables without a value that of the user's environment. */
+export function withEnvironment(project: Project, surroundings: Surroundings): Project {
+  const { variables } = surroundings;
+  const resolved = (own: ComposeService["environment"]) =>
+    mapValues(own, (value, key) => value ?? variables.get(key) ?? null);
+  const services = mapValues(project.services, (given, name): ComposeService => {
+    const { env_file: envFiles = [], ...service } = given as ComposeService & {
+      env_file?: EnvFile[];
+      label_file?: string[];
+    };
+    const own = resolved(service.environment);
+    const labelFiles = (service.label_file ?? []).map((path) => ({ path }));
+    const environment = { ...readFiles(envFiles, ["services", name, "env_file"], own, surroundings), ...own };
+    const labels = { ...readFiles(labelFiles, ["services", name, "label_file"], {}, surroundings), ...service.labels };
+    const args = Object.entries(resolved(service.build?.args)).filter(([, value]) => value !== null);
+    return {
+      ...service,
+      ...(Object.keys(environment).length > 0 && { environment }),
+      ...(Object.keys(labels).length > 0 && { labels }),
+      ...(service.build?.args && { build: { ...service.build, args: Object.fromEntries(args) } }),
+    };
+  });
+  return { ...project, services };
+}
+
+/** Values may refer to the user's environment, then to `own`, then to earlier files. */
+function readFiles(
+  list: readonly EnvFile[],
+  path: Path,
+  own: Readonly<Record<string, string | null>>,
+  { files, variables, notes }: Surroundings,
+): Record<string, string> {
+  const values = new Map<string, string>();
+  const ownValues = new Map(Object.entries(own));
+  const outer: Variables = { ...variables, get: (key) => variables.get(key) ?? ownValues.get(key) ?? values.get(key) };
+  for (const { path: file, required = true, format } of list) {
+    const content = files.read(file);
+    if (content === undefined && required) notes.refuse(path, `${file} does not exist`);
+    const text = new TextDecoder().decode(content);
+    const parsed = notes.attempt(path, () =>
+      format === "raw" ? parseRawEnv(text, outer) : parseDotenv(file, text, outer),
+    );
+    for (const [key, value] of parsed ?? []) values.set(key, value);
+  }
+  return Object.fromEntries(values);
+}

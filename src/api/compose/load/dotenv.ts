@@ -1,0 +1,71 @@
+/** Files of variables, as Docker Compose reads `.env` and `env_file`. Their rules differ from those of the dotenv packages. */
+import { ComposeError } from "../notes.ts";
+import { interpolate, type Variables } from "./interpolate.ts";
+
+const skipped = /(?:\s|#.*)*/y;
+const assignment = /(?:export[ \t]+)?([\p{L}\p{N}_.\-[\]]+)[ \t]*(?:([=:])[ \t]*|(?=\r?\n|$))/uy;
+const quoted = /"((?:\\[^]|[^"\\])*)"|'((?:\\[^]|[^'\\])*)'/y;
+const restOfLine = /.*/y;
+const escapes: Readonly<Record<string, string>> = {
+  a: "\x07",
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
+  $: "$$",
+  '"': '"',
+  "\\": "\\",
+};
+
+/**
+ * Values may refer to `outer` and to earlier lines, and `outer` wins. A name alone takes the value of `outer`. Throws a
+ * ComposeError that names `file` and the line.
+ */
+export function parseDotenv(file: string, content: string, outer: Variables): ReadonlyMap<string, string> {
+  const text = content.replace(/^\uFEFF/, "");
+  const values = new Map<string, string>();
+  const variables: Variables = { get: (name) => outer.get(name) ?? values.get(name), onUnset: outer.onUnset };
+  let at = 0;
+  const take = (pattern: RegExp): RegExpExecArray | null => {
+    pattern.lastIndex = at;
+    const match = pattern.exec(text);
+    at += match?.[0].length ?? 0;
+    return match;
+  };
+  const takeValue = (): string => {
+    if (text[at] !== '"' && text[at] !== "'") {
+      return interpolate(take(restOfLine)![0].split(" #")[0]!.trimEnd(), variables);
+    }
+    const [, double, single] = take(quoted) ?? [];
+    if (single !== undefined) return single.replaceAll("\\'", "'");
+    if (double === undefined) throw new ComposeError("a quote is not closed");
+    return interpolate(
+      double.replace(/\\(.)/g, (whole, letter: string) => escapes[letter] ?? whole),
+      variables,
+    );
+  };
+  try {
+    for (take(skipped); at < text.length; take(skipped)) {
+      const [, name, separator] = take(assignment) ?? [];
+      if (name === undefined) throw new ComposeError("a line has the form NAME=VALUE, without spaces in the name");
+      const value = separator === undefined ? outer.get(name) : takeValue();
+      if (value !== undefined) values.set(name, value);
+    }
+  } catch (error) {
+    if (!(error instanceof ComposeError)) throw error;
+    throw new ComposeError(`${file}:${text.slice(0, at).split("\n").length}: ${error.message}`, { cause: error });
+  }
+  return values;
+}
+
+/** With `format: raw`, values have neither quotes nor variables. */
+export function parseRawEnv(text: string, outer: Variables): ReadonlyMap<string, string> {
+  const lines = text.split(/\r?\n/).map((line) => line.trimStart());
+  const pairs = lines
+    .filter((line) => line !== "" && !line.startsWith("#"))
+    .map((line) => /^([^=]*)(?:=(.*))?$/s.exec(line)!)
+    .map(([, name = "", value = outer.get(name)]) => [name, value] as const);
+  return new Map(pairs.filter((pair): pair is [string, string] => pair[1] !== undefined));
+}

@@ -1,0 +1,57 @@
+/** Replaces `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:+other}`, `${NAME:?message}` and `$$`. */
+import { ComposeError } from "../notes.ts";
+
+export interface Variables {
+  get(name: string): string | undefined;
+  /** It is called for a variable that has neither a value nor a default. */
+  onUnset(name: string): void;
+}
+
+/** Throws ComposeError for a wrong expression, and for a required variable without a value. */
+export function interpolate(text: string, variables: Variables): string {
+  let result = "";
+  let done = 0;
+  for (let at = text.indexOf("$"); at >= 0; at = text.indexOf("$", done)) {
+    result += text.slice(done, at);
+    if (text[at + 1] === "{") {
+      const end = closingBrace(text, at);
+      result += evaluate(text.slice(at + 2, end), variables);
+      done = end + 1;
+      continue;
+    }
+    const [word = ""] = /^(\$|[A-Za-z_]\w*)/.exec(text.slice(at + 1)) ?? [];
+    result += word === "" || word === "$" ? "$" : evaluate(word, variables);
+    done = at + 1 + word.length;
+  }
+  return result + text.slice(done);
+}
+
+const invalid = (text: string) =>
+  new ComposeError(`${JSON.stringify(text)} is no valid expression; write $$ for a dollar sign`);
+
+/** A default may have expressions and braces of its own. If they do not match, the last brace ends it. */
+function closingBrace(text: string, start: number): number {
+  let depth = 0;
+  for (let at = start + 1; at < text.length; at++) {
+    if (text[at] === "{") depth++;
+    if (text[at] === "}" && --depth === 0) return at;
+  }
+  if (text.lastIndexOf("}") > start) return text.lastIndexOf("}");
+  throw invalid(text.slice(start));
+}
+
+function evaluate(expression: string, variables: Variables): string {
+  const [, name, colon, operator, rest = ""] = /^([A-Za-z_]\w*)(?:(:?)([-+?])(.*))?$/s.exec(expression) ?? [];
+  if (name === undefined) throw invalid(`\${${expression}}`);
+  const value = variables.get(name);
+  const isSet = value !== undefined && (value !== "" || !colon);
+  if (operator === "+") return isSet ? interpolate(rest, variables) : "";
+  if (isSet) return value;
+  if (operator === "-") return interpolate(rest, variables);
+  if (operator === "?") {
+    const reason = rest === "" ? "" : `: ${interpolate(rest, variables)}`;
+    throw new ComposeError(`the required variable ${name} has no value${reason}`);
+  }
+  variables.onUnset(name);
+  return "";
+}

@@ -1,0 +1,164 @@
+/** The expected values are those that `docker compose config` prints for the same files. */
+import { describe, expect, test } from "bun:test";
+import { load } from "../test-project.ts";
+import { parseDotenv } from "./dotenv.ts";
+import { interpolate } from "./interpolate.ts";
+import { loadPasted } from "./pasted.ts";
+import { parseCommand, parsePorts } from "./short-forms.ts";
+
+const variables = { get: (name: string) => ({ A: "a", EMPTY: "" })[name], onUnset() {} };
+const web = (...parameters: Parameters<typeof load>) => load(...parameters).project.services["web"]!;
+
+describe("variables", () => {
+  test.each([
+    ["$A ${A} $$A $", "a a $A $"],
+    ["${EMPTY:-x} ${EMPTY-x} ${NONE-x}", "x  x"],
+    ["${A:+x} ${EMPTY:+x} ${EMPTY+x}", "x  x"],
+    ["${NONE:-${ALSO:-${A}}}", "a"],
+  ])("%s becomes %j", (text, expected) => expect(interpolate(text, variables)).toBe(expected));
+
+  test("a required one names its place and its reason", () => {
+    expect(() => load("services:\n  web:\n    image: ${TAG:?choose a version}")).toThrow(
+      "compose.yaml:3: services.web.image: the required variable TAG has no value: choose a version",
+    );
+  });
+
+  test("one without a value gives a warning", () => {
+    expect(load("services: {web: {image: a$TAG}}").warnings).toEqual([
+      "the variable TAG is not set, and counts as empty",
+    ]);
+  });
+
+  test("a file has comments, quotes, several lines, and earlier values", () => {
+    const text = `# note\nexport B=1 # note\nC='$B # x'\nD="$B\\n\n2"\nE=\${B}\${A}\nA\nNONE\n`;
+    expect(Object.fromEntries(parseDotenv(".env", text, variables))).toEqual({
+      B: "1",
+      C: "$B # x",
+      D: "1\n\n2",
+      E: "1a",
+      A: "a",
+    });
+    expect(() => parseDotenv(".env", "A=1\nB C=2", variables)).toThrow(".env:2: ");
+  });
+
+  test("the shell wins over .env, and environment over env_file", () => {
+    const file = "services: {web: {image: $X$Y, env_file: web.env, environment: [P=own, X]}}";
+    expect(web(file, { ".env": "X=1\nY=2", "web.env": "P=file\nQ=file" }, { environment: { Y: "3" } })).toMatchObject({
+      image: "13",
+      environment: { P: "own", Q: "file", X: "1" },
+    });
+  });
+});
+
+describe("short forms", () => {
+  test("ports", () => {
+    expect(parsePorts("[::1]:53:5353/udp")).toEqual([
+      { host_ip: "::1", published: "53", target: 5353, protocol: "udp" },
+    ]);
+    expect(parsePorts("80-81:90-91").map(({ published, target }) => [published, target])).toEqual([
+      ["80", 90],
+      ["81", 91],
+    ]);
+    expect(() => parsePorts("80-82:90-91")).toThrow("differ in length");
+  });
+
+  test("commands", () => {
+    expect(parseCommand(String.raw`sh -c "echo \$HOME \"a b\"" 'c \d' e\ f`)).toEqual([
+      "sh",
+      "-c",
+      'echo $HOME "a b"',
+      "c \\d",
+      "e f",
+    ]);
+  });
+
+  test("volumes, sizes and health checks", () => {
+    const file = `
+services:
+  web: { image: a, volumes: [data:/a, ./b:/b:ro, ~/c:/c, /d], mem_limit: 1.5g, healthcheck: { test: curl localhost } }
+volumes: { data: }`;
+    expect(web(file)).toMatchObject({
+      volumes: [
+        { type: "volume", source: "data", target: "/a" },
+        { type: "bind", source: "/home/jane/shop/b", read_only: true },
+        { type: "bind", source: "/home/jane/c" },
+        { type: "volume", target: "/d" },
+      ],
+      mem_limit: "1610612736",
+      healthcheck: { test: ["CMD-SHELL", "curl localhost"] },
+    });
+  });
+
+  test("an item that a list has twice counts once", () => {
+    expect(web("services: {web: {image: a, ports: ['80:80', '80:80']}}").ports).toHaveLength(1);
+  });
+});
+
+describe("several files", () => {
+  test("a later file adds to lists, replaces commands, and can reset and override", () => {
+    const first =
+      "services: {web: {image: a, command: [x], ports: ['1:1'], dns_opt: [a], cap_add: [A], volumes: ['/a:/m']}}";
+    const second =
+      "services: {web: {command: [y], ports: ['2:2'], dns_opt: !reset [], cap_add: !override [B], volumes: ['/b:/m']}}";
+    const service = web(first, { "more.yaml": second }, { paths: ["compose.yaml", "more.yaml"] });
+    expect(service).toMatchObject({
+      command: ["y"],
+      ports: [{ target: 1 }, { target: 2 }],
+      cap_add: ["B"],
+      volumes: [{ source: "/b" }],
+    });
+    expect(service.dns_opt).toBeUndefined();
+  });
+
+  test("the paths of an extended service begin at its own file", () => {
+    const others = { "base/all.yaml": "services: {base: {image: a, volumes: ['./x:/x'], environment: {A: 1, B: 1}}}" };
+    expect(
+      web("services: {web: {extends: {file: base/all.yaml, service: base}, environment: {B: 2}}}", others),
+    ).toMatchObject({
+      volumes: [{ source: "/home/jane/shop/base/x" }],
+      environment: { A: "1", B: "2" },
+    });
+  });
+
+  test("an included project has its own variables", () => {
+    const others = { "db/compose.yaml": "services: {db: {image: $IMAGE}}", "db/.env": "IMAGE=postgres" };
+    expect(load("include: [db/compose.yaml]\nservices: {web: {image: a}}", others).project.services["db"]!.image).toBe(
+      "postgres",
+    );
+  });
+
+  test("circles are refused", () => {
+    expect(() => load("include: [compose.yaml]")).toThrow("goes in a circle");
+    expect(() => load("services: {a: {extends: b}, b: {extends: a}}")).toThrow("goes in a circle");
+    expect(() => load("services: {a: {image: a, depends_on: [b]}, b: {image: a, depends_on: [a]}}")).toThrow(
+      "depends on itself",
+    );
+  });
+});
+
+test("a profile enables a service, and so does its name", () => {
+  const file = "services: {web: {image: a}, debug: {image: a, profiles: [tools]}}";
+  expect(load(file).disabled).toEqual(["debug"]);
+  expect(load(file, {}, { profiles: ["tools"] }).disabled).toEqual([]);
+  expect(load(file, {}, { services: ["debug"] }).disabled).toEqual([]);
+});
+
+test("all errors of the schema come at once, each with its line", () => {
+  expect(() => load("services:\n  web:\n    image: a\n    prots: []\n    ports: 80")).toThrow(
+    /compose.yaml:5: services.web.ports: the value must be a list[^]*compose.yaml:4: services.web.prots: the Compose Specification has no such key here/,
+  );
+});
+
+test("aliases cannot fill the memory", () => {
+  const levels = Array.from({ length: 9 }, (_, at) => `x-${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
+  expect(() => load(["x-0: &a0 [a]", ...levels].join("\n"))).toThrow(/alias/);
+});
+
+test("a pasted file needs a name", () => {
+  const pasted = { file: "services: {web: {image: $A}}", variables: "A=b" };
+  expect(() => loadPasted({ ...pasted, name: "" })).toThrow("the project has no name");
+  expect(loadPasted({ ...pasted, name: "shop" }).loaded.project).toMatchObject({
+    name: "shop",
+    services: { web: { image: "b" } },
+  });
+});

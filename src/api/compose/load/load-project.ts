@@ -1,0 +1,272 @@
+/**
+ * Loads a project as Docker Compose does.
+ *
+ *     each file:  YAML ─► variables ─► schema ─► long forms ─► include ─► extends
+ *     all files:  merge ─► defaults ─► profiles ─► env_file ─► checks
+ */
+import { basename, dirname, join, relative } from "node:path";
+import { equalJson, getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import type { Environment, Files, Path, Project } from "../model.ts";
+import { ComposeError, type Locate, Notes } from "../notes.ts";
+import { checkProject } from "./checks.ts";
+import { withDefaults, withEnvironment } from "./defaults.ts";
+import { parseDotenv } from "./dotenv.ts";
+import { interpolate, type Variables } from "./interpolate.ts";
+import { toLongForms } from "./long-forms.ts";
+import { merge } from "./merge.ts";
+import { selectServices, withoutUnused } from "./selection.ts";
+import { validateFile } from "./validate.ts";
+import { parseYamlFile, type YamlDocument } from "./yaml-file.ts";
+
+export interface LoadRequest {
+  readonly files: Files;
+  /** The paths are absolute. Later files override earlier ones. */
+  readonly paths: readonly string[];
+  /** Relative paths of the files begin here. */
+  readonly directory: string;
+  /** It includes the variables of `.env`: see `readEnvironment`. */
+  readonly environment: Environment;
+  /** The default is `COMPOSE_PROJECT_NAME`, then the key `name`, then the name of the directory. */
+  readonly name?: string | undefined;
+  readonly profiles?: readonly string[];
+  /** These services are enabled whatever their profiles are. */
+  readonly services?: readonly string[];
+}
+
+export interface LoadedProject {
+  readonly project: Project;
+  readonly directory: string;
+  readonly environment: Environment;
+  /** The files have these services, but no profile enables them. */
+  readonly disabled: readonly string[];
+  readonly warnings: readonly string[];
+  readonly locate: Locate;
+}
+
+/** Throws ComposeError, whose message names files and lines. */
+export function loadProject(request: LoadRequest): LoadedProject {
+  const { files, paths, directory } = request;
+  const loader = new Loader(request);
+  const name = loader.projectName();
+  const environment: Environment = { ...request.environment, COMPOSE_PROJECT_NAME: name };
+  const merged = loader.loadAll(paths, { directory, environment, parents: [] });
+  const notes = new Notes(loader.locate, loader.warnings);
+  const whole = withDefaults(merged, { name, directory });
+  const profiles = request.profiles?.length ? request.profiles : (environment["COMPOSE_PROFILES"]?.split(",") ?? []);
+  const { project: selected, disabled } = selectServices(whole, profiles, request.services ?? []);
+  const project = withEnvironment(selected, { files, notes, variables: loader.variablesOf(environment) });
+  checkProject(project, disabled, notes);
+  notes.check();
+  return {
+    project: withoutUnused(project),
+    directory,
+    environment,
+    disabled,
+    warnings: notes.warnings,
+    locate: loader.locate,
+  };
+}
+
+/** Adds the variables of `paths`, or else of `.env` in `directory`. Those of `outer` win. Throws ComposeError. */
+export function readEnvironment(
+  files: Files,
+  outer: Environment,
+  { paths, directory }: { readonly paths: readonly string[]; readonly directory: string },
+): Environment {
+  const own: Record<string, string> = {};
+  for (const path of paths.length > 0 ? paths : [join(directory, ".env")]) {
+    const content = files.read(path);
+    if (content === undefined && paths.length > 0)
+      throw new ComposeError(`the file of variables ${path} does not exist`);
+    const variables = { get: (name: string) => valueIn(outer, name) ?? valueIn(own, name), onUnset: () => undefined };
+    Object.assign(own, Object.fromEntries(parseDotenv(path, new TextDecoder().decode(content), variables)));
+  }
+  return { ...own, ...outer };
+}
+
+const valueIn = (environment: Environment, name: string) =>
+  Object.hasOwn(environment, name) ? environment[name] : undefined;
+
+interface Scope {
+  readonly directory: string;
+  readonly environment: Environment;
+  /** These files include the present one, and these services extend the present one. */
+  readonly parents: readonly string[];
+}
+
+/** A chain of `include` or `extends` has at most this many links. */
+const depthMax = 32;
+const sections = ["services", "networks", "volumes", "secrets", "configs"] as const;
+
+class Loader {
+  readonly warnings = new Set<string>();
+  readonly #request: LoadRequest;
+  readonly #documents = new Map<string, readonly YamlDocument[]>();
+
+  constructor(request: LoadRequest) {
+    this.#request = request;
+  }
+
+  /** The file that has most of the path counts, and of several the one that was read last. */
+  readonly locate: Locate = (path) => {
+    const places = [...this.#documents].flatMap(([file, all]) => all.map((each) => ({ file, ...each.find(path) })));
+    const best = places.findLast(({ depth }) => depth > 0 && places.every((other) => other.depth <= depth));
+    return best && `${this.#shortName(best.file)}:${best.line}`;
+  };
+
+  variablesOf(environment: Environment): Variables {
+    return {
+      get: (name) => valueIn(environment, name),
+      onUnset: (name) => void this.warnings.add(`the variable ${name} is not set, and counts as empty`),
+    };
+  }
+
+  projectName(): string {
+    const { name, environment, paths, directory } = this.#request;
+    const given = name || environment["COMPOSE_PROJECT_NAME"];
+    if (given && normalName(given) === given) return given;
+    if (given) throw new ComposeError(`${JSON.stringify(given)} is no name for a project; use a-z, 0-9, - and _`);
+    const ofFiles = paths
+      .flatMap((path) => this.#read(path))
+      .findLast(({ value }) => typeof value["name"] === "string");
+    const text = ofFiles && interpolate(ofFiles.value["name"] as string, this.variablesOf(environment));
+    const found = normalName(text ?? "") || normalName(basename(directory));
+    if (found === "") throw new ComposeError("the project has no name; add the key name to the file");
+    return found;
+  }
+
+  loadAll(paths: readonly string[], scope: Scope): JsonObject {
+    let merged: JsonObject = {};
+    for (const path of paths) {
+      for (const document of this.#read(path)) {
+        const { include = [], ...own } = this.#prepare(path, document, scope);
+        const whole = this.#withIncluded(own, include as readonly JsonObject[], inside(scope, path));
+        const services = servicesOf(whole);
+        const extended = Object.keys(services).map((name) => [
+          name,
+          this.#extended(name, { path, document, services }, scope),
+        ]);
+        merged = merge(merged, { ...whole, services: Object.fromEntries(extended) }, document.replaced);
+      }
+    }
+    return merged;
+  }
+
+  #read(path: string): readonly YamlDocument[] {
+    if (!this.#documents.has(path)) {
+      const content = this.#request.files.read(path);
+      if (content === undefined) throw new ComposeError(`the Compose file ${path} does not exist`);
+      this.#documents.set(path, parseYamlFile(this.#shortName(path), new TextDecoder().decode(content)));
+    }
+    return this.#documents.get(path)!;
+  }
+
+  #shortName(path: string): string {
+    return relative(this.#request.directory, path);
+  }
+
+  #prepare(path: string, document: YamlDocument, { directory, environment }: Scope): JsonObject {
+    const notes = new Notes((steps) => `${this.#shortName(path)}:${document.find(steps).line}`, this.warnings);
+    const value = withVariables(document.value, [], this.variablesOf(environment), notes) as JsonObject;
+    notes.check();
+    validateFile(value, notes);
+    return toLongForms(value, { directory, home: this.#request.files.home, notes });
+  }
+
+  /** Each included project has its own directory and variables. It must not define a name in another way. */
+  #withIncluded(own: JsonObject, includes: readonly JsonObject[], scope: Scope): JsonObject {
+    const result = { ...own };
+    for (const { path: paths, env_file: envFiles = [], project_directory: given } of includes) {
+      const [first = ""] = (paths ?? []) as readonly string[];
+      const directory = (given as string | undefined) ?? dirname(first);
+      const environment = readEnvironment(this.#request.files, scope.environment, {
+        paths: envFiles as string[],
+        directory,
+      });
+      const included = this.loadAll(paths as readonly string[], { ...scope, directory, environment });
+      const completed = withOwnScope(included, { directory, environment });
+      for (const section of sections) {
+        const theirs = (completed[section] ?? {}) as JsonObject;
+        const ours = (result[section] ?? {}) as JsonObject;
+        const differs = (name: string) => Object.hasOwn(ours, name) && !equalJson(ours[name], theirs[name]);
+        // The including file may override a service, as a later file does.
+        const twice = section === "services" ? undefined : Object.keys(theirs).find(differs);
+        if (twice !== undefined)
+          throw new ComposeError(`${this.#shortName(first)} defines ${section}.${twice}, which exists already`);
+        if (Object.keys(theirs).length > 0) result[section] = merge(theirs, ours);
+      }
+    }
+    return result;
+  }
+
+  #extended(
+    name: string,
+    file: { path: string; document: YamlDocument; services: JsonObject },
+    scope: Scope,
+  ): JsonObject {
+    const { extends: base, ...own } = getKey(file.services, name) as JsonObject;
+    if (!isJsonObject(base)) return own;
+    const { service, file: path = file.path } = base as { readonly service: string; readonly file?: string };
+    const next = inside(path === file.path ? scope : { ...scope, directory: dirname(path) }, `${name} of ${file.path}`);
+    const document = path === file.path ? file.document : this.#read(path).at(-1)!;
+    const services = path === file.path ? file.services : servicesOf(this.#prepare(path, document, next));
+    if (!Object.hasOwn(services, service)) {
+      const place = this.locate(["services", name, "extends"]);
+      throw new ComposeError(
+        `${place}: ${name} extends the service ${service}, which ${this.#shortName(path)} does not have`,
+      );
+    }
+    const replaced = file.document.replaced.filter(
+      (each) => each[0] === "services" && each[1] === name && each.length > 2,
+    );
+    return merge(
+      this.#extended(service, { path, document, services }, next),
+      own,
+      replaced.map((each) => each.slice(2)),
+    );
+  }
+}
+
+function inside(scope: Scope, parent: string): Scope {
+  if (!scope.parents.includes(parent) && scope.parents.length < depthMax)
+    return { ...scope, parents: [...scope.parents, parent] };
+  throw new ComposeError(`include or extends goes in a circle: ${[...scope.parents, parent].join(" → ")}`);
+}
+
+const servicesOf = (file: JsonObject) => (file["services"] ?? {}) as JsonObject;
+
+/** Fills in what an included service takes from its own project: the context of its build, and variables without a value. */
+function withOwnScope(file: JsonObject, { directory, environment }: Omit<Scope, "parents">): JsonObject {
+  const services = Object.entries(servicesOf(file) as Record<string, JsonObject>).map(([name, service]) => {
+    const { build, environment: own } = service;
+    const variables = Object.entries(own ?? {}).map(([key, value]) => [
+      key,
+      value ?? valueIn(environment, key) ?? null,
+    ]);
+    return [
+      name,
+      {
+        ...service,
+        ...(isJsonObject(build) && { build: { context: directory, ...build } }),
+        ...(isJsonObject(own) && { environment: Object.fromEntries(variables) }),
+      },
+    ];
+  });
+  return { ...file, services: Object.fromEntries(services) };
+}
+
+const normalName = (text: string): string =>
+  text
+    .toLowerCase()
+    .replace(/[^a-z0-9_-]/g, "")
+    .replace(/^[_-]+/, "");
+
+/** Only values have variables, and keys do not. */
+function withVariables(value: unknown, path: Path, variables: Variables, notes: Notes): unknown {
+  if (typeof value === "string") return notes.attempt(path, () => interpolate(value, variables));
+  if (Array.isArray(value)) return value.map((each, index) => withVariables(each, [...path, index], variables, notes));
+  if (!isJsonObject(value)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [key, withVariables(each, [...path, key], variables, notes)]),
+  );
+}

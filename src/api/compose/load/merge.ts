@@ -1,0 +1,47 @@
+/** Merges files, and a service with the one that it extends, by section 13 of the Compose Specification. */
+import { getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
+import type { Path } from "../model.ts";
+
+/** A later list with one of these keys replaces the earlier one. All other lists are appended. */
+const replacedLists: ReadonlySet<string> = new Set(["command", "entrypoint", "test"]);
+
+/** Two items with the same identity are one, and the later wins. Other items are the same only if they are equal. */
+const identities: Readonly<Record<string, (item: JsonObject) => unknown>> = {
+  volumes: (item) => item["target"],
+  devices: (item) => item["target"] ?? item,
+  secrets: (item) => item["target"] ?? `/run/secrets/${item["source"]}`,
+  configs: (item) => item["target"] ?? `/${item["source"]}`,
+  ports: (item) => [item["host_ip"] ?? "0.0.0.0", item["published"], item["target"], item["protocol"]],
+  env_file: (item) => item["path"],
+};
+
+/** Both are in long forms, and neither is changed. The values of `earlier` at the paths `replaced` are dropped. */
+export function merge(earlier: JsonObject, later: JsonObject, replaced: readonly Path[] = []): JsonObject {
+  return mergeValues(replaced.reduce(without, earlier), later, "") as JsonObject;
+}
+
+function without(value: JsonObject, [step, ...rest]: Path): JsonObject {
+  const { [String(step)]: inner, ...others } = value;
+  if (rest.length === 0) return others;
+  return isJsonObject(inner) ? { ...others, [String(step)]: without(inner, rest) } : value;
+}
+
+function mergeValues(earlier: unknown, later: unknown, key: string, parentKey = ""): unknown {
+  if (Array.isArray(later)) {
+    if (replacedLists.has(key) || key.startsWith("x-")) return later;
+    const identityOf = (item: unknown) => JSON.stringify(isJsonObject(item) ? (identities[key]?.(item) ?? item) : item);
+    const all: readonly unknown[] = [...(Array.isArray(earlier) ? earlier : []), ...later];
+    return [...new Map(all.map((item) => [identityOf(item), item])).values()];
+  }
+  // An empty network or volume adds nothing, but an empty variable asks for the value of the environment.
+  if (later === null && isJsonObject(earlier)) return earlier;
+  if (!isJsonObject(later) || parentKey === "ulimits") return later;
+  const isOtherDriver =
+    key === "logging" &&
+    isJsonObject(earlier) &&
+    (later["driver"] ?? earlier["driver"]) !== (earlier["driver"] ?? later["driver"]);
+  const result = isJsonObject(earlier) && !isOtherDriver ? { ...earlier } : {};
+  for (const [name, value] of Object.entries(later))
+    setKey(result, name, mergeValues(getKey(result, name), value, name, key));
+  return result;
+}

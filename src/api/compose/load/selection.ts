@@ -1,0 +1,60 @@
+/** Which services of a project count: profiles, and the dependencies of the services that a command names. */
+import type { ComposeService, Project } from "../model.ts";
+import { ComposeError } from "../notes.ts";
+
+/** A service that `named` has enables its own profiles. Throws ComposeError if it does not exist. */
+export function selectServices(project: Project, profiles: readonly string[], named: readonly string[]) {
+  const all = Object.keys(project.services);
+  const unknown = named.find((name) => !all.includes(name));
+  if (unknown !== undefined) throw new ComposeError(`the project has no service ${unknown}; it has ${all.join(", ")}`);
+  const active = new Set([...profiles, ...named.flatMap((name) => project.services[name]!.profiles ?? [])]);
+  const isEnabled = ({ profiles: own = [] }: ComposeService) =>
+    own.length === 0 || active.has("*") || own.some((profile) => profile === "" || active.has(profile));
+  const services = pick(project.services, (name) => isEnabled(project.services[name]!));
+  return { project: { ...project, services }, disabled: all.filter((name) => !Object.hasOwn(services, name)) };
+}
+
+/** Returns the services and all that they depend on. */
+export function withDependencies(project: Project, names: readonly string[]): readonly string[] {
+  const found = new Set(names);
+  for (const name of found) for (const other of dependenciesOf(project, name)) found.add(other);
+  return [...found];
+}
+
+/** An optional dependency that no profile enables is left out. */
+export const dependenciesOf = ({ services }: Project, name: string): readonly string[] =>
+  Object.keys(services[name]?.depends_on ?? {}).filter((other) => Object.hasOwn(services, other));
+
+/** Removes the networks, volumes, secrets and configs that no service names. */
+export function withoutUnused({ networks, volumes, secrets, configs, ...project }: Project): Project {
+  const used = (namesOf: (service: ComposeService) => readonly (string | undefined)[]) => {
+    const names = new Set(Object.values(project.services).flatMap(namesOf));
+    return (name: string) => names.has(name);
+  };
+  const sources = (list: readonly { readonly source?: string }[] = []) => list.map(({ source }) => source);
+  const sections = {
+    networks: pick(
+      networks,
+      used((service) => Object.keys(service.networks ?? {})),
+    ),
+    volumes: pick(
+      volumes,
+      used((service) => sources(service.volumes)),
+    ),
+    secrets: pick(
+      secrets,
+      used((service) => [...sources(service.secrets), ...sources(service.build?.secrets)]),
+    ),
+    configs: pick(
+      configs,
+      used((service) => sources(service.configs)),
+    ),
+  };
+  return {
+    ...project,
+    ...Object.fromEntries(Object.entries(sections).filter(([, each]) => Object.keys(each).length > 0)),
+  };
+}
+
+const pick = <T>(record: Readonly<Record<string, T>> | undefined, isKept: (key: string) => boolean) =>
+  Object.fromEntries(Object.entries(record ?? {}).filter(([key]) => isKept(key)));

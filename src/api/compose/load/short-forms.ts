@@ -1,0 +1,122 @@
+/** The short forms of the Compose Specification, and its units. Each function throws ComposeError for a wrong text. */
+import { split } from "shlex";
+import { errorMessage, isIp, type JsonObject } from "#lib/base/index.ts";
+import { ComposeError } from "../notes.ts";
+
+const wrong = (text: string, what: string) => new ComposeError(`${JSON.stringify(text)} is not ${what}`);
+
+/** Parses `[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]`. A range of targets gives one port for each. */
+export function parsePorts(text: string): readonly JsonObject[] {
+  const form = /^(?:(?:(.*):)?([\d-]*):)?([\d-]+)(?:\/(tcp|udp|sctp))?$/i;
+  const [, address, published = "", target = "", protocol = "tcp"] = form.exec(text) ?? [];
+  const host = address?.replace(/^\[(.*)\]$/, "$1");
+  const targets = rangeOf(target);
+  const publics = published === "" ? [] : rangeOf(published);
+  if (!targets || !publics || (host && !isIp(host))) throw wrong(text, "a port such as 8080:80 or 127.0.0.1:53:53/udp");
+  if (targets.length > 1 && publics.length > 0 && publics.length !== targets.length) {
+    throw new ComposeError(`the two ranges of ${text} differ in length`);
+  }
+  return targets.map((each, index) => ({
+    target: each,
+    protocol: protocol.toLowerCase(),
+    ...(host && { host_ip: host }),
+    ...(published && { published: targets.length === 1 ? published : String(publics[index]) }),
+  }));
+}
+
+/** Returns the ports of `80` or `8000-8010`, or undefined. */
+export function rangeOf(text: string): readonly number[] | undefined {
+  const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(text) ?? [];
+  const length = Number(last) - Number(first) + 1;
+  return length >= 1 && Number(last) <= 65_535
+    ? Array.from({ length }, (_, index) => Number(first) + index)
+    : undefined;
+}
+
+const propagations: readonly string[] = ["shared", "slave", "private", "rshared", "rslave", "rprivate"];
+
+/** Parses `[SOURCE:]TARGET[:OPTIONS]`. A source of Windows begins with its drive. */
+export function parseVolume(text: string): JsonObject {
+  const [, source, target, options = ""] =
+    /^(?:((?:[A-Za-z]:(?=[\\/][^:]*:))?[^:]+):)?([^:]+)(?::([^:]+))?$/.exec(text) ?? [];
+  if (target === undefined) throw wrong(text, "a volume such as data:/var/lib/data or ./site:/srv:ro");
+  const words = options.split(",");
+  const common = { target, ...(source && { source }), ...(words.includes("ro") && { read_only: true }) };
+  if (source === undefined || !/^([./~]|\\\\|[A-Za-z]:)/.test(source)) {
+    return { type: "volume", ...common, volume: words.includes("nocopy") ? { nocopy: true } : {} };
+  }
+  const propagation = words.find((word) => propagations.includes(word));
+  const selinux = words.find((word) => word === "z" || word === "Z");
+  return { type: "bind", ...common, bind: { ...(propagation && { propagation }), ...(selinux && { selinux }) } };
+}
+
+/** Parses `SOURCE[:TARGET[:PERMISSIONS]]`. */
+export function parseDevice(text: string): JsonObject {
+  const [source = "", target = source, permissions = "rwm", ...more] = text.split(":");
+  if (source === "" || more.length > 0) throw wrong(text, "a device such as /dev/ttyUSB0:/dev/ttyUSB0:rw");
+  return { source, target, permissions };
+}
+
+const quotedPart = /\\.|'[^']*'|"(?:\\.|[^"\\])*"/gs;
+
+/**
+ * Splits as a shell does, except that a backslash between double quotes escapes every character. No shell runs the command, so
+ * `&&` and `|` are ordinary words.
+ */
+export function parseCommand(text: string): readonly string[] {
+  try {
+    return split(
+      text.replace(quotedPart, (part) =>
+        part.startsWith('"') ? part.replace(/\\([^"\\])|\\./gs, (all, letter?: string) => letter ?? all) : part,
+      ),
+    );
+  } catch (error) {
+    throw new ComposeError(`the command cannot be split into words: ${errorMessage(error)}`, { cause: error });
+  }
+}
+
+/** Returns the bytes of a size such as `512m` or `1.5GB`. All units are powers of 1024. */
+export function parseBytes(text: string): number {
+  if (text === "-1") return -1;
+  const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmgtp]?)(?:i?b)?$/i.exec(text) ?? [];
+  if (number === undefined) throw wrong(text, "a size such as 512m");
+  return Math.floor(Number(number) * 1024 ** (unit === "" ? 0 : "kmgtp".indexOf(unit.toLowerCase()) + 1));
+}
+
+const unitMs: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  ms: 1,
+  s: 1e3,
+  m: 6e4,
+  h: 36e5,
+  d: 864e5,
+  w: 6048e5,
+};
+
+/** Returns the milliseconds of a duration such as `1m30s`. Compose has days and weeks, which Kubernetes lacks. */
+export function parseComposeDuration(text: string): number {
+  if (text === "0") return 0;
+  const parts = [...text.matchAll(/(\d+(?:\.\d*)?|\.\d+)(ns|us|ms|[smhdw])/g)];
+  if (text === "" || parts.map(([whole]) => whole).join("") !== text) throw wrong(text, "a duration such as 1m30s");
+  return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * unitMs[unit!]!, 0);
+}
+
+/** Writes a duration as Go does, such as `1m0s` or `500ms`. */
+export function formatComposeDuration(ms: number): string {
+  if (ms > 0 && ms < 1000) return `${ms}ms`;
+  const hours = ms >= 36e5 ? `${Math.floor(ms / 36e5)}h` : "";
+  const minutes = ms >= 6e4 ? `${Math.floor(ms / 6e4) % 60}m` : "";
+  return `${hours}${minutes}${(ms % 6e4) / 1000}s`;
+}
+
+export function parseBoolean(text: string): boolean {
+  if (/^(true|y|yes|on)$/i.test(text)) return true;
+  if (/^(false|n|no|off)$/i.test(text)) return false;
+  throw wrong(text, "true or false");
+}
+
+export function parseNumber(text: string): number {
+  if (!/^[+-]?(\d+\.?\d*|\.\d+)$/.test(text)) throw wrong(text, "a number");
+  return Number(text);
+}

@@ -1,0 +1,75 @@
+/** Checks a file against the JSON schema of the Compose Specification, and says in plain words what is wrong. */
+import { type OutputUnit, type Schema, Validator } from "@cfworker/json-schema";
+import { getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import schema from "./compose-spec.json";
+import type { Path } from "../model.ts";
+import type { Notes } from "../notes.ts";
+
+let validator: Validator | undefined;
+
+const { container_spec: container, workload_spec: workload, service } = schema.$defs;
+
+/** A service may have these keys. */
+export const serviceKeys: readonly string[] = [container, workload, service].flatMap(({ properties }) =>
+  Object.keys(properties),
+);
+
+/** These errors only sum up others. */
+const summaries: ReadonlySet<string> = new Set(
+  "properties patternProperties additionalProperties unevaluatedProperties items $ref oneOf anyOf allOf".split(" "),
+);
+
+export function validateFile(value: JsonObject, notes: Notes): void {
+  // The validator marks the parts of its schema.
+  validator ??= new Validator(JSON.parse(JSON.stringify(schema, withoutUniqueItems)) as Schema, "2020-12", false);
+  const all = validator.validate(value).errors.filter((error) => !summaries.has(error.keyword) && !isBystander(error));
+  for (const [location, errors] of Map.groupBy(all, ({ instanceLocation }) => instanceLocation)) {
+    // A value that has the type of one alternative has its real error further down.
+    if (all.some(({ instanceLocation }) => instanceLocation.startsWith(`${location}/`))) continue;
+    notes.refuse(pathOf(value, location), describe(errors));
+  }
+  notes.check();
+}
+
+/** Docker Compose accepts a list that has an item twice, and takes it once. */
+const withoutUniqueItems = (key: string, value: unknown): unknown => (key === "uniqueItems" ? undefined : value);
+
+/** One wrong value of a service makes the validator take all other keys of that service for unknown ones. */
+function isBystander({ keyword, instanceLocation }: OutputUnit): boolean {
+  const key = /^#\/services\/[^/]+\/([^/]+)$/.exec(instanceLocation)?.[1] ?? "";
+  return keyword === "false" && (serviceKeys.includes(key) || key.startsWith("x-"));
+}
+
+function describe(errors: readonly OutputUnit[]): string {
+  // The validator also takes a known key with a wrong value for an additional one.
+  const known = errors.filter(({ keyword }) => keyword !== "false");
+  if (known.length === 0) return "the Compose Specification has no such key here";
+  const other = known.find(({ keyword }) => keyword !== "type");
+  if (other) return other.error.replace(/^(Instance|String)/, "the value").replace(/\.$/, "");
+  const types = known.flatMap(({ error }) => error.split("Expected")[1]?.match(/\w+/g) ?? []);
+  return `the value must be ${[...new Set(types)].map((type) => typeWords[type] ?? type).join(" or ")}`;
+}
+
+const typeWords: Readonly<Record<string, string>> = {
+  object: "a mapping",
+  array: "a list",
+  string: "a text",
+  number: "a number",
+  integer: "a whole number",
+  boolean: "true or false",
+  null: "empty",
+};
+
+/** `location` is a JSON pointer in the form of a URI fragment (RFC 6901 §6). */
+function pathOf(root: unknown, location: string): Path {
+  let value = root;
+  return location
+    .split("/")
+    .slice(1)
+    .map((part) => {
+      const key = decodeURIComponent(part).replaceAll("~1", "/").replaceAll("~0", "~");
+      const step = Array.isArray(value) ? Number(key) : key;
+      value = isJsonObject(value) ? getKey(value, key) : (value as unknown[])[Number(key)];
+      return step;
+    });
+}

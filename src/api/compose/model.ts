@@ -1,0 +1,204 @@
+/**
+ * A Compose project after loading, in the form that `docker compose config` prints: one file, long forms only, absolute
+ * paths. The names of the fields are those of the Compose Specification. Only fields that kubun reads have a type.
+ */
+
+export interface Project {
+  readonly name: string;
+  readonly services: Readonly<Record<string, ComposeService>>;
+  readonly networks?: Readonly<Record<string, Network>>;
+  readonly volumes?: Readonly<Record<string, NamedVolume>>;
+  readonly secrets?: Readonly<Record<string, FileObject>>;
+  readonly configs?: Readonly<Record<string, FileObject>>;
+}
+
+export type Texts = Readonly<Record<string, string>>;
+
+/** Sizes are numbers of bytes, written as text. Durations have Go's form, such as `1m30s`. */
+export interface ComposeService {
+  readonly annotations?: Texts;
+  readonly attach?: boolean;
+  readonly build?: Build;
+  readonly cap_add?: readonly string[];
+  readonly cap_drop?: readonly string[];
+  readonly command?: readonly string[] | null;
+  readonly configs?: readonly FileReference[];
+  readonly container_name?: string;
+  readonly cpu_period?: number;
+  readonly cpu_quota?: number;
+  readonly cpu_shares?: number;
+  readonly cpus?: number;
+  readonly depends_on?: Readonly<Record<string, Dependency>>;
+  readonly deploy?: Deploy;
+  readonly devices?: readonly { readonly source: string; readonly target?: string; readonly permissions?: string }[];
+  readonly dns?: readonly string[];
+  readonly dns_opt?: readonly string[];
+  readonly dns_search?: readonly string[];
+  readonly domainname?: string;
+  readonly entrypoint?: readonly string[] | null;
+  /** A variable with the value null is not set. */
+  readonly environment?: Readonly<Record<string, string | null>>;
+  readonly expose?: readonly string[];
+  /** An entry has the form `name=address`. */
+  readonly extra_hosts?: readonly string[];
+  readonly group_add?: readonly string[];
+  readonly healthcheck?: Healthcheck;
+  readonly hostname?: string;
+  readonly image?: string;
+  readonly init?: boolean;
+  readonly ipc?: string;
+  readonly labels?: Texts;
+  readonly links?: readonly string[];
+  readonly mem_limit?: string;
+  readonly mem_reservation?: string;
+  readonly network_mode?: string;
+  readonly networks?: Readonly<Record<string, { readonly aliases?: readonly string[] } | null>>;
+  readonly pid?: string;
+  readonly pids_limit?: number;
+  readonly platform?: string;
+  readonly ports?: readonly Port[];
+  readonly post_start?: readonly Hook[];
+  readonly pre_stop?: readonly Hook[];
+  readonly privileged?: boolean;
+  readonly profiles?: readonly string[];
+  readonly pull_policy?: string;
+  readonly read_only?: boolean;
+  readonly restart?: string;
+  readonly runtime?: string;
+  readonly scale?: number;
+  readonly secrets?: readonly FileReference[];
+  readonly security_opt?: readonly string[];
+  readonly shm_size?: string;
+  readonly stdin_open?: boolean;
+  readonly stop_grace_period?: string;
+  readonly stop_signal?: string;
+  readonly sysctls?: Texts;
+  readonly tmpfs?: readonly string[];
+  readonly tty?: boolean;
+  readonly ulimits?: Readonly<Record<string, number | { readonly soft: number; readonly hard: number }>>;
+  readonly user?: string;
+  readonly volumes?: readonly ServiceVolume[];
+  readonly volumes_from?: readonly string[];
+  readonly working_dir?: string;
+  readonly "x-kubun"?: unknown;
+}
+
+export interface Build {
+  readonly context: string;
+  readonly dockerfile?: string;
+  readonly dockerfile_inline?: string;
+  readonly args?: Readonly<Record<string, string | null>>;
+  readonly additional_contexts?: Texts;
+  readonly labels?: Texts;
+  readonly target?: string;
+  readonly network?: string;
+  readonly no_cache?: boolean;
+  readonly pull?: boolean;
+  readonly shm_size?: string;
+  readonly cache_from?: readonly string[];
+  readonly extra_hosts?: readonly string[];
+  readonly tags?: readonly string[];
+  readonly ssh?: readonly string[];
+  readonly secrets?: readonly FileReference[];
+}
+
+export interface Dependency {
+  readonly condition: "service_started" | "service_healthy" | "service_completed_successfully";
+  readonly required: boolean;
+  readonly restart?: boolean;
+}
+
+export interface Deploy {
+  readonly mode?: string;
+  readonly replicas?: number;
+  readonly labels?: Texts;
+  readonly resources?: { readonly limits?: Resources; readonly reservations?: Resources };
+  readonly restart_policy?: { readonly condition?: string; readonly max_attempts?: number };
+  readonly update_config?: { readonly order?: string };
+}
+
+interface Resources {
+  readonly cpus?: number;
+  readonly memory?: string;
+  readonly pids?: number;
+}
+
+export interface Healthcheck {
+  readonly test?: readonly string[];
+  readonly disable?: boolean;
+  readonly interval?: string;
+  readonly timeout?: string;
+  readonly start_period?: string;
+  readonly retries?: number;
+}
+
+export interface Hook {
+  readonly command: readonly string[];
+}
+
+export interface Port {
+  readonly target: number;
+  /** It is a number or a range. Without it, the cluster chooses a port. */
+  readonly published?: string;
+  readonly host_ip?: string;
+  readonly protocol: string;
+  readonly mode?: string;
+}
+
+export interface ServiceVolume {
+  readonly type: string;
+  /** An anonymous volume has no source. */
+  readonly source?: string;
+  readonly target: string;
+  readonly read_only?: boolean;
+  readonly bind?: { readonly propagation?: string; readonly create_host_path?: boolean };
+  readonly volume?: { readonly nocopy?: boolean; readonly subpath?: string };
+  readonly tmpfs?: { readonly size?: string };
+  readonly image?: { readonly subpath?: string };
+}
+
+export interface FileReference {
+  readonly source: string;
+  readonly target?: string;
+  readonly uid?: string;
+  readonly gid?: string;
+  /** The mode is in octal digits. */
+  readonly mode?: string;
+}
+
+interface Named {
+  readonly name: string;
+  readonly external?: boolean;
+}
+
+export interface Network extends Named {
+  readonly driver?: string;
+  readonly internal?: boolean;
+}
+
+export interface NamedVolume extends Named {
+  readonly driver?: string;
+  readonly driver_opts?: Texts;
+  readonly "x-kubun"?: unknown;
+}
+
+/** A `FileObject` is a secret or a config. */
+export interface FileObject extends Named {
+  readonly file?: string;
+  readonly content?: string;
+  readonly environment?: string;
+}
+
+/** The machine of the user. A browser has no files. */
+export interface Files {
+  readonly home: string;
+  /** Returns undefined if there is no regular file. Throws if it cannot be read. */
+  read(path: string): Uint8Array | undefined;
+  /** Follows links, and returns undefined if nothing is there. */
+  stat(path: string): { readonly isFile: boolean; readonly sizeBytes: number } | undefined;
+}
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** The steps lead to a value of a Compose file, as in `["services", "web", "ports", 0]`. */
+export type Path = readonly (string | number)[];

@@ -1,0 +1,56 @@
+/** Errors and warnings about a Compose file, each with its place. */
+import type { Path } from "./model.ts";
+
+/** The user can correct a `ComposeError`. Its message has one line for each problem. */
+export class ComposeError extends Error {
+  override readonly name = "ComposeError";
+}
+
+/** Returns `compose.yaml:12`, or undefined if no file has the path. */
+export type Locate = (path: Path) => string | undefined;
+
+/** `Notes` collects all problems, so that the user sees them at once. */
+export class Notes {
+  readonly #locate: Locate;
+  readonly #warnings: Set<string>;
+  readonly #errors = new Set<string>();
+
+  /** Warnings are added to `warnings`, which several objects may share. */
+  constructor(locate: Locate, warnings = new Set<string>()) {
+    this.#locate = locate;
+    this.#warnings = warnings;
+  }
+
+  get warnings(): readonly string[] {
+    return [...this.#warnings];
+  }
+
+  warn(path: Path, text: string): void {
+    this.#warnings.add(this.#describe(path, text));
+  }
+
+  refuse(path: Path, text: string): undefined {
+    this.#errors.add(this.#describe(path, text));
+    return undefined;
+  }
+
+  /** Returns the result of `work`. A ComposeError of it is noted at `path`. */
+  attempt<T>(path: Path, work: () => T): T | undefined {
+    try {
+      return work();
+    } catch (error) {
+      if (error instanceof ComposeError) return this.refuse(path, error.message);
+      throw error;
+    }
+  }
+
+  /** Throws ComposeError if anything was refused. */
+  check(): void {
+    if (this.#errors.size > 0) throw new ComposeError([...this.#errors].join("\n"));
+  }
+
+  #describe(path: Path, text: string): string {
+    const steps = path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`));
+    return [this.#locate(path), steps.join("").slice(1), text].filter(Boolean).join(": ");
+  }
+}

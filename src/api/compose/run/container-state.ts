@@ -1,0 +1,58 @@
+/** What Docker would say about the container of a pod. Pure. */
+import { containerOptionsOf, findCondition, parseTime, staysDown } from "#api/index.ts";
+import type { ContainerStatus, Event, Pod } from "#api/types/core.v1.ts";
+
+export type ContainerState =
+  | { readonly type: "created" }
+  /** The container runs, and has not been healthy yet. */
+  | { readonly type: "starting" }
+  /** The container runs, and is healthy or has no health check. */
+  | { readonly type: "running" }
+  | { readonly type: "unhealthy"; readonly detail: string }
+  | { readonly type: "restarting"; readonly exitCode: number; readonly restarts: number }
+  | { readonly type: "exited"; readonly exitCode: number }
+  /** The container cannot start, and waiting will not help. */
+  | { readonly type: "failed"; readonly detail: string };
+
+/** A pod may wait this long for a node or a volume, because another pod may be about to give them up. */
+const patienceMs = 15_000;
+
+/** `warnings` has the Events of the type Warning in the namespace. */
+export function containerStateOf(pod: Pod, warnings: readonly Event[], nowMs: number): ContainerState {
+  const { metadata, status } = pod;
+  const [container] = status?.containerStatuses ?? [];
+  const warningOf = (reason: string) =>
+    warnings.findLast((each) => each.involvedObject?.uid === metadata.uid && each.reason === reason)?.message?.trim();
+  const { running, waiting, terminated } = container?.state ?? {};
+  if (running && container!.ready) return { type: "running" };
+  if (running) {
+    const detail = warningOf("Unhealthy");
+    return detail === undefined ? { type: "starting" } : { type: "unhealthy", detail };
+  }
+  const ended = terminated ?? container?.lastState?.terminated;
+  if (ended?.reason === "StartError")
+    return { type: "failed", detail: ended.message ?? "the program cannot be started" };
+  if (waiting && /Err|ImagePullBackOff|InvalidImageName/.test(waiting.reason ?? "")) {
+    return { type: "failed", detail: waiting.message ?? waiting.reason! };
+  }
+  if (ended) {
+    const { exitCode } = ended;
+    return isOver(pod, container!)
+      ? { type: "exited", exitCode }
+      : { type: "restarting", exitCode, restarts: container!.restartCount };
+  }
+  if (status?.phase === "Failed") return { type: "failed", detail: status.message ?? "its node has refused it" };
+  const scheduled = findCondition(status?.conditions, "PodScheduled");
+  const isOverdue = nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs) > patienceMs;
+  const lasting = scheduled?.reason === "Unschedulable" ? scheduled.message : warningOf("FailedMount");
+  const detail = warningOf("FailedCreatePodSandBox") ?? (isOverdue ? lasting : undefined);
+  return detail === undefined ? { type: "created" } : { type: "failed", detail };
+}
+
+function isOver(pod: Pod, { name, state, restartCount: restarts }: ContainerStatus): boolean {
+  if (state?.terminated === undefined) return false;
+  const { exitCode, reason } = state.terminated;
+  const policy = pod.spec?.restartPolicy;
+  if (policy === "Never" || (policy === "OnFailure" && exitCode === 0)) return true;
+  return staysDown(containerOptionsOf(pod, name), { exitCode, reason, restarts });
+}

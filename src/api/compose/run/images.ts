@@ -1,0 +1,129 @@
+/** Which image each name of a project means: one that was loaded into the cluster, or the one that the last pull has found. */
+import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { type ClusterImage, clusterImages, internalAddressOf, isReason } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { sharedFoldersAnnotation, type Target } from "../convert/context.ts";
+import { composeLabels, objectName, projectLabel, shortHash } from "../names.ts";
+import { ComposeError } from "../notes.ts";
+import { deleteObject } from "./objects.ts";
+import { Observer, type Site, takeSnapshot } from "./observer.ts";
+
+/** Returns the full form of an image's name, or undefined if it is no name. */
+export type FullName = (image: string) => string | undefined;
+
+export interface Survey extends Required<Pick<Target, "namespace" | "nodes" | "resolveImage">> {
+  readonly isLoaded: (image: string) => boolean;
+}
+
+/** A user who may not read the nodes or the images of the cluster sees none. */
+export async function surveyCluster(site: Site, fullName: FullName): Promise<Survey> {
+  const { client, namespace } = site;
+  const ifAllowed = (error: unknown) => {
+    if (isReason(error, "Forbidden", "NotFound")) return { items: [] };
+    throw error;
+  };
+  const [nodes, loaded, pinned] = await Promise.all([
+    client.list(resourceReferences.nodes).catch(ifAllowed),
+    client.list(clusterImages).catch(ifAllowed),
+    readPins(site),
+  ]);
+  const idOf = (image: string) =>
+    (loaded.items as readonly ClusterImage[])
+      .filter(({ spec }) => spec.reference === fullName(image))
+      .map(({ spec }) => spec.id)
+      .join() || undefined;
+  return {
+    namespace,
+    nodes: nodes.items.map((node) => ({
+      name: node.metadata.name!,
+      address: internalAddressOf(node),
+      bootId: node.status?.nodeInfo?.bootID,
+      sharedFolders: node.metadata.annotations?.[sharedFoldersAnnotation]?.split("\n") ?? [],
+    })),
+    resolveImage: (image) =>
+      idOf(image) || !pinned.has(image) ? { image, id: idOf(image) } : { image: `${image}@${pinned.get(image)}` },
+    isLoaded: (image) => idOf(image) !== undefined,
+  };
+}
+
+const pinsName = ({ project, namespace }: Site) => ({ namespace, name: `${objectName(project)}-images` });
+
+async function readPins(site: Site): Promise<Map<string, string>> {
+  const found = await ifFound(site.client.get(resourceReferences.configMaps, pinsName(site)));
+  return new Map(Object.entries(JSON.parse(found?.data?.["digests"] ?? "{}") as Record<string, string>));
+}
+
+/**
+ * Asks the registries what the names mean now, and notes the digests that differ from what runs. So the next `up` replaces just
+ * these pods, and on every node with the same image. Rejects with ComposeError.
+ */
+export async function pull(site: Site, images: readonly string[]): Promise<void> {
+  const { client, project } = site;
+  const observer = new Observer(site);
+  const [pins, { pods }] = await Promise.all([readPins(site), takeSnapshot(site)]);
+  const pullOne = async (image: string): Promise<readonly string[]> => {
+    const outcome = await pullOnNode(site, observer, image);
+    if ("failure" in outcome) return [outcome.failure];
+    const running = pods.filter(({ spec }) => spec?.containers[0]?.image === image).map(digestOf);
+    const isInUse = running.length > 0 && running.every((digest) => digest === outcome.digest);
+    if (outcome.digest && !image.includes("@") && (pins.has(image) || !isInUse)) pins.set(image, outcome.digest);
+    site.report(`image ${image}`, "Pulled");
+    return [];
+  };
+  const failures = (await Promise.all([...new Set(images)].map(pullOne))).flat();
+  const metadata = { ...pinsName(site), labels: { [composeLabels.project]: projectLabel(project) } };
+  const object = {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata,
+    data: { digests: JSON.stringify(Object.fromEntries(pins)) },
+  };
+  await client.patch(resourceReferences.configMaps, pinsName(site), object, {
+    type: "apply",
+    force: true,
+    fieldManager: "agent-compose",
+  });
+  if (failures.length > 0) throw new ComposeError(failures.join("\n"));
+}
+
+const digestOf = ({ status }: Pod): string | undefined => status?.containerStatuses?.[0]?.imageID?.split("@")[1];
+
+/** The API has no call for a pull, so a pod asks for the image. Its command does not exist, and nothing of the image runs. */
+async function pullOnNode(
+  site: Site,
+  observer: Observer,
+  image: string,
+): Promise<{ digest: string | undefined } | { failure: string }> {
+  const { client, project, namespace } = site;
+  const securityContext = {
+    runAsUser: 65_534,
+    runAsNonRoot: true,
+    allowPrivilegeEscalation: false,
+    capabilities: { drop: ["ALL"] },
+  };
+  const labels = { [composeLabels.project]: projectLabel(project), [composeLabels.oneOff]: "pull" };
+  const pod = await client.create(resourceReferences.pods, {
+    metadata: { namespace, generateName: `pull-${shortHash(image)}-`, labels },
+    spec: {
+      restartPolicy: "Never",
+      automountServiceAccountToken: false,
+      securityContext: { seccompProfile: { type: "RuntimeDefault" } },
+      containers: [{ name: "pull", image, imagePullPolicy: "Always", command: ["/dev/null/pull"], securityContext }],
+    },
+  });
+  try {
+    return await observer.until(({ pods }) => {
+      const now = pods.find(({ metadata }) => metadata.uid === pod.metadata.uid);
+      const { imageID, state } = now?.status?.containerStatuses?.[0] ?? {};
+      if (imageID) return { digest: digestOf(now!) };
+      const unscheduled = now?.status?.conditions?.find(({ reason }) => reason === "Unschedulable");
+      const failure =
+        now === undefined
+          ? "its pod was deleted"
+          : (state?.waiting?.message ?? now.status?.message ?? unscheduled?.message);
+      return failure === undefined ? undefined : { failure: `${image}: ${failure}` };
+    });
+  } finally {
+    await deleteObject(site, { ...pod, kind: "Pod" });
+  }
+}

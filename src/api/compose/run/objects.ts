@@ -1,0 +1,44 @@
+/** Reads and deletes the objects of a project. */
+import { ifFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { projectSelector } from "../names.ts";
+import type { Site } from "./observer.ts";
+
+const {
+  deployments,
+  jobs,
+  daemonSets,
+  ingresses,
+  services,
+  networkPolicies,
+  secrets,
+  configMaps,
+  persistentVolumeClaims,
+} = resourceReferences;
+
+const resources: readonly ResourceReference<KubeObject>[] = [
+  ...[deployments, jobs, daemonSets],
+  ...[ingresses, services, networkPolicies, secrets, configMaps, persistentVolumeClaims],
+];
+
+export const resourceOf = ({ kind }: Pick<KubeObject, "kind">): ResourceReference<KubeObject> =>
+  [...resources, resourceReferences.pods].find((each) => each.kind === kind)!;
+
+export const isWorkload = ({ kind }: KubeObject): boolean =>
+  kind === "Deployment" || kind === "Job" || kind === "DaemonSet";
+export const isClaim = ({ kind }: KubeObject): boolean => kind === "PersistentVolumeClaim";
+
+/** Pods are left out. */
+export async function listObjects({ client, project, namespace }: Site): Promise<readonly KubeObject[]> {
+  const selection = { namespace, labelSelector: projectSelector(project) };
+  const lists = await Promise.all(resources.map((resource) => client.list(resource, selection)));
+  return lists.flatMap(({ items }) => items);
+}
+
+/** An object that has taken its name meanwhile stays. */
+export async function deleteObject({ client, namespace }: Site, object: KubeObject): Promise<void> {
+  const { name = "", uid } = object.metadata;
+  await ifFound(
+    client.delete(resourceOf(object), { namespace, name }, { propagationPolicy: "Background", preconditions: { uid } }),
+  );
+}

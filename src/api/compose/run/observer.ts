@@ -1,0 +1,81 @@
+/** Reads the state of a project again and again, for all services that wait for something. */
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Event, Pod, Service } from "#api/types/core.v1.ts";
+import { type Clock, sleep, untilAborted } from "#lib/base/index.ts";
+import type { Workload } from "../convert/workload.ts";
+import { composeLabels, projectSelector, serviceOf } from "../names.ts";
+
+/** A project in a cluster, and the means to work on it. */
+export interface Site {
+  readonly client: Client;
+  readonly clock: Pick<Clock, "after" | "now">;
+  readonly project: string;
+  readonly namespace: string;
+  readonly signal: AbortSignal;
+  /** It tells of a step, such as `web` and `Started`. */
+  readonly report: (subject: string, text: string) => void;
+  readonly warn: (text: string) => void;
+}
+
+export interface Snapshot {
+  readonly nowMs: number;
+  readonly workloads: readonly Workload[];
+  /** The oldest pod comes first. */
+  readonly pods: readonly Pod[];
+  readonly services: readonly Service[];
+  readonly warnings: readonly Event[];
+}
+
+export async function takeSnapshot({ client, clock, project, namespace }: Site): Promise<Snapshot> {
+  const selection = { namespace, labelSelector: projectSelector(project) };
+  const [pods, services, events, ...workloads] = await Promise.all([
+    client.list(resourceReferences.pods, selection),
+    client.list(resourceReferences.services, selection),
+    client.list(resourceReferences.events, { namespace, fieldSelector: "type=Warning" }),
+    client.list(resourceReferences.deployments, selection),
+    client.list(resourceReferences.jobs, selection),
+    client.list(resourceReferences.daemonSets, selection),
+  ]);
+  const ageOf = ({ metadata }: Pod) => `${metadata.creationTimestamp} ${metadata.name}`;
+  return {
+    nowMs: clock.now(),
+    workloads: workloads.flatMap(({ items }): readonly Workload[] => items),
+    pods: pods.items.toSorted((a, b) => (ageOf(a) < ageOf(b) ? -1 : 1)),
+    services: services.items,
+    warnings: events.items,
+  };
+}
+
+export const isOneOff = ({ metadata }: Pod): boolean => metadata.labels?.[composeLabels.oneOff] !== undefined;
+
+/** The pods of `agent compose run` are left out. */
+export const podsOf = ({ pods }: Pick<Snapshot, "pods">, service: string): readonly Pod[] =>
+  pods.filter((pod) => serviceOf(pod) === service && !isOneOff(pod));
+
+export class Observer {
+  readonly #site: Site;
+  #next: Promise<Snapshot> | undefined;
+  #sinceMs: number;
+
+  constructor(site: Site) {
+    this.#site = site;
+    this.#sinceMs = site.clock.now();
+  }
+
+  /** Resolves with the first result of `check` that is not undefined. It sees only snapshots that are newer than this call. */
+  async until<T>(check: (snapshot: Snapshot) => T | undefined): Promise<T> {
+    this.#sinceMs = this.#site.clock.now();
+    for (;;) {
+      const result = check(await untilAborted((this.#next ??= this.#read()), this.#site.signal));
+      if (result !== undefined) return result;
+    }
+  }
+
+  /** The pauses grow with the time that the newest caller has waited. */
+  async #read(): Promise<Snapshot> {
+    const { clock } = this.#site;
+    await sleep(clock, Math.min(500, 15 + (clock.now() - this.#sinceMs) / 25));
+    this.#next = undefined;
+    return takeSnapshot(this.#site);
+  }
+}

@@ -1,0 +1,309 @@
+/**
+ * Makes the cluster match a project. As with Docker Compose, `depends_on` orders this work, and nothing that happens later.
+ *
+ *     check all ─► remove what the files no longer have ─► apply networks, volumes and names
+ *               ─► for each service: wait for its dependencies ─► apply its workload ─► wait until it has started
+ */
+import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
+import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import { type Conversion, keyOf, objectsOf } from "../convert/convert.ts";
+import { defaultClaimSize } from "../convert/storage.ts";
+import type { Workload } from "../convert/workload.ts";
+import { composeAnnotations, serviceOf } from "../names.ts";
+import { ComposeError } from "../notes.ts";
+import { type Condition, isUpToDate, judge, wantedOf } from "./conditions.ts";
+import { containerStateOf } from "./container-state.ts";
+import { deleteObject, isClaim, isWorkload, listObjects, resourceOf } from "./objects.ts";
+import { Observer, podsOf, type Site, type Snapshot, takeSnapshot } from "./observer.ts";
+
+export interface UpOptions {
+  /** These services are started. A dependency that is not among them is not waited for. */
+  readonly services: readonly string[];
+  /** These services get their volumes, names and files, and no pods. */
+  readonly prepared?: readonly string[];
+  /** The work ends only when all services are healthy. */
+  readonly waits?: boolean;
+  /** These services get new pods also if nothing has changed. */
+  readonly recreated?: readonly string[];
+}
+
+/** Rejects with a ComposeError that has a line for each service that does not work. The other services run then. */
+export async function up(site: Site, conversion: Conversion, options: UpOptions): Promise<void> {
+  const { services, prepared = [] } = options;
+  const isApplied = (object: KubeObject) => !isWorkload(object) || services.includes(serviceOf(object)!);
+  const wanted = objectsOf(conversion, [...services, ...prepared]).filter(isApplied);
+  await ensureNamespace(site);
+  const [present, before] = await Promise.all([listObjects(site), takeSnapshot(site)]);
+  const changes = wanted.filter((object) => !isKeptClaim(object, present));
+  await check(site, conversion, { changes, present, names: [...services, ...prepared] });
+
+  const observer = new Observer(site);
+  const stale = staleObjects(conversion, present, services);
+  await removeEarly(
+    site,
+    observer,
+    stale.filter((object) => !outlastsPods(object)),
+  );
+  await Promise.all(changes.filter((object) => !isWorkload(object)).map((object) => apply(site, object)));
+  const starter = new Starter({ site, observer, conversion, options, before });
+  const outcomes = await Promise.allSettled([...services, ...prepared].map((name) => starter.finish(name)));
+  const errors = new Set(
+    outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason as Error] : [])),
+  );
+  const unexpected = [...errors].find((error) => !(error instanceof ComposeError));
+  if (unexpected) throw unexpected;
+
+  const after = await takeSnapshot(site);
+  await Promise.all(
+    stale.filter((each) => outlastsPods(each) && !isInUse(each, after)).map((each) => deleteObject(site, each)),
+  );
+  for (const warning of newWarnings(before, after)) site.warn(warning);
+  if (errors.size > 0) throw new ComposeError(Array.from(errors, ({ message }) => message).join("\n"));
+}
+
+/** A user who has rights only within the namespace can neither read nor create it. */
+export async function ensureNamespace({ client, namespace: name }: Site): Promise<void> {
+  try {
+    if (await ifFound(client.get(resourceReferences.namespaces, { name }))) return;
+  } catch (error) {
+    if (isReason(error, "Forbidden")) return;
+    throw error;
+  }
+  await client.create(resourceReferences.namespaces, { metadata: { name } }).catch((error: unknown) => {
+    if (!isReason(error, "AlreadyExists")) throw error;
+  });
+}
+
+/** A claim that the user has enlarged must not go back to the size that it had by default. */
+function isKeptClaim(object: KubeObject, present: readonly KubeObject[]): boolean {
+  const hasDefaultSize =
+    isClaim(object) && (object as PersistentVolumeClaim).spec?.resources?.requests?.["storage"] === defaultClaimSize;
+  return hasDefaultSize && present.some((each) => keyOf(each) === keyOf(object) && !each.metadata.deletionTimestamp);
+}
+
+function apply({ client, namespace }: Site, object: KubeObject, dryRun = false): Promise<KubeObject> {
+  const options = {
+    type: "apply",
+    force: true,
+    fieldManager: "agent-compose",
+    fieldValidation: "Strict",
+    dryRun,
+  } as const;
+  return client.patch(resourceOf(object), { namespace, name: object.metadata.name! }, object, options);
+}
+
+/** Finds all reasons why the project cannot be applied, before anything changes. */
+async function check(
+  site: Site,
+  { services }: Conversion,
+  {
+    changes,
+    present,
+    names,
+  }: { changes: readonly KubeObject[]; present: readonly KubeObject[]; names: readonly string[] },
+): Promise<void> {
+  const { client, namespace } = site;
+  const find = (kind: string, name: string) => ifFound(client.get(resourceOf({ kind }), { namespace, name }));
+  const problemOf = async (object: KubeObject): Promise<string | undefined> => {
+    const own = present.find((each) => keyOf(each) === keyOf(object));
+    if (own?.metadata.deletionTimestamp)
+      return `the ${keyOf(object)} is still being deleted; try again when it is gone`;
+    if (own === undefined && (await find(object.kind!, object.metadata.name!))) {
+      return `the namespace ${namespace} has a ${keyOf(object)} that is not of this project; choose another name with -p`;
+    }
+    // A Job cannot change, and is replaced.
+    const tried =
+      object.kind === "Job"
+        ? { ...object, metadata: { ...object.metadata, name: `${object.metadata.name}-check` } }
+        : object;
+    try {
+      return void (await apply(site, tried, true));
+    } catch (error) {
+      if (!isReason(error, "Invalid", "BadRequest", "Forbidden")) throw error;
+      return `${serviceOf(object) ?? keyOf(object)}: ${(error as Error).message}`;
+    }
+  };
+  const externals = names
+    .flatMap((name) => services.get(name)!.externals)
+    .map(async ({ kind, name }) =>
+      (await find(kind, name))
+        ? undefined
+        : `the external ${kind}/${name} does not exist in the namespace ${namespace}; create it first`,
+    );
+  const problems = (await Promise.all([...changes.map(problemOf), ...externals])).filter((each) => each !== undefined);
+  if (problems.length > 0) throw new ComposeError([...new Set(problems), "No service was changed."].join("\n"));
+}
+
+/** Claims are never among them. Services that the command has not named keep what they have. */
+function staleObjects(
+  conversion: Conversion,
+  present: readonly KubeObject[],
+  named: readonly string[],
+): readonly KubeObject[] {
+  const wanted = new Set(objectsOf(conversion).map(keyOf));
+  const isLeftAlone = (service: string) =>
+    conversion.disabled.includes(service) || (conversion.services.has(service) && !named.includes(service));
+  return present.filter((object) => {
+    const service = serviceOf(object);
+    if (isClaim(object) || wanted.has(keyOf(object))) return false;
+    return service === undefined ? object.kind === "NetworkPolicy" : !isLeftAlone(service);
+  });
+}
+
+/** Old pods need their files, and the protection of their networks, until they are gone. */
+const outlastsPods = (object: KubeObject): boolean =>
+  object.kind === "Secret" || object.kind === "ConfigMap" || serviceOf(object) === undefined;
+
+function isInUse(object: KubeObject, { pods, workloads }: Snapshot): boolean {
+  const users = [
+    ...pods.filter(({ metadata }) => !metadata.deletionTimestamp),
+    ...workloads.map(({ spec }) => spec!.template),
+  ];
+  const selector = (object as { spec?: { podSelector?: { matchLabels?: object } } }).spec?.podSelector?.matchLabels;
+  const word = JSON.stringify(selector ? Object.keys(selector)[0] : object.metadata.name);
+  return users.some(({ metadata, spec }) => JSON.stringify([metadata?.labels, spec]).includes(word));
+}
+
+/** Their ports, hosts and volumes may go to other services next. */
+async function removeEarly(site: Site, observer: Observer, objects: readonly KubeObject[]): Promise<void> {
+  await Promise.all(objects.map((object) => deleteObject(site, object)));
+  const removals = objects.filter(isWorkload).map(async (workload) => {
+    await observer.until((snapshot) => podsOf(snapshot, serviceOf(workload)!).length === 0 || undefined);
+    site.report(serviceOf(workload)!, "Removed");
+  });
+  await Promise.all(removals);
+}
+
+/** Nodes and controllers tell in Events what they do otherwise than the file says. */
+function newWarnings(before: Snapshot, after: Snapshot): ReadonlySet<string> {
+  const known = new Set(before.warnings.map(({ metadata }) => metadata.uid));
+  const lines = after.warnings.flatMap(({ metadata, reason, involvedObject, message }) => {
+    const pod = after.pods.find((each) => each.metadata.uid === involvedObject?.uid);
+    if (known.has(metadata.uid)) return [];
+    if (involvedObject?.kind === "Ingress") return [`${involvedObject.name}: ${message}`];
+    return pod && reason === "DiffersFromDocker" ? [`${serviceOf(pod)}: ${message}`] : [];
+  });
+  return new Set(lines);
+}
+
+interface StarterOptions {
+  readonly site: Site;
+  readonly observer: Observer;
+  readonly conversion: Conversion;
+  readonly options: UpOptions;
+  readonly before: Snapshot;
+}
+
+const words: Readonly<Record<Condition, string>> = {
+  service_started: "Started",
+  service_healthy: "Healthy",
+  service_completed_successfully: "Exited",
+  settled: "Healthy",
+};
+
+/** Starts each service once, and waits for each condition once, however many services ask. */
+class Starter {
+  readonly #of: StarterOptions;
+  /** The result is true if the service has new pods. */
+  readonly #starts = new Map<string, Promise<boolean>>();
+  readonly #conditions = new Map<string, Promise<void>>();
+
+  constructor(of: StarterOptions) {
+    this.#of = of;
+  }
+
+  async finish(name: string): Promise<void> {
+    const { services, waits } = this.#of.options;
+    if (!services.includes(name)) return void (await this.#awaitDependencies(name));
+    await this.#start(name);
+    if (waits) await this.#await(name, "settled");
+  }
+
+  #start(name: string): Promise<boolean> {
+    if (!this.#starts.has(name)) this.#starts.set(name, this.#run(name));
+    return this.#starts.get(name)!;
+  }
+
+  async #run(name: string): Promise<boolean> {
+    const { site, conversion, options } = this.#of;
+    const mustRestart = (await this.#awaitDependencies(name)) || options.recreated?.includes(name) === true;
+    const outcome = await this.#applyWorkload(conversion.services.get(name)!.workload, mustRestart);
+    await this.#judge(name, "service_started");
+    site.report(name, outcome);
+    return outcome !== "Running";
+  }
+
+  /** Resolves with true if a dependency with `restart: true` has new pods. */
+  async #awaitDependencies(name: string): Promise<boolean> {
+    const { site, conversion, options } = this.#of;
+    const dependencies = Object.entries(conversion.project.services[name]!.depends_on ?? {});
+    const waits = dependencies
+      .filter(([other]) => options.services.includes(other))
+      .map(async ([other, { condition, required, restart = false }]) => {
+        try {
+          const isNew = await this.#start(other);
+          if (condition !== "service_started") await this.#await(other, condition);
+          return isNew && restart;
+        } catch (error) {
+          if (required || !(error instanceof ComposeError)) throw error;
+          site.warn(`${name} starts without its optional dependency ${error.message}`);
+          return false;
+        }
+      });
+    return (await Promise.all(waits)).includes(true);
+  }
+
+  #await(name: string, condition: Condition): Promise<void> {
+    const isJob = this.#of.conversion.services.get(name)!.workload.kind === "Job";
+    const key = `${name} ${isJob ? "Exited" : words[condition]}`;
+    const wait = async () => {
+      await this.#judge(name, condition);
+      this.#of.site.report(name, key.slice(name.length + 1));
+    };
+    if (!this.#conditions.has(key)) this.#conditions.set(key, wait());
+    return this.#conditions.get(key)!;
+  }
+
+  async #judge(name: string, condition: Condition): Promise<void> {
+    const verdict = await this.#of.observer.until((snapshot) => {
+      const found = judge(snapshot, name, condition);
+      if (found !== undefined || condition !== "service_started") return found;
+      // The old pods of an update stay until the new ones are healthy.
+      const ofHealth = podsOf(snapshot, name).length > 1 ? judge(snapshot, name, "settled") : undefined;
+      return ofHealth === "met" ? undefined : ofHealth;
+    });
+    if (verdict !== "met") throw new ComposeError(`${name}: ${verdict.failure}`);
+  }
+
+  /** Containers that have ended run again, as with Docker Compose. */
+  async #applyWorkload(workload: Workload, mustRestart: boolean): Promise<"Started" | "Updated" | "Running"> {
+    const { site, observer, before } = this.#of;
+    const name = serviceOf(workload)!;
+    const old = before.workloads.find((each) => keyOf(each) === keyOf(workload));
+    const hashOf = ({ spec }: Workload) => spec!.template.metadata?.annotations?.[composeAnnotations.templateHash];
+    const isChanged = old !== undefined && hashOf(old) !== hashOf(workload);
+    const isDown = (pod: Pod) => /^(exited|failed)$/.test(containerStateOf(pod, before.warnings, before.nowMs).type);
+    const pods = podsOf(before, name).filter((pod) => old && isUpToDate(pod, old));
+    const down = pods.filter(isDown);
+    const isResized = old !== undefined && workload.kind !== "DaemonSet" && wantedOf(old) !== wantedOf(workload);
+    const isSame = !isChanged && !isResized && !mustRestart && down.length === 0 && pods.length > 0;
+    if (old !== undefined && workload.kind === "Job" && !isSame) {
+      await deleteObject(site, old);
+      await observer.until((snapshot) => podsOf(snapshot, name).length === 0 || undefined);
+    }
+    await apply(site, workload);
+    if (old !== undefined && workload.kind !== "Job" && !isChanged) {
+      if (mustRestart) await restartWorkload(site, workload);
+      else await Promise.all(down.map((pod) => deleteObject(site, pod)));
+    }
+    return isChanged ? "Updated" : isSame ? "Running" : "Started";
+  }
+}
+
+/** The time has milliseconds, because two restarts may fall into one second. */
+export async function restartWorkload({ client, clock, namespace }: Site, workload: Workload): Promise<void> {
+  const annotations = { [composeAnnotations.restartedAt]: new Date(clock.now()).toISOString() };
+  const patch = { spec: { template: { metadata: { annotations } } } };
+  await client.patch(resourceOf(workload), { namespace, name: workload.metadata.name! }, patch, { type: "merge" });
+}

@@ -1,0 +1,19 @@
+/** The annotations with which a Service gets what Docker's networks and ports give (docs/services.md, decision 0113). */
+import type { Service } from "#api/types/core.v1.ts";
+
+/** The value has further DNS names within the namespace, with commas between them. They may have `_` and `.`. */
+export const aliasesAnnotation = "kubun.dev/aliases";
+
+/** With `true`, the name of a headless Service leads to endpoints that are not ready only while no other one is. */
+export const readyFirstAnnotation = "kubun.dev/ready-first";
+
+/** With `true`, the ports from 1024 on that a load balancer has on a node are open at 127.0.0.1, too. */
+export const onLoopbackAnnotation = "kubun.dev/on-loopback";
+
+const aliasesMax = 64;
+
+/** Returns the names in lower case. */
+export function aliasesOf({ metadata }: Service): readonly string[] {
+  const names = metadata.annotations?.[aliasesAnnotation]?.toLowerCase().split(",", aliasesMax) ?? [];
+  return names.map((name) => name.trim()).filter((name) => name !== "" && name.length <= 253);
+}

@@ -1,0 +1,35 @@
+/** The registry at the API's port, to which `docker push` and `agent image load` send images. */
+import { existsSync } from "node:fs";
+import type { Registry } from "#node/images/registry/entry.ts";
+import { kubeletProcess, remoteImageCommands } from "../common/kubelet.ts";
+import { subprocesses } from "../common/subprocesses.ts";
+import { defineComponent, started, whileRunning } from "../components/component.ts";
+import { architecture } from "../config/version.ts";
+
+export const imageRegistry = defineComponent({
+  name: "image registry",
+  runsIn: "agent",
+  needs: { subprocesses, kubelet: whileRunning(kubeletProcess) },
+  async start({ world, config, paths, subprocesses, kubelet }) {
+    const images = remoteImageCommands(config, kubelet, subprocesses);
+    let registry: Registry | undefined;
+    // Most servers never get a push, and then load nothing of the registry.
+    const open = async (): Promise<Registry | undefined> => {
+      const { Registry } = await import("#node/images/registry/entry.ts");
+      return images && (registry ??= new Registry({ world, images, architecture, folder: paths.registry }));
+    };
+    // An earlier process may have left uploads behind.
+    if (existsSync(paths.registry)) await open();
+    const handle = async (request: Request): Promise<Response> => (await open())?.handle(request) ?? withoutImages();
+    return started(handle, () => registry?.stop());
+  },
+});
+
+function withoutImages(): Response {
+  const message =
+    "only a server with the embedded runtime takes images; use a registry, or the tools of the nodes' runtime";
+  return Response.json(
+    { errors: [{ code: "UNSUPPORTED", message }], kind: "Status", code: 501, message },
+    { status: 501 },
+  );
+}

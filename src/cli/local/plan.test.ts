@@ -1,0 +1,34 @@
+import { expect, test } from "bun:test";
+import { addressOf, containerOf, parseKubeconfig, withCluster, withoutCluster } from "./plan.ts";
+
+const parse = (text: string) => parseKubeconfig("config", text);
+const own = parse(
+  "{clusters: [{cluster: {server: 'https://172.18.0.2:6443', certificate-authority-data: ca}}], users: [{user: {token: t}}]}",
+);
+const theirs = parse(
+  "{kind: Config, current-context: prod, contexts: [{name: prod}], users: [{name: prod, user: {exec: {command: aws}}}], clusters: []}",
+);
+
+test("a cluster comes into a kubeconfig and goes, and all else stays", () => {
+  const merged = parse(withCluster(theirs, own, { name: "a", apiPort: 7443 }));
+  expect(merged).toMatchObject({
+    "current-context": "kubun-a",
+    clusters: [{ name: "kubun-a", cluster: { server: "https://127.0.0.1:7443", "certificate-authority-data": "ca" } }],
+  });
+  expect(parse(withoutCluster(merged, "a")!)).toEqual({ ...theirs, "current-context": "" });
+  expect(withoutCluster(theirs, "a")).toBeUndefined();
+});
+
+test.each(["[", "a text", "contexts: 3", "a: 1\n---\nb: 2"])("the file %j is never written again", (text) => {
+  expect(() => parse(text)).toThrow("config is no kubeconfig");
+});
+
+test("only the first node publishes ports, and only on the loopback address", () => {
+  const ports = { apiPort: 7443, httpPort: 80, httpsPort: 443, otherPorts: [] };
+  const cluster = { name: "a", image: "i", subnet: "192.168.16.0/20", sharedFolders: [], ...ports };
+  expect(containerOf(cluster, 1).HostConfig!.PortBindings["6443/tcp"]).toEqual([
+    { HostIp: "127.0.0.1", HostPort: "7443" },
+  ]);
+  expect(containerOf(cluster, 2, "token").HostConfig!.PortBindings).toEqual({});
+  expect(addressOf(cluster, 2)).toBe("192.168.16.3");
+});

@@ -1,0 +1,2 @@
+/** A server loads the registry with its first request. */
+export { Registry } from "./registry.ts";

@@ -1,0 +1,141 @@
+/** Blobs that are on their way. An upload that breaks off, stalls or is forgotten leaves nothing behind. */
+import { renameSync, rmSync, statfsSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { type Cancel, errorMessage, within, type World } from "#lib/base/index.ts";
+import { RegistryError } from "./errors.ts";
+
+export const uploadLimits = {
+  countMax: 64,
+  /** An upload ends after this time without a request, or without a byte in a request. */
+  idleMs: 5 * 60_000,
+  /** The disk is checked after this many bytes. */
+  stepBytes: 32 * 1024 * 1024,
+} as const;
+
+interface Upload {
+  readonly path: string;
+  readonly hasher: Bun.CryptoHasher;
+  sizeBytes: number;
+  /** It is undefined while a request writes to the upload. */
+  cancelExpiry: Cancel | undefined;
+}
+
+export class Uploads {
+  readonly #world: World;
+  readonly #folder: string;
+  readonly #uploads = new Map<string, Upload>();
+
+  /** `folder` exists, and is empty. */
+  constructor(world: World, folder: string) {
+    this.#world = world;
+    this.#folder = folder;
+  }
+
+  /** Returns the id of a new upload. */
+  begin(): string {
+    if (this.#uploads.size >= uploadLimits.countMax) {
+      throw new RegistryError("TOOMANYREQUESTS", `${uploadLimits.countMax} uploads are under way; try again later`);
+    }
+    const id = this.#world.random.uuid();
+    const upload = { path: join(this.#folder, id), hasher: new Bun.CryptoHasher("sha256"), sizeBytes: 0 };
+    this.#uploads.set(id, { ...upload, cancelExpiry: this.#expire(id) });
+    return id;
+  }
+
+  sizeOf(id: string): number {
+    return this.#get(id).sizeBytes;
+  }
+
+  /** `offset` is where the client says that its bytes belong. */
+  async append(id: string, body: ReadableStream<Uint8Array> | null, offset: number | undefined): Promise<void> {
+    const upload = this.#get(id);
+    if (upload.cancelExpiry === undefined || (offset ?? upload.sizeBytes) !== upload.sizeBytes) {
+      throw new RegistryError(
+        "BLOB_UPLOAD_INVALID",
+        `the upload goes on at byte ${upload.sizeBytes}, with one request at a time`,
+        416,
+      );
+    }
+    upload.cancelExpiry();
+    upload.cancelExpiry = undefined;
+    try {
+      await this.#write(upload, body);
+      upload.cancelExpiry = this.#expire(id);
+    } catch (error) {
+      this.#uploads.delete(id);
+      rmSync(upload.path, { force: true });
+      throw error instanceof RegistryError
+        ? error
+        : new RegistryError("BLOB_UPLOAD_INVALID", `the upload has failed: ${errorMessage(error)}`);
+    }
+  }
+
+  async #write(upload: Upload, body: ReadableStream<Uint8Array> | null): Promise<void> {
+    await using file = await open(upload.path, "a", 0o600);
+    const reader = body?.getReader();
+    for (let checkAt = 0; reader !== undefined;) {
+      const next = await within(this.#world.clock, uploadLimits.idleMs, { result: reader.read(), late: undefined });
+      if (next === undefined) throw new Error("the client sends nothing");
+      if (next.done) break;
+      if (upload.sizeBytes >= checkAt) {
+        this.#requireRoom(upload.sizeBytes);
+        checkAt = upload.sizeBytes + uploadLimits.stepBytes;
+      }
+      upload.hasher.update(next.value);
+      upload.sizeBytes += next.value.length;
+      await file.writeFile(next.value);
+    }
+    await file.datasync();
+  }
+
+  /** The store of the cluster may be on the same disk, and a layer takes room again when it is unpacked. */
+  #requireRoom(sizeBytes: number): void {
+    const { bavail, blocks, bsize } = statfsSync(this.#folder);
+    if (bavail * bsize >= Math.min(1024 ** 3, (blocks * bsize) / 10) + sizeBytes) return;
+    throw new RegistryError(
+      "DENIED",
+      `the disk of this server has only ${Math.round((bavail * bsize) / 1e6)} MB left; remove images`,
+      507,
+    );
+  }
+
+  /** Moves the upload to `path` if it has this digest. Call it right after `append`. The upload ends in both cases. */
+  finish(id: string, digest: string, path: string): void {
+    const upload = this.#get(id);
+    const actual = `sha256:${upload.hasher.digest("hex")}`;
+    try {
+      if (actual !== digest)
+        throw new RegistryError("DIGEST_INVALID", `the content has the digest ${actual}, not ${digest}`);
+      renameSync(upload.path, path);
+    } finally {
+      this.cancel(id);
+    }
+  }
+
+  cancel(id: string): void {
+    const { path, cancelExpiry } = this.#get(id);
+    if (cancelExpiry === undefined)
+      throw new RegistryError("BLOB_UPLOAD_INVALID", "a request still writes to the upload", 409);
+    cancelExpiry();
+    this.#uploads.delete(id);
+    rmSync(path, { force: true });
+  }
+
+  stop(): void {
+    for (const { cancelExpiry } of this.#uploads.values()) cancelExpiry?.();
+  }
+
+  #expire(id: string): Cancel {
+    return this.#world.clock.after(uploadLimits.idleMs, () => this.cancel(id));
+  }
+
+  #get(id: string): Upload {
+    const upload = this.#uploads.get(id);
+    if (upload) return upload;
+    throw new RegistryError(
+      "BLOB_UPLOAD_UNKNOWN",
+      "this server has no such upload; all requests of a push must reach one server",
+    );
+  }
+}

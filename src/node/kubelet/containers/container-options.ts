@@ -1,0 +1,79 @@
+/** Applies the options of a container, for which a pod has no fields, to its configuration (decision 0113). */
+import { type ContainerOptions, ulimitNames } from "#api/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { ContainerConfig, ImageStatus, Mount, RuntimeVersion } from "#node/runtime/index.ts";
+import { specOf } from "../pod/pod-spec.ts";
+import { healthcheckAnnotations } from "../probes/healthcheck.ts";
+import { ContainerConfigError } from "./container-config-error.ts";
+
+export interface OptionsInput {
+  readonly pod: Pod;
+  readonly container: Container;
+  readonly options: ContainerOptions;
+  readonly image: ImageStatus;
+  readonly features: RuntimeVersion;
+}
+
+/** Throws ContainerConfigError if the container would run otherwise than its options say. */
+export function withOptions(config: ContainerConfig, input: OptionsInput): ContainerConfig {
+  const { container, options, image, features } = input;
+  const { user, groups, without, ulimits, pidsLimit = 0 } = options;
+  const needed = (["user", "groups", "without", "ulimits"] as const).find((key) => options[key] !== undefined);
+  if (needed && !features.imageOverrides) {
+    throw new ContainerConfigError(
+      `the option ${needed} needs the embedded runtime, and this node has ${features.runtimeName}`,
+    );
+  }
+  const limits = Object.entries(ulimits ?? {}).map(([name, { soft, hard }]) => ({
+    resource: ulimitNames.indexOf(name),
+    soft,
+    hard,
+  }));
+  const isDevice = (mount: Mount) => options.devices?.includes(mount.containerPath) && sourceOf(input, mount)?.hostPath;
+  const isFilled = (mount: Mount) =>
+    options.fillFromImage?.includes(mount.containerPath) && isOwnVolume(input, mount) && !mount.isResolved;
+  const devices = config.mounts
+    .filter(isDevice)
+    .map(({ hostPath, containerPath, readOnly }) => ({ hostPath, containerPath, readOnly }));
+  return {
+    ...config,
+    overrides: { user, groups, without, limits },
+    mounts: config.mounts
+      .filter((mount) => !isDevice(mount))
+      .map((mount) => (isFilled(mount) ? { ...mount, isFilledFromImage: true } : mount)),
+    devices: [...(config.devices ?? []), ...devices],
+    resources: { ...config.resources, pidsLimit },
+    annotations: { ...config.annotations, ...healthcheckAnnotations(container, options.healthcheck, image) },
+  };
+}
+
+function sourceOf({ pod, container }: OptionsInput, { containerPath }: Mount) {
+  const name = container.volumeMounts?.find(({ mountPath }) => mountPath === containerPath)?.name;
+  return specOf(pod).volumes?.find((volume) => volume.name === name);
+}
+
+/** A pod must not get files into a volume that it may only read. */
+function isOwnVolume(input: OptionsInput, mount: Mount): boolean {
+  const { emptyDir, persistentVolumeClaim: claim } = sourceOf(input, mount) ?? {};
+  return emptyDir !== undefined || (claim !== undefined && claim.readOnly !== true);
+}
+
+/** Returns a sentence for each way in which the container behaves otherwise than under Docker. */
+export function differencesFromDocker(
+  config: ContainerConfig,
+  { options, image, features }: OptionsInput,
+): readonly string[] {
+  if (!features.imageOverrides) {
+    const isAffected = options.fillFromImage !== undefined || options.healthcheck?.ofImage === true;
+    return isAffected
+      ? [`With ${features.runtimeName}, no volume gets files of the image, and its HEALTHCHECK is not run.`]
+      : [];
+  }
+  const isMounted = (path: string) =>
+    config.mounts.some(({ containerPath }) => `${path}/`.startsWith(`${containerPath}/`));
+  return (image.volumes ?? [])
+    .filter((path) => !isMounted(path))
+    .map(
+      (path) => `The image keeps data in ${path}, which is lost when the container starts again. Mount a volume there.`,
+    );
+}

@@ -1,0 +1,48 @@
+/**
+ * Docker's health check as a readiness probe. It is settled when the container is created and kept in its record, because
+ * the name of the image may mean another image later.
+ */
+import type { HealthcheckOptions } from "#api/index.ts";
+import type { Container, Probe } from "#api/types/core.v1.ts";
+import type { ContainerStatus, ImageStatus } from "#node/runtime/index.ts";
+
+export interface Healthcheck {
+  readonly probe: Probe;
+  /** A container that has not been healthy by this time after its start counts as unhealthy. */
+  readonly startingMsMax: number;
+}
+
+const annotation = "kubun.dev/healthcheck";
+const dockerDefaults = { intervalSeconds: 30, timeoutSeconds: 30, retries: 3 };
+
+export function healthcheckAnnotations(
+  { readinessProbe }: Container,
+  options: HealthcheckOptions | undefined,
+  image: Pick<ImageStatus, "healthcheck">,
+): Readonly<Record<string, string>> {
+  const ofImage = options?.ofImage ? image.healthcheck : undefined;
+  const seconds = (ms: number) => Math.ceil(ms / 1000);
+  const probe: Probe | undefined = ofImage && {
+    exec: { command: [...ofImage.command] },
+    periodSeconds: options?.intervalSeconds || seconds(ofImage.intervalMs) || dockerDefaults.intervalSeconds,
+    timeoutSeconds: options?.timeoutSeconds || seconds(ofImage.timeoutMs) || dockerDefaults.timeoutSeconds,
+    failureThreshold: options?.retries || ofImage.retries || dockerDefaults.retries,
+  };
+  const chosen = probe ?? readinessProbe;
+  if (options === undefined || chosen === undefined) return {};
+  const startPeriodSeconds = options.startPeriodSeconds ?? seconds(ofImage?.startPeriodMs ?? 0);
+  const startingMsMax = 1000 * (startPeriodSeconds + (chosen.periodSeconds ?? 10) * (chosen.failureThreshold ?? 3));
+  return { [annotation]: JSON.stringify({ probe: chosen, startingMsMax } satisfies Healthcheck) };
+}
+
+export function healthcheckOf({ annotations }: ContainerStatus): Healthcheck | undefined {
+  const text = annotations[annotation];
+  return text === undefined ? undefined : (JSON.parse(text) as Healthcheck);
+}
+
+/**
+ * Returns the pause before the next check of a container that has not been healthy yet. Its health is then noticed at most an
+ * eighth late, and the checks take at most half of the time.
+ */
+export const startingPauseMs = ({ ageMs, tookMs }: { readonly ageMs: number; readonly tookMs: number }): number =>
+  Math.max(50, ageMs / 8, tookMs);

@@ -1,0 +1,65 @@
+/** Gives an empty volume the files that an image has at its mount point, as Docker does. */
+import { readlinkSync } from "node:fs";
+import { chmod, chown, opendir, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { streamOf } from "#lib/base/index.ts";
+import { type NewEntry, writeTar } from "#lib/tar/index.ts";
+import type { DirectoryAttributes } from "../embedded/records.ts";
+import type { LayeredFile, LayeredRoot } from "./layered-root.ts";
+import type { Unpacker } from "./unpacker.ts";
+
+export interface FillSource {
+  readonly root: LayeredRoot;
+  /** These directories have other attributes than their topmost layer shows. */
+  readonly directories: readonly DirectoryAttributes[];
+  readonly path: string;
+}
+
+/** A volume with this file is not complete, so a copy that a crash has interrupted is made again. */
+const marker = ".kubun-filling";
+
+/**
+ * Does nothing if the volume has files, or if the image has no such directory. Other containers may write to the volume
+ * meanwhile, so the files are written by the unpacker, which cannot leave it.
+ */
+export async function fillVolume(volume: string, source: FillSource, unpacker: Unpacker): Promise<void> {
+  const path = source.root.resolve(source.path);
+  const top = source.root.find(path);
+  if (!top?.stats.isDirectory() || !(await stat(volume)).isDirectory()) return;
+  const isInterrupted = await Bun.file(join(volume, marker)).exists();
+  if (!isInterrupted && !(await isEmpty(volume))) return;
+  const { uid, gid, mode } = attributesOf(source, path, top);
+  await chown(volume, uid, gid);
+  await chmod(volume, mode);
+  if (source.root.list(path).size === 0) return;
+  if (!isInterrupted) await writeFile(join(volume, marker), "", { flag: "wx" });
+  const open = async () => streamOf(writeTar(entriesBelow(source, path, "")));
+  await unpacker.unpack({ open, origin: "volumes" }, volume, undefined);
+  await rm(join(volume, marker), { force: true });
+}
+
+/** A new file system of ext4 has `lost+found`. */
+async function isEmpty(volume: string): Promise<boolean> {
+  for await (const { name } of await opendir(volume)) if (name !== "lost+found") return false;
+  return true;
+}
+
+function attributesOf({ directories }: FillSource, path: string, { stats }: LayeredFile) {
+  const { uid, gid, mode } = directories.find((each) => each.path === path) ?? stats;
+  return { uid, gid, mode: mode & 0o7777, mtime: Math.floor(stats.mtimeMs / 1000) };
+}
+
+/** Devices, sockets and pipes are left out. */
+function* entriesBelow(source: FillSource, directory: string, prefix: string): Iterable<NewEntry> {
+  for (const [name, file] of source.root.list(directory)) {
+    const path = join(directory, name);
+    const common = { name: prefix + name, ...attributesOf(source, path, file) };
+    if (file.stats.isSymbolicLink()) yield { ...common, type: "symlink", target: readlinkSync(file.path) };
+    if (file.stats.isFile()) {
+      yield { ...common, type: "file", size: file.stats.size, read: () => Bun.file(file.path).stream() };
+    }
+    if (!file.stats.isDirectory()) continue;
+    yield { ...common, type: "directory" };
+    yield* entriesBelow(source, path, `${common.name}/`);
+  }
+}
