@@ -22,12 +22,16 @@ const contentSecurityPolicy = [
 export async function buildDashboard(): Promise<Site> {
   // As a chunk of the page, the worker's many modules of src/api would be part of the first download.
   const worker = await bundle("object/placement-worker.ts");
-  const define = { PLACEMENT_WORKER: JSON.stringify(assets + worker.entry) };
+  const compose = await bundle("compose-engine.ts");
+  const define = {
+    PLACEMENT_WORKER: JSON.stringify(assets + worker.entry),
+    COMPOSE_ENGINE: JSON.stringify(assets + compose.entry),
+  };
   const [page, styles] = await Promise.all([
     bundle("main.tsx", { splitting: true, define }),
     bundle("styles/index.css"),
   ]);
-  const files = [worker, page, styles].flatMap((each) =>
+  const files = [worker, compose, page, styles].flatMap((each) =>
     [...each.files].map(([name, text]) => [`assets/${name}`, text] as const),
   );
   return {
@@ -63,7 +67,10 @@ async function bundle(entry: string, options: Partial<BuildConfig> = {}): Promis
 const onlyWhatIsUsed: BunPlugin = {
   name: "only what is used",
   setup(build) {
-    build.onResolve({ filter: /^(node|bun):/ }, ({ path }) => ({ path, external: true, sideEffects: false }));
+    // The bundler has a version of node:path for browsers.
+    build.onResolve({ filter: /^(node|bun):/ }, ({ path }) =>
+      path === "node:path" ? undefined : { path, external: true, sideEffects: false },
+    );
     build.onResolve({ filter: /^\..*\.ts$/ }, ({ importer, path }) => {
       const target = resolve(dirname(importer), path);
       return target.startsWith(`${sources}/dashboard/`) ? undefined : { path: target, sideEffects: false };

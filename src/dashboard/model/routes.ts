@@ -3,6 +3,7 @@
 export const base = "/ui/";
 
 export const pageNames = [
+  "applications",
   "workloads",
   "network",
   "dns",
@@ -12,6 +13,7 @@ export const pageNames = [
   "alerts",
   "kinds",
   "deploy",
+  "compose",
   "create",
 ] as const;
 export type PageName = "overview" | (typeof pageNames)[number];

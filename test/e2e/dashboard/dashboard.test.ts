@@ -5,6 +5,7 @@ import { accessibilityViolations, type Browser, launchBrowser, type Page } from 
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 import { type Cluster, obstacle } from "../harness.ts";
+import { busyboxImage } from "../images.ts";
 import { type DashboardCommand, goTo, serverOrigin, startCommand, startShop, type Visit, visit } from "./sample.ts";
 import { Person, tasks } from "./tasks.ts";
 
@@ -55,6 +56,8 @@ describe.skipIf(cannotRun(obstacle, noTool("chromium")))("the dashboard", () => 
     members: "Leader",
     kinds: "APIService",
     deploy: "Host name",
+    applications: /No Compose project runs/,
+    compose: "Name of the project",
     "create?filter=configmaps": "ConfigMap",
     "objects/nodes/m1": "database-0",
     "objects/pods/shop/report": /^Insufficient memory/,
@@ -100,6 +103,34 @@ describe.skipIf(cannotRun(obstacle, noTool("chromium")))("the dashboard", () => 
     },
     120_000,
   );
+
+  test("a pasted Compose file runs, is shown as one application, and keeps its volume when it is removed", async () => {
+    const paste = async (keys: string) => {
+      const service = `{ image: $IMAGE, init: true, command: sleep 3600, ports: ["8099:80"], ${keys} }`;
+      await page
+        .getByLabel("Compose file", { exact: true })
+        .fill(`name: blog\nservices:\n  my_db: ${service}\nvolumes: { data: }`);
+      await page.getByLabel("Environment variables").fill(`IMAGE=${busyboxImage}`);
+      await person.press("Deploy");
+    };
+    await goTo(page, "compose");
+    await paste("volumes: [./data:/data]");
+    await person.sees(/compose.yaml:3: .*no node of the cluster sees/);
+    await paste("volumes: [data:/data]");
+    await person.sees("blog runs.");
+    await goTo(page, "applications");
+    await page
+      .getByRole("table", { name: "blog" })
+      .getByRole("row")
+      .filter({ hasText: /my_db.*8099\/tcp/ })
+      .waitFor();
+    await expectAccessible(page);
+    await person.press("Remove");
+    await person.confirm("Remove");
+    expect(await cluster.must(["get", "deployments,pvc", "-n", "blog", "-o", "name"])).toBe(
+      "persistentvolumeclaim/data\n",
+    );
+  });
 
   test("logs follow new lines, and warnings of the server are shown", async () => {
     await goTo(page, "objects/pods/shop/database-0?tab=logs");

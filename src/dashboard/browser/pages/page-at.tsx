@@ -18,6 +18,7 @@ import { Workloads } from "./workloads.tsx";
 
 const pages: Readonly<Record<PageName, ComponentType>> = {
   overview: Overview,
+  applications: lazy(async () => (await import("./applications.tsx")).Applications),
   workloads: Workloads,
   network: Network,
   dns: lazy(async () => (await import("./dns.tsx")).Dns),
@@ -27,6 +28,7 @@ const pages: Readonly<Record<PageName, ComponentType>> = {
   alerts: lazy(async () => (await import("./alerts.tsx")).Alerts),
   kinds: Kinds,
   deploy: Deploy,
+  compose: lazy(async () => (await import("./compose.tsx")).Compose),
   create: lazy(async () => (await import("../editor/create.tsx")).Create),
 };
 

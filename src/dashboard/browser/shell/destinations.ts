@@ -14,6 +14,7 @@ export interface Destination {
 export const menu = (): readonly (readonly Destination[])[] => [
   [
     { title: t.overview, icon: "overview", place: { page: "overview" } },
+    { title: t.applications, icon: "image", place: { page: "applications" } },
     { title: t.workloads, icon: "workloads", place: { page: "workloads" } },
     { title: t.pods, icon: "pods", place: listOf(known.pods) },
     { title: t.events, icon: "events", place: listOf(known.events) },
@@ -42,5 +43,6 @@ export const menu = (): readonly (readonly Destination[])[] => [
 
 export const creations = (): readonly Destination[] => [
   { title: t.deployImage, icon: "deploy", place: { page: "deploy" } },
+  { title: t.pasteCompose, icon: "image", place: { page: "compose" } },
   { title: t.createFromYaml, icon: "create", place: { page: "create" } },
 ];

@@ -1,0 +1,38 @@
+/** Loads the code behind `agent compose`, and connects it to the cluster. */
+import type { Transport } from "#api/client/index.ts";
+import type { Site } from "#api/compose/index.ts";
+import { ApiError } from "#api/index.ts";
+import type * as Engine from "../compose-engine.ts";
+import { request } from "./api.ts";
+import { clock } from "./clock.ts";
+
+/** scripts/dashboard.ts sets the path. */
+declare const COMPOSE_ENGINE: string;
+
+/** The work goes on when the user leaves the page, and ends after this time. */
+const workMsMax = 15 * 60_000;
+
+export async function loadCompose() {
+  const engine = (await import(new URL(COMPOSE_ENGINE, location.origin).href)) as typeof Engine;
+  const client = engine.createClient({ userAgent: "kubun-dashboard", baseUrl: location.origin, transport });
+  const siteOf = (place: Pick<Site, "project" | "namespace"> & Partial<Pick<Site, "report" | "warn">>): Site => ({
+    client,
+    clock,
+    signal: AbortSignal.timeout(workMsMax),
+    report() {},
+    warn() {},
+    ...place,
+  });
+  return { ...engine, siteOf };
+}
+
+const transport: Transport = async (sent) => {
+  const { pathname, search } = new URL(sent.url);
+  const text = await sent.text();
+  const contentType = sent.headers.get("content-type") ?? "application/json";
+  const body: unknown = text === "" ? undefined : JSON.parse(text);
+  return request(pathname + search, { method: sent.method, contentType, body }).catch((error: unknown) => {
+    if (error instanceof ApiError) return Response.json(error.status, { status: error.code });
+    throw error;
+  });
+};
