@@ -41,6 +41,20 @@ const tools = {
   knot: { packages: ["knot"], withDependencies: true, binary: "usr/sbin/knotd" },
   crun: { packages: ["crun", "libyajl2"], binary: "usr/bin/crun" },
   qemu: { packages: ["qemu-system-x86", "e2fsprogs"], withDependencies: true, binary: "usr/bin/qemu-system-x86_64" },
+  "docker-compose": {
+    packages: ["docker-compose"],
+    suite: "sid",
+    binary: "usr/libexec/docker/cli-plugins/docker-compose",
+  },
+  // This is the root file system of the images in test/compose.
+  applications: {
+    packages: [
+      ...["base-files", "dash", "coreutils", "grep", "sed", "hostname", "libc-bin", "curl"],
+      ...["postgresql", "redis-server", "nginx", "php-fpm", "php-cli", "php-pgsql", "php-redis"],
+    ],
+    withDependencies: true,
+    binary: "usr/sbin/nginx",
+  },
   // This is the root file system of virtual machines. Packages that Debian calls essential are no dependencies.
   guest: {
     packages: [

@@ -1,10 +1,16 @@
 #!/bin/sh
 # Runs a command with a Docker daemon of its own: private socket, data and state in a temporary folder, no bridge and
-# no iptables rules, stopped and removed afterwards. The command finds it through DOCKER_HOST.
+# no iptables rules, stopped and removed afterwards. The command finds it through DOCKER_HOST. With --network as the
+# first argument, the daemon has its usual bridge and rules; use that only in a network namespace of your own.
 #
 #   scripts/with-docker.sh bun test test/integration/docker
 set -eu
 
+network="--bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false"
+if [ "${1:-}" = --network ]; then
+  network=
+  shift
+fi
 if [ "$#" -eq 0 ]; then
   echo "usage: $0 command [argument...]" >&2
   exit 2
@@ -20,8 +26,7 @@ fi
 folder=$(mktemp -d "${TMPDIR:-/tmp}/with-docker.XXXXXX")
 socket=$folder/docker.sock
 dockerd --host "unix://$socket" --data-root "$folder/data" --exec-root "$folder/exec" --pidfile "$folder/dockerd.pid" \
-  --bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false \
-  --exec-opt native.cgroupdriver=cgroupfs >"$folder/log" 2>&1 &
+  $network --exec-opt native.cgroupdriver=cgroupfs >"$folder/log" 2>&1 &
 daemon=$!
 
 finish() {

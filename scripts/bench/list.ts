@@ -100,6 +100,13 @@ export const benchmarks: readonly Benchmark[] = [
       "Twelve registries fail in twelve ways, and the disk is full in every second round. All pods must start without help.",
   },
   {
+    name: "compose",
+    title: "Beside Docker Compose",
+    about:
+      "Twenty projects with PostgreSQL, Redis, nginx and PHP, from `up` until all services are healthy. The benchmark fails unless all probes give the same answers under both.",
+    goals: [{ title: "least lead over Docker Compose", figure: ["leastLead"], atLeast: 1 }],
+  },
+  {
     name: "volumes",
     title: "Snapshots and moves of a volume",
     about:

@@ -67,6 +67,7 @@ export const downloads = {
   chromium: fromDebian("chromium"),
   nginx: { obstacle: debianObstacle, ensure: () => ensureTool("nginx").then(() => ensureTool("nginx-stream")) },
   knot: fromDebian("knot"),
+  applications: fromDebian("applications"),
   go: { obstacle: goObstacle, ensure: findGo },
   pebble: { obstacle: goObstacle, ensure: () => ensureGoModule("pebble") },
   h2spec: { obstacle: goObstacle, ensure: () => ensureGoModule("h2spec") },

@@ -48,7 +48,10 @@ export const table: readonly Row[] = [
   ["test/e2e/docker", "full", "binary", "docker"],
   ["test/e2e/etcd", "full", "binary", "etcd", "etcdctl"],
   ["test/e2e/registry", "full", "binary", "registry"],
-  ["test/e2e/{nodes,workload,kubectl,pods,services,ingress}", "default", "binary"],
+  ["test/compose/*", "full", "binary", "applications"],
+  ["test/e2e/local", "full", "binary", "docker"],
+  ["test/e2e/push", "full", "binary", "docker", "skopeo"],
+  ["test/e2e/{nodes,workload,kubectl,pods,services,ingress,compose}", "default", "binary"],
   ["test/{e2e,attack/agent}/**/*", "full", "binary"],
 
   // Tests that use the kernel as root.

@@ -1,0 +1,76 @@
+/**
+ * The projects of test/compose under Docker Compose and under kubun, in turns: the time from `up` to healthy, and the probes,
+ * which must give the same answers under both. Both have the images already. Needs root.
+ *
+ *   bun bench/compose.ts [--only NAME] [-o json]
+ */
+import { join } from "node:path";
+import { formatTable } from "#cli/output/table.ts";
+import { quantile, round } from "#lab/bench/figures.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
+import { writeImages } from "#test/compose/images.ts";
+import { type Engine, projectNames, runProject } from "#test/compose/projects.ts";
+import { agentPath, Cluster } from "#test/support/cluster.ts";
+import { enterOwnNetwork } from "./support/agent.ts";
+import { flag, isJson } from "./support/flags.ts";
+
+const [dockerCompose] = await Promise.all([
+  ensureTool("docker-compose"),
+  ensureTool("applications"),
+  ensureInstalled("dockerd", "docker.io"),
+]);
+await enterOwnNetwork();
+using folder = temporaryDirectory("kubun-bench-compose-");
+const archive = await writeImages(folder.path);
+
+// The daemon runs until its standard input ends.
+const daemon = Bun.spawn(["scripts/with-docker.sh", "--network", "sh", "-c", 'echo "$DOCKER_HOST"; cat >/dev/null'], {
+  stdin: "pipe",
+  stderr: "inherit",
+});
+await using _stopDaemon = {
+  [Symbol.asyncDispose]: async () => void (await Promise.all([daemon.stdin.end(), daemon.exited])),
+};
+const env = { DOCKER_HOST: new TextDecoder().decode((await daemon.stdout.getReader().read()).value).trim() };
+await mustRun(["docker", "load", "--input", archive], { env });
+await using cluster = new Cluster();
+await cluster.start();
+await mustRun([agentPath, "image", "load", archive, "--data-dir", cluster.dataDirectory]);
+
+const engines = {
+  docker: { command: [dockerCompose], env },
+  kubun: { command: [agentPath, "compose"], env: { KUBECONFIG: cluster.kubeconfig } },
+} satisfies Record<string, Engine>;
+
+const rows = [];
+for (const project of projectNames.filter((name) => name.startsWith(flag("--only", "")))) {
+  console.error(project);
+  const measure = async (name: keyof typeof engines) => {
+    const result = await runProject(project, engines[name], join(folder.path, name));
+    for (const text of result.wrong) console.error(`${project} under ${name}: ${text}`);
+    if (result.wrong.length > 0) process.exitCode = 1;
+    return result;
+  };
+  const docker = await measure("docker");
+  const kubun = await measure("kubun");
+  rows.push({
+    project,
+    probes: kubun.probes,
+    dockerMs: Math.round(docker.upMs),
+    kubunMs: Math.round(kubun.upMs),
+    lead: round(docker.upMs / kubun.upMs, 2),
+  });
+}
+const leads = rows.map(({ lead }) => lead);
+const figures = { medianLead: quantile(leads, 0.5), leastLead: Math.min(...leads) };
+if (isJson) console.log(JSON.stringify({ rows, ...figures }));
+else
+  console.log(
+    formatTable(
+      Object.keys(rows[0]!),
+      rows.map((row) => Object.values(row).map(String)),
+    ),
+    figures,
+  );

@@ -1,0 +1,90 @@
+/** Images with PostgreSQL, Redis, nginx and PHP from Debian's packages. They are used as the usual images of these programs are. */
+import { chmodSync, chownSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { mustRun } from "#scripts/run.ts";
+import { cachedTool } from "#scripts/tools.ts";
+
+const postgresId = 999;
+
+/** The scripts of Debian's packages have not run, so these files are missing. */
+const files: Readonly<Record<string, string>> = {
+  "etc/passwd": `root:x:0:0::/root:/bin/sh\nwww-data:x:33:33::/:/bin/sh\npostgres:x:${postgresId}:${postgresId}::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n`,
+  "etc/group": `root:x:0:\naudio:x:29:\nwww-data:x:33:\npostgres:x:${postgresId}:\nnogroup:x:65534:\n`,
+  "etc/nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
+  "etc/nginx/nginx.conf":
+    "user www-data; daemon off; pid /tmp/nginx.pid; error_log stderr; events {}\nhttp { access_log off; include conf.d/*.conf; }\n",
+  "etc/nginx/conf.d/default.conf": "server { listen 80; root /usr/share/nginx/html; }\n",
+  "usr/share/nginx/html/index.html": "the page of the image\n",
+  "etc/php.ini": "extension=pgsql\nextension=igbinary\nextension=redis\n",
+  "etc/php-fpm.conf":
+    "error_log=/tmp/php-fpm.log\n[www]\nuser=www-data\ngroup=www-data\nlisten=9000\npm=static\npm.max_children=2\nclear_env=no\n",
+  "usr/local/bin/start-postgres": `#!/bin/sh -e
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+  echo "\${POSTGRES_PASSWORD:-$(cat "$POSTGRES_PASSWORD_FILE")}" > /tmp/password
+  initdb --no-sync --auth-local=trust --auth-host=scram-sha-256 --pwfile=/tmp/password > /dev/null
+  echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
+fi
+exec postgres -h '*' -k /tmp "$@"
+`,
+};
+
+function configsOf(root: string): Readonly<Record<string, object>> {
+  const [postgres] = readdirSync(join(root, "usr/lib/postgresql"));
+  const [php] = readdirSync(join(root, "etc/php"));
+  const path = `PATH=/usr/local/bin:/usr/lib/postgresql/${postgres}/bin:/usr/sbin:/usr/bin:/sbin:/bin`;
+  const Env = [path, "PGUSER=postgres", "PGHOST=/tmp", "PGDATA=/var/lib/postgresql/data", "PHPRC=/etc/php.ini"];
+  return {
+    "tools:debian": { Env, Cmd: ["sh", "-c", "trap exit TERM; sleep infinity & wait"] },
+    "postgres:debian": {
+      Env,
+      User: "postgres",
+      Entrypoint: ["start-postgres"],
+      StopSignal: "SIGINT",
+      Volumes: { "/var/lib/postgresql/data": {} },
+    },
+    "redis:debian": {
+      Env,
+      WorkingDir: "/data",
+      Entrypoint: ["redis-server", "--protected-mode", "no"],
+      Healthcheck: { Test: ["CMD-SHELL", "redis-cli ping | grep PONG"], Interval: 1e9 },
+    },
+    "nginx:debian": { Env, Cmd: ["nginx"], ExposedPorts: { "80/tcp": {} } },
+    "php:debian": { Env, Cmd: [`php-fpm${php}`, "--nodaemonize", "--fpm-config", "/etc/php-fpm.conf"] },
+  };
+}
+
+/** Writes an archive as `docker save` does into `folder`, and resolves with its path. Needs root and the tool `applications`. */
+export async function writeImages(folder: string): Promise<string> {
+  const root = resolve(cachedTool("applications")!, "../../..");
+  const own = join(folder, "own");
+  const content = join(folder, "content");
+  for (const path of ["tmp", "data", "var/lib/postgresql/data"]) mkdirSync(join(own, path), { recursive: true });
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(own, path)), { recursive: true });
+    writeFileSync(join(own, path), text, { mode: text.startsWith("#!") ? 0o755 : 0o644 });
+  }
+  chmodSync(join(own, "tmp"), 0o1777);
+  chownSync(join(own, "var/lib/postgresql/data"), postgresId, postgresId);
+  mkdirSync(content);
+  const layers = [await writeLayer(root, content), await writeLayer(own, content)];
+  const manifest = Object.entries(configsOf(root)).map(([name, config]) => {
+    const rootfs = { type: "layers", diff_ids: layers.map((hex) => `sha256:${hex}`) };
+    const text = JSON.stringify({ os: "linux", architecture: process.arch.replace("x64", "amd64"), config, rootfs });
+    const Config = `${Bun.SHA256.hash(text, "hex")}.json`;
+    writeFileSync(join(content, Config), text);
+    return { Config, RepoTags: [name], Layers: layers.map((hex) => `${hex}.tar`) };
+  });
+  writeFileSync(join(content, "manifest.json"), JSON.stringify(manifest));
+  await mustRun(["tar", "-C", content, "-cf", join(folder, "images.tar"), ...readdirSync(content)]);
+  return join(folder, "images.tar");
+}
+
+/** Resolves with the digits of the layer's digest. */
+async function writeLayer(root: string, folder: string): Promise<string> {
+  const unused = ["libLLVM*", "libz3*", "perl*", "bitcode", "./usr/share/doc", "./usr/share/man", "./usr/share/locale"];
+  const path = join(folder, "layer");
+  await mustRun(["tar", "-C", root, ...unused.map((pattern) => `--exclude=${pattern}`), "-cf", path, "."]);
+  const hex = Bun.SHA256.hash(await Bun.file(path).bytes(), "hex");
+  renameSync(path, join(folder, `${hex}.tar`));
+  return hex;
+}

@@ -1,0 +1,25 @@
+/** The projects under kubun. `bench/compose.ts` shows that Docker Compose gives the same answers. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { mustRun } from "#scripts/run.ts";
+import { agentPath, Cluster, obstacle } from "../e2e/harness.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { writeImages } from "./images.ts";
+import { projectNames, runProject } from "./projects.ts";
+
+describe.skipIf(cannotRun(obstacle, noTool("applications")))("Compose projects with real programs", () => {
+  let cluster: Cluster;
+
+  beforeAll(async () => {
+    cluster = new Cluster();
+    const [archive] = await Promise.all([writeImages(testFolder()), cluster.start()]);
+    await mustRun([agentPath, "image", "load", archive, "--data-dir", cluster.dataDirectory]);
+  });
+
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  test.each([...projectNames])("%s", async (name) => {
+    const engine = { command: [agentPath, "compose"], env: { KUBECONFIG: cluster.kubeconfig } };
+    expect((await runProject(name, engine, testFolder())).wrong).toEqual([]);
+  });
+});

@@ -1,0 +1,4 @@
+services:
+  cache:
+    image: redis:debian
+    command: --maxclients 77

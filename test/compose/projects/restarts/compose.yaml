@@ -1,0 +1,3 @@
+services:
+  again: { image: redis:debian, restart: always }
+  once: { image: redis:debian }

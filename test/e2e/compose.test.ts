@@ -1,0 +1,151 @@
+/** What `agent compose` does beyond Docker Compose. test/compose has what both do. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { agentPath, Cluster, obstacle, run } from "./harness.ts";
+import { busyboxImage, importBusybox } from "./images.ts";
+
+const idle = { image: busyboxImage, init: true, command: "sleep 3600" };
+const web = (text: string, more: object = {}) => ({
+  ...idle,
+  command: ["sh", "-c", `echo ${text} > /tmp/index.html; exec httpd -f -p 80 -h /tmp`],
+  healthcheck: { test: "wget -q -O /dev/null 127.0.0.1" },
+  ...more,
+});
+
+describe.skipIf(cannotRun(obstacle))("agent compose", () => {
+  let cluster: Cluster;
+
+  beforeAll(async () => {
+    cluster = new Cluster();
+    await cluster.start();
+    await importBusybox(cluster);
+  });
+
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  function project(name: string) {
+    const cwd = join(testFolder(), name);
+    mkdirSync(cwd);
+    const attempt = (...words: string[]) =>
+      run([agentPath, "compose", ...words], { cwd, env: { KUBECONFIG: cluster.kubeconfig } });
+    const must = async (...words: string[]) => {
+      const result = await attempt(...words);
+      expect(result).toMatchObject({ code: 0 });
+      return result;
+    };
+    const write = (file: object) => writeFileSync(join(cwd, "compose.yaml"), JSON.stringify(file, null, 1));
+    const names = async (kinds: string) =>
+      (await cluster.must(["get", kinds, "-n", name, "-o", "name"])).split("\n").filter(Boolean);
+    return { attempt, must, write, names };
+  }
+
+  test("one line gives HTTPS, and an update loses no request", async () => {
+    const { write, must } = project("site");
+    const version = (text: string) =>
+      write({ services: { web: web(text, { "x-kubun": { host: "site.localhost" } }) } });
+    version("one");
+    expect((await must("up", "--wait")).stderr).toContain("web is at https://site.localhost/");
+    const authority = join(testFolder(), "ca.crt");
+    writeFileSync(authority, (await cluster.cli(["certs", "ingress-ca"])).stdout);
+    const curl = ["curl", "-sS", "--noproxy", "*", "--cacert", authority, "--resolve", "site.localhost:443:127.0.0.1"];
+    const get = async () =>
+      Object.values(await run([...curl, "https://site.localhost/"]))
+        .join(" ")
+        .trim();
+    await eventually("the first version", async () => (await get()) === "0 one");
+    version("two");
+    const update = must("up", "--wait");
+    const answers = new Set<string>();
+    while (Bun.peek.status(update) === "pending") answers.add(await get());
+    await update;
+    await eventually("the second version", async () => (await get()) === "0 two");
+    expect([...answers].filter((each) => !/^0 (one|two)$/.test(each))).toEqual([]);
+  });
+
+  test("up changes only what differs, removes what is gone, and keeps every volume", async () => {
+    const { write, must, names } = project("parts");
+    const volumes = { old: null, kept: null };
+    write({ services: { same: { ...idle, volumes: ["kept:/k"] }, gone: { ...idle, volumes: ["old:/o"] } }, volumes });
+    await must("up", "-d");
+    const same = (await names("pods")).filter((name) => name.includes("same"));
+    write({ services: { same: { ...idle, volumes: ["kept:/k"] } }, volumes: { kept: null } });
+    expect((await must("up", "-d")).stderr).toMatch(/gone +Removed[^]*same +Running/);
+    expect(await names("pods")).toEqual(same);
+    await must("down");
+    expect(await names("pods,deployments,services,networkpolicies,pvc")).toEqual([
+      "persistentvolumeclaim/kept",
+      "persistentvolumeclaim/old",
+    ]);
+    expect((await must("down", "-v")).stderr).toContain(
+      "These volumes stay, because no enabled service names them: old.",
+    );
+    await eventually(
+      "only the volume that no file names",
+      async () => (await names("pvc")).join() === "persistentvolumeclaim/old",
+    );
+  });
+
+  test("an update that is not healthy fails with its reason, and the old version goes on", async () => {
+    const { write, must, attempt } = project("broken");
+    write({ services: { web: web("good", { ports: ["8090:80"] }) } });
+    await must("up", "--wait");
+    write({
+      services: {
+        web: web("bad", {
+          ports: ["8090:80"],
+          healthcheck: { test: "echo no database; false", interval: "1s", retries: 1 },
+        }),
+      },
+    });
+    expect(await attempt("up", "-d")).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/web: it is unhealthy: .*no database/),
+    });
+    expect(await (await fetch("http://127.0.0.1:8090/")).text()).toBe("good\n");
+  });
+
+  test("what cannot work is refused before anything is created", async () => {
+    const { write, attempt, names } = project("refused");
+    write({ services: { fine: idle, watcher: { ...idle, volumes: ["/var/run/docker.sock:/var/run/docker.sock"] } } });
+    expect(await attempt("up", "-d")).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/compose.yaml:\d+: services.watcher.volumes\[0\]: .*socket of Docker/),
+    });
+    await cluster.must(["create", "namespace", "refused"]);
+    await cluster.must(["create", "service", "clusterip", "db", "--tcp=5432", "-n", "refused"]);
+    write({ services: { fine: idle, db: idle } });
+    expect((await attempt("up", "-d")).stderr).toContain("has a Service/db that is not of this project");
+    expect(await names("deployments,services,networkpolicies")).toEqual(["service/db"]);
+  });
+
+  test("the options of a container do not get around pod security", async () => {
+    const { write, attempt } = project("tenant");
+    await cluster.must(["create", "namespace", "tenant"]);
+    await cluster.must(["label", "namespace", "tenant", "pod-security.kubernetes.io/enforce=baseline"]);
+    write({ services: { web: { ...idle, ulimits: { rtprio: 99 } } } });
+    expect(await attempt("up", "-d")).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("forbidden ulimits or sysctls"),
+    });
+  });
+
+  test("without -d it prints the logs, and can end with the code of a service", async () => {
+    const { write, attempt } = project("job");
+    write({ services: { tests: { ...idle, command: "sh -c 'echo 3 failed; exit 3'" }, db: idle } });
+    expect(await attempt("up", "--exit-code-from", "tests")).toMatchObject({
+      code: 3,
+      stdout: expect.stringMatching(/tests-1 +\| 3 failed/),
+    });
+  });
+
+  test("convert prints objects that kubectl applies", async () => {
+    const { write, must } = project("moved");
+    write({ services: { web: web("plain", { environment: { A: "b" } }) } });
+    await cluster.must(["apply", "-f", "-"], { stdin: (await must("convert")).stdout });
+    await cluster.must(["rollout", "status", "deployment/web", "-n", "moved", "--timeout=60s"]);
+  });
+});

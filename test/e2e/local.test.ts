@@ -1,0 +1,113 @@
+/** `agent local` with a Docker daemon of its own, as a user who is not root. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { mustRun } from "#scripts/run.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { agentPath, obstacle, run } from "./harness.ts";
+import { busyboxTar } from "./images.ts";
+
+describe.skipIf(cannotRun(obstacle, !Bun.which("dockerd") && "dockerd is not installed"))("agent local", () => {
+  const folder = testFolder();
+  const home = testFolder();
+  const socket = join(home, "docker.sock");
+  const env = { HOME: home, KUBECONFIG: "", DOCKER_HOST: `unix://${socket}`, PATH: `${home}:${process.env.PATH}` };
+  let daemon: Bun.Subprocess;
+
+  const asUser = (line: string) => ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "sh", "-ec", line];
+  const attempt = (line: string) => run(asUser(line), { env, cwd: home });
+  const must = (line: string) => mustRun(asUser(line), { env, cwd: home, timeoutMs: 180_000 });
+  const page = () =>
+    must("curl -fsS -m 3 --noproxy '*' --cacert ca.crt --resolve shop.localhost:443:127.0.0.1 https://shop.localhost/");
+
+  /** scripts/with-docker.sh cannot start the daemon again on the same data. */
+  async function startDocker(): Promise<void> {
+    const places = ["data-root", "exec-root", "pidfile"].map((flag) => `--${flag}=${join(folder, flag)}`);
+    const flags = [`--host=${env.DOCKER_HOST}`, "--group=65534", "--exec-opt=native.cgroupdriver=cgroupfs", ...places];
+    daemon = Bun.spawn(["dockerd", ...flags], {
+      stdio: ["ignore", "ignore", "ignore"],
+      env: { PATH: `${folder}:${process.env.PATH}` },
+    });
+    await eventually("Docker", () => must("docker version"));
+  }
+
+  async function stopDocker(): Promise<void> {
+    daemon?.kill();
+    await daemon?.exited;
+  }
+
+  beforeAll(async () => {
+    chmodSync(home, 0o777);
+    copyFileSync(agentPath, join(home, "agent"));
+    writeFileSync(join(home, "busybox.tar"), await busyboxTar());
+    mkdirSync(join(home, "shop"));
+    writeFileSync(join(home, "shop/index.html"), "from the laptop\n");
+    const web = {
+      image: "busybox:1",
+      init: true,
+      restart: "always",
+      command: "httpd -f -h /site",
+      volumes: [".:/site:ro"],
+    };
+    writeFileSync(
+      join(home, "shop/compose.yaml"),
+      JSON.stringify({ services: { web: { ...web, "x-kubun": { host: "shop.localhost" } } } }),
+    );
+    await writeRunc(folder);
+    await startDocker();
+  });
+
+  afterAll(stopDocker);
+
+  test("three nodes serve a project from a shared folder with HTTPS", async () => {
+    await must("agent local create --nodes 3 --share shop");
+    await must("docker import busybox.tar busybox:1; docker save busybox:1 | agent image load -");
+    await must("cd shop; agent compose up --wait; agent certs ingress-ca > ../ca.crt");
+    expect(await eventually("the page", page)).toBe("from the laptop\n");
+    expect(JSON.parse(await must("agent local list -o json"))).toMatchObject([
+      { name: "local", running: 3, ports: [80, 443, 6443] },
+    ]);
+    await must("agent wait nodes --all --for condition=Ready --timeout 1m");
+  });
+
+  test("a second cluster needs another name and other ports, and leaves nothing if it has none", async () => {
+    expect((await attempt("agent local create")).stderr).toContain("the cluster local exists");
+    expect((await attempt("agent local create second")).stderr).toContain("a port is taken");
+    expect(await must("docker ps -a; docker volume ls; docker network ls; cat .kube/config")).not.toContain(
+      "kubun-second",
+    );
+  });
+
+  test("the cluster survives a restart of Docker", async () => {
+    await stopDocker();
+    await startDocker();
+    expect(await eventually("the page", page, 120_000)).toBe("from the laptop\n");
+    await eventually("no problems", () => must("agent status"), 120_000);
+  });
+
+  test("delete asks first, and leaves nothing but the shared folder", async () => {
+    expect((await attempt("agent local delete")).code).toBe(1);
+    await must("agent local delete --yes");
+    expect(await must("docker ps -a; docker volume ls; docker network ls; cat .kube/config")).not.toContain(
+      "kubun-local",
+    );
+    expect(await must("cat shop/index.html")).toBe("from the laptop\n");
+  });
+});
+
+/** Docker 20 gives a privileged container every capability, and fails on a test machine whose root lacks one. */
+async function writeRunc(folder: string): Promise<void> {
+  const own = /bounding set: (.*)/.exec(await mustRun(["setpriv", "--dump"]))![1]!.split(",");
+  const lacking = (await mustRun(["setpriv", "--list-caps"])).split("\n").filter((name) => name && !own.includes(name));
+  const edit = lacking.map((name) => `s/"CAP_${name.toUpperCase()}",//g`).join(";");
+  const script = `#!/bin/sh
+for word; do
+  case $last in --bundle) sed -i '${edit}' "$word/config.json" ;; --process) sed -i '${edit}' "$word" ;; esac
+  last=$word
+done
+exec ${Bun.which("runc")} "$@"
+`;
+  writeFileSync(join(folder, "runc"), script, { mode: 0o755 });
+}
