@@ -51,7 +51,7 @@ export function defineCompose(program: AgentCommand, io: Io): void {
   define("pull [service...]", "look for new images, which the next up then runs")
     .examples("agent compose pull && agent compose up -d")
     .runs(async (words, options) => (await lifecycle()).composePull(io, words, options));
-  define("build [service...]", "build images with Docker, Podman or buildah, and load them")
+  define("build [service...]", "build images with Docker or Podman, and load them")
     .option("--no-cache", "do not use the cache of the builder")
     .option("--pull", "look for new base images")
     .repeatable("--build-arg <name=value>", "value of an ARG; repeatable")
@@ -95,7 +95,7 @@ export function defineCompose(program: AgentCommand, io: Io): void {
     .option("--build", "build the images also if the cluster has them")
     .examples("agent compose run --rm web php artisan migrate")
     .runs(async (words, options) => (await processes()).composeRun(io, words, options));
-  define("config [service...]", "print the project as one file, with all variables replaced")
+  define("config [service...]", "print the project as one file, without variables")
     .option("-q, --quiet", "only check the files")
     .option("--services", "only the names of the services")
     .option("--volumes", "only the names of the volumes")

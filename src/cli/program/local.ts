@@ -7,7 +7,11 @@ export function defineLocal(program: AgentCommand, io: Io): void {
   const load = () => import("../commands/local.ts");
   const kubeconfig = ["--kubeconfig <file>", "kubeconfig to change (default: $KUBECONFIG, ~/.kube/config)"] as const;
   local
-    .define("create [name]", "start a cluster whose nodes are containers, and make it the current context")
+    .define(
+      "create [name]",
+      "start a cluster whose nodes are containers",
+      "Start a cluster whose nodes are containers, and make it the current context.",
+    )
     .option("--nodes <number>", "number of nodes (default: 1)")
     .option("--api-port <port>", "port of the API at 127.0.0.1 (default: 6443)")
     .option("--http-port <port>", "port of Ingresses for HTTP (default: 80)")

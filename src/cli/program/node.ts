@@ -235,7 +235,7 @@ function defineImage(program: AgentCommand, io: Io): void {
     .examples("agent image load web.tar", "docker save web:1 | agent image load - --kubeconfig prod.yaml")
     .runs(async ([archive = ""], options) => (await load()).loadImage(io, archive, options));
   image
-    .define("login", "let docker push and podman push reach the cluster, with the credentials of the kubeconfig")
+    .define("login", "let docker push and podman push reach the cluster")
     .option("--certs-dir <dir>", "where to write the certificates (default: where Docker and Podman look)")
     .connected()
     .examples("sudo agent image login && docker push 127.0.0.1:6443/shop:1")

@@ -2,7 +2,6 @@
  * Settings that Docker has for a container, and for which a pod has no field. The annotation
  * `container.kubun.dev/<name of the container>` has them as JSON (docs/pods.md, decision 0113).
  */
-import { isJsonObject } from "#lib/base/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 
 export const containerOptionsPrefix = "container.kubun.dev/";
@@ -52,6 +51,9 @@ export const isNamespacedSysctl = (name: string): boolean => namespacedSysctl.te
 
 type Test = (value: unknown) => boolean;
 
+/** The rules of problems use this file, and their bundle for browsers must not bring lib/base along. */
+const isJsonObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
 const isText: Test = (value) => typeof value === "string";
 const isCount: Test = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 const isLimit: Test = (value) => value === -1 || isCount(value);
