@@ -9,7 +9,7 @@ services:
   queue:
     image: redis:debian
     command: --port 6400 --appendonly yes
-    healthcheck: { disable: true }
+    healthcheck: { test: redis-cli -p 6400 ping, interval: 1s }
     ports: ["6401:6400"]
     volumes: [/data]
 configs:
