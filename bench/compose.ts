@@ -13,6 +13,7 @@ import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { writeImages } from "#test/compose/images.ts";
 import { type Engine, projectNames, runProject } from "#test/compose/projects.ts";
 import { agentPath, Cluster } from "#test/support/cluster.ts";
+import { startDocker } from "#test/support/docker.ts";
 import { enterOwnNetwork } from "./support/agent.ts";
 import { flag, isJson } from "./support/flags.ts";
 
@@ -25,15 +26,8 @@ await enterOwnNetwork();
 using folder = temporaryDirectory("kubun-bench-compose-");
 const archive = await writeImages(folder.path);
 
-// The daemon runs until its standard input ends.
-const daemon = Bun.spawn(["scripts/with-docker.sh", "--network", "sh", "-c", 'echo "$DOCKER_HOST"; cat >/dev/null'], {
-  stdin: "pipe",
-  stderr: "inherit",
-});
-await using _stopDaemon = {
-  [Symbol.asyncDispose]: async () => void (await Promise.all([daemon.stdin.end(), daemon.exited])),
-};
-const env = { DOCKER_HOST: new TextDecoder().decode((await daemon.stdout.getReader().read()).value).trim() };
+await using daemon = await startDocker("--network");
+const env = { DOCKER_HOST: daemon.host };
 await mustRun(["docker", "load", "--input", archive], { env });
 await using cluster = new Cluster();
 await cluster.start();

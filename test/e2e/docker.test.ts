@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { type DockerDaemon, startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
@@ -14,17 +15,12 @@ const image = "kubun.local/busybox:docker";
 
 describe.skipIf(cannotRun(why))("docker", () => {
   const folder = testFolder();
-  let daemon: Bun.Subprocess<"pipe", "pipe", "inherit">;
+  let daemon: DockerDaemon;
   let cluster: Cluster;
 
   beforeAll(async () => {
-    // Runs until its standard input ends, then takes the daemon down.
-    daemon = Bun.spawn(["scripts/with-docker.sh", "sh", "-c", 'echo "$DOCKER_HOST"; cat >/dev/null'], {
-      stdin: "pipe",
-      stdout: "pipe",
-      stderr: "inherit",
-    });
-    const host = await firstLine(daemon.stdout);
+    daemon = await startDocker();
+    const { host } = daemon;
     process.env.DOCKER_HOST = host;
     writeFileSync(join(folder, "busybox.tar"), await busyboxTar());
     const imported = await run(["docker", "-H", host, "import", join(folder, "busybox.tar"), image]);
@@ -35,8 +31,7 @@ describe.skipIf(cannotRun(why))("docker", () => {
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-    daemon?.stdin.end();
-    await daemon?.exited;
+    await daemon?.[Symbol.asyncDispose]();
     delete process.env.DOCKER_HOST;
   });
 
@@ -93,14 +88,3 @@ describe.skipIf(cannotRun(why))("docker", () => {
     expect(await cluster.must(["get", "pods", "-o", path])).toBe(before);
   });
 });
-
-async function firstLine(stream: ReadableStream<Uint8Array>): Promise<string> {
-  const decoder = new TextDecoder();
-  let text = "";
-  for await (const chunk of stream) {
-    text += decoder.decode(chunk, { stream: true });
-    const [line, rest] = text.split("\n");
-    if (rest !== undefined) return line ?? "";
-  }
-  throw new Error(`dockerd did not start: ${text}`);
-}

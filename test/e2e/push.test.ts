@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
+import { type DockerDaemon, startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -16,7 +17,7 @@ describe.skipIf(cannotRun(obstacle, missing && `${missing} is not installed`))("
   const folder = testFolder();
   const laptop = join(folder, "laptop.yaml");
   const env: Record<string, string> = { KUBECONFIG: laptop, DOCKER_CONFIG: join(folder, "docker") };
-  let daemon: Bun.Subprocess<"pipe", "pipe", "inherit">;
+  let daemon: DockerDaemon;
   let cluster: Cluster;
 
   const shell = (line: string) => mustRun(["sh", "-ec", line], { env, cwd: folder });
@@ -46,13 +47,10 @@ describe.skipIf(cannotRun(obstacle, missing && `${missing} is not installed`))("
   beforeAll(async () => {
     // The daemon reads certificates only from this folder. This test has its own mounts.
     await mustRun(["sh", "-c", "mkdir -p /etc/docker && mount -t tmpfs docker /etc/docker"]);
-    daemon = Bun.spawn(["scripts/with-docker.sh", "sh", "-c", 'echo "$DOCKER_HOST"; cat >/dev/null'], {
-      stdin: "pipe",
-      stderr: "inherit",
-    });
+    daemon = await startDocker();
     cluster = new Cluster();
     await cluster.start();
-    env["DOCKER_HOST"] = new TextDecoder().decode((await daemon.stdout.getReader().read()).value).trim();
+    env["DOCKER_HOST"] = daemon.host;
     // An equal file would lead to the node of this machine.
     writeFileSync(laptop, `${readFileSync(cluster.kubeconfig, "utf8")}\n# of a laptop\n`);
     writeFileSync(join(folder, "base.tar"), await busyboxTar({ version: "one" }));
@@ -61,7 +59,7 @@ describe.skipIf(cannotRun(obstacle, missing && `${missing} is not installed`))("
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-    await Promise.all([daemon?.stdin.end(), daemon?.exited]);
+    await daemon?.[Symbol.asyncDispose]();
   });
 
   test("docker pushes and pulls after one login, and pods run the image by its tag and its digest", async () => {
