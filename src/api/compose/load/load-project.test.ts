@@ -1,4 +1,3 @@
-/** The expected values are those that `docker compose config` prints for the same files. */
 import { describe, expect, test } from "bun:test";
 import { load } from "../test-project.ts";
 import { parseDotenv } from "./dotenv.ts";
