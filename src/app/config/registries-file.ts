@@ -1,4 +1,5 @@
 /** The file of `--private-registry`, in the format of k3s' `registries.yaml`. */
+import { mapValues } from "#lib/base/index.ts";
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { createSecureContext } from "node:tls";
@@ -122,11 +123,4 @@ function tlsOf(entry: TlsEntry, directory: string, place: string): HostTls {
     throw new ConfigError(`${place}: the files cannot be used: ${(error as Error).message}`, { cause: error });
   }
   return { ...files, skipsVerification: entry.insecure_skip_verify ?? false };
-}
-
-function mapValues<From, To>(
-  entries: Readonly<Record<string, From>> | undefined,
-  change: (value: From, name: string) => To,
-): Record<string, To> {
-  return Object.fromEntries(Object.entries(entries ?? {}).map(([name, value]) => [name, change(value, name)]));
 }

@@ -19,6 +19,7 @@ export { followClockSteps, isFromFuture } from "./clock-steps.ts";
 export { Heap } from "./heap.ts";
 export * from "./process-usage.ts";
 export { freezeShared, shared, type DeepReadonly } from "./readonly.ts";
+export { mapValues } from "./map-values.ts";
 export { type ListenAddress, reopenListener } from "./reopen-listener.ts";
 export { repeat } from "./repeat.ts";
 export { firstIndexes, repeatsIn } from "./repeats.ts";

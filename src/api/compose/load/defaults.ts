@@ -1,16 +1,9 @@
 /** What a project has without saying so: the network `default`, names, dependencies, and the variables of its files. */
-import type { JsonObject } from "#lib/base/index.ts";
+import { type JsonObject, mapValues } from "#lib/base/index.ts";
 import type { ComposeService, Dependency, Files, Path, Project } from "../model.ts";
 import type { Notes } from "../notes.ts";
 import { parseDotenv, parseRawEnv } from "./dotenv.ts";
 import type { Variables } from "./interpolate.ts";
-
-export function mapValues<T, U>(
-  record: Readonly<Record<string, T>> | undefined,
-  map: (value: T, key: string) => U,
-): Record<string, U> {
-  return Object.fromEntries(Object.entries(record ?? {}).map(([key, value]) => [key, map(value, key)]));
-}
 
 export function withDefaults(merged: JsonObject, { name, directory }: { name: string; directory: string }): Project {
   const { version: _, ...file } = merged as unknown as Project & { readonly version?: string };
