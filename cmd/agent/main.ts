@@ -36,9 +36,14 @@ function start(): Promise<unknown> {
  */
 function dropVariablesOfBun(): void {
   const ofBun = /^(BUN_(OPTIONS|INSPECT|CONFIG_|FEATURE_FLAG_|JSC_|GC_)|NODE_(TLS_REJECT_UNAUTHORIZED|DEBUG)$)/;
-  if (!Bun.main.startsWith("/$bunfs/") || !Object.keys(process.env).some((name) => ofBun.test(name))) return;
+  const isCompiled = /^(\/\$bunfs|B:\/~BUN)\//.test(Bun.main);
+  if (!isCompiled || !Object.keys(process.env).some((name) => ofBun.test(name))) return;
   const kept = Object.fromEntries(Object.entries(process.env).filter(([name]) => !ofBun.test(name)));
-  process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], kept);
+  const words = process.argv.slice(2);
+  if (process.platform !== "win32") process.execve!(process.execPath, [process.argv0, ...words], kept);
+  // A process of Windows cannot replace its program.
+  const child = Bun.spawnSync([process.execPath, ...words], { env: kept, stdio: ["inherit", "inherit", "inherit"] });
+  process.exit(child.exitCode);
 }
 
 start().catch((error: unknown) => {

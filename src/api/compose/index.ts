@@ -6,7 +6,7 @@ export { loadPasted } from "./load/pasted.ts";
 export { withDependencies } from "./load/selection.ts";
 export { parseCommand } from "./load/short-forms.ts";
 export type { Build, ComposeService, Environment, Files, Project } from "./model.ts";
-export { composeLabels, objectName, serviceOf } from "./names.ts";
+export { composeLabels, objectName, pathOnNode, serviceOf } from "./names.ts";
 export { claimNamesOf } from "./convert/storage.ts";
 export { type ContainerState, containerStateOf } from "./run/container-state.ts";
 export { down, restart, stop } from "./run/down.ts";

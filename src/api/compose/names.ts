@@ -41,3 +41,9 @@ export const projectSelector = (project: string): string => `${composeLabels.pro
 /** A project may end with `_` or be long, and the value of a label may not. */
 export const projectLabel = (project: string): string =>
   project.length <= 63 && /[a-z0-9]$/.test(project) ? project : `${objectName(project)}-${shortHash(project)}`;
+
+/** A node has the folder `C:\Users\me` of a Windows machine as `/c/Users/me`, as in Docker. Other paths are the same on both sides. */
+export function pathOnNode(path: string): string {
+  const [, drive, rest = ""] = /^([A-Za-z]):([\\/].*)$/s.exec(path) ?? [];
+  return drive === undefined ? path : `/${drive.toLowerCase()}${rest.replaceAll("\\", "/")}`;
+}

@@ -25,10 +25,10 @@ import {
 } from "#lab/bench/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
+import { agentCommand } from "#app/index.ts";
 import { UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
-import { ownCommand } from "../own-command.ts";
 import type { Io } from "../terminal/io.ts";
 import { type Progress, withProgress } from "../terminal/progress.ts";
 
@@ -248,7 +248,7 @@ async function inOwnProcess<T>(words: readonly string[], options: SchedulerBench
   const flags = Object.entries({ dir, members, nodes, "init-pods": initPods, pods }).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}`, value],
   );
-  const command = [...ownCommand(), "bench", ...words, ...flags, ...(batches ? [] : ["--no-batches"]), "-o", "json"];
+  const command = [...agentCommand(), "bench", ...words, ...flags, ...(batches ? [] : ["--no-batches"]), "-o", "json"];
   const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "inherit" });
   const text = await new Response(child.stdout).text();
   // Exit code 1 means that there are figures, and that a check failed.

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { askAgent } from "#app/index.ts";
+import { agentCommand, askAgent } from "#app/index.ts";
 import {
   type ChaosReport,
   checkHistory,
@@ -20,7 +20,6 @@ import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
-import { ownCommand } from "../own-command.ts";
 import type { Io } from "../terminal/io.ts";
 import { collectStatus, type Status } from "./status.ts";
 
@@ -59,8 +58,8 @@ export async function runChaosCommand(io: Io, options: ChaosCommandOptions): Pro
     seed,
     only: options.only,
     forMs,
-    command: ownCommand(),
-    statusCommand: (dataDirectory) => [...ownCommand(), "chaos", "run", "--status-of", dataDirectory],
+    command: agentCommand(),
+    statusCommand: (dataDirectory) => [...agentCommand(), "chaos", "run", "--status-of", dataDirectory],
     buildSelfImage,
     signal: io.signal,
     ...(options.logs ? { logDirectory: options.logs } : {}),
@@ -111,7 +110,7 @@ export async function runPartFaultsCommand(io: Io, options: PartFaultsCommandOpt
     seed,
     forMs: parseDuration(options.for ?? "10m"),
     everyMs: parseDuration(options.every ?? "1m"),
-    command: ownCommand(),
+    command: agentCommand(),
     control: {
       processes: async (dataDirectory) => (await askAgent({ dataDirectory }, "status")).agent.parts,
       injectError: (dataDirectory, part) => askAgent({ dataDirectory }, "injectError", { part }),
@@ -147,7 +146,7 @@ async function startInside(seed: number): Promise<number> {
   const unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--"];
   const init = ["sh", "-c", 'trap : INT; "$@"; exit $?', "sh"];
   const directory = mkdtempSync(join(tmpdir(), "kubun-"));
-  const child = Bun.spawn([...unshare, ...init, ...ownCommand(), ...words], {
+  const child = Bun.spawn([...unshare, ...init, ...agentCommand(), ...words], {
     env: { ...process.env, TMPDIR: directory },
     stdin: "inherit",
     stdout: "inherit",

@@ -64,13 +64,19 @@ function listen(io: Io, { server, credentials }: Session, port: number): LocalSe
   }
 }
 
+const openers: Partial<Record<NodeJS.Platform, readonly string[]>> = {
+  darwin: ["open"],
+  win32: ["rundll32", "url.dll,FileProtocolHandler"],
+};
+
 /** Returns false if this session has no desktop. A browser is not started as root for a user of sudo. */
 function openBrowser(link: () => string): boolean {
   const { BROWSER, DISPLAY, WAYLAND_DISPLAY, SUDO_USER } = process.env;
-  const opener = process.platform === "darwin" ? "open" : DISPLAY || WAYLAND_DISPLAY ? "xdg-open" : "";
-  const program = Bun.which(BROWSER || opener);
+  const ofSystem = openers[process.platform] ?? (DISPLAY || WAYLAND_DISPLAY ? ["xdg-open"] : []);
+  const [name = "", ...words] = BROWSER ? [BROWSER] : ofSystem;
+  const program = Bun.which(name);
   if (!program || SUDO_USER) return false;
-  Bun.spawn([program, link()], { stdio: ["ignore", "ignore", "ignore"], detached: true }).unref();
+  Bun.spawn([program, ...words, link()], { stdio: ["ignore", "ignore", "ignore"], detached: true }).unref();
   return true;
 }
 

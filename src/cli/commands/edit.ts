@@ -85,9 +85,11 @@ async function save(
 
 /** The variables can hold arguments, as in `code --wait`. */
 async function runEditor(path: string): Promise<void> {
-  const editor = process.env["KUBE_EDITOR"] || process.env["EDITOR"] || "vi";
-  const code = await Bun.spawn(["sh", "-c", `${editor} "$1"`, "sh", path], { stdio: ["inherit", "inherit", "inherit"] })
-    .exited;
+  const isWindows = process.platform === "win32";
+  const editor = process.env["KUBE_EDITOR"] || process.env["EDITOR"] || (isWindows ? "notepad" : "vi");
+  const command = isWindows ? ["cmd", "/s", "/c", `"${editor} "${path}""`] : ["sh", "-c", `${editor} "$1"`, "sh", path];
+  const child = Bun.spawn(command, { stdio: ["inherit", "inherit", "inherit"], windowsVerbatimArguments: true });
+  const code = await child.exited;
   if (code !== 0)
     throw new UsageError(`the editor ${JSON.stringify(editor)} ended with code ${code}; $EDITOR names another one`);
 }

@@ -4,6 +4,7 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { resourceReferences } from "#api/client/index.ts";
 import { checkDns1123Label } from "#api/index.ts";
+import { release } from "#app/index.ts";
 import { writePrivate } from "#lib/base/io.ts";
 import { messageOf } from "#node/runtime/docker/io.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
@@ -31,6 +32,7 @@ import { type Progress, withProgress } from "../terminal/progress.ts";
 export interface CreateOptions {
   readonly kubeconfig?: string;
   readonly nodes?: string;
+  readonly image?: string;
   readonly apiPort?: string;
   readonly httpPort?: string;
   readonly httpsPort?: string;
@@ -51,6 +53,7 @@ export async function createLocal(
     throw new UsageError("the name of a cluster has only a-z, 0-9 and -");
   const nodes = parseWholeNumber("--nodes", options.nodes ?? "1", { min: 1, max: nodesMax });
   const settings = { name, ...portsOf(options), sharedFolders: options.share.map(existingFolder) };
+  const named = options.image ?? usualImage();
   const path = kubeconfigPathOf(options);
   readKubeconfig(path);
   const docker = await DockerHost.connect();
@@ -59,8 +62,8 @@ export async function createLocal(
       `the cluster ${name} exists; choose another name, or run "${asTyped(`agent local delete ${name}`)}"`,
     );
   }
-  await withProgress(io, "making the image of the nodes", async (progress) => {
-    const image = await docker.ensureOwnImage();
+  await withProgress(io, named ? `pulling ${named}` : "making the image of the nodes", async (progress) => {
+    const image = await (named ? docker.ensureImage(named) : docker.ensureOwnImage());
     const subnet = await docker.createNetwork(name);
     await start(io, { docker, cluster: { ...settings, image, subnet }, nodes, path, progress }).catch(
       async (error: unknown) => {
@@ -74,6 +77,13 @@ export async function createLocal(
   io.out(`The cluster ${name} is ready. ${fullNameOf(name)} is the current context of ${path}. Next:\n\n`);
   io.out(`  ${asTyped("agent compose up")}    # in a folder with a compose.yaml\n`);
   io.out(`  ${asTyped("agent deploy shop --image nginx --port 80")}    # serves ${url}\n`);
+}
+
+/** On Linux there is none, because the image is made from this program. */
+function usualImage(): string | undefined {
+  if (process.platform === "linux") return undefined;
+  if (release.image !== undefined) return release.image;
+  throw new UsageError("this program is not of a release, so it knows no image for the nodes; name one with --image");
 }
 
 interface Start {

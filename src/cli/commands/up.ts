@@ -1,6 +1,7 @@
 /** `agent up` and `agent join`: run a node in the foreground until SIGTERM or SIGINT. */
 import { existsSync, readFileSync } from "node:fs";
 import {
+  agentCommand,
   countFailure,
   dataPaths,
   type EndReason,
@@ -23,7 +24,6 @@ import { errorMessage } from "#lib/base/index.ts";
 import { hideArgument, notifyService, processControl, resetProcess } from "#lib/linux/io.ts";
 import { UsageError } from "../errors.ts";
 import { asTyped } from "../output/text.ts";
-import { ownCommand } from "../own-command.ts";
 import type { Io } from "../terminal/io.ts";
 
 /** Resolves with the exit code when the node has stopped. `peer` is the argument of `agent join`. */
@@ -110,7 +110,7 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
  */
 async function reportMachine(io: Io, { dataDirectory }: NodeConfig, signal: AbortSignal): Promise<void> {
   try {
-    const command = [...ownCommand(), "check", "--machine", "--data-dir", dataDirectory, "--quiet"];
+    const command = [...agentCommand(), "check", "--machine", "--data-dir", dataDirectory, "--quiet"];
     const child = Bun.spawn(command, { stdin: "ignore", stderr: "ignore", signal });
     io.error(await child.stdout.text());
   } catch (error) {

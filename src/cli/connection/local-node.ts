@@ -1,7 +1,7 @@
 /** Finds the node of this machine, also if it was started with `--data-dir` or `--write-kubeconfig`. */
 import { existsSync, lstatSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { dirname, resolve } from "node:path";
+import { delimiter, dirname, resolve } from "node:path";
 import { dataPaths, defaultDataDirectory } from "#app/index.ts";
 
 export interface LocalNodeOptions {
@@ -31,7 +31,7 @@ export function locateNode<Options extends LocalNodeOptions>(options: Options) {
 
 /** Returns the first existing file of $KUBECONFIG, or else its first one. */
 export function listedKubeconfig(): string | undefined {
-  const listed = (process.env.KUBECONFIG ?? "").split(":").filter((path) => path !== "");
+  const listed = (process.env.KUBECONFIG ?? "").split(delimiter).filter((path) => path !== "");
   return listed.find((path) => existsSync(path)) ?? listed[0];
 }
 

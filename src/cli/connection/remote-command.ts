@@ -129,7 +129,7 @@ function readExit(io: Io, text: string): number {
 function useRawTerminal(onSize: (columns: number, rows: number) => void): () => void {
   const { stdin, stdout } = process;
   const report = () => onSize(stdout.columns ?? 80, stdout.rows ?? 24);
-  const restore = enterRawMode(stdin.fd);
+  const restore = enterRawMode(stdin);
   stdout.on("resize", report);
   report();
   return () => {

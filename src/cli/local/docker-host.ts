@@ -3,9 +3,17 @@ import { statSync } from "node:fs";
 import { Writable } from "node:stream";
 import type Docker from "dockerode";
 import { untilAborted } from "#lib/base/index.ts";
-import { connectDocker, ignoring, importImage, messageOf, openStream, selfTar } from "#node/runtime/docker/io.ts";
+import {
+  awaitProgress,
+  connectDocker,
+  ignoring,
+  importImage,
+  messageOf,
+  openStream,
+  selfTar,
+} from "#node/runtime/docker/io.ts";
 import { UsageError } from "../errors.ts";
-import { clusterLabel, containerOf, fullNameOf, type LocalCluster } from "./plan.ts";
+import { clusterLabel, containerOf, fullNameOf, type LocalCluster, socketOf } from "./plan.ts";
 
 export class DockerHost {
   readonly #api: Docker;
@@ -16,7 +24,7 @@ export class DockerHost {
 
   /** Rejects with UsageError if no daemon answers. */
   static async connect(): Promise<DockerHost> {
-    const api = await connectDocker(undefined);
+    const api = await connectDocker(process.env.DOCKER_HOST ? undefined : await socketOfContext());
     await api.ping().catch((error: unknown) => {
       const remedy = "start it, join the group docker, or name its socket in DOCKER_HOST";
       throw new UsageError(`Docker does not answer: ${messageOf(error)}; ${remedy}`);
@@ -49,9 +57,24 @@ export class DockerHost {
   async ensureOwnImage(): Promise<string> {
     const { size, mtimeMs } = statSync(process.execPath);
     const image = `kubun.local/node:${Bun.hash(`${size} ${mtimeMs}`).toString(36)}`;
-    if (!(await ignoring([404], this.#api.getImage(image).inspect())))
-      await importImage(this.#api, image, selfTar(process.execPath));
+    if (!(await this.#hasImage(image))) await importImage(this.#api, image, selfTar(process.execPath));
     return image;
+  }
+
+  /** Pulls the image unless Docker has it. Rejects with UsageError. */
+  async ensureImage(image: string): Promise<string> {
+    if (await this.#hasImage(image)) return image;
+    try {
+      await awaitProgress(this.#api, await this.#api.pull(image));
+    } catch (error) {
+      const remedy = 'get it with "docker pull" or "docker load", or name another one with --image';
+      throw new UsageError(`the image ${image} cannot be pulled: ${messageOf(error)}; ${remedy}`, { cause: error });
+    }
+    return image;
+  }
+
+  async #hasImage(image: string): Promise<boolean> {
+    return (await ignoring([404], this.#api.getImage(image).inspect())) !== undefined;
   }
 
   /** Resolves with the subnet. Docker gives fixed addresses only in a subnet that the user has named, so it first chooses a free one. */
@@ -130,3 +153,15 @@ export class DockerHost {
 const filtersOf = (name: string | undefined) => ({
   label: [name === undefined ? clusterLabel : `${clusterLabel}=${name}`],
 });
+
+/** Docker Desktop, Colima and others each have a socket of their own, which the command `docker` knows by its context. */
+async function socketOfContext(): Promise<string | undefined> {
+  if (!Bun.which("docker")) return undefined;
+  const command = ["docker", "context", "inspect", "--format", "{{.Endpoints.docker.Host}}"];
+  const child = Bun.spawn(command, { stdio: ["ignore", "pipe", "ignore"], timeout: 10_000 });
+  const host = (await child.stdout.text()).trim();
+  if ((await child.exited) !== 0) return undefined;
+  const socket = socketOf(host);
+  if (socket !== undefined) return socket;
+  throw new UsageError(`the context of Docker is ${host}; choose one of this machine with "docker context use"`);
+}

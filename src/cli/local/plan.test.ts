@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { addressOf, containerOf, parseKubeconfig, withCluster, withoutCluster } from "./plan.ts";
+import { addressOf, containerOf, parseKubeconfig, socketOf, withCluster, withoutCluster } from "./plan.ts";
 
 const parse = (text: string) => parseKubeconfig("config", text);
 const own = parse(
@@ -31,4 +31,24 @@ test("only the first node publishes ports, and only on the loopback address", ()
   ]);
   expect(containerOf(cluster, 2, "token").HostConfig!.PortBindings).toEqual({});
   expect(addressOf(cluster, 2)).toBe("192.168.16.3");
+});
+
+test("a shared folder of Windows gets a path that Linux can have", () => {
+  const ports = { apiPort: 7443, httpPort: 80, httpsPort: 443, otherPorts: [] };
+  const cluster = {
+    name: "a",
+    image: "i",
+    subnet: "192.168.16.0/20",
+    sharedFolders: ["C:\\Users\\me", "/a\\b"],
+    ...ports,
+  };
+  expect(containerOf(cluster, 1).HostConfig!.Mounts!.slice(1)).toMatchObject([
+    { Source: "C:\\Users\\me", Target: "/c/Users/me" },
+    { Source: "/a\\b", Target: "/a\\b" },
+  ]);
+});
+
+test("the context of Docker must name a socket of this machine", () => {
+  const hosts = ["unix:///Users/me/.colima/docker.sock", "npipe:////./pipe/docker_engine", "ssh://me@far"];
+  expect(hosts.map(socketOf)).toEqual(["/Users/me/.colima/docker.sock", "//./pipe/docker_engine", undefined]);
 });

@@ -1,6 +1,6 @@
 /** The containers of a local cluster, and its entries in the user's kubeconfig (decision 0116). Pure. */
 import type { ContainerCreateOptions } from "dockerode";
-import { sharedFoldersAnnotation } from "#api/compose/index.ts";
+import { pathOnNode, sharedFoldersAnnotation } from "#api/compose/index.ts";
 import { dumpYaml, parseYamlDocuments } from "#api/index.ts";
 import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
@@ -15,7 +15,7 @@ export interface LocalCluster {
   readonly httpPort: number;
   readonly httpsPort: number;
   readonly otherPorts: readonly number[];
-  /** The nodes have these folders of the user's machine under the same paths. */
+  /** The nodes have these folders of the user's machine, each under its `pathOnNode`. */
   readonly sharedFolders: readonly string[];
 }
 
@@ -61,7 +61,7 @@ export function containerOf(cluster: LocalCluster, number: number, token?: strin
       Mounts: [
         // The layers of pods cannot lie on the overlay of the container.
         { Type: "volume", Source: name, Target: "/var/lib/kubun", VolumeOptions: { Labels } as never },
-        ...sharedFolders.map((path) => ({ Type: "bind" as const, Source: path, Target: path })),
+        ...sharedFolders.map((path) => ({ Type: "bind" as const, Source: path, Target: pathOnNode(path) })),
       ],
       NetworkMode: network,
       PortBindings: Object.fromEntries(
@@ -127,3 +127,8 @@ const withoutEntries = (config: Kubeconfig, entry: string): Kubeconfig => ({
     sections.map((section) => [section, (config[section] ?? []).filter((each) => each["name"] !== entry)]),
   ),
 });
+
+/** `host` is what `docker context inspect` names. Returns undefined for a daemon that is not behind a socket of this machine. */
+export function socketOf(host: string): string | undefined {
+  return /^(?:unix|npipe):\/\/(.+)$/.exec(host)?.[1];
+}

@@ -43,6 +43,14 @@ export class AgentCommand extends Command {
       .option("--context <name>", "context of the kubeconfig (default: its current one)");
   }
 
+  /** On other systems, the command and its subcommands say what to use instead. */
+  needsLinux(): this {
+    return this.hook("preAction", () => {
+      if (process.platform === "linux") return;
+      throw new UsageError(`"${this.path()}" needs Linux; here, "agent local create" starts a cluster in Docker`);
+    });
+  }
+
   outputs(...formats: readonly string[]): this {
     return this.addOption(
       this.createOption("-o, --output <format>", formats.join(", ")).argParser(oneOf("-o", formats)),

@@ -13,6 +13,7 @@ export function defineLocal(program: AgentCommand, io: Io): void {
       "Start a cluster whose nodes are containers, and make it the current context.",
     )
     .option("--nodes <number>", "number of nodes (default: 1)")
+    .option("--image <name>", "image of the nodes (default: this program on Linux, else the image of its release)")
     .option("--api-port <port>", "port of the API at 127.0.0.1 (default: 6443)")
     .option("--http-port <port>", "port of Ingresses for HTTP (default: 80)")
     .option("--https-port <port>", "port of Ingresses for HTTPS (default: 443)")

@@ -65,6 +65,7 @@ function defineUp(program: AgentCommand, io: Io): void {
       "sudo agent up --data-dir /srv/kubun --bind 127.0.0.1",
       "agent up --runtime simulated --data-dir /tmp/try",
     )
+    .needsLinux()
     .runs(async (_words, options) => (await import("../commands/up.ts")).up(io, options));
 }
 
@@ -81,6 +82,7 @@ function defineJoin(program: AgentCommand, io: Io): void {
       "sudo agent join 10.0.0.5 --token kubun1.…",
       "sudo agent join 10.0.0.5:6443 --token kubun1.… --role worker --label disk=ssd",
     )
+    .needsLinux()
     .runs(async ([peer], options) => (await import("../commands/up.ts")).join(io, peer, options));
 }
 
@@ -97,6 +99,7 @@ function defineInstall(program: AgentCommand, io: Io): void {
     .option("--no-check", "install also if agent check finds a problem");
   withNodeFlags(command, ["joining", "node", "addresses", "resources", "pods", "cluster", "store", "access", "audit"])
     .examples("sudo dist/agent install", "sudo dist/agent install --join 10.0.0.5 --token-file token")
+    .needsLinux()
     .runs(async (_words, options) => (await import("../commands/install.ts")).install(io, options));
 }
 
@@ -113,6 +116,7 @@ function defineUninstall(program: AgentCommand, io: Io): void {
     .option("--force", "also if the node has not left its cluster")
     .option("-y, --yes", "do not ask")
     .examples("sudo agent uninstall", "sudo agent leave --yes && sudo agent uninstall --yes")
+    .needsLinux()
     .runs(async (_words, options) => (await import("../commands/install.ts")).uninstall(io, options));
 }
 
@@ -130,6 +134,7 @@ function defineLeave(program: AgentCommand, io: Io): void {
     .option("--delete-volumes", "do not move the volumes; reset the node, and delete them and its backups")
     .option("-y, --yes", "do not ask")
     .examples("sudo agent leave", "sudo agent leave --timeout 5m --yes")
+    .needsLinux()
     .runs(async (_words, options) => (await import("../commands/leave.ts")).leave(io, options));
 }
 
@@ -278,6 +283,7 @@ function defineReset(program: AgentCommand, io: Io): void {
     .option("--delete-volumes", "also delete the volumes, their snapshots and the backups of this node")
     .option("-y, --yes", "do not ask")
     .examples("sudo agent reset --yes")
+    .needsLinux()
     .runs(async (_words, options) => (await import("../commands/reset.ts")).reset(io, options));
 }
 
@@ -290,5 +296,6 @@ function defineEnvtest(program: AgentCommand, io: Io): void {
         "their folder (default: ~/.cache/kubun/envtest).",
     )
     .examples("KUBEBUILDER_ASSETS=$(agent envtest) go test ./...")
+    .needsLinux()
     .runs(async ([folder]) => (await import("../commands/envtest.ts")).writeAssets(io, folder));
 }

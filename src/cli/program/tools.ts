@@ -20,7 +20,7 @@ function defineHello(program: AgentCommand, io: Io): void {
 }
 
 function defineBench(program: AgentCommand, io: Io): void {
-  const bench = program.define("bench", "run benchmarks on this machine").helpCommand(false);
+  const bench = program.define("bench", "run benchmarks on this machine").needsLinux().helpCommand(false);
   const load = () => import("../commands/bench.ts");
   const measured = (command: AgentCommand) =>
     command
@@ -114,7 +114,10 @@ function defineSim(program: AgentCommand, io: Io): void {
 }
 
 function defineChaos(program: AgentCommand, io: Io): void {
-  const chaos = program.define("chaos", "inject faults into real clusters, and check them").helpCommand(false);
+  const chaos = program
+    .define("chaos", "inject faults into real clusters, and check them")
+    .needsLinux()
+    .helpCommand(false);
   const load = () => import("../commands/chaos.ts");
   const run = chaos
     .define(

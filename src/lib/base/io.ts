@@ -1,5 +1,7 @@
 /** The real World: system clock, random numbers, and a log on stderr. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { IdleCollections, lookIntervalMs } from "./idle-collections.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import type { Clock, Random, World } from "./world.ts";
@@ -38,7 +40,7 @@ export function createSystemWorld(options: { readonly level: LogLevel }): World 
 }
 
 /**
- * Starts a thread. `entry` is the path of its entry file in the repository; scripts/build.ts has a list of them, because
+ * Starts a thread. `entry` is the path of its entry file in the repository; scripts/release/compile.ts has a list of them, because
  * the compiled binary has such files below a root of its own.
  */
 export function startThread(entry: `src/${string}.ts`): Worker {
@@ -69,7 +71,7 @@ export function collectGarbageWhenIdle(): void {
   }, lookIntervalMs).unref();
 }
 
-const compiledRoot = "/$bunfs/root/";
+const compiledRoot = process.platform === "win32" ? "B:/~BUN/root/" : "/$bunfs/root/";
 
 /**
  * Returns the path of a folder that the build embeds in the binary. Without a binary, it is that of the folder below
@@ -89,8 +91,9 @@ export function openFilesMax(): number {
   return max === undefined ? Infinity : Number(max);
 }
 
-/** Makes a folder that only this user can enter. It lies in /var/tmp, because /tmp is often in memory. */
+/** Makes a folder that only this user can enter. On Linux it lies in /var/tmp, because /tmp is often in memory. */
 export function temporaryDirectory(prefix: string): Disposable & { readonly path: string } {
-  const path = mkdtempSync(`${process.env["TMPDIR"] ?? "/var/tmp"}/${prefix}`);
+  const parent = process.platform === "linux" ? (process.env["TMPDIR"] ?? "/var/tmp") : tmpdir();
+  const path = mkdtempSync(join(parent, prefix));
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }

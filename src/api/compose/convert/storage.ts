@@ -4,7 +4,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { ConfigMap, PersistentVolumeClaim, Secret, Volume, VolumeMount } from "#api/types/core.v1.ts";
 import { parseBytes } from "../load/short-forms.ts";
 import type { FileReference, Path, Project, ServiceVolume } from "../model.ts";
-import { objectName, shortHash } from "../names.ts";
+import { objectName, pathOnNode, shortHash } from "../names.ts";
 import { compact, projectMetadata, readExtension, type ServiceContext, serviceMetadata } from "./context.ts";
 
 /** `Attachment` is one mount of the container, with all that it needs. */
@@ -207,7 +207,7 @@ function bindOf(
   if (!isOutOfReach) {
     if (bind?.create_host_path === false && local !== undefined && !files.stat(source))
       return notes.refuse(path, `${source} does not exist`);
-    return onNode(context, { mount, source: { hostPath: { path: source } } }, path);
+    return onNode(context, source, { mount }, path);
   }
   const stat = files.stat(source);
   if (!stat?.isFile || stat.sizeBytes > fileBytesMax) {
@@ -220,9 +220,14 @@ function bindOf(
 }
 
 /** A path of the machine binds the pod to one node. */
-function onNode(context: ServiceContext, attachment: Attachment, path: Path): Attachment | undefined {
+function onNode(
+  context: ServiceContext,
+  source: string,
+  use: Pick<Attachment, "mount" | "isDevice">,
+  path: Path,
+): Attachment | undefined {
   const { target, extension, notes } = context;
-  const source = attachment.source.hostPath!.path;
+  const attachment = { ...use, source: { hostPath: { path: pathOnNode(source) } } };
   const [first, ...others] = target.nodes ?? [];
   const node = extension.node ?? target.nodeWithPath?.(source) ?? (others.length === 0 ? first?.name : undefined);
   // Every machine has these files.
@@ -243,7 +248,7 @@ function deviceOf(
   if (!source.startsWith("/"))
     return context.notes.refuse(path, "kubun gives a device of CDI to a pod through a ResourceClaim (docs/devices.md)");
   const mount = compact({ mountPath: target, readOnly: permissions.includes("w") ? undefined : true });
-  return onNode(context, { mount, source: { hostPath: { path: source } }, isDevice: true }, path);
+  return onNode(context, source, { mount, isDevice: true }, path);
 }
 
 /** An entry is a path, with options such as `:size=64m,mode=1777`. */

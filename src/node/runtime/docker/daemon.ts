@@ -62,9 +62,16 @@ export async function importImage(
   const [repo, tag] = name.split(":");
   const { Readable } = await import("node:stream");
   const progress = await api.importImage(Readable.from(rootfs) as never, { repo, tag } as never);
-  await new Promise<void>((resolve, reject) =>
-    api.modem.followProgress(progress as unknown as NodeJS.ReadableStream, (error) =>
-      error ? reject(error) : resolve(),
-    ),
+  await awaitProgress(api, progress as unknown as NodeJS.ReadableStream);
+}
+
+/** Resolves when a pull or an import has ended. The daemon reports a late failure inside of the stream, with status 200. */
+export function awaitProgress(api: Docker, progress: NodeJS.ReadableStream): Promise<void> {
+  return new Promise((resolve, reject) =>
+    api.modem.followProgress(progress, (error, events: readonly { readonly error?: string }[] | null) => {
+      const late = events?.find((each) => each.error)?.error;
+      if (error || late) reject(error ?? new Error(late));
+      else resolve();
+    }),
   );
 }

@@ -1,7 +1,7 @@
 /** Images of the Docker daemon. */
 import type Docker from "dockerode";
 import { type ImageService, type ImageStatus, RuntimeError } from "../types.ts";
-import { messageOf, statusCodeOf } from "./daemon.ts";
+import { awaitProgress, messageOf, statusCodeOf } from "./daemon.ts";
 
 /** Other users of the daemon may need any of its images. */
 const pinned = { pinned: true } as const;
@@ -40,13 +40,9 @@ export function createDockerImages(docker: () => Promise<Docker>): ImageService 
       const abort = () => (progress as unknown as { destroy(): void }).destroy();
       signal?.addEventListener("abort", abort, { once: true });
       try {
-        await new Promise<void>((resolve, reject) =>
-          api.modem.followProgress(progress, (error, messages: readonly { error?: string }[] | null) => {
-            const failed = error?.message ?? messages?.find((each) => each.error)?.error;
-            if (failed) reject(new RuntimeError("ImagePullFailed", failed));
-            else resolve();
-          }),
-        );
+        await awaitProgress(api, progress);
+      } catch (error) {
+        throw new RuntimeError("ImagePullFailed", messageOf(error), error);
       } finally {
         signal?.removeEventListener("abort", abort);
       }

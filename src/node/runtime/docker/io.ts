@@ -1,3 +1,3 @@
 /** What `agent local` needs to run nodes as containers of Docker. */
 export { selfTar } from "../images/build-self.ts";
-export { connectDocker, ignoring, importImage, messageOf, openStream } from "./daemon.ts";
+export { awaitProgress, connectDocker, ignoring, importImage, messageOf, openStream } from "./daemon.ts";
