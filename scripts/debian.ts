@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { run } from "./run.ts";
+import { mustRun, run } from "./run.ts";
 
 export interface DebianRequest {
   readonly packages: readonly string[];
@@ -22,6 +22,10 @@ export interface DebianRequest {
   readonly suite?: string;
   /** Also unpacks the packages that these depend on. */
   readonly withDependencies?: boolean;
+  /** The word is Debian's, such as `arm64`. The default is the processor of this machine. */
+  readonly architecture?: string;
+  /** Also writes the description of each package to var/lib/dpkg/status.d, as images without dpkg have it. */
+  readonly withStatus?: boolean;
   /** The folder for the unpacked files. If it exists, nothing is downloaded. */
   readonly into: string;
 }
@@ -34,7 +38,7 @@ export const debianObstacle = (): string | undefined => (debianSources(undefined
 /** Resolves with the folder; rejects with the output of apt. */
 export async function unpackDebianPackages(request: DebianRequest): Promise<string> {
   if (existsSync(request.into)) return request.into;
-  const apt = await aptFor(request.suite);
+  const apt = await aptFor(request);
   mkdirSync(dirname(request.into), { recursive: true });
   // Another process may do the same.
   const work = mkdtempSync(`${request.into}.part-`);
@@ -48,6 +52,10 @@ export async function unpackDebianPackages(request: DebianRequest): Promise<stri
     await must([...apt, ...download, ...request.packages], debs);
     for (const deb of readdirSync(debs).filter((name) => name.endsWith(".deb"))) {
       await must(["dpkg", "-x", join(debs, deb), root], work);
+      if (request.withStatus) {
+        const description = await mustRun(["dpkg", "--field", join(debs, deb)]);
+        await Bun.write(join(root, "var/lib/dpkg/status.d", deb.split("_")[0]!), description);
+      }
     }
     renameSync(root, request.into);
   } catch (error) {
@@ -58,15 +66,16 @@ export async function unpackDebianPackages(request: DebianRequest): Promise<stri
   return request.into;
 }
 
-const aptCommands = new Map<string | undefined, Promise<readonly string[]>>();
+const aptCommands = new Map<string, Promise<readonly string[]>>();
 
 /** The command `apt-get` with package lists of its own. The lists of a suite are downloaded once for each process. */
-function aptFor(suite: string | undefined): Promise<readonly string[]> {
-  if (!aptCommands.has(suite)) aptCommands.set(suite, updateLists(suite));
-  return aptCommands.get(suite)!;
+function aptFor(request: DebianRequest): Promise<readonly string[]> {
+  const key = `${request.suite} ${request.architecture}`;
+  if (!aptCommands.has(key)) aptCommands.set(key, updateLists(request));
+  return aptCommands.get(key)!;
 }
 
-async function updateLists(suite: string | undefined): Promise<readonly string[]> {
+async function updateLists({ suite, architecture }: DebianRequest): Promise<readonly string[]> {
   const sources = debianSources(suite);
   if (sources === undefined) throw new Error(noMirror);
   const folder = mkdtempSync(join(tmpdir(), "kubun-apt-"));
@@ -87,6 +96,7 @@ async function updateLists(suite: string | undefined): Promise<readonly string[]
     "Acquire::Languages=none",
     "Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false",
     "Acquire::Retries=3",
+    ...(architecture ? [`APT::Architecture=${architecture}`, `APT::Architectures=${architecture}`] : []),
   ];
   const apt = ["apt-get", "-q", ...settings.flatMap((setting) => ["-o", setting])];
   await must([...apt, "update"], folder);

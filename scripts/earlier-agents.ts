@@ -1,5 +1,14 @@
-/** Builds the binaries of earlier commits into .cache/tools, for test/e2e/mixed-versions.test.ts and bench/earlier.ts. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+/** Builds the binaries of other versions into .cache/tools, for the tests of upgrades and for bench/earlier.ts. */
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join, resolve } from "node:path";
 import { mustRun } from "./run.ts";
 
@@ -30,10 +39,26 @@ export function builtAgent(version: EarlierVersion): string | undefined {
 /** Rejects with the output of the step that fails. */
 export async function ensureEarlierAgents(): Promise<void> {
   for (const version of earlierVersions) await ensureEarlierAgent(version);
+  if (!existsSync(nextMinorAgent())) await build("HEAD", { path: nextMinorAgent(), edit: raiseMinorVersion });
+}
+
+/**
+ * No commit with `agent upgrade` has served another minor version of Kubernetes. So this binary is the last commit, and says that it
+ * serves the next one. It exists after `ensureEarlierAgents`.
+ */
+export const nextMinorAgent = (): string =>
+  join(builds, `${git("log", "-1", "--format=%H", "--", "src", "cmd")}-next-minor`);
+
+function raiseMinorVersion(sources: string): void {
+  const path = join(sources, "src/api/release.ts");
+  writeFileSync(
+    path,
+    readFileSync(path, "utf8").replace(/minor: (\d+)/, (_, minor) => `minor: ${Number(minor) + 1}`),
+  );
 }
 
 export async function ensureEarlierAgent(version: EarlierVersion): Promise<void> {
-  if (!builtAgent(version)) await build(commitOf(version)!);
+  if (!builtAgent(version)) await build(commitOf(version)!, { path: join(builds, commitOf(version)!) });
 }
 
 /** The previous commit is the last one whose sources differ from the present ones, unless KUBUN_PREVIOUS names another. */
@@ -50,7 +75,11 @@ function git(...words: readonly string[]): string | undefined {
   return success ? stdout.toString().trim() : undefined;
 }
 
-async function build(commit: string): Promise<void> {
+/** A binary with changed sources is never measured, so it gets the quick kind of code. */
+async function build(
+  commit: string,
+  { path, edit }: { path: string; edit?: (sources: string) => void },
+): Promise<void> {
   mkdirSync(builds, { recursive: true });
   const cwd = mkdtempSync(join(builds, "build-"));
   try {
@@ -58,8 +87,9 @@ async function build(commit: string): Promise<void> {
     await mustRun(["tar", "-xf", "sources.tar"], { cwd });
     const hasSameDependencies = readFileSync(join(cwd, "package-lock.json")).equals(readFileSync("package-lock.json"));
     if (hasSameDependencies) symlinkSync(resolve("node_modules"), join(cwd, "node_modules"));
-    await mustRun(["npm", "run", "build"], { cwd, timeoutMs: buildMsMax });
-    renameSync(join(cwd, "dist/agent"), join(builds, commit));
+    edit?.(cwd);
+    await mustRun(["npm", "run", "build", ...(edit ? ["--", "--bytecode"] : [])], { cwd, timeoutMs: buildMsMax });
+    renameSync(join(cwd, "dist/agent"), path);
   } finally {
     rmSync(cwd, { recursive: true, force: true });
   }

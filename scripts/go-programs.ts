@@ -37,6 +37,7 @@ export async function ensureGoProgram(program: GoProgram): Promise<void> {
 
 const goModules = {
   pebble: { packages: "github.com/letsencrypt/pebble/v2/cmd/...", version: "v2.10.3" },
+  nfpm: { packages: "github.com/goreleaser/nfpm/v2/cmd/nfpm", version: "v2.48.0" },
   h2spec: { packages: "github.com/summerwind/h2spec/cmd/h2spec", version: "v2.2.1+incompatible" },
 } as const;
 

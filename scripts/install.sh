@@ -1,16 +1,21 @@
 #!/bin/sh
 # Installs kubun as a service that starts at boot. See docs/install.md.
 #
-# This script only fetches the program and verifies it. "agent install" does the rest, and gets all other flags.
+# This script only fetches the program and verifies it (decision 0117). "agent install" does the rest, and gets all other flags.
 set -eu
+
+# A release puts its key between the quotes.
+own_key=''
 
 usage() {
 	cat <<'END'
-Usage: install.sh [--from SOURCE] [--sha256 CHECKSUM] [flags of "agent install"]
+Usage: install.sh [--from SOURCE] [--public-key KEY | --sha256 CHECKSUM] [flags of "agent install"]
 
   --from SOURCE      a release folder with SHA256SUMS, its URL, or the program itself
                      (default: the folder of this script)
-  --sha256 CHECKSUM  of SHA256SUMS, or of the program; a URL without HTTPS needs it
+  --public-key KEY   Ed25519 key that has signed the release (default: that of this script's release)
+  --sha256 CHECKSUM  of SHA256SUMS, or of the program; it takes the place of the signature
+  --save-as FILE     only keep the verified program there, and install nothing
 
   sudo sh install.sh                                       the first node of a cluster
   sudo sh install.sh --join 10.0.0.5 --token-file token    a further node
@@ -43,6 +48,19 @@ verify() {
 	[ "$found" = "$2" ] || fail "$3 has the checksum $found, not $2; it is damaged, or another file"
 }
 
+# verify_signature KEY. SHA256SUMS.sig has an Ed25519 signature of SHA256SUMS.
+verify_signature() {
+	pin='pass the checksum of SHA256SUMS with --sha256'
+	printf '%s\n' "$1" | grep -Eqx 'MCowBQYDK2VwAyEA[A-Za-z0-9+/]{43}=' ||
+		fail "--public-key takes the 60 characters of an Ed25519 key, which begin with MCow"
+	openssl pkeyutl -help 2>&1 | grep -q -- -rawin || fail "the signature needs OpenSSL 3; install it, or $pin"
+	(fetch "$from/SHA256SUMS.sig" "$work/signature") || fail "$from is not signed. If you have built it, $pin"
+	printf -- '-----BEGIN PUBLIC KEY-----\n%s\n-----END PUBLIC KEY-----\n' "$1" >"$work/key"
+	openssl pkeyutl -verify -rawin -pubin -inkey "$work/key" -in "$work/SHA256SUMS" -sigfile "$work/signature" >/dev/null 2>&1 ||
+		fail "$from is not signed by the key $1; it may be forged. If you trust it, pass its key with --public-key, or $pin"
+	echo "The release is signed by the key $1." >&2
+}
+
 program_name() {
 	[ "$(uname -s)" = Linux ] || fail "kubun needs Linux"
 	case $(uname -m) in
@@ -55,18 +73,24 @@ program_name() {
 # Leaves the program in $work/agent.
 fetch_program() {
 	if [ -f "$from" ]; then
+		[ -z "$public_key" ] || fail "one program has no signature; --public-key needs the folder of a release"
 		fetch "$from" "$work/agent"
 		[ -z "$sha256" ] || verify "$work/agent" "$sha256" "$from"
 		return
 	fi
+	[ -n "$public_key$sha256" ] || public_key=$own_key
 	case $from in
-	http://*) [ -n "$sha256" ] || fail "HTTP does not protect the checksums; pass --sha256 with that of SHA256SUMS" ;;
-	https://*) ;;
+	http://* | https://*)
+		[ -n "$public_key$sha256" ] || fail "this script knows no key that could verify the download;" \
+			"pass its key with --public-key, or the checksum of SHA256SUMS with --sha256"
+		;;
 	*) [ -f "$from/SHA256SUMS" ] || fail "$from is no release: it has no SHA256SUMS. Name one with --from" ;;
 	esac
 	name=$(program_name)
 	fetch "$from/SHA256SUMS" "$work/SHA256SUMS"
 	[ -z "$sha256" ] || verify "$work/SHA256SUMS" "$sha256" "$from/SHA256SUMS"
+	[ -z "$public_key" ] || verify_signature "$public_key"
+	[ -n "$public_key$sha256" ] || echo "No signature was verified, so be sure where these files come from." >&2
 	expected=$(sed -n "s/^\([0-9a-f]\{64\}\) [ *]$name\$/\1/p" "$work/SHA256SUMS")
 	[ -n "$expected" ] || fail "$from/SHA256SUMS does not list $name"
 	fetch "$from/$name" "$work/agent"
@@ -87,6 +111,8 @@ try_program() {
 main() {
 	from=
 	sha256=
+	public_key=
+	save_as=
 	# Moves each flag of "agent install" to the end of the arguments, and takes the others out.
 	left=$#
 	while [ "$left" -gt 0 ]; do
@@ -94,7 +120,7 @@ main() {
 		shift
 		left=$((left - 1))
 		case $word in
-		--from | --sha256)
+		--from | --sha256 | --public-key | --save-as)
 			[ "$left" -gt 0 ] || fail "$word needs a value"
 			word=$word=$1
 			shift
@@ -104,6 +130,8 @@ main() {
 		case $word in
 		--from=*) from=${word#*=} ;;
 		--sha256=*) sha256=${word#*=} ;;
+		--public-key=*) public_key=${word#*=} ;;
+		--save-as=*) save_as=${word#*=} ;;
 		--token | --token=*) fail "other users can read the arguments of this script; use --token-file or \$KUBUN_TOKEN" ;;
 		-h | --help) usage && return ;;
 		*) set -- "$@" "$word" ;;
@@ -124,7 +152,12 @@ main() {
 	fetch_program
 	chmod 700 "$work/agent"
 	try_program
-	"$work/agent" install "$@"
+	if [ -n "$save_as" ]; then
+		[ $# = 0 ] || fail "--save-as installs nothing, so it takes no $1"
+		install -m 755 -- "$work/agent" "$save_as"
+	else
+		"$work/agent" install "$@"
+	fi
 }
 
 # Nothing runs if a download of this script was cut off.

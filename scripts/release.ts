@@ -1,60 +1,97 @@
-/** The folder that install.sh and `agent upgrade` read: a program for each processor, and their checksums. */
-import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { packages } from "../package-lock.json";
+/** `npm run release` makes everything that is published, and publishes nothing (docs/releasing.md). */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Command, Option } from "commander";
+import { formatPublicKey } from "#cli/arguments/release-signature.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
+import { fullName } from "#node/runtime/images/index.ts";
+import { version } from "../package.json";
+import { compile, prepareAssets } from "./release/compile.ts";
+import { findComponents, formatCycloneDx, formatNotices } from "./release/components.ts";
+import { emptyReleaseFolder, finishReleaseFolder, releaseFolder } from "./release/folder.ts";
+import { makeImage } from "./release/image.ts";
+import { readSigningKey } from "./release/key.ts";
+import { makeLinuxPackages } from "./release/linux-packages.ts";
+import { releaseNotes } from "./release/notes.ts";
+import { makeNpmPackages } from "./release/npm-packages.ts";
+import { noticesName, type ReleasePlan } from "./release/plan.ts";
+import { platforms, programNameOf } from "./release/platforms.ts";
 import { mustRun } from "./run.ts";
 
-const releaseFolder = "dist/release";
+const platformNames = platforms.map(({ name }) => name);
+const options = new Command("npm run release --")
+  .description(`Runs all tests, and then makes the files of a release in ${releaseFolder}.`)
+  .option("--key <file>", "private Ed25519 key in PEM (default: the text of $KUBUN_RELEASE_KEY)")
+  .option("--repository <owner/name>", "repository on GitHub, for links and for the name of the image")
+  .option("--image <name>", "name of the image, without a tag (default: ghcr.io/OWNER/NAME, or kubun.local/kubun)")
+  .addOption(new Option("--only <platform...>", "leave the other platforms out").choices(platformNames))
+  .option("--no-tests", "the tests have passed on this commit already")
+  .parse()
+  .opts<{ key?: string; repository?: string; image?: string; only?: string[]; tests: boolean }>();
 
-/** Bun makes machine code only for the system on which it runs, and the tests have run it only on this one (decision 0111). */
-export const canMakeMachineCode = process.platform === "linux" && process.arch === "x64";
+/** Each of these adds its files to the folder. */
+const parts: Readonly<Record<string, (plan: ReleasePlan) => Promise<void>>> = {
+  "the image": makeImage,
+  "the .deb and .rpm packages": makeLinuxPackages,
+  "the npm packages": makeNpmPackages,
+};
 
-/** These flags of `bun build` choose the kind of code. */
-export async function machineCode(): Promise<readonly string[]> {
-  const { compileSpawnCode } = await import("#node/runtime/embedded/shim/spawn-code.ts");
-  return ["--aot", `--define=KUBUN_SPAWN_CODE="${compileSpawnCode().toHex()}"`];
+await release().catch((error: unknown) => {
+  console.error(`error: ${errorMessage(error)}`);
+  process.exit(1);
+});
+
+async function release(): Promise<void> {
+  const key = readSigningKey({ path: options.key, text: process.env.KUBUN_RELEASE_KEY });
+  // No test and no tool needs the key.
+  delete process.env.KUBUN_RELEASE_KEY;
+  using work = temporaryDirectory("kubun-release-");
+  const plan = await planRelease(work.path, formatPublicKey(key));
+  const notes = releaseNotes(readFileSync("CHANGELOG.md", "utf8"), plan);
+  const components = findComponents();
+  if (options.tests) await runTests();
+
+  const { folder } = plan;
+  emptyReleaseFolder(folder);
+  writeFileSync(join(folder, "NOTES.md"), notes);
+  writeFileSync(join(folder, noticesName), formatNotices(components));
+  writeFileSync(join(folder, `kubun-${version}.cdx.json`), formatCycloneDx(components, plan));
+  await prepareAssets();
+  const isBytecode = process.env.KUBUN_BUILD === "bytecode";
+  for (const platform of plan.platforms)
+    await compile(join(folder, programNameOf(platform)), { platform, isBytecode, release: plan });
+  for (const [name, make] of Object.entries(parts)) {
+    console.log(`making ${name}`);
+    await make(plan);
+  }
+  console.log(await finishReleaseFolder(folder, key));
+  console.log(`It is signed by the key ${plan.publicKey}. docs/releasing.md says how to publish it.`);
 }
 
-export const bytecode = ["--bytecode", "--minify-syntax", "--minify-whitespace"];
-
-/** By the name that Go and Kubernetes use: the target of Bun, and the npm package with Bun for it. */
-const targets = {
-  amd64: { target: "bun-linux-x64", name: "@oven/bun-linux-x64" },
-  arm64: { target: "bun-linux-arm64", name: "@oven/bun-linux-aarch64" },
-} as const;
-
-/** `compile` gets the path of the program, and more flags for `bun build`. */
-export async function buildRelease(compile: (path: string, flags: readonly string[]) => Promise<void>): Promise<void> {
-  rmSync(releaseFolder, { recursive: true, force: true });
-  mkdirSync(releaseFolder, { recursive: true });
-  copyFileSync("scripts/install.sh", join(releaseFolder, "install.sh"));
-  const files = ["install.sh"];
-  for (const [architecture, { target, name }] of Object.entries(targets)) {
-    files.push(`agent-linux-${architecture}`);
-    const flags =
-      canMakeMachineCode && architecture === "amd64"
-        ? await machineCode()
-        : [...bytecode, `--target=${target}`, `--compile-executable-path=${await ensureBun(name)}`];
-    await compile(join(releaseFolder, files.at(-1)!), flags);
-  }
-  const sums = files.map((file) => `${Bun.SHA256.hash(readFileSync(join(releaseFolder, file)), "hex")}  ${file}\n`);
-  writeFileSync(join(releaseFolder, "SHA256SUMS"), sums.join(""));
-  console.log(`${releaseFolder}/SHA256SUMS has the checksum ${Bun.SHA256.hash(sums.join(""), "hex")}`);
+async function planRelease(work: string, publicKey: string): Promise<ReleasePlan> {
+  const { repository, only = platformNames } = options;
+  if (repository !== undefined && !/^[\w.-]+\/[\w.-]+$/.test(repository))
+    throw new Error("--repository takes OWNER/NAME");
+  const { image = repository ? `ghcr.io/${repository.toLowerCase()}` : "kubun.local/kubun" } = options;
+  const imageName = fullName(`${image}:${version}`);
+  if (imageName === undefined) throw new Error(`${image} is no name of an image without a tag`);
+  return {
+    version,
+    work,
+    publicKey,
+    folder: releaseFolder,
+    platforms: platforms.filter(({ name }) => only.includes(name)),
+    image: imageName,
+    repository: repository && `https://github.com/${repository}`,
+    time: new Date((await mustRun(["git", "log", "-1", "--format=%cI"])).trim()),
+  };
 }
 
-/** npm installs only the package for this machine, but package-lock.json has the checksums of all. */
-async function ensureBun(name: (typeof targets)[keyof typeof targets]["name"]): Promise<string> {
-  const { version, integrity } = packages[`node_modules/${name}`];
-  const folder = resolve(".cache/bun", `${name.replace("@oven/", "")}-${version}`);
-  const program = join(folder, "bun");
-  if (existsSync(program)) return program;
-  mkdirSync(folder, { recursive: true });
-  const archive = (await mustRun(["npm", "pack", "--silent", `${name}@${version}`], { cwd: folder })).trim();
-  if (`sha512-${Bun.SHA512.hash(readFileSync(join(folder, archive)), "base64")}` !== integrity) {
-    throw new Error(`${name}@${version} does not have the checksum that package-lock.json names`);
+async function runTests(): Promise<void> {
+  if ((await mustRun(["git", "status", "--porcelain"])) !== "") throw new Error("commit your changes first");
+  for (const words of [["test:full", "--", "--no-conformance"], ["conformance"]]) {
+    const child = Bun.spawn(["npm", "run", ...words], { stdio: ["ignore", "inherit", "inherit"], env: process.env });
+    if ((await child.exited) !== 0) throw new Error(`"npm run ${words[0]}" has failed, so no release is made`);
   }
-  await mustRun(["tar", "-xzf", archive, "package/bin/bun"], { cwd: folder });
-  renameSync(join(folder, "package/bin/bun"), program);
-  rmSync(join(folder, archive));
-  return program;
 }

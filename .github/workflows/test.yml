@@ -1,4 +1,4 @@
-# `npm test` on each change, and `npm run test:full` each night.
+# `npm test` on each change, and `npm run test:full` each night. A release also needs all of conformance.
 name: test
 
 on:
@@ -8,6 +8,10 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
+    inputs:
+      is-release:
+        type: boolean
 
 permissions:
   contents: read
@@ -17,12 +21,12 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  IS_FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+  IS_FULL: ${{ inputs.is-release || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
 
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 20 || 180 }}
+    timeout-minutes: ${{ !inputs.is-release && (github.event_name == 'push' || github.event_name == 'pull_request') && 20 || 300 }}
     # The tests take their tools from Debian's archive, and run as root with namespaces and control groups.
     # Containers have overlay mounts, which cannot lie on the overlay of this container, so they get volumes.
     container:
@@ -42,3 +46,5 @@ jobs:
         run: npm test
       - if: env.IS_FULL == 'true'
         run: npm run test:full
+      - if: inputs.is-release
+        run: npm run conformance

@@ -71,6 +71,8 @@ export const downloads = {
   go: { obstacle: goObstacle, ensure: findGo },
   pebble: { obstacle: goObstacle, ensure: () => ensureGoModule("pebble") },
   h2spec: { obstacle: goObstacle, ensure: () => ensureGoModule("h2spec") },
+  nfpm: { obstacle: goObstacle, ensure: () => ensureGoModule("nfpm") },
+  rpm: installed("rpm", "rpm"),
   curl: installed("curl", "curl"),
   iproute2: installed("tc", "iproute2"),
   skopeo: installed("skopeo", "skopeo"),

@@ -34,7 +34,7 @@ export const table: readonly Row[] = [
   ["test/{hosts/*,e2e/simulated}", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
-  ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],
+  ["test/e2e/{mixed-versions,upgrade-paths}", "full", "binary", "earlier agents"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
   ["test/e2e/acme", "full", "binary", "pebble", "knot"],
   ["test/e2e/h2spec", "full", "binary", "h2spec"],
@@ -76,6 +76,7 @@ export const table: readonly Row[] = [
   ["test/peers/*", "full", "shared", "nginx", "go", "python"],
   ["src/lib/restic/restic", "full", "shared", "restic"],
   ["test/{docs,support}/browser", "full", "shared", "chromium"],
+  ["test/release/*", "full", "shared", "nfpm", "skopeo", "rpm"],
   ["test/portable/*", "full", "shared", "deno", "node"],
   ["test/integration/apiserver/sample-apiserver", "full", "shared", "kubectl", "etcd"],
 

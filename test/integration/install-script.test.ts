@@ -1,10 +1,13 @@
 /** Where install.sh and `agent upgrade` take a program from, and which ones they refuse. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { generateKeyPairSync, type KeyObject } from "node:crypto";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { finishReleaseFolder } from "#scripts/release/folder.ts";
 import { run } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
-import { readRelease } from "#cli/arguments/release.ts";
+import { readRelease, type ReleaseOptions } from "#cli/arguments/release.ts";
+import { formatPublicKey } from "#cli/arguments/release-signature.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
@@ -59,7 +62,9 @@ describe("install.sh", () => {
 
   test("explains a processor on which the program dies of an illegal instruction", async () => {
     const { folder } = makeRelease("old-processor", { [architecture]: "#!/bin/sh\nulimit -c 0; kill -ILL $$\n" });
-    const stderr = expect.stringMatching(/^error: this processor lacks .*SSE 4\.2.*"host".*\n$/);
+    const stderr = expect.stringMatching(
+      /^No signature was verified.*\nerror: this processor lacks .*SSE 4\.2.*"host".*\n$/,
+    );
     expect(await install("--from", folder)).toEqual({ code: 1, stdout: "", stderr });
   });
 
@@ -67,7 +72,7 @@ describe("install.sh", () => {
     ["it is damaged", ["--from", damaged.folder]],
     ["SHA256SUMS has the checksum", ["--from", good.folder, "--sha256", sumOf("")]],
     ["or another file", ["--from", program, "--sha256", sumOf("")]],
-    ["HTTP does not protect", ["--from", good.url]],
+    ["knows no key", ["--from", good.url]],
     ["does not list", ["--from", makeRelease("foreign", { s390x: echo }).folder]],
     ["does not run here", ["--from", makeRelease("failing", { [architecture]: "#!/bin/sh\nexit 1\n" }).folder]],
     ["is no release", []],
@@ -78,13 +83,18 @@ describe("install.sh", () => {
   });
 });
 
+const elf = (machine: number) => Uint8Array.of(0x7f, ...Buffer.from("ELF"), ...new Uint8Array(14), machine, 0);
+
 describe("the release of agent upgrade", () => {
-  const elf = (machine: number) => Uint8Array.of(0x7f, ...Buffer.from("ELF"), ...new Uint8Array(14), machine, 0);
+  mkdirSync(join(root, "endless"));
+  writeFileSync(join(root, "endless/SHA256SUMS"), new Uint8Array(1e6));
   const both = makeRelease("both", { amd64: elf(62), arm64: elf(183) });
   const programUrl = `${both.url}/agent-linux-arm64`;
   const read = async (release: string, sha256?: string, architectures?: ReadonlySet<string>) => {
     const rest = { folder: testFolder(), signal: new AbortController().signal, onProgress: () => undefined };
-    return (await readRelease(release, { sha256, architectures, ...rest })).map((binary) => binary.architecture);
+    return (await readRelease(release, { sha256, architectures, ...rest })).binaries.map(
+      (binary) => binary.architecture,
+    );
   };
 
   test("has the programs that the nodes need", async () => {
@@ -94,15 +104,102 @@ describe("the release of agent upgrade", () => {
   });
 
   test.each<[string, string, string | undefined]>([
-    ["HTTP does not protect", both.url, undefined],
+    ["knows no key", both.url, undefined],
     ["pass --sha256 with the checksum of the program", programUrl, undefined],
     ["it is damaged", programUrl, both.sha256],
     ["SHA256SUMS has the checksum", both.url, sumOf("")],
     ["HTTP 404", `${both.url}/none`, both.sha256],
     ["is no Linux program", "package.json", undefined],
     ["is no release", root, undefined],
+    ["no part of a release", `${server.url.origin}/endless`, sumOf("")],
     ["does not exist", join(root, "none"), undefined],
   ])("is refused: %s", async (message, release, sha256) => {
     await expect(read(release, sha256)).rejects.toThrow(message);
+  });
+});
+
+const [owner, forger] = [0, 1].map(() => generateKeyPairSync("ed25519").privateKey) as [KeyObject, KeyObject];
+
+async function signedRelease(name: string, program: string | Uint8Array, key: KeyObject | undefined) {
+  const folder = join(root, name);
+  mkdirSync(folder);
+  writeFileSync(join(folder, `agent-linux-${architecture}`), program);
+  await finishReleaseFolder(folder, key);
+  return { folder, url: `${server.url.origin}/${name}`, sha256: sumOf(readFileSync(join(folder, "SHA256SUMS"))) };
+}
+
+interface Verifier {
+  readonly name: string;
+  readonly program: string | Uint8Array;
+  /** Rejects with the message for the user. The verifier itself is of a release that `owner` has signed. */
+  accept(source: string, flags: Pick<ReleaseOptions, "sha256" | "publicKey">): Promise<unknown>;
+}
+
+const ownScript = join((await signedRelease("own", "", owner)).folder, "install.sh");
+const verifiers: readonly Verifier[] = [
+  {
+    name: "install.sh",
+    program: "#!/bin/sh\n",
+    async accept(source, { sha256 = "", publicKey = "" }) {
+      const saved = join(testFolder(), "agent");
+      const flags = ["--from", source, "--sha256", sha256, "--public-key", publicKey, "--save-as", saved];
+      const { code, stderr } = await run(["sh", ownScript, ...flags], { env: { TMPDIR: root, no_proxy: "127.0.0.1" } });
+      expect(existsSync(saved)).toBe(code === 0);
+      if (code !== 0) throw new Error(stderr);
+    },
+  },
+  {
+    name: "agent upgrade",
+    program: elf(62),
+    accept: (source, flags) =>
+      readRelease(source, {
+        ...flags,
+        ownKey: formatPublicKey(owner),
+        architectures: undefined,
+        folder: testFolder(),
+        signal: new AbortController().signal,
+        onProgress: () => undefined,
+      }),
+  },
+];
+
+const noTools = ["curl", "openssl"].map((program) => !Bun.which(program) && `${program} is not installed`);
+
+describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $name", ({ name, program, accept }) => {
+  const make = (kind: string, key: KeyObject | undefined) => signedRelease(`${name.at(0)}-${kind}`, program, key);
+
+  test("of the own key is enough, also over plain HTTP", async () => {
+    const { folder, url } = await make("good", owner);
+    for (const source of [folder, url]) await accept(source, {});
+    await expect(accept(url, { publicKey: formatPublicKey(forger) })).rejects.toThrow("may be forged");
+    await expect(accept(url, { publicKey: "key.pem" })).rejects.toThrow("begin with MCow");
+    const single = join(folder, `agent-linux-${architecture}`);
+    await expect(accept(single, { publicKey: formatPublicKey(owner) })).rejects.toThrow(
+      "needs the folder of a release",
+    );
+  });
+
+  test("of another key is refused, until the user names that key or the checksum", async () => {
+    const { folder, url, sha256 } = await make("forged", forger);
+    for (const source of [folder, url]) await expect(accept(source, {})).rejects.toThrow("may be forged");
+    await accept(url, { publicKey: formatPublicKey(forger) });
+    await accept(url, { sha256 });
+    await expect(accept(url, { sha256, publicKey: formatPublicKey(owner) })).rejects.toThrow("may be forged");
+  });
+
+  test("cannot be stripped, cut, or kept for other checksums", async () => {
+    await expect(accept((await make("stripped", undefined)).url, {})).rejects.toThrow("is not signed.");
+    const cut = await make("cut", owner);
+    writeFileSync(join(cut.folder, "SHA256SUMS.sig"), "");
+    await expect(accept(cut.url, {})).rejects.toThrow("may be forged");
+    const changed = await make("changed", owner);
+    appendFileSync(join(changed.folder, "SHA256SUMS"), "\n");
+    await expect(accept(changed.url, {})).rejects.toThrow("may be forged");
+  });
+
+  test("does not cover a program that was changed", async () => {
+    const { folder } = await make("patched", owner);
+    appendFileSync(join(folder, `agent-linux-${architecture}`), "#");
+    await expect(accept(folder, {})).rejects.toThrow("it is damaged");
   });
 });

@@ -5,10 +5,15 @@ import type { Binary } from "#cluster/upgrade/index.ts";
 import { architectureOfFile, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
+import { isSignedBy, signatureName, sumsName } from "./release-signature.ts";
 
 export interface ReleaseOptions {
   /** The checksum is that of the program, or of SHA256SUMS. */
   readonly sha256?: string | undefined;
+  /** The user names this key. */
+  readonly publicKey?: string | undefined;
+  /** This key has signed the release of the running program. */
+  readonly ownKey?: string | undefined;
   /** Only the programs for these processors are taken from a folder. Undefined takes all. */
   readonly architectures: ReadonlySet<string> | undefined;
   /**
@@ -23,41 +28,68 @@ export interface LocalBinary extends Binary {
   readonly path: string;
 }
 
-const sumsName = "SHA256SUMS";
+export interface Release {
+  readonly binaries: readonly LocalBinary[];
+  /** `signedBy` is the key whose signature was verified. */
+  readonly signedBy?: string | undefined;
+}
+
+/** A release has some thirty files. */
+const sumsBytesMax = 64 * 1024;
+/** The program has about 200 MB. */
+const programBytesMax = 2e9;
 const isUrl = (source: string): boolean => /^https?:\/\//.test(source);
 
-export async function readRelease(release: string, options: ReleaseOptions): Promise<readonly LocalBinary[]> {
+/** Rejects with UsageError unless every program has the checksum that the user, or the key, vouches for. */
+export async function readRelease(release: string, options: ReleaseOptions): Promise<Release> {
   const { architectures } = options;
   const sha256 = options.sha256?.toLowerCase();
   if (!isUrl(release) && !existsSync(release)) throw new UsageError(`${release} does not exist`);
   const base = release.replace(/\/(SHA256SUMS)?$/, "");
-  const sums = await readSums(base, options.signal);
-  if (sha256 === undefined && isUrl(release) && (sums === undefined || !sums.isSecure)) {
-    const what = sums === undefined ? `${base}/${sumsName} was not found` : "HTTP does not protect the checksums";
-    throw new UsageError(`${what}; pass --sha256 with the checksum of ${sums ? sumsName : "the program"}`);
-  }
-  if (sums === undefined) return [await take(release, sha256, options)];
-  checkSum(`${base}/${sumsName}`, { found: Bun.SHA256.hash(sums.text, "hex"), expected: sha256 });
+  const sums = base.includes("?") ? undefined : await readSmallFile(`${base}/${sumsName}`, options);
+  if (sums === undefined) return { binaries: [await takeSingle(release, sha256, options)] };
+  const signedBy = await checkSums(base, sums, { ...options, sha256 });
   const binaries: LocalBinary[] = [];
-  for (const [, sum, name, architecture = ""] of sums.text.matchAll(/^([0-9a-f]{64}) [ *](agent-linux-(\w+))$/gm)) {
+  const lines = sums.toString().matchAll(/^([0-9a-f]{64}) [ *](agent-linux-(\w+))$/gm);
+  for (const [, sum, name, architecture = ""] of lines) {
     if (architectures?.has(architecture) !== false) binaries.push(await take(`${base}/${name}`, sum, options));
   }
-  if (binaries.length > 0) return binaries;
+  if (binaries.length > 0) return { binaries, signedBy };
   throw new UsageError(`${base}/${sumsName} lists no agent-linux-${[...(architectures ?? ["amd64"])].join(" or -")}`);
 }
 
-/** Resolves with undefined if `base` is no release folder. */
-async function readSums(base: string, signal: AbortSignal): Promise<{ text: string; isSecure: boolean } | undefined> {
-  const source = `${base}/${sumsName}`;
-  if (!isUrl(base)) {
-    if (existsSync(source)) return { text: readFileSync(source, "utf8"), isSecure: true };
-    if (statSync(base || "/").isDirectory()) throw new UsageError(`${base} is no release: it has no ${sumsName}`);
-    return undefined;
+/** Resolves with the key that has signed the checksums, if one was asked. `--sha256` takes the place of the program's own key. */
+async function checkSums(base: string, sums: Buffer, options: ReleaseOptions): Promise<string | undefined> {
+  const { sha256, publicKey = sha256 === undefined ? options.ownKey : undefined } = options;
+  checkSum(`${base}/${sumsName}`, { found: Bun.SHA256.hash(sums, "hex"), expected: sha256 });
+  const remedy = `pass its key with --public-key, or the checksum of ${sumsName} with --sha256`;
+  if (publicKey === undefined) {
+    if (sha256 !== undefined || !isUrl(base)) return undefined;
+    throw new UsageError(`this program knows no key that could verify the download; ${remedy}`);
   }
-  if (base.includes("?")) return undefined;
-  const response = await download(source, signal);
-  const isSecure = [source, response.url].every((url) => url.startsWith("https:"));
-  return response.ok ? { text: await response.text(), isSecure } : undefined;
+  const signature = await readSmallFile(`${base}/${signatureName}`, options);
+  if (signature === undefined)
+    throw new UsageError(`${base} is not signed. If you have built it, pass the checksum of ${sumsName} with --sha256`);
+  if (isSignedBy(publicKey, { sums, signature })) return publicKey;
+  throw new UsageError(`${base} is not signed by the key ${publicKey}; it may be forged. If you trust it, ${remedy}`);
+}
+
+/** Resolves with undefined if there is no such file. */
+async function readSmallFile(source: string, options: ReleaseOptions): Promise<Buffer | undefined> {
+  if (!isUrl(source)) return existsSync(source) ? readFileSync(source) : undefined;
+  const response = await download(source, options.signal);
+  return response.ok ? Buffer.concat(await Array.fromAsync(bodyOf(response, sumsBytesMax))) : undefined;
+}
+
+/** One program has no signature. */
+function takeSingle(source: string, sha256: string | undefined, options: ReleaseOptions): Promise<LocalBinary> {
+  if (!isUrl(source) && statSync(source).isDirectory())
+    throw new UsageError(`${source} is no release: it has no ${sumsName}`);
+  if (options.publicKey !== undefined)
+    throw new UsageError(`${source}/${sumsName} was not found; --public-key needs the folder of a release`);
+  if (sha256 === undefined && isUrl(source))
+    throw new UsageError(`${source}/${sumsName} was not found; pass --sha256 with the checksum of the program`);
+  return take(source, sha256, options);
 }
 
 async function take(source: string, expected: string | undefined, options: ReleaseOptions): Promise<LocalBinary> {
@@ -78,12 +110,21 @@ async function save(url: string, path: string, { signal, onProgress }: ReleaseOp
   if (!response.ok) throw new UsageError(`${url} cannot be downloaded: HTTP ${response.status}`);
   const file = Bun.file(path).writer();
   let bytes = 0;
-  for await (const chunk of response.body ?? []) {
+  for await (const chunk of bodyOf(response, programBytesMax)) {
     await file.write(chunk);
     bytes += chunk.length;
     onProgress(`downloading ${url}: ${Math.round(bytes / 1e6)} MB`);
   }
   await file.end();
+}
+
+async function* bodyOf({ body, url }: Response, bytesMax: number): AsyncIterable<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of body ?? []) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new UsageError(`${url} has more than ${bytesMax} bytes, so it is no part of a release`);
+    yield chunk;
+  }
 }
 
 const download = (url: string, signal: AbortSignal): Promise<Response> =>

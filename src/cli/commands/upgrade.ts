@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Client } from "#api/client/index.ts";
-import { architecture } from "#app/index.ts";
+import { architecture, release as ownRelease } from "#app/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { isUnderWay, type Upgrade } from "#cluster/upgrade/index.ts";
 import { examineProgram, pieceBytes, readPiece } from "#cluster/upgrade/io.ts";
@@ -19,6 +19,7 @@ import { type Progress, withProgress } from "../terminal/progress.ts";
 
 export interface UpgradeOptions extends ConnectionOptions {
   readonly sha256?: string;
+  readonly publicKey?: string;
   readonly dryRun?: boolean;
   readonly without: readonly string[];
   readonly timeout?: string;
@@ -72,20 +73,23 @@ interface Command {
 }
 
 async function start({ io, client, options }: Command, release: string, status: UpgradeStatus) {
-  const { without, sha256, timeout = "40s", settle = "10s" } = options;
+  const { without, sha256, publicKey, timeout = "40s", settle = "10s" } = options;
   const times = { timeoutMs: Math.round(parseDuration(timeout)), settleMs: Math.round(parseDuration(settle)) };
   const nodes = status.nodes.filter(({ name }) => !without.includes(name));
   const known = nodes.flatMap((node) => node.architecture ?? []);
   const architectures = known.length === nodes.length ? new Set(known) : undefined;
   const folder = mkdtempSync(join(tmpdir(), "kubun-upgrade-"));
   try {
-    const local = await withProgress(io, `reading ${release}`, ({ update }) =>
-      readRelease(release, { sha256, architectures, folder, signal: io.signal, onProgress: update }),
+    const trust = { sha256, publicKey, ownKey: ownRelease.publicKey };
+    const { binaries: local, signedBy } = await withProgress(io, `reading ${release}`, ({ update }) =>
+      readRelease(release, { ...trust, architectures, folder, signal: io.signal, onProgress: update }),
     );
     const binaries = local.map((binary) => ({ ...binary, path: undefined }));
     const body = JSON.stringify({ binaries, without, ...times });
     await client.raw(`${upgradePath}?dryRun=All`, { method: "POST", body });
     for (const binary of local) io.out(`${await describeBinary(binary)}\n`);
+    if (signedBy !== undefined) io.out(`The release is signed by the key ${signedBy}.\n`);
+    else if (sha256 === undefined) io.out("No signature was verified, so be sure where these files come from.\n");
     io.out(`The nodes, in their order:\n${formatNodes({ nodes })}`);
     if (nodes.filter(({ role }) => role !== "worker").length < 3) {
       io.out("With fewer than three servers, the API pauses while a server restarts. Pods keep running.\n");

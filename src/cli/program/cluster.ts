@@ -286,7 +286,8 @@ function defineUpgrade(program: AgentCommand, io: Io): void {
         "healthy, all nodes go back. The release is a folder with SHA256SUMS, one program, or the URL of either. The " +
         "cluster does the work: Ctrl-C only ends the display.",
     )
-    .option("--sha256 <checksum>", "of the program, or of SHA256SUMS; a download needs it, except a folder by HTTPS")
+    .option("--public-key <key>", "Ed25519 key that has signed the release (default: that of this program's release)")
+    .option("--sha256 <checksum>", "of the program, or of SHA256SUMS; it takes the place of the signature")
     .option("--dry-run", "check, and show the order of the nodes")
     .repeatable("--without <node>", "leave this node out, and ignore its health; repeatable")
     .option("--timeout <time>", "time for a node to become healthy (default: 40s)")

@@ -11,33 +11,42 @@ export interface ImageToWrite {
   readonly references: readonly string[];
   readonly config: ArchiveBlob;
   readonly layers: readonly ArchiveBlob[];
+  /** Only an image in an index needs it. */
+  readonly platform?: { readonly os: string; readonly architecture: string };
 }
 
 const mediaTypeOf = (suffix: string): string => `application/vnd.oci.image.${suffix}`;
 const pathOf = ({ digest }: ArchiveBlob): string => `blobs/${digest.replace(":", "/")}`;
 const jsonEntry = (name: string, value: unknown) => fileEntry(name, 0o644, Buffer.from(JSON.stringify(value)));
 
-/** The blobs keep their bytes, so an image has the same digest after it is loaded again. */
-export async function* writeArchive(images: readonly ImageToWrite[]): AsyncIterable<Uint8Array> {
+/**
+ * The blobs keep their bytes, so an image has the same digest after it is loaded again. With `indexName`, the images are the
+ * platforms of one image of that name, and only Docker's file has their own names.
+ */
+export async function* writeArchive(
+  images: readonly ImageToWrite[],
+  { indexName }: { readonly indexName?: string } = {},
+): AsyncIterable<Uint8Array> {
   const blobs = new Map<string, ArchiveBlob>();
   const describe = (blob: ArchiveBlob, type: string) => {
     blobs.set(blob.digest, blob);
     return { mediaType: mediaTypeOf(type), digest: blob.digest, size: blob.content.size };
   };
-  const manifests: object[] = [];
-  for (const image of images) {
+  const describeJson = (fields: object, type: string) => {
+    const text = JSON.stringify({ schemaVersion: 2, mediaType: mediaTypeOf(type), ...fields });
+    return describe({ digest: `sha256:${Bun.SHA256.hash(text, "hex")}`, content: new Blob([text]) }, type);
+  };
+  const described: object[] = [];
+  for (const { platform, ...image } of images) {
     const layers: object[] = [];
     for (const layer of image.layers) layers.push(describe(layer, `layer.v1.tar${await compressionOf(layer)}`));
     const config = describe(image.config, "config.v1+json");
-    const text = JSON.stringify({ schemaVersion: 2, mediaType: mediaTypeOf("manifest.v1+json"), config, layers });
-    const digest = `sha256:${new Bun.CryptoHasher("sha256").update(text).digest("hex")}`;
-    const manifest = describe({ digest, content: new Blob([text]) }, "manifest.v1+json");
-    for (const reference of image.references) {
-      const tag = reference.slice(reference.lastIndexOf(":") + 1);
-      const annotations = { "io.containerd.image.name": reference, "org.opencontainers.image.ref.name": tag };
-      manifests.push({ ...manifest, annotations });
-    }
+    described.push({ ...describeJson({ config, layers }, "manifest.v1+json"), ...(platform && { platform }) });
   }
+  const manifests =
+    indexName === undefined
+      ? images.flatMap(({ references }, at) => references.map((reference) => named(described[at]!, reference)))
+      : [named(describeJson({ manifests: described }, "index.v1+json"), indexName)];
   const forDocker = images.map(({ references, config, layers }) => ({
     Config: pathOf(config),
     RepoTags: references,
@@ -51,6 +60,14 @@ export async function* writeArchive(images: readonly ImageToWrite[]): AsyncItera
     jsonEntry("index.json", { schemaVersion: 2, mediaType: mediaTypeOf("index.v1+json"), manifests }),
     jsonEntry("manifest.json", forDocker),
   ]);
+}
+
+function named(descriptor: object, reference: string): object {
+  const tag = reference.slice(reference.lastIndexOf(":") + 1);
+  return {
+    ...descriptor,
+    annotations: { "io.containerd.image.name": reference, "org.opencontainers.image.ref.name": tag },
+  };
 }
 
 async function compressionOf({ content }: ArchiveBlob): Promise<string> {

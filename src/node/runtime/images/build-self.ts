@@ -35,6 +35,11 @@ const certificateFile = "/etc/ssl/certs/ca-certificates.crt";
 export function selfTar(binary: string): AsyncIterable<Uint8Array> {
   const files = new Map([["/usr/bin/agent", realpathSync(binary)], ...collectLibraries(binary)]);
   if (existsSync(certificateFile)) files.set(certificateFile, realpathSync(certificateFile));
+  return rootTar(files);
+}
+
+/** `files` maps absolute paths of the image to files of this machine. The folders and the users that the agent needs are added. */
+export function rootTar(files: ReadonlyMap<string, string>): AsyncIterable<Uint8Array> {
   return writeTar([
     ...directories.map((name): NewEntry => ({ type: "directory", name, mode: 0o755 })),
     { type: "directory", name: "tmp", mode: 0o1777 },

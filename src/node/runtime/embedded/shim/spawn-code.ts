@@ -9,7 +9,7 @@ import { cc, CFunction, type Pointer, toArrayBuffer } from "bun:ffi";
 import { closeSync, writeSync } from "node:fs";
 import { createMemoryFile, systemCall } from "#lib/linux/io.ts";
 
-/** scripts/build.ts sets it to `compileSpawnCode()`, in hexadecimal digits. */
+/** scripts/release/compile.ts sets it to `compileSpawnCode()`, in hexadecimal digits. */
 declare const KUBUN_SPAWN_CODE: string | undefined;
 
 /** Takes the address of a `struct request`. Returns the pid of the child, or a negative errno. */

@@ -1,0 +1,55 @@
+# A tag such as v0.2.0 makes the draft of a release, with all of its files. docs/releasing.md has the steps.
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+    with:
+      is-release: true
+
+  # The key is only in this job, which runs no test, and has no right to change the repository.
+  build:
+    needs: test
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    environment: release
+    container: node:24-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: The tag names the version of package.json
+        run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
+      - run: npm run setup
+      - run: npm run release -- --no-tests --repository "$GITHUB_REPOSITORY"
+        env:
+          KUBUN_RELEASE_KEY: ${{ secrets.KUBUN_RELEASE_KEY }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: dist/release
+          compression-level: 0
+          retention-days: 1
+
+  draft:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: release
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "kubun $GITHUB_REF_NAME" --notes-file NOTES.md ./*
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}

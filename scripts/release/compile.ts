@@ -1,0 +1,101 @@
+/** Compiles the program, for this machine or for another one. */
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { packages } from "../../package-lock.json";
+import { version } from "../../package.json";
+import { mustRun, run } from "../run.ts";
+import { buildSites, sitesFolder } from "../sites.ts";
+import type { Platform } from "./platforms.ts";
+
+export interface CompileOptions {
+  /** The default is this machine. */
+  readonly platform?: Platform;
+  readonly isBytecode: boolean;
+  /** src/app/config/version.ts explains these. */
+  readonly release?: { readonly publicKey: string; readonly image: string };
+}
+
+/** Makes the generated files that every program embeds. */
+export async function prepareAssets(): Promise<void> {
+  mkdirSync("dist", { recursive: true });
+  await must([process.execPath, "scripts/build-descriptions.ts"]);
+  await buildSites();
+}
+
+/** Ends the process with the compiler's output if that fails. */
+export async function compile(path: string, options: CompileOptions): Promise<void> {
+  const started = performance.now();
+  const { release } = options;
+  const flags = await codeFlags(options);
+  const constants = {
+    KUBUN_VERSION: version,
+    KUBUN_COMMIT: await commit(),
+    ...(release && { KUBUN_PUBLIC_KEY: release.publicKey, KUBUN_IMAGE: release.image }),
+  };
+  if (flags.includes("--aot")) console.log(`compiling ${path} to machine code, which takes a minute or two`);
+  await must([
+    process.execPath,
+    "build",
+    "--compile",
+    // Each dynamic import is a chunk, so that a process loads only the code that it runs (decision 0077).
+    "--format=esm",
+    "--splitting",
+    "--no-compile-autoload-dotenv",
+    "--no-compile-autoload-bunfig",
+    // Bun's 16 KiB are too few for long label selectors, and for tokens that list many groups.
+    "--compile-exec-argv=--max-http-header-size=65536",
+    ...Object.entries(constants).map(([name, value]) => `--define=${name}=${JSON.stringify(value)}`),
+    `--asset=${sitesFolder}`,
+    ...flags,
+    `--outfile=${path}`,
+    "cmd/agent/main.ts",
+    // Each thread needs its own entry file, see startThread.
+    "src/store/member/thread/consensus-worker.ts",
+    "src/store/history/archive/worker.ts",
+    "src/apiserver/offload/worker.ts",
+  ]);
+  const megabytes = (statSync(path).size / 1e6).toFixed(1);
+  console.log(`${path}: ${megabytes} MB in ${((performance.now() - started) / 1000).toFixed(1)} s`);
+}
+
+const bytecode = ["--bytecode", "--minify-syntax", "--minify-whitespace"];
+
+/** Bun makes machine code only for the system on which it runs, and the tests have run it only on one (decision 0111). */
+async function codeFlags({ platform, isBytecode }: CompileOptions): Promise<readonly string[]> {
+  if (platform && (platform.os !== process.platform || platform.cpu !== process.arch))
+    return [...bytecode, `--target=${platform.bunTarget}`, `--compile-executable-path=${await ensureBun(platform)}`];
+  if (isBytecode || process.platform !== "linux" || process.arch !== "x64") return bytecode;
+  const { compileSpawnCode } = await import("#node/runtime/embedded/shim/spawn-code.ts");
+  return ["--aot", `--define=KUBUN_SPAWN_CODE="${compileSpawnCode().toHex()}"`];
+}
+
+/** npm installs only the package for this machine, but package-lock.json has the checksums of all. */
+export async function ensureBun({ bunPackage, suffix }: Platform): Promise<string> {
+  const locked = (packages as Record<string, { version: string; integrity?: string }>)[`node_modules/${bunPackage}`]!;
+  const name = `${bunPackage}@${locked.version}`;
+  const folder = resolve(".cache/bun", `${bunPackage.replace("@oven/", "")}-${locked.version}`);
+  const program = join(folder, `bun${suffix}`);
+  if (existsSync(program)) return program;
+  mkdirSync(folder, { recursive: true });
+  const archive = (await mustRun(["npm", "pack", "--silent", name], { cwd: folder })).trim();
+  if (`sha512-${Bun.SHA512.hash(readFileSync(join(folder, archive)), "base64")}` !== locked.integrity) {
+    throw new Error(`${name} does not have the checksum that package-lock.json names`);
+  }
+  await mustRun(["tar", "-xzf", archive, `package/bin/bun${suffix}`], { cwd: folder });
+  renameSync(join(folder, `package/bin/bun${suffix}`), program);
+  rmSync(join(folder, archive));
+  return program;
+}
+
+async function must(command: readonly string[]): Promise<void> {
+  const { code, stdout, stderr } = await run(command);
+  if (code === 0) return;
+  console.error(stdout + stderr);
+  console.error(`bun ${command.slice(1, 3).join(" ")} … failed (exit code ${code})`);
+  process.exit(1);
+}
+
+async function commit(): Promise<string> {
+  const { code, stdout } = await run(["git", "rev-parse", "--short=12", "HEAD"]);
+  return code === 0 ? stdout.trim() : "unknown";
+}

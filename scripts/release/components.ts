@@ -1,0 +1,99 @@
+/** The work of others that the programs contain, as notices for people and as a CycloneDX list for tools. */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { kubernetesTag } from "#api/index.ts";
+import { packages } from "../../package-lock.json";
+
+export interface Component {
+  readonly type: "library" | "data";
+  readonly name: string;
+  readonly version?: string;
+  /** The licence is an expression of SPDX. */
+  readonly license: string;
+  /** `purl` is the Package URL, by which scanners know it. */
+  readonly purl: string;
+  /** `notice` has the texts that must travel with a copy. */
+  readonly notice: string;
+}
+
+/** The build reads schemas and descriptions from these projects. */
+const data: readonly Component[] = [
+  { name: "Kubernetes", version: kubernetesTag, purl: `pkg:golang/k8s.io/api@${kubernetesTag.replace("v1", "v0")}` },
+  { name: "Kubernetes Gateway API", purl: "pkg:golang/sigs.k8s.io/gateway-api" },
+  { name: "Compose Specification", purl: "pkg:github/compose-spec/compose-spec" },
+].map((each) => ({
+  ...each,
+  type: "data",
+  license: "Apache-2.0",
+  notice: `The programs contain schemas by the authors of this project. The file LICENSE has the text of their licence.`,
+}));
+
+interface Locked {
+  readonly version: string;
+  readonly license?: string;
+  readonly dev?: boolean;
+}
+
+/** Lists every installed package that is needed at run time. The compiler leaves out the code of some of them. */
+export function findComponents(): readonly Component[] {
+  const found = new Map<string, Component>();
+  for (const [folder, { version, license, dev }] of Object.entries<Locked>(packages)) {
+    const name = folder.split("node_modules/").at(-1)!;
+    if (name === "" || dev || name.startsWith("@oven/") || !existsSync(folder)) continue;
+    const purl = `pkg:npm/${name.replace("@", "%40")}@${version}`;
+    const notice = name === "bun" ? noticeOfBun(version) : noticeIn(folder);
+    found.set(purl, { type: "library", name, version, purl, notice, license: license ?? olderLicenseIn(folder) });
+  }
+  return [...found.values(), ...data];
+}
+
+/** Bun's own package has no notice. That of its types has one, with the libraries that Bun links, such as JavaScriptCore (LGPL). */
+const noticeOfBun = (version: string): string =>
+  `The source of this version is at https://github.com/oven-sh/bun/tree/bun-v${version}.\n\n` +
+  readFileSync("node_modules/bun-types/docs/project/license.mdx", "utf8").replace(/^---[^]*?---\s*/, "");
+
+function noticeIn(folder: string): string {
+  const files = readdirSync(folder, { withFileTypes: true })
+    .filter((each) => each.isFile() && /^(licen[cs]e|copying|notice|copyright)/i.test(each.name))
+    .map(({ name }) => name);
+  const texts = files.toSorted().map((name) => readFileSync(join(folder, name), "utf8").trim());
+  return texts.join("\n\n") || "The package names its licence, but has no file with its text.";
+}
+
+/** Throws, because nothing without a known licence may be published. */
+function olderLicenseIn(folder: string): string {
+  const { licenses } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as {
+    licenses?: { type: string }[];
+  };
+  if (!licenses?.length) throw new Error(`${folder} names no licence`);
+  return licenses.map(({ type }) => type).join(" OR ");
+}
+
+export function formatNotices(components: readonly Component[]): string {
+  const rule = "=".repeat(80);
+  const sections = components.map(
+    ({ name, version, license, notice }) =>
+      `${rule}\n${name}${version ? ` ${version}` : ""} (${license})\n${rule}\n\n${notice}\n`,
+  );
+  return ["kubun contains the following work of others.\n", ...sections].join("\n");
+}
+
+export function formatCycloneDx(
+  components: readonly Component[],
+  { version, time }: { version: string; time: Date },
+): string {
+  const document = {
+    bomFormat: "CycloneDX",
+    specVersion: "1.6",
+    version: 1,
+    metadata: { timestamp: time, component: { type: "application", name: "kubun", version } },
+    components: components.map((each) => ({
+      type: each.type,
+      name: each.name,
+      version: each.version,
+      purl: each.purl,
+      licenses: [{ expression: each.license }],
+    })),
+  };
+  return `${JSON.stringify(document, null, 2)}\n`;
+}

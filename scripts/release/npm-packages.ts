@@ -1,0 +1,55 @@
+/** The npm packages: a small `kubun`, and one optional package with the program for each platform. None has an install script. */
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { description, engines, license } from "../../package.json";
+import { mustRun } from "../run.ts";
+import { noticesName, type ReleasePlan } from "./plan.ts";
+import { type Platform, programNameOf } from "./platforms.ts";
+
+/** launcher.cjs makes the same name. */
+const packageOf = ({ os, cpu }: Platform): string => `@kubun/${os}-${cpu}`;
+
+export async function makeNpmPackages(plan: ReleasePlan): Promise<void> {
+  const { platforms, folder, version } = plan;
+  for (const platform of platforms) {
+    const { os, cpu, suffix } = platform;
+    await pack(plan, {
+      manifest: {
+        name: packageOf(platform),
+        description: `The program of the package kubun for ${platform.name}`,
+        os: [os],
+        cpu: [cpu],
+        ...(os === "linux" && { libc: ["glibc"] }),
+        // Yarn cannot start a program from inside of its archives.
+        preferUnplugged: true,
+      },
+      files: { [`agent${suffix}`]: join(folder, programNameOf(platform)), [noticesName]: join(folder, noticesName) },
+    });
+  }
+  await pack(plan, {
+    manifest: {
+      name: "kubun",
+      description,
+      engines,
+      bin: { agent: "launcher.cjs", kubun: "launcher.cjs" },
+      optionalDependencies: Object.fromEntries(platforms.map((platform) => [packageOf(platform), version])),
+    },
+    files: { "launcher.cjs": "scripts/release/launcher.cjs", "README.md": "scripts/release/npm-readme.md" },
+  });
+}
+
+interface Package {
+  readonly manifest: { readonly name: string } & Readonly<Record<string, unknown>>;
+  /** The keys are names in the package, and the values are paths. */
+  readonly files: Readonly<Record<string, string>>;
+}
+
+async function pack({ work, folder, version, repository }: ReleasePlan, { manifest, files }: Package): Promise<void> {
+  const cwd = join(work, "npm", manifest.name);
+  mkdirSync(cwd, { recursive: true });
+  for (const [name, path] of Object.entries({ ...files, LICENSE: "LICENSE" })) copyFileSync(path, join(cwd, name));
+  const origin = repository && { homepage: repository, repository: { type: "git", url: `git+${repository}.git` } };
+  const common = { version, license, ...origin, publishConfig: { access: "public" } };
+  writeFileSync(join(cwd, "package.json"), `${JSON.stringify({ ...manifest, ...common }, null, 2)}\n`);
+  await mustRun(["npm", "pack", "--silent", "--pack-destination", resolve(folder)], { cwd });
+}

@@ -1,0 +1,159 @@
+/** The packages of a release, as the programs of users read them. Small programs stand in for the large ones. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { debianObstacle } from "#scripts/debian.ts";
+import { builtGoModule } from "#scripts/go-programs.ts";
+import { findComponents, formatNotices } from "#scripts/release/components.ts";
+import { makeImage } from "#scripts/release/image.ts";
+import { makeLinuxPackages } from "#scripts/release/linux-packages.ts";
+import { makeNpmPackages } from "#scripts/release/npm-packages.ts";
+import { noticesName, type ReleasePlan } from "#scripts/release/plan.ts";
+import { platforms, programNameOf } from "#scripts/release/platforms.ts";
+import { mustRun, run } from "#scripts/run.ts";
+import { architecture } from "#app/index.ts";
+import { dependencies } from "../../package.json";
+import { cannotRun, noRoot } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+
+const slowMs = 300_000;
+const missing = (program: string) => !Bun.which(program) && `${program} is not installed`;
+
+/** Each program prints its platform and its arguments. With the argument `wait`, it waits for SIGTERM. */
+function planRelease(): ReleasePlan {
+  const folder = testFolder();
+  for (const platform of platforms) {
+    const script = `#!/bin/sh\ntrap 'exit 7' TERM\nprintf '[%s]' ${platform.name} "$@"\n[ "$1" != wait ] || for _ in $(seq 600); do sleep 0.1; done\nexit 3\n`;
+    writeFileSync(join(folder, programNameOf(platform)), script, { mode: 0o755 });
+  }
+  writeFileSync(join(folder, noticesName), "notices\n");
+  const names = { version: "1.2.3", image: "registry.example/kubun:1.2.3", publicKey: "", repository: undefined };
+  return { ...names, platforms, folder, work: testFolder(), time: new Date("2027-01-01") };
+}
+
+test("the notices have every library that the program needs, and no tool of the tests", () => {
+  const components = findComponents();
+  const names = components.map(({ name }) => name);
+  expect(names).toEqual(expect.arrayContaining([...Object.keys(dependencies), "docker-modem"]));
+  expect(names).not.toContain("fast-check");
+  const notices = formatNotices(components);
+  for (const text of [readFileSync("node_modules/hono/LICENSE", "utf8").trim(), "JavaScriptCore"])
+    expect(notices).toContain(text);
+});
+
+describe("the npm packages", () => {
+  const plan = planRelease();
+  const manifests = new Map<string, Record<string, unknown>>();
+  const downloads: string[] = [];
+  const registry = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ url }) {
+      const name = decodeURIComponent(new URL(url).pathname.slice(1));
+      if (name.endsWith(".tgz")) return (downloads.push(name), new Response(Bun.file(join(plan.folder, name))));
+      const manifest = manifests.get(name);
+      if (!manifest) return new Response(null, { status: 404 });
+      return Response.json({ name, "dist-tags": { latest: plan.version }, versions: { [plan.version]: manifest } });
+    },
+  });
+  afterAll(() => registry.stop(true));
+
+  beforeAll(async () => {
+    await makeNpmPackages(plan);
+    for (const file of readdirSync(plan.folder).filter((each) => each.endsWith(".tgz"))) {
+      const manifest = JSON.parse(await mustRun(["tar", "-xzOf", join(plan.folder, file), "package/package.json"]));
+      manifests.set(manifest.name, { ...manifest, dist: { tarball: `${registry.url}${file}` } });
+    }
+  }, slowMs);
+
+  /** Resolves with the folder of the commands. */
+  async function install(command: readonly string[]): Promise<string> {
+    const cwd = testFolder();
+    writeFileSync(join(cwd, "package.json"), "{}");
+    const env = { npm_config_cache: testFolder(), BUN_INSTALL_CACHE_DIR: testFolder(), no_proxy: "127.0.0.1" };
+    downloads.length = 0;
+    await mustRun([...command, "--ignore-scripts", `--registry=${registry.url}`, "kubun"], { cwd, env });
+    return join(cwd, "node_modules/.bin");
+  }
+
+  test.each([
+    ["npm", ["npm", "install", "--no-audit"]],
+    ["Bun", [process.execPath, "add"]],
+  ])("give %s one program under two names", async (_, command) => {
+    const bin = await install(command);
+    expect(downloads.toSorted()).toEqual(["kubun-1.2.3.tgz", `kubun-linux-${process.arch}-1.2.3.tgz`]);
+    for (const name of ["agent", "kubun"])
+      expect(await run([join(bin, name), "a b", ""])).toEqual({
+        code: 3,
+        stdout: `[linux-${architecture}][a b][]`,
+        stderr: "",
+      });
+  });
+
+  test("pass a signal on, also where Node cannot replace itself", async () => {
+    const launcher = join(await install(["npm", "install", "--no-audit"]), "agent");
+    for (const flags of [[], ["--import", "data:text/javascript,process.execve=undefined"]]) {
+      const child = Bun.spawn(["node", ...flags, launcher, "wait"], { stdin: "ignore" });
+      await child.stdout.getReader().read();
+      child.kill("SIGTERM");
+      expect(await child.exited).toBe(7);
+    }
+  });
+
+  test("say what to do if the program was left out", async () => {
+    const bin = await install(["npm", "install", "--no-audit", "--omit=optional"]);
+    expect(await run([join(bin, "agent")])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("without --omit=optional"),
+    });
+  });
+});
+
+const noNfpm = !builtGoModule("nfpm") && "nfpm is not built";
+
+test.skipIf(cannotRun(noNfpm, missing("rpm")))(
+  "the .deb and .rpm packages have the program of their processor",
+  async () => {
+    const plan = planRelease();
+    await makeLinuxPackages(plan);
+    const root = testFolder();
+    await mustRun(["dpkg", "-x", join(plan.folder, "kubun_1.2.3_arm64.deb"), root]);
+    expect((await run([join(root, "usr/bin/kubun")])).stdout).toBe("[linux-arm64]");
+    const query = [
+      "rpm",
+      "-qp",
+      "--qf",
+      "%{ARCH}[ %{FILENAMES}=%{FILEDIGESTS}]",
+      join(plan.folder, "kubun-1.2.3-1.x86_64.rpm"),
+    ];
+    const sum = Bun.SHA256.hash(readFileSync(join(plan.folder, "agent-linux-amd64")), "hex");
+    expect(await mustRun(query)).toStartWith(`x86_64 /usr/bin/agent=${sum} /usr/bin/kubun=`);
+  },
+);
+
+test.skipIf(cannotRun(noRoot, debianObstacle(), missing("skopeo")))(
+  "the image has both processors, and a program that needs glibc runs in it",
+  async () => {
+    const plan = planRelease();
+    copyFileSync(process.execPath, join(plan.folder, `agent-linux-${architecture}`));
+    await makeImage(plan);
+    const archive = `oci-archive:${join(plan.folder, "kubun-1.2.3-image.tar")}`;
+    const machines = { amd64: "x86_64", arm64: "aarch64" };
+    for (const [processor, machine] of Object.entries(machines)) {
+      const copy = testFolder();
+      const root = testFolder();
+      await mustRun(["skopeo", "--insecure-policy", "--override-arch", processor, "copy", archive, `dir:${copy}`]);
+      const { layers } = JSON.parse(readFileSync(join(copy, "manifest.json"), "utf8")) as {
+        layers: { digest: string }[];
+      };
+      for (const { digest } of layers) await mustRun(["tar", "-xzf", join(copy, digest.split(":")[1]!), "-C", root]);
+      expect(readdirSync(join(root, "lib"))).toContain(`${machine}-linux-gnu`);
+      expect(readFileSync(join(root, "var/lib/dpkg/status.d/libc6"), "utf8")).toContain(`Architecture: ${processor}`);
+      if (processor !== architecture) continue;
+      mkdirSync(join(root, "proc"));
+      const start = ["unshare", "--root", root, "--mount-proc", "--pid", "--fork", "/usr/bin/agent", "--version"];
+      expect(await mustRun(start)).toBe(`${Bun.version}\n`);
+    }
+  },
+  slowMs,
+);
