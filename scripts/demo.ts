@@ -1,35 +1,50 @@
 /**
- * The demo builds the binary, runs examples/web.yaml on a new cluster, lets two more nodes join, kills the leader, and
+ * The demo builds the binary, runs examples/web.yaml on a new cluster of three nodes, kills the leader, and
  * removes everything. Each step checks what it shows, so the demo fails if kubun does.
  */
 import { readFileSync } from "node:fs";
 import { Command } from "commander";
+import { architecture } from "#app/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { DemoCluster, type DemoNode } from "./demo/cluster.ts";
+import type { CommandLine, DemoCluster } from "./demo/cluster.ts";
 import { killOneContainer } from "./demo/containers.ts";
+import { DockerCluster } from "./demo/docker-cluster.ts";
 import { chooseMode } from "./demo/mode.ts";
+import { ProcessCluster } from "./demo/process-cluster.ts";
 import { showAnswers, showSite, withRequests } from "./demo/requests.ts";
 import { bold, red, secondsSince, step, waitFor } from "./demo/terminal.ts";
+import { run } from "./run.ts";
 
 const options = new Command("npm run demo --")
   .option("--keep", "leave the cluster running", false)
   .option("--simulated", "simulate the containers, also as root", false)
+  .option(
+    "--base-image <name>",
+    "in Docker, put the program on this image with glibc (default without Linux: debian:stable-slim)",
+  )
   .option("--no-build", "use dist/agent as it is")
   .parse()
-  .opts<{ keep: boolean; simulated: boolean; build: boolean }>();
+  .opts<{ keep: boolean; simulated: boolean; baseImage?: string; build: boolean }>();
 
 const mode = chooseMode({
   platform: process.platform,
   capabilities: process.platform === "linux" ? readFileSync("/proc/self/status", "utf8") : "",
+  hasDocker: Bun.which("docker") !== null && (await run(["docker", "version"], { timeoutMs: 10_000 })).code === 0,
   wantsSimulation: options.simulated,
 });
 console.log(bold(mode.announcement));
 if (mode.type === "impossible") process.exit(1);
 
-const isReal = mode.type === "real";
-const cluster = new DemoCluster({ isReal });
+const isReal = mode.type !== "simulated";
+const isInDocker = mode.type === "docker";
 /** The Service of examples/web.yaml has this port on every node. */
-const url = "http://127.0.0.1:30080/";
+const nodePort = 30080;
+const url = `http://127.0.0.1:${nodePort}/`;
+const isLinux = process.platform === "linux";
+const nodePlatform = `linux-${architecture}`;
+const base = options.baseImage ?? (isLinux ? undefined : "debian:stable-slim");
+const image = base === undefined ? undefined : { base, program: isLinux ? "dist/agent" : `dist/agent-${nodePlatform}` };
+const cluster: DemoCluster = isInDocker ? new DockerCluster({ nodePort, image }) : new ProcessCluster({ isReal });
 
 let building: Bun.Subprocess | undefined;
 let isEnding = false;
@@ -38,60 +53,62 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
 }
 try {
   if (options.build) await build();
-  const first = await startFirstNode();
-  await runApplication(first);
-  await changeApplication(first);
-  await addNodes(first);
+  step(`Start a cluster of ${isInDocker ? "three nodes" : "one node"}`);
+  const agent = await cluster.up();
+  await runApplication(agent);
+  await changeApplication(agent);
+  await formQuorum(agent);
   await killLeader();
-  if (options.keep) printHowToGoOn(first);
+  if (options.keep) printHowToGoOn();
   else await end(0, "\nCleaning up …");
 } catch (error) {
-  if (!isEnding) console.error(`\n${red("The demo failed:")} ${errorMessage(error)}\n\n${cluster.lastLogLines()}`);
+  if (!isEnding)
+    console.error(`\n${red("The demo failed:")} ${errorMessage(error)}\n\n${await cluster.lastLogLines()}`);
   await end(1, "Cleaning up …");
 }
 
 async function build(): Promise<void> {
   step("Build dist/agent, the only file that a node needs");
-  building = Bun.spawn([process.execPath, "scripts/build.ts"], { stdio: ["ignore", "inherit", "inherit"] });
-  if ((await building.exited) !== 0) throw new Error("the build failed");
+  for (const flags of isLinux ? [[]] : [[], ["--for", nodePlatform]]) {
+    building = Bun.spawn([process.execPath, "scripts/build.ts", ...flags], { stdio: ["ignore", "inherit", "inherit"] });
+    if ((await building.exited) !== 0) throw new Error("the build failed");
+  }
 }
 
-async function startFirstNode(): Promise<DemoNode> {
-  step("Start a cluster of one node");
-  return cluster.up();
-}
-
-async function runApplication(node: DemoNode): Promise<void> {
+async function runApplication(agent: CommandLine): Promise<void> {
   if (isReal) {
     step("Make an image out of the binary itself");
-    await node.show(["image", "build-self"]);
+    await cluster.nodes[0]!.agent.show(["image", "build-self"]);
   }
   step("Run three web servers");
   const appliedMs = performance.now();
-  await node.show(["apply", "-f", "examples/web.yaml"]);
-  await node.show(["rollout", "status", "deployment/web"]);
+  await agent.show(["apply", "-f", "examples/web.yaml"]);
+  await agent.show(["rollout", "status", "deployment/web"]);
   console.log(`Three pods were ready after ${secondsSince(appliedMs)}.`);
-  await node.show(["get", "pods", "-o", "wide"]);
+  await agent.show(["get", "pods", "-o", "wide"]);
   if (isReal) {
     step(`Ask their Service at ${url}`);
     await showAnswers(url, 3);
     step("Give them a name with HTTPS");
-    await showSite(node, cluster.httpsPort);
+    await showSite(agent, cluster.httpsPort);
+  }
+  // This machine does not see the processes of a Docker that runs in a virtual machine.
+  if (isReal && !isInDocker) {
     step("Kill one container, and see it start again");
-    await killOneContainer(node);
+    await killOneContainer(agent);
   } else {
     step("Delete one pod, and see it replaced");
-    const [pod = ""] = (await node.read(["get", "pods", "-o", "name"])).split("\n");
-    await node.show(["delete", pod]);
-    await node.show(["rollout", "status", "deployment/web"]);
+    const [pod = ""] = (await agent.read(["get", "pods", "-o", "name"])).split("\n");
+    await agent.show(["delete", pod]);
+    await agent.show(["rollout", "status", "deployment/web"]);
   }
-  await node.show(["get", "pods"]);
+  await agent.show(["get", "pods"]);
 }
 
-async function changeApplication(node: DemoNode): Promise<void> {
+async function changeApplication(agent: CommandLine): Promise<void> {
   step("Scale to five");
-  await node.show(["scale", "deployment/web", "--replicas=5"]);
-  await node.show(["rollout", "status", "deployment/web"]);
+  await agent.show(["scale", "deployment/web", "--replicas=5"]);
+  await agent.show(["rollout", "status", "deployment/web"]);
   if (isReal) await showAnswers(url, 5);
 
   step("Roll out version 2 without downtime");
@@ -99,53 +116,53 @@ async function changeApplication(node: DemoNode): Promise<void> {
     .replace('value: "1"', 'value: "2"')
     .replace("replicas: 3", "replicas: 5");
   await whileServing(async () => {
-    await node.show(["apply", "-f", "-"], { stdin: manifest });
-    await node.show(["rollout", "status", "deployment/web"]);
+    await agent.show(["apply", "-f", "-"], { stdin: manifest });
+    await agent.show(["rollout", "status", "deployment/web"]);
   });
 
   step("Roll back");
   await whileServing(async () => {
-    await node.show(["rollout", "undo", "deployment/web"]);
-    await node.show(["rollout", "status", "deployment/web"]);
+    await agent.show(["rollout", "undo", "deployment/web"]);
+    await agent.show(["rollout", "status", "deployment/web"]);
   });
 }
 
-async function addNodes(first: DemoNode): Promise<void> {
-  step("Let two more nodes join");
-  if (isReal)
-    console.log("One machine has one pod network, so these two nodes hold the cluster's data, but get no pods.");
-  const token = (await first.read(["token", "create", "--uses", "2"])).trim();
-  await cluster.join(token);
-  await cluster.join(token);
-  await waitFor("all three nodes vote", async () => (await first.replica()).voters.length === 3);
-  await first.show(["member", "list"]);
+async function formQuorum(agent: CommandLine): Promise<void> {
+  step(isInDocker ? "See that all three nodes vote" : "Let two more nodes join");
+  await cluster.grow();
+  await waitFor("all three nodes vote", async () => (await cluster.nodes[0]!.agent.replica()).voters.length === 3);
+  await agent.show(["member", "list"]);
 }
 
 async function killLeader(): Promise<void> {
-  const leader = await cluster.leader();
+  const leader = await waitFor("a node leads", async () => {
+    const { leader: id, members } = await cluster.nodes[0]!.agent.replica();
+    return cluster.nodes.find(({ name }) => name === members.find((member) => member.id === id)?.name);
+  });
   const survivor = cluster.nodes.find((node) => node !== leader)!;
   step(`Kill the leader, ${leader.name}, and go on writing through ${survivor.name}`);
   const write = (name: string) =>
-    survivor.read(["apply", "-f", "-"], {
+    survivor.agent.read(["apply", "-f", "-"], {
       stdin: JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } }),
     });
   await write("before-the-kill");
-  await whileServing(async () => {
-    console.log(`$ kill -9 ${leader.pid}`);
+  const outage = async () => {
     const killedMs = performance.now();
     await leader.kill();
     // A write that meets the election may fail with an unknown outcome. It is safe to apply it again.
     await waitFor("a write is accepted", () => write("after-the-kill").catch(() => undefined));
     console.log(`The next write was accepted ${secondsSince(killedMs)} after the kill.`);
-    await survivor.show(["get", "configmap", "before-the-kill", "after-the-kill"]);
-    await survivor.show(["member", "list"]);
+    await survivor.agent.show(["get", "configmap", "before-the-kill", "after-the-kill"]);
+    await survivor.agent.show(["member", "list"]);
 
     step(`Start ${leader.name} again, and see that it has the write that it missed`);
-    await leader.start(["up"]);
-    await leader.show(["get", "configmap", "after-the-kill"]);
-    await leader.show(["wait", "nodes", "--all", "--for=condition=Ready", "--timeout=60s"]);
-    await leader.show(["rollout", "status", "deployment/web"]);
-  });
+    await leader.restart();
+    await leader.agent.show(["get", "configmap", "after-the-kill"]);
+    await leader.agent.show(["wait", "nodes", "--all", "--for=condition=Ready", "--timeout=60s"]);
+    await leader.agent.show(["rollout", "status", "deployment/web"]);
+  };
+  // A container of Docker takes its pods and its ports with it, as a machine does.
+  await (isInDocker ? outage() : whileServing(outage));
 }
 
 /** Simulated containers cannot answer requests. */
@@ -153,24 +170,25 @@ function whileServing(work: () => Promise<void>): Promise<void> {
   return isReal ? withRequests(url, work) : work();
 }
 
-function printHowToGoOn(node: DemoNode): void {
+function printHowToGoOn(): void {
+  const { kubeconfig, imageFlags, removal } = cluster.leaveRunning();
   const withContainers = `
   curl ${url}
 
 Run an image of your own, at https://app.localhost:${cluster.httpsPort}/:
 
-  docker save app:1 | dist/agent image load - --data-dir ${node.dataDirectory}
+  docker save app:1 | dist/agent image load -${imageFlags}
   dist/agent deploy app --image app:1 --port 8080`;
   console.log(`
-The cluster is still running, and its logs are in ${cluster.folder}. ${isReal ? "In a shell of root, go" : "Go"} on with:
+The cluster is still running. ${mode.type === "real" ? "In a shell of root, go" : "Go"} on with:
 
-  export KUBECONFIG=${node.kubeconfig}
+  export KUBECONFIG=${kubeconfig}
   kubectl get pods -A              # or: dist/agent get pods -A
   dist/agent dashboard${isReal ? withContainers : ""}
 
 End the cluster with:
 
-  sh ${cluster.leaveRunning()}`);
+  ${removal}`);
 }
 
 /** A further call, such as that of a second Ctrl-C, does nothing: the first one ends the process. */

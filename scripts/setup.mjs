@@ -18,7 +18,7 @@ if (!installed) {
   console.log("Installing dependencies (npm install) …");
   // Not `npm ci`: it refuses to work with a registry mirror that lacks an optional package of some other platform.
   const args = ["install", "--no-save", "--no-fund", "--no-audit", "--loglevel=error"];
-  const result = spawnSync("npm", args, { cwd: root, stdio: "inherit" });
+  const result = spawnSync("npm", args, { cwd: root, stdio: "inherit", shell: process.platform === "win32" });
   if (result.status !== 0) {
     console.error("npm install failed. Check that this machine reaches an npm registry, then try again.");
     process.exit(result.status ?? 1);

@@ -1,18 +1,18 @@
 /** Kills a real container behind the back of the cluster. */
 import { readdirSync, readFileSync } from "node:fs";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { DemoNode } from "./cluster.ts";
+import type { CommandLine } from "./cluster.ts";
 import { dim, secondsSince, waitFor } from "./terminal.ts";
 
-export async function killOneContainer(node: DemoNode): Promise<void> {
-  const { items } = JSON.parse(await node.read(["get", "pods", "-l", "app=web", "-o", "json"])) as { items: Pod[] };
+export async function killOneContainer(agent: CommandLine): Promise<void> {
+  const { items } = JSON.parse(await agent.read(["get", "pods", "-l", "app=web", "-o", "json"])) as { items: Pod[] };
   const { name = "", uid = "" } = items[0]!.metadata;
   const pid = findProcess(uid);
   console.log(dim(`$ kill -9 ${pid}    # the server in ${name}`));
   const killedMs = performance.now();
   process.kill(pid, "SIGKILL");
   await waitFor("the container runs again", async () => {
-    const { status } = JSON.parse(await node.read(["get", "pod", name, "-o", "json"])) as Pod;
+    const { status } = JSON.parse(await agent.read(["get", "pod", name, "-o", "json"])) as Pod;
     return status?.containerStatuses?.some(({ restartCount, ready }) => restartCount > 0 && ready);
   });
   console.log(`The container was ready again after ${secondsSince(killedMs)}.`);

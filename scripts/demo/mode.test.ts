@@ -5,6 +5,7 @@ const modeOf = (effective: string, wantsSimulation = false) =>
   chooseMode({
     platform: "linux",
     capabilities: `CapPrm:\t000001ffffffffff\nCapEff:\t${effective}\n`,
+    hasDocker: false,
     wantsSimulation,
   });
 
@@ -16,5 +17,15 @@ test("only root with its capabilities gets real containers, and all others learn
     expect(modeOf(effective)).toEqual({ type: "simulated", announcement: expect.stringContaining("sudo") });
   }
   expect(modeOf("000001ffffffffff", true).announcement).toEndWith("leave out --simulated");
-  expect(chooseMode({ platform: "darwin", capabilities: "", wantsSimulation: false }).type).toBe("impossible");
+});
+
+test("Docker stands in for root and for Linux", () => {
+  const typeOf = (platform: NodeJS.Platform, hasDocker: boolean, wantsSimulation = false) =>
+    chooseMode({ platform, capabilities: "", hasDocker, wantsSimulation }).type;
+  expect([typeOf("linux", true), typeOf("darwin", true), typeOf("win32", true)]).toEqual([
+    "docker",
+    "docker",
+    "docker",
+  ]);
+  expect([typeOf("linux", true, true), typeOf("darwin", false)]).toEqual(["simulated", "impossible"]);
 });

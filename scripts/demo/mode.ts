@@ -1,7 +1,7 @@
-/** Decides whether the demo can run real containers. */
+/** Decides where the demo runs its nodes, and whether their containers are real. */
 
 export interface Mode {
-  readonly type: "real" | "simulated" | "impossible";
+  readonly type: "real" | "docker" | "simulated" | "impossible";
   /** This is the first line of the demo. */
   readonly announcement: string;
 }
@@ -10,22 +10,27 @@ export interface Machine {
   readonly platform: NodeJS.Platform;
   /** This is the text of /proc/self/status. */
   readonly capabilities: string;
+  /** A daemon of Docker answers this user. */
+  readonly hasDocker: boolean;
   readonly wantsSimulation: boolean;
 }
 
 /** These are the bits of CAP_NET_ADMIN and CAP_SYS_ADMIN (capabilities(7)). Root lacks them in an ordinary container. */
 const needed = (1n << 12n) | (1n << 21n);
 
-export function chooseMode({ platform, capabilities, wantsSimulation }: Machine): Mode {
-  if (platform !== "linux") {
-    return {
-      type: "impossible",
-      announcement: "kubun needs Linux. Run the demo in WSL 2, a virtual machine or a container.",
-    };
-  }
+export function chooseMode({ platform, capabilities, hasDocker, wantsSimulation }: Machine): Mode {
   const effective = BigInt(`0x${/^CapEff:\s*(\w+)/m.exec(capabilities)?.[1] ?? "0"}`);
   const isPrivileged = (effective & needed) === needed;
   if (isPrivileged && !wantsSimulation) return { type: "real", announcement: "This demo runs real containers." };
-  const remedy = isPrivileged ? "leave out --simulated" : 'run it as root, with: sudo env "PATH=$PATH" npm run demo';
+  if (hasDocker && !wantsSimulation)
+    return { type: "docker", announcement: "This demo runs real containers, on three nodes in your Docker." };
+  if (platform !== "linux") {
+    const remedy = hasDocker ? "Leave out --simulated" : "Start Docker";
+    return { type: "impossible", announcement: `The nodes of kubun need Linux. ${remedy}, and they run there.` };
+  }
+  const remedy =
+    isPrivileged || hasDocker
+      ? "leave out --simulated"
+      : 'start Docker, or run it as root, with: sudo env "PATH=$PATH" npm run demo';
   return { type: "simulated", announcement: `This demo simulates its containers. For real ones, ${remedy}` };
 }

@@ -1,7 +1,7 @@
 /** The requests of the demo to the web servers of examples/web.yaml. */
 import { request as httpsRequest } from "node:https";
 import { errorMessage } from "#lib/base/index.ts";
-import type { DemoNode } from "./cluster.ts";
+import type { CommandLine } from "./cluster.ts";
 import { waitFor } from "./terminal.ts";
 
 interface Answer {
@@ -67,9 +67,9 @@ export async function withRequests(url: string, work: () => Promise<void>): Prom
 const siteHost = "shop.example.com";
 
 /** The cluster signs the certificate of the host, and the request trusts only the cluster's authority. */
-export async function showSite(node: DemoNode, httpsPort: number): Promise<void> {
-  await node.show(["apply", "-f", "examples/site.yaml"]);
-  const ask = async () => httpsGet(httpsPort, await node.read(["certs", "ingress-ca"]));
+export async function showSite(agent: CommandLine, httpsPort: number): Promise<void> {
+  await agent.show(["apply", "-f", "examples/site.yaml"]);
+  const ask = async () => httpsGet(httpsPort, await agent.read(["certs", "ingress-ca"]));
   const answer = await waitFor(`https://${siteHost}/ answers`, () => ask().catch(() => undefined));
   console.log(`https://${siteHost}/ → ${answer}`);
 }

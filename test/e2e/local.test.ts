@@ -1,8 +1,12 @@
 /** `agent local` with a Docker daemon of its own, as a user who is not root. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { generateKeyPairSync, type KeyObject } from "node:crypto";
+import { chmodSync, copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { finishReleaseFolder } from "#scripts/release/folder.ts";
 import { mustRun } from "#scripts/run.ts";
+import { architecture } from "#app/index.ts";
+import { formatPublicKey } from "#cli/arguments/release-signature.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -95,6 +99,52 @@ describe.skipIf(cannotRun(obstacle, !Bun.which("dockerd") && "dockerd is not ins
     );
     expect(await must("cat shop/index.html")).toBe("from the laptop\n");
   });
+
+  test("an image that cannot be pulled is named, and nothing is made", async () => {
+    expect((await attempt("agent local create --image 127.0.0.1:1/none")).stderr).toContain(
+      "127.0.0.1:1/none cannot be pulled",
+    );
+    expect(await must("docker network ls")).not.toContain("kubun-local");
+  });
+
+  test("the GitHub Action verifies a release, and gives the later steps a cluster", async () => {
+    const release = testFolder();
+    const runner = testFolder();
+    const { privateKey } = generateKeyPairSync("ed25519");
+    copyFileSync(agentPath, join(release, `agent-linux-${architecture}`));
+    await finishReleaseFolder(release, privateKey);
+    const files = Object.fromEntries(["PATH", "ENV", "OUTPUT"].map((name) => [`GITHUB_${name}`, join(runner, name)]));
+    const inputs = { INPUT_RELEASE: release, INPUT_SHA256: "", INPUT_NODES: "1", INPUT_FLAGS: "--api-port 7443" };
+    const job = {
+      ...env,
+      ...files,
+      ...inputs,
+      RUNNER_TEMP: runner,
+      GITHUB_ACTION_PATH: resolve(".github/actions/cluster"),
+    };
+    const startWith = (key: KeyObject) =>
+      run(["sh", ".github/actions/cluster/start.sh"], { env: { ...job, INPUT_PUBLIC_KEY: formatPublicKey(key) } });
+    expect((await startWith(generateKeyPairSync("ed25519").privateKey)).stderr).toContain("may be forged");
+    expect(await startWith(privateKey)).toMatchObject({ code: 0 });
+    const nextStep =
+      'export "$(cat "$GITHUB_ENV")"; PATH=$(cat "$GITHUB_PATH"); agent get nodes; kubun local delete --yes';
+    expect(await mustRun(["sh", "-ec", nextStep], { env: job })).toMatch(/kubun-local-1 +Ready/);
+  });
+
+  test("the demo uses Docker where it has no privileges, also with an image as on a Mac", async () => {
+    const temporary = testFolder();
+    // The image of the earlier clusters has glibc, and gets a shell for the Dockerfile.
+    const [own] = (await must("docker images --format '{{.Repository}}:{{.Tag}}' kubun.local/node")).split("\n");
+    await must(`printf 'FROM ${own}\\nCOPY --from=busybox:1 /bin/ /usr/bin/' | docker build --tag base -`);
+    const demo = [process.execPath, "scripts/demo.ts", "--no-build", "--base-image", "base"];
+    const stdout = await mustRun(["setpriv", "--bounding-set=-all", "--inh-caps=-all", ...demo], {
+      env: { ...env, TMPDIR: temporary },
+    });
+    expect(stdout).toStartWith("This demo runs real containers, on three nodes in your Docker.");
+    expect(stdout).toMatch(/and 0 failed[^]*docker kill[^]*The next write was accepted/);
+    expect(await must("docker ps -a; docker volume ls; docker network ls")).not.toContain("kubun-demo");
+    expect(readdirSync(temporary)).toEqual([]);
+  }, 400_000);
 });
 
 /** Docker 20 gives a privileged container every capability, and fails on a test machine whose root lacks one. */

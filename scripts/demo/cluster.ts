@@ -1,0 +1,77 @@
+/** What the demo needs of a cluster, whether its nodes are processes of this machine or containers of Docker. */
+import { resolve } from "node:path";
+import type { ReplicaStatus } from "#app/index.ts";
+import { run } from "../run.ts";
+import { dim, waitMsMax } from "./terminal.ts";
+
+export const agentPath = resolve(process.platform === "win32" ? "dist/agent.exe" : "dist/agent");
+
+export interface DemoCluster {
+  /** The first node is the one whose ports are open at 127.0.0.1. */
+  readonly nodes: readonly DemoNode[];
+  readonly httpsPort: number;
+  /** Resolves with the command line that reaches the new cluster. */
+  up(): Promise<CommandLine>;
+  /** Starts the nodes that are missing of three. */
+  grow(): Promise<void>;
+  lastLogLines(): Promise<string>;
+  /** Lets the nodes outlive the demo. */
+  leaveRunning(): KeptCluster;
+  /** Removes containers, rules and files. Resolves with a message for each thing that is left. */
+  remove(): Promise<readonly string[]>;
+}
+
+export interface KeptCluster {
+  readonly kubeconfig: string;
+  /** `agent image load` needs these flags. */
+  readonly imageFlags: string;
+  /** This command removes the cluster. */
+  readonly removal: string;
+}
+
+export interface DemoNode {
+  readonly name: string;
+  readonly agent: CommandLine;
+  /** Prints how it kills the node. */
+  kill(): Promise<void>;
+  restart(): Promise<void>;
+}
+
+/** Runs commands of `agent`. */
+export class CommandLine {
+  readonly #commandOf: (words: readonly string[]) => readonly string[];
+  readonly #removal: AbortSignal;
+
+  /** `removal` aborts when the cluster is being removed. */
+  constructor(commandOf: (words: readonly string[]) => readonly string[], removal: AbortSignal) {
+    this.#commandOf = commandOf;
+    this.#removal = removal;
+  }
+
+  /** Prints the command and its output. */
+  async show(words: readonly string[], { stdin }: { readonly stdin?: string } = {}): Promise<void> {
+    console.log(dim(`$ agent ${words.join(" ")}`));
+    const child = Bun.spawn([...this.#commandOf(words)], {
+      stdio: [stdin === undefined ? "ignore" : new Blob([stdin]), "inherit", "inherit"],
+      signal: this.#removal,
+      timeout: waitMsMax,
+    });
+    if ((await child.exited) !== 0) throw new Error(`agent ${words.join(" ")} failed`);
+  }
+
+  /** Resolves with the output. */
+  async read(words: readonly string[], input: { readonly stdin?: string } = {}): Promise<string> {
+    const { code, stdout, stderr } = await run(this.#commandOf(words), { ...input, timeoutMs: waitMsMax });
+    if (code !== 0) throw new Error(`agent ${words.join(" ")} failed: ${stderr.trim()}`);
+    return stdout;
+  }
+
+  /** Only the command line of a node knows its replica. */
+  async replica(): Promise<ReplicaStatus> {
+    // The exit code says whether the cluster has a problem, which it may have while it changes.
+    const { stdout } = await run(this.#commandOf(["status", "-o", "json"]));
+    const { node } = JSON.parse(stdout) as { readonly node: { readonly replica?: ReplicaStatus } };
+    if (node.replica === undefined) throw new Error("the node does not answer");
+    return node.replica;
+  }
+}

@@ -1,0 +1,106 @@
+/** The nodes of the demo as containers of `agent local`. The user's own kubeconfig is left alone. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePort } from "#test/support/free-ports.ts";
+import { mustRun, run } from "../run.ts";
+import { agentPath, CommandLine, type DemoCluster, type DemoNode, type KeptCluster } from "./cluster.ts";
+import { waitFor } from "./terminal.ts";
+
+export interface DockerClusterOptions {
+  /** The nodes open this port of a Service. */
+  readonly nodePort: number;
+  /** Where dist/agent is not for Linux, the nodes get an image of `program` on top of the image `base`. */
+  readonly image?: { readonly base: string; readonly program: string } | undefined;
+}
+
+export class DockerCluster implements DemoCluster {
+  readonly httpsPort = freePort();
+  /** A cluster that an earlier demo has kept has another name, so it is never removed. */
+  readonly #name = `demo-${crypto.randomUUID().slice(0, 6)}`;
+  readonly #folder = mkdtempSync(join(tmpdir(), "kubun-demo-"));
+  readonly #kubeconfig = join(this.#folder, "kubeconfig");
+  readonly #removal = new AbortController();
+  readonly nodes = [1, 2, 3].map((number) => nodeIn(`kubun-${this.#name}-${number}`, this.#removal.signal));
+  readonly #options: DockerClusterOptions;
+
+  constructor(options: DockerClusterOptions) {
+    this.#options = options;
+  }
+
+  async up(): Promise<CommandLine> {
+    const { nodePort, image } = this.#options;
+    const ports = { "api-port": freePort(), "http-port": freePort(), "https-port": this.httpsPort, port: nodePort };
+    const flags = [
+      ...Object.entries(ports).map(([flag, port]) => `--${flag}=${port}`),
+      ...(image ? ["--image", await this.#buildImage(image)] : []),
+    ];
+    const agent = new CommandLine(
+      (words) => [agentPath, ...words, "--kubeconfig", this.#kubeconfig],
+      this.#removal.signal,
+    );
+    await agent.show(["local", "create", this.#name, "--nodes", "3", ...flags]);
+    return agent;
+  }
+
+  async #buildImage({ base, program }: NonNullable<DockerClusterOptions["image"]>): Promise<string> {
+    const name = "kubun.local/demo";
+    console.log(`making the image ${name} from ${base}`);
+    await Bun.write(join(this.#folder, "agent"), Bun.file(program));
+    await Bun.write(
+      join(this.#folder, "Dockerfile"),
+      `FROM ${base}\nCOPY agent /usr/bin/\nRUN chmod 755 /usr/bin/agent\n`,
+    );
+    await mustRun(["docker", "build", "--tag", name, this.#folder]);
+    return name;
+  }
+
+  /** All nodes are there from the start. */
+  async grow(): Promise<void> {}
+
+  async lastLogLines(): Promise<string> {
+    const logs = await Promise.all(this.nodes.map(({ name }) => run(["docker", "logs", "--tail", "12", name])));
+    return logs
+      .flatMap(({ code, stdout, stderr }, at) =>
+        code === 0 ? `The log of ${this.nodes[at]!.name} ends with:\n${stdout}${stderr}` : [],
+      )
+      .join("\n");
+  }
+
+  leaveRunning(): KeptCluster {
+    return { kubeconfig: this.#kubeconfig, imageFlags: "", removal: this.#deletion().join(" ") };
+  }
+
+  async remove(): Promise<readonly string[]> {
+    this.#removal.abort();
+    const { code, stderr } = await run(this.#deletion());
+    if (code !== 0 && !stderr.includes("there is no cluster"))
+      return [`${stderr.trim()}\nTry again with: ${this.#deletion().join(" ")}`];
+    rmSync(this.#folder, { recursive: true, force: true });
+    return [];
+  }
+
+  #deletion(): readonly string[] {
+    return [agentPath, "local", "delete", this.#name, "--yes", "--kubeconfig", this.#kubeconfig];
+  }
+}
+
+function nodeIn(name: string, removal: AbortSignal): DemoNode {
+  const agent = new CommandLine(
+    (words) => ["docker", "exec", "--interactive", name, "/usr/bin/agent", ...words],
+    removal,
+  );
+  const docker = async (verb: string) => {
+    console.log(`$ docker ${verb} ${name}`);
+    await mustRun(["docker", verb, name]);
+  };
+  return {
+    name,
+    agent,
+    kill: () => docker("kill"),
+    async restart() {
+      await docker("start");
+      await waitFor(`${name} is ready`, () => agent.read(["get", "nodes"]).catch(() => undefined));
+    },
+  };
+}
