@@ -268,6 +268,11 @@ describe("users", () => {
     );
     expect(() => resolve({ imageUser: "app:ghost" })).toThrow("unable to find group ghost");
   });
+
+  test("further groups may have names, which the image must know", () => {
+    expect(resolve({ groupNames: ["extra"] }).groups).toEqual([0, 2000]);
+    expect(() => resolve({ groupNames: ["extra", "ghost"] })).toThrow("unable to find group ghost");
+  });
 });
 
 describe("process", () => {
