@@ -5,8 +5,8 @@ export { type LoadedProject, loadProject, readEnvironment } from "./load/load-pr
 export { loadPasted } from "./load/pasted.ts";
 export { withDependencies } from "./load/selection.ts";
 export { parseCommand } from "./load/short-forms.ts";
-export type { Build, ComposeService, Environment, Files, Project } from "./model.ts";
 export { composeLabels, objectName, pathOnNode, serviceOf } from "./names.ts";
+export { type Build, type ComposeService, type Environment, type Files, type Project, textBytesMax } from "./model.ts";
 export { claimNamesOf } from "./convert/storage.ts";
 export { type ContainerState, containerStateOf } from "./run/container-state.ts";
 export { down, restart, stop } from "./run/down.ts";

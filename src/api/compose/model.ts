@@ -189,10 +189,13 @@ export interface FileObject extends Named {
   readonly environment?: string;
 }
 
+/** A Compose file or a file of variables has at most this size. */
+export const textBytesMax = 4 * 2 ** 20;
+
 /** The machine of the user. A browser has no files. */
 export interface Files {
   readonly home: string;
-  /** Returns undefined if there is no regular file. Throws if it cannot be read. */
+  /** Returns undefined if there is no regular file. Throws if it cannot be read. It may stop after more than `textBytesMax`. */
   read(path: string): Uint8Array | undefined;
   /** Follows links, and returns undefined if nothing is there. */
   stat(path: string): { readonly isFile: boolean; readonly sizeBytes: number } | undefined;

@@ -6,6 +6,9 @@ export class ComposeError extends Error {
   override readonly name = "ComposeError";
 }
 
+/** The loading ends at once, because every later step would fail in the same way. */
+export class TooLargeError extends ComposeError {}
+
 /** Returns `compose.yaml:12`, or undefined if no file has the path. */
 export type Locate = (path: Path) => string | undefined;
 
@@ -39,7 +42,7 @@ export class Notes {
     try {
       return work();
     } catch (error) {
-      if (error instanceof ComposeError) return this.refuse(path, error.message);
+      if (error instanceof ComposeError && !(error instanceof TooLargeError)) return this.refuse(path, error.message);
       throw error;
     }
   }

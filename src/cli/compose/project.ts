@@ -1,5 +1,5 @@
 /** Finds and loads the Compose files of a command, and connects to the place of their project in the cluster. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { type LoadedProject, loadProject, objectName, readEnvironment, type Site } from "#api/compose/index.ts";
 import { systemClock } from "#lib/base/io.ts";
@@ -9,6 +9,7 @@ import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import type { Progress } from "../terminal/progress.ts";
 import { localFiles } from "./local-files.ts";
+import { readBounded } from "./read-bounded.ts";
 
 export interface ProjectOptions extends ConnectionOptions {
   readonly file: readonly string[];
@@ -42,7 +43,7 @@ export function findProject(options: ProjectOptions, services: readonly string[]
   const environment = readEnvironment(localFiles, process.env, { paths: envFiles, directory });
   const files = {
     ...localFiles,
-    read: (path: string) => (path === resolve("-") ? readFileSync(0) : localFiles.read(path)),
+    read: (path: string) => (path === resolve("-") ? readBounded(0) : localFiles.read(path)),
   };
   return loadProject({
     files,

@@ -103,9 +103,11 @@ function readFiles(
   const ownValues = new Map(Object.entries(own));
   const outer: Variables = { ...variables, get: (key) => variables.get(key) ?? ownValues.get(key) ?? values.get(key) };
   for (const { path: file, required = true, format } of list) {
-    const content = files.read(file);
-    if (content === undefined && required) notes.refuse(path, `${file} does not exist`);
-    const text = new TextDecoder().decode(content);
+    const text = variables.budget.read(files, file);
+    if (text === undefined) {
+      if (required) notes.refuse(path, `${file} does not exist`);
+      continue;
+    }
     const parsed = notes.attempt(path, () =>
       format === "raw" ? parseRawEnv(text, outer) : parseDotenv(file, text, outer),
     );

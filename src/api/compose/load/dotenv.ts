@@ -1,5 +1,5 @@
 /** Files of variables, as Docker Compose reads `.env` and `env_file`. Their rules differ from those of the dotenv packages. */
-import { ComposeError } from "../notes.ts";
+import { ComposeError, TooLargeError } from "../notes.ts";
 import { interpolate, type Variables } from "./interpolate.ts";
 
 const skipped = /(?:\s|#.*)*/y;
@@ -26,7 +26,7 @@ const escapes: Readonly<Record<string, string>> = {
 export function parseDotenv(file: string, content: string, outer: Variables): ReadonlyMap<string, string> {
   const text = content.replace(/^\uFEFF/, "");
   const values = new Map<string, string>();
-  const variables: Variables = { get: (name) => outer.get(name) ?? values.get(name), onUnset: outer.onUnset };
+  const variables: Variables = { ...outer, get: (name) => outer.get(name) ?? values.get(name) };
   let at = 0;
   const take = (pattern: RegExp): RegExpExecArray | null => {
     pattern.lastIndex = at;
@@ -54,7 +54,7 @@ export function parseDotenv(file: string, content: string, outer: Variables): Re
       if (value !== undefined) values.set(name, value);
     }
   } catch (error) {
-    if (!(error instanceof ComposeError)) throw error;
+    if (!(error instanceof ComposeError) || error instanceof TooLargeError) throw error;
     throw new ComposeError(`${file}:${text.slice(0, at).split("\n").length}: ${error.message}`, { cause: error });
   }
   return values;

@@ -1,10 +1,12 @@
 /** Replaces `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:+other}`, `${NAME:?message}` and `$$`. */
 import { ComposeError } from "../notes.ts";
+import type { Budget } from "./budget.ts";
 
 export interface Variables {
   get(name: string): string | undefined;
   /** It is called for a variable that has neither a value nor a default. */
   onUnset(name: string): void;
+  readonly budget: Budget;
 }
 
 /** Throws ComposeError for a wrong expression, and for a required variable without a value. */
@@ -46,7 +48,10 @@ function evaluate(expression: string, variables: Variables): string {
   const value = variables.get(name);
   const isSet = value !== undefined && (value !== "" || !colon);
   if (operator === "+") return isSet ? interpolate(rest, variables) : "";
-  if (isSet) return value;
+  if (isSet) {
+    variables.budget.spend(value.length, `the variable ${name}`);
+    return value;
+  }
   if (operator === "-") return interpolate(rest, variables);
   if (operator === "?") {
     const reason = rest === "" ? "" : `: ${interpolate(rest, variables)}`;

@@ -1,11 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import { load } from "../test-project.ts";
+import { Budget } from "./budget.ts";
 import { parseDotenv } from "./dotenv.ts";
 import { interpolate } from "./interpolate.ts";
 import { loadPasted } from "./pasted.ts";
 import { parseCommand, parsePorts } from "./short-forms.ts";
 
-const variables = { get: (name: string) => ({ A: "a", EMPTY: "" })[name], onUnset() {} };
+const variables = { get: (name: string) => ({ A: "a", EMPTY: "" })[name], onUnset() {}, budget: new Budget() };
 const web = (...parameters: Parameters<typeof load>) => load(...parameters).project.services["web"]!;
 
 describe("variables", () => {
@@ -148,9 +149,52 @@ test("all errors of the schema come at once, each with its line", () => {
   );
 });
 
-test("aliases cannot fill the memory", () => {
-  const levels = Array.from({ length: 9 }, (_, at) => `x-${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
-  expect(() => load(["x-0: &a0 [a]", ...levels].join("\n"))).toThrow(/alias/);
+describe("a project cannot fill the memory", () => {
+  const lines = (length: number, line: (at: number) => string) =>
+    Array.from({ length }, (_, at) => `${line(at)}\n`).join("");
+  const long = "a".repeat(2 ** 20);
+  const byAliases = "with compose.yaml and its aliases, the project grows to more than 32 MiB";
+
+  test.each(["[a]", "[]"])("by aliases of aliases of %s", (first) => {
+    const levels = lines(12, (at) => `x-${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
+    expect(() => load(`x-0: &a0 ${first}\n${levels}`)).toThrow(byAliases);
+  });
+
+  test("by merge keys, by aliases of a long text, or by an anchor that contains itself", () => {
+    const levels = lines(40, (at) => `x-${at + 1}: &a${at + 1} {<<: [*a${at}, *a${at}]}`);
+    expect(() => load(`x-0: &a0 {a: b}\n${levels}`)).toThrow(byAliases);
+    expect(() => load(`x-a: &a ${long}\nx-b: [${"*a,".repeat(40)}]`)).toThrow(byAliases);
+    expect(() => load("x-a: &a [*a]")).toThrow(byAliases);
+  });
+
+  test("by variables", () => {
+    expect(() => load("services: {}", { ".env": `A=a\n${"A=$A$A\n".repeat(40)}` })).toThrow("with the variable A,");
+    expect(() => load(`x-a: [${"$A,".repeat(40)}]`, { ".env": `A=${long}` })).toThrow(/^with the variable A, [^\n]*$/);
+  });
+
+  test("by extends", () => {
+    const heirs = lines(40, (at) => `  s${at}: {extends: base}`);
+    expect(() => load(`services:\n  base: {image: ${long}}\n${heirs}`)).toThrow("with the key extends of s");
+  });
+
+  test("by files that include the next one twice", () => {
+    const files = Array.from({ length: 30 }, (_, at) => [`${at}.yaml`, `include: [${at + 1}.yaml, ${at + 1}.yaml]`]);
+    expect(() => load("include: [0.yaml]", { ...Object.fromEntries(files), "30.yaml": "services: {}" })).toThrow(
+      "the project reads files more than 10000 times",
+    );
+  });
+
+  test.each(["compose.yaml", ".env", "web.env"])("by a large %s", (name) => {
+    expect(() => load("services: {web: {image: a, env_file: web.env}}", { [name]: `#${long.repeat(4)}` })).toThrow(
+      `${name} has more than 4 MiB`,
+    );
+  });
+
+  test("but many services may share an anchor", () => {
+    const common = `x-common: &common\n  image: a\n  environment:\n${lines(100, (at) => `    V${at}: value`)}`;
+    const { project } = load(`${common}services:\n${lines(300, (at) => `  s${at}: {<<: *common}`)}`);
+    expect(Object.keys(project.services)).toHaveLength(300);
+  });
 });
 
 test("a pasted file needs a name", () => {

@@ -8,6 +8,7 @@ import { basename, dirname, join, relative } from "node:path";
 import { equalJson, getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { Environment, Files, Path, Project } from "../model.ts";
 import { ComposeError, type Locate, Notes } from "../notes.ts";
+import { Budget } from "./budget.ts";
 import { checkProject } from "./checks.ts";
 import { withDefaults, withEnvironment } from "./defaults.ts";
 import { parseDotenv } from "./dotenv.ts";
@@ -72,14 +73,14 @@ export function readEnvironment(
   files: Files,
   outer: Environment,
   { paths, directory }: { readonly paths: readonly string[]; readonly directory: string },
+  budget = new Budget(),
 ): Environment {
   const own: Record<string, string> = {};
   for (const path of paths.length > 0 ? paths : [join(directory, ".env")]) {
-    const content = files.read(path);
-    if (content === undefined && paths.length > 0)
-      throw new ComposeError(`the file of variables ${path} does not exist`);
-    const variables = { get: (name: string) => valueIn(outer, name) ?? valueIn(own, name), onUnset: () => undefined };
-    Object.assign(own, Object.fromEntries(parseDotenv(path, new TextDecoder().decode(content), variables)));
+    const text = budget.read(files, path);
+    if (text === undefined && paths.length > 0) throw new ComposeError(`the file of variables ${path} does not exist`);
+    const get = (name: string) => valueIn(outer, name) ?? valueIn(own, name);
+    Object.assign(own, Object.fromEntries(parseDotenv(path, text ?? "", { get, onUnset: () => undefined, budget })));
   }
   return { ...own, ...outer };
 }
@@ -101,6 +102,7 @@ const sections = ["services", "networks", "volumes", "secrets", "configs"] as co
 class Loader {
   readonly warnings = new Set<string>();
   readonly #request: LoadRequest;
+  readonly #budget = new Budget();
   readonly #documents = new Map<string, readonly YamlDocument[]>();
 
   constructor(request: LoadRequest) {
@@ -118,6 +120,7 @@ class Loader {
     return {
       get: (name) => valueIn(environment, name),
       onUnset: (name) => void this.warnings.add(`the variable ${name} is not set, and counts as empty`),
+      budget: this.#budget,
     };
   }
 
@@ -153,10 +156,12 @@ class Loader {
   }
 
   #read(path: string): readonly YamlDocument[] {
-    if (!this.#documents.has(path)) {
-      const content = this.#request.files.read(path);
-      if (content === undefined) throw new ComposeError(`the Compose file ${path} does not exist`);
-      this.#documents.set(path, parseYamlFile(this.#shortName(path), new TextDecoder().decode(content)));
+    if (this.#documents.has(path)) {
+      this.#budget.countRead(path);
+    } else {
+      const text = this.#budget.read(this.#request.files, path);
+      if (text === undefined) throw new ComposeError(`the Compose file ${path} does not exist`);
+      this.#documents.set(path, parseYamlFile(this.#shortName(path), text, this.#budget));
     }
     return this.#documents.get(path)!;
   }
@@ -166,6 +171,7 @@ class Loader {
   }
 
   #prepare(path: string, document: YamlDocument, { directory, environment }: Scope): JsonObject {
+    this.#budget.spend(JSON.stringify(document.value).length, path);
     const notes = new Notes((steps) => `${this.#shortName(path)}:${document.find(steps).line}`, this.warnings);
     const value = withVariables(document.value, [], this.variablesOf(environment), notes) as JsonObject;
     notes.check();
@@ -179,10 +185,12 @@ class Loader {
     for (const { path: paths, env_file: envFiles = [], project_directory: given } of includes) {
       const [first = ""] = (paths ?? []) as readonly string[];
       const directory = (given as string | undefined) ?? dirname(first);
-      const environment = readEnvironment(this.#request.files, scope.environment, {
-        paths: envFiles as string[],
-        directory,
-      });
+      const environment = readEnvironment(
+        this.#request.files,
+        scope.environment,
+        { paths: envFiles as string[], directory },
+        this.#budget,
+      );
       const included = this.loadAll(paths as readonly string[], { ...scope, directory, environment });
       const completed = withOwnScope(included, { directory, environment });
       for (const section of sections) {
@@ -219,8 +227,10 @@ class Loader {
     const replaced = file.document.replaced.filter(
       (each) => each[0] === "services" && each[1] === name && each.length > 2,
     );
+    const inherited = this.#extended(service, { path, document, services }, next);
+    this.#budget.spend(JSON.stringify(inherited).length, `the key extends of ${name}`);
     return merge(
-      this.#extended(service, { path, document, services }, next),
+      inherited,
       own,
       replaced.map((each) => each.slice(2)),
     );

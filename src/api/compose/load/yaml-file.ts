@@ -2,8 +2,10 @@
 import {
   type Document,
   isAlias,
+  isCollection,
   isMap,
   isNode,
+  isPair,
   isScalar,
   isSeq,
   LineCounter,
@@ -13,6 +15,7 @@ import {
 import { errorMessage, isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { Path } from "../model.ts";
 import { ComposeError } from "../notes.ts";
+import type { Budget } from "./budget.ts";
 
 export interface YamlDocument {
   readonly value: JsonObject;
@@ -36,11 +39,11 @@ const octal = {
   resolve: (text: string) => Number.parseInt(text, 8),
 };
 
-/** Aliases may repeat values this often. More is an attack on the memory. */
-const maxAliasCount = 10_000;
+/** A value takes about this much memory besides its text. */
+const valueBytes = 16;
 
 /** `name` is for messages. Throws ComposeError. */
-export function parseYamlFile(name: string, text: string): readonly YamlDocument[] {
+export function parseYamlFile(name: string, text: string, budget: Budget): readonly YamlDocument[] {
   const lineCounter = new LineCounter();
   const options = {
     lineCounter,
@@ -52,6 +55,7 @@ export function parseYamlFile(name: string, text: string): readonly YamlDocument
     const [error] = document.errors;
     if (error) throw new ComposeError(`${name}:${lineCounter.linePos(error.pos[0]).line}: ${error.message}`);
     const replaced = takeTags(document.contents, []);
+    budget.spend(expandedBytes(document.contents, new Map()), `${name} and its aliases`);
     const value = valueOf(name, document);
     if (value === null) return [];
     if (!isJsonObject(value)) throw new ComposeError(`${name}: a Compose file is a mapping with the key services`);
@@ -61,10 +65,28 @@ export function parseYamlFile(name: string, text: string): readonly YamlDocument
   return documents;
 }
 
+/**
+ * Returns the size that `node` has once its aliases are replaced, without replacing them. The limit of the package `yaml` does
+ * not suffice: it counts neither the length of a text nor empty lists.
+ */
+function expandedBytes(node: unknown, anchors: Map<string, number>): number {
+  if (isAlias(node)) return anchors.get(node.source) ?? 0;
+  if (isPair(node)) return expandedBytes(node.key, anchors) + expandedBytes(node.value, anchors);
+  if (!isNode(node)) return 0;
+  // An anchor that contains itself has no end.
+  if (node.anchor) anchors.set(node.anchor, Infinity);
+  let bytes = valueBytes;
+  if (isScalar(node)) bytes += node.source?.length ?? 0;
+  if (isCollection(node)) for (const item of node.items) bytes += expandedBytes(item, anchors);
+  // An inner anchor of the same name hides this one.
+  if (node.anchor && anchors.get(node.anchor) === Infinity) anchors.set(node.anchor, bytes);
+  return bytes;
+}
+
 function valueOf(name: string, document: Document): unknown {
   try {
-    // The copy shares no values between the aliases of an anchor, and fails for an anchor that contains itself.
-    return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount }) ?? null));
+    // The copy shares no values between the aliases of an anchor.
+    return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: -1 }) ?? null));
   } catch (error) {
     throw new ComposeError(`${name}: ${errorMessage(error)}`, { cause: error });
   }

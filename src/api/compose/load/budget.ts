@@ -1,0 +1,37 @@
+/**
+ * Bounds the loading of one project. Aliases, variables, `include` and `extends` all repeat values, so a few lines could
+ * otherwise fill the memory. Each repetition counts.
+ */
+import { type Files, textBytesMax } from "../model.ts";
+import { TooLargeError } from "../notes.ts";
+
+const readsMax = 10_000;
+const bytesMax = 32 * 2 ** 20;
+
+/** All methods throw TooLargeError. */
+export class Budget {
+  #reads = 0;
+  #bytes = 0;
+
+  /** Returns undefined if there is no such file. */
+  read(files: Files, path: string): string | undefined {
+    this.countRead(path);
+    const content = files.read(path);
+    if (content === undefined) return undefined;
+    if (content.length > textBytesMax) throw new TooLargeError(`${path} has more than ${textBytesMax / 2 ** 20} MiB`);
+    this.spend(content.length, path);
+    return new TextDecoder().decode(content);
+  }
+
+  countRead(path: string): void {
+    if (++this.#reads > readsMax)
+      throw new TooLargeError(`with ${path}, the project reads files more than ${readsMax} times`);
+  }
+
+  /** `cause` is for the message. */
+  spend(bytes: number, cause: string): void {
+    this.#bytes += bytes;
+    if (this.#bytes > bytesMax)
+      throw new TooLargeError(`with ${cause}, the project grows to more than ${bytesMax / 2 ** 20} MiB`);
+  }
+}
