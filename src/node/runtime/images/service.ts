@@ -29,6 +29,7 @@ import type {
   ImageToSave,
   ImportOptions,
   LoadOptions,
+  OwnImage,
   OwnImages,
   TaggedImage,
 } from "./own-images.ts";
@@ -261,7 +262,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     return names;
   }
 
-  async adopt({ folder, digest, pushedDigest, references }: Adoption, { onLoaded }: LoadOptions = {}): Promise<string> {
+  async adopt({ folder, digest, pushedDigest, references }: Adoption, options: LoadOptions = {}): Promise<string> {
     using lease = this.#blobs.lease();
     const link = (blob: string) => lease.link(blob, join(folder, blob.slice("sha256:".length)));
     await link(digest);
@@ -272,12 +273,8 @@ export class EmbeddedImageService implements EmbeddedImages {
       if (this.blob(blob.digest)!.size !== blob.size)
         throw new Error(`${blob.digest} does not have ${blob.size} bytes`);
     }
-    const id = await this.#installBlobs(digest, { repoTags: references, isCopy: false, mustProveLayers: true });
-    const sizeBytes = layers.reduce((sum, { size }) => sum + size, 0);
-    await Promise.all(
-      references.map(async (reference) => onLoaded?.({ reference, id, digest, sizeBytes, pushedDigest })),
-    );
-    return id;
+    const image = { layers, repoTags: references, mustProveLayers: true };
+    return await this.#installAndReport({ digest, pushedDigest }, image, options);
   }
 
   import(path: string, options: ImportOptions & LoadOptions): Promise<string> {
@@ -307,12 +304,21 @@ export class EmbeddedImageService implements EmbeddedImages {
   async #installOwn(
     lease: BlobLease,
     image: { readonly config: BlobDescriptor; readonly layers: BlobDescriptor[] } & Omit<Naming, "isCopy">,
-    { onLoaded }: LoadOptions,
+    options: LoadOptions,
   ): Promise<string> {
     const { digest } = await lease.add([Buffer.from(formatManifest(image))]);
-    const id = await this.#installBlobs(digest, { ...image, isCopy: false });
+    return this.#installAndReport({ digest }, image, options);
+  }
+
+  /** The caller holds a lease on the blobs until this has ended. */
+  async #installAndReport(
+    digests: Pick<OwnImage, "digest" | "pushedDigest">,
+    image: { readonly layers: readonly BlobDescriptor[] } & Omit<Naming, "isCopy">,
+    { onLoaded }: LoadOptions,
+  ): Promise<string> {
+    const id = await this.#installBlobs(digests.digest, { ...image, isCopy: false });
     const sizeBytes = image.layers.reduce((sum, { size }) => sum + size, 0);
-    await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, digest, sizeBytes })));
+    await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, sizeBytes, ...digests })));
     return id;
   }
 
