@@ -1,5 +1,5 @@
 /** `agent backup …`: the cluster does the work, so Ctrl-C only ends the display. `backup-restore.ts` has the restores. */
-import { type Client, ifFound } from "#api/client/index.ts";
+import { type Client, ifAbsent, ifFound } from "#api/client/index.ts";
 import {
   type Backup,
   backupNameAt,
@@ -9,7 +9,6 @@ import {
   endedBackups,
   formatAge,
   hasBackupEnded,
-  isReason,
   isVerificationPending,
   nextTime,
   parseSchedule,
@@ -39,10 +38,9 @@ export async function createBackup(io: Io, options: BackupOptions & TargetOption
   const { client } = await openSession(io, options);
   const spec = { target: await prepareTarget(io, client, options) };
   const name = backupNameAt("backup", Date.now());
-  const created = await client.create(backups, { metadata: { name }, spec }).catch((error: unknown) => {
-    if (!isReason(error, "AlreadyExists")) throw error;
-    return client.create(backups, { metadata: { generateName: `${name}-` }, spec });
-  });
+  const created =
+    (await ifAbsent(client.create(backups, { metadata: { name }, spec }))) ??
+    (await client.create(backups, { metadata: { generateName: `${name}-` }, spec }));
   const backup = await awaitObject(io, client, backups, created, {
     activity: "making the backup",
     isDone: hasBackupEnded,

@@ -2,8 +2,8 @@
  * `agent plan -f` shows the nodes that the scheduler would choose for the pods of a manifest, and the pods that it
  * would preempt. `agent plan pod/x` says for each node why the pod is not there. Both change nothing.
  */
-import { resourceReferences } from "#api/client/index.ts";
-import { isReason, type KubeObject, type Selector, selectorFromLabelSelector } from "#api/index.ts";
+import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { type KubeObject, type Selector, selectorFromLabelSelector } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
@@ -115,13 +115,8 @@ async function plannedClaims(
   const claims = objects.filter((each) => each.kind === "PersistentVolumeClaim") as readonly PersistentVolumeClaim[];
   const made = claims.map(async (claim) => {
     const draft = { ...claim, metadata: { ...claim.metadata, namespace: claim.metadata.namespace ?? namespace } };
-    try {
-      return [await client.create(resourceReferences.persistentVolumeClaims, draft, { dryRun: true })];
-    } catch (error) {
-      // The snapshot contains the existing claim.
-      if (isReason(error, "AlreadyExists")) return [];
-      throw error;
-    }
+    // The snapshot contains the existing claim.
+    return (await ifAbsent(client.create(resourceReferences.persistentVolumeClaims, draft, { dryRun: true }))) ?? [];
   });
   return (await Promise.all(made)).flat();
 }

@@ -1,7 +1,7 @@
 /** `agent image login` gives Docker, Podman and skopeo the credentials of the kubeconfig, for the registry of its server. */
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { resourceReferences } from "#api/client/index.ts";
+import { ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { dumpYaml, isReason } from "#api/index.ts";
 import { writePrivate } from "#lib/base/io.ts";
 import { localRegistry } from "#node/runtime/images/index.ts";
@@ -43,8 +43,8 @@ async function loginDocker(io: Io, { client }: Session, host: string): Promise<v
   const account = { namespace: "kube-system", name: "image-pusher" };
   const role = { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "kubun:image-pusher" };
   const binding = { metadata: { name: role.name }, roleRef: role, subjects: [{ kind: "ServiceAccount", ...account }] };
-  await client.create(resourceReferences.serviceAccounts, { metadata: account }).catch(unlessPresent);
-  await client.create(resourceReferences.clusterRoleBindings, binding).catch(unlessPresent);
+  await ifAbsent(client.create(resourceReferences.serviceAccounts, { metadata: account }));
+  await ifAbsent(client.create(resourceReferences.clusterRoleBindings, binding));
   const body = JSON.stringify({ spec: { expirationSeconds: tokenDays * 86_400 } });
   const path = `/api/v1/namespaces/${account.namespace}/serviceaccounts/${account.name}/token`;
   const { status } = (await (await client.raw(path, { method: "POST", body })).json()) as { status: { token: string } };
@@ -52,10 +52,6 @@ async function loginDocker(io: Io, { client }: Session, host: string): Promise<v
   const child = Bun.spawn(command, { stdio: [new Blob([status.token]), "ignore", "inherit"] });
   if ((await child.exited) !== 0) throw new UsageError('"docker login" has failed; its output above says why');
   io.out(`Docker has a token of the ServiceAccount ${account.namespace}/${account.name}, for ${tokenDays} days.\n`);
-}
-
-function unlessPresent(error: unknown): void {
-  if (!isReason(error, "AlreadyExists")) throw error;
 }
 
 /** Tilt and Skaffold read this ConfigMap (KEP-1755). An existing one stays, and a user may lack the right to write it. */

@@ -1,5 +1,5 @@
 /** A node that has joined needs a range of addresses for its pods before its kubelet can start. */
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
@@ -30,12 +30,11 @@ export async function requestPodCidr(
 
 async function findOrCreateNode(client: Client, fresh: Node): Promise<Node> {
   const name = fresh.metadata.name!;
-  try {
-    return (await findNode(client, name)) ?? (await client.create(resourceReferences.nodes, fresh));
-  } catch (error) {
-    if (!isReason(error, "AlreadyExists")) throw error;
-    return client.get(resourceReferences.nodes, { name });
-  }
+  return (
+    (await findNode(client, name)) ??
+    (await ifAbsent(client.create(resourceReferences.nodes, fresh))) ??
+    client.get(resourceReferences.nodes, { name })
+  );
 }
 
 /** Resolves with undefined if there is no such Node. */

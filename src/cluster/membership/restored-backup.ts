@@ -2,7 +2,7 @@
  * Completes `agent backup restore` in the new cluster. Its store is that of the backup, in which the backup still runs.
  * These writes end it, and ask for the volumes and images. All can be repeated.
  */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, ifAbsent, ifFound, resourceReferences } from "#api/client/index.ts";
 import {
   type Backup,
   backups,
@@ -10,7 +10,6 @@ import {
   backupSecretNamespace,
   type BackupStatus,
   hasBackupEnded,
-  isReason,
   type Restore,
   restores,
   suspendedByRestoreAnnotation,
@@ -79,11 +78,7 @@ export async function adoptRestoredBackup(client: Client, { backup, moved, secre
     if (!wanted.some((each) => each.metadata.name === metadata.name))
       await ifFound(client.delete(restores, { name: metadata.name! }));
   }
-  for (const restore of wanted) {
-    await client.create(restores, restore).catch((error: unknown) => {
-      if (!isReason(error, "AlreadyExists")) throw error;
-    });
-  }
+  for (const restore of wanted) await ifAbsent(client.create(restores, restore));
 }
 
 function withPlaces(status: BackupStatus, placeOf: (place: string) => string): BackupStatus {

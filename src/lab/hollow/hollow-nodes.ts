@@ -6,7 +6,7 @@
 import { formatTime, isReason, keyOf } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { Logger, World } from "#lib/base/index.ts";
-import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
+import { type Client, createInformer, ifAbsent, resourceReferences, type RunningInformer } from "#api/client/index.ts";
 import { heartbeatPeriodMs, type HollowNode, leaseNamespace, leaseObject, nodeObject, readyCondition } from "./node.ts";
 import { delayOf, finishedStatus, nextStep, podAddress, type PodLife, runningStatus, type Step } from "./pod.ts";
 import { Wheel } from "./wheel.ts";
@@ -188,12 +188,8 @@ class HollowKubelets implements HollowNodes {
   /** Resolves with the uid of the node, also when it exists already. */
   async #createNode(node: HollowNode): Promise<string> {
     const { client, world } = this.#options;
-    try {
-      return (await client.create(nodeResource, nodeObject(node, world.clock.now()))).metadata.uid!;
-    } catch (error) {
-      if (!isReason(error, "AlreadyExists")) throw error;
-      return (await client.get(nodeResource, { name: node.name })).metadata.uid!;
-    }
+    const created = await ifAbsent(client.create(nodeResource, nodeObject(node, world.clock.now())));
+    return (created ?? (await client.get(nodeResource, { name: node.name }))).metadata.uid!;
   }
 
   async #renewLease({ name, uid }: NodeState): Promise<void> {

@@ -4,7 +4,7 @@
  *     check all ─► remove what the files no longer have ─► apply networks, volumes and names
  *               ─► for each service: wait for its dependencies ─► apply its workload ─► wait until it has started
  */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { ifAbsent, ifFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { type Conversion, keyOf, objectsOf } from "../convert/convert.ts";
@@ -70,9 +70,7 @@ export async function ensureNamespace({ client, namespace: name }: Site): Promis
     if (isReason(error, "Forbidden")) return;
     throw error;
   }
-  await client.create(resourceReferences.namespaces, { metadata: { name } }).catch((error: unknown) => {
-    if (!isReason(error, "AlreadyExists")) throw error;
-  });
+  await ifAbsent(client.create(resourceReferences.namespaces, { metadata: { name } }));
 }
 
 /** A claim that the user has enlarged must not go back to the size that it had by default. */

@@ -1,6 +1,6 @@
 /** Gives Gateways addresses of their own where the cluster has AddressPools. */
 import { type AddressPool, type Gateway, isControlledBy, isReason } from "#api/index.ts";
-import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
+import { type Client, ifAbsent, type Informer, resourceReferences } from "#api/client/index.ts";
 import { ownEndpoints, ownService, ownServiceOf } from "#api/routing/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
@@ -46,7 +46,7 @@ export class OwnAddresses {
       const isShared = (gateway.status?.addresses ?? []).length > 0;
       const isTaken = services.get(`${wanted.metadata.namespace}/${wanted.metadata.name}`) !== undefined;
       if (isShared || isTaken || [...this.#options.pools.list()].length === 0) return true;
-      await unlessExists(client.create(resources.services, wanted));
+      await ifAbsent(client.create(resources.services, wanted));
       return false;
     }
     if (!equalJson(before.spec!.ports, wanted.spec!.ports)) {
@@ -55,7 +55,7 @@ export class OwnAddresses {
     }
     const slice = ownEndpoints(before, nodes);
     const old = slices.get(`${slice.metadata.namespace}/${slice.metadata.name}`);
-    if (old === undefined) await unlessExists(client.create(resources.endpointSlices, slice));
+    if (old === undefined) await ifAbsent(client.create(resources.endpointSlices, slice));
     else if (
       isControlledBy(old, before) &&
       !equalJson([old.endpoints ?? [], old.ports], [slice.endpoints, slice.ports])
@@ -69,13 +69,5 @@ export class OwnAddresses {
   of(gateway: Gateway): readonly string[] | undefined {
     const service = ownServiceOf(gateway, this.#options.services);
     return service && (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [ip] : []));
-  }
-}
-
-async function unlessExists(write: Promise<unknown>): Promise<void> {
-  try {
-    await write;
-  } catch (error) {
-    if (!isReason(error, "AlreadyExists")) throw error;
   }
 }

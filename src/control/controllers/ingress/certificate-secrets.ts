@@ -1,6 +1,6 @@
 /** The Secrets of the certificates controller: certificates of hosts, the cluster's authority, and the ACME account. */
-import { formatTime, isReason, type KubeObject } from "#api/index.ts";
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { formatTime, type KubeObject } from "#api/index.ts";
+import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
 import type { RouteCertificate } from "#api/routing/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";
@@ -32,12 +32,8 @@ export async function keepSecret(client: Client, name: string, make: () => Promi
   const where = { namespace: ownNamespace, name };
   const found = await ifFound(client.get(secrets, where));
   if (found !== undefined) return found;
-  try {
-    return await client.create(secrets, { metadata: where, type: "Opaque", data: encode(await make()) });
-  } catch (error) {
-    if (!isReason(error, "AlreadyExists")) throw error;
-    return client.get(secrets, where);
-  }
+  const fresh = { metadata: where, type: "Opaque", data: encode(await make()) };
+  return (await ifAbsent(client.create(secrets, fresh))) ?? client.get(secrets, where);
 }
 
 export interface NewCertificate {

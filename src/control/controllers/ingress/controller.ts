@@ -1,7 +1,7 @@
 /** Tells in the status of each Ingress by which addresses it is reached, and in Events which of its Services are missing. */
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
-import { isReason, keyOf } from "#api/index.ts";
-import { resourceReferences } from "#api/client/index.ts";
+import { keyOf } from "#api/index.ts";
+import { ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { ingressController as controllerName, ownClassName } from "#api/routing/index.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
@@ -31,11 +31,7 @@ export const ingressController: ControllerDescriptor = {
 
     async function createClass(): Promise<void> {
       if (classes.get(ownClassName) !== undefined) return;
-      try {
-        await client.create(resources.ingressClasses, ownClass());
-      } catch (error) {
-        if (!isReason(error, "AlreadyExists")) throw error;
-      }
+      await ifAbsent(client.create(resources.ingressClasses, ownClass()));
     }
 
     async function writeStatus(ingress: Ingress, ips: readonly string[]): Promise<void> {

@@ -2,9 +2,9 @@
  * Claims that pods use, and volumes that claims use, are not deleted while they are in use: admission adds a finalizer
  * to each, and these controllers remove it when the object is no longer used.
  */
-import { isReason, keyOf, type KubeObject } from "#api/index.ts";
+import { keyOf, type KubeObject } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { resourceReferences } from "#api/client/index.ts";
+import { ifAbsent, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
 import { removeFinalizer } from "../shared/writes.ts";
@@ -112,13 +112,10 @@ export const ephemeralClaims = defineController({
 
     /** Resolves with the claim of that name as it then is. */
     async function create(claim: PersistentVolumeClaim): Promise<PersistentVolumeClaim> {
-      try {
-        return await client.create(claimResource, claim);
-      } catch (error) {
-        if (!isReason(error, "AlreadyExists")) throw error;
-        const { name, namespace } = claim.metadata;
-        return client.get(claimResource, { name: name!, namespace });
-      }
+      const { name, namespace } = claim.metadata;
+      return (
+        (await ifAbsent(client.create(claimResource, claim))) ?? client.get(claimResource, { name: name!, namespace })
+      );
     }
 
     return {

@@ -1,6 +1,6 @@
 /** Publishes the cluster's CA as the ClusterTrustBundle of the signer `kubernetes.io/kube-apiserver-serving`. */
-import { resourceReferences } from "#api/client/index.ts";
-import { fnv1a32, isReason } from "#api/index.ts";
+import { ifAbsent, resourceReferences } from "#api/client/index.ts";
+import { fnv1a32 } from "#api/index.ts";
 import { type ControllerDescriptor, watch } from "../controller.ts";
 import { deleteObject, unlessChanged } from "../shared/writes.ts";
 
@@ -26,9 +26,7 @@ export const trustBundlePublisher: ControllerDescriptor = {
         if (options.rootCa === "") return undefined;
         const present = bundles.get(name);
         if (!present) {
-          await client.create(clusterTrustBundles, { metadata: { name }, spec }).catch((error: unknown) => {
-            if (!isReason(error, "AlreadyExists")) throw error;
-          });
+          await ifAbsent(client.create(clusterTrustBundles, { metadata: { name }, spec }));
         } else if (present.spec.trustBundle !== spec.trustBundle) {
           await unlessChanged(client.update(clusterTrustBundles, { ...present, spec }));
         }

@@ -1,9 +1,8 @@
 /** Keeps a ServiceTraffic for each Service that an autoscaler measures, or that leads to a guarded Deployment. */
-import { resourceReferences } from "#api/client/index.ts";
+import { ifAbsent, resourceReferences } from "#api/client/index.ts";
 import {
   controllerOf,
   findCondition,
-  isReason,
   keyOf,
   newControllerRef,
   semanticallyEqual,
@@ -89,9 +88,8 @@ export const serviceTrafficController = defineController({
         if (known === undefined) {
           const ownerReferences = [newControllerRef(service, { apiVersion: "v1", kind: "Service" })];
           const metadata = { name, namespace, ownerReferences };
-          await client
-            .create(serviceTraffic, { apiVersion: `${group}/${version}`, kind, metadata, spec })
-            .catch(unlessExists);
+          // If it exists already, its event wakes the key again.
+          await ifAbsent(client.create(serviceTraffic, { apiVersion: `${group}/${version}`, kind, metadata, spec }));
           return undefined;
         }
         // The patch has no precondition: only this controller writes the spec, and the reports would conflict with it
@@ -106,11 +104,6 @@ export const serviceTrafficController = defineController({
     };
   },
 });
-
-/** Its event wakes the key again. */
-function unlessExists(error: unknown): void {
-  if (!isReason(error, "AlreadyExists")) throw error;
-}
 
 /** An autoscaler that its user has paused starts no pod, so requests would wait in vain. */
 const startsFromZero = ({ spec, status }: HorizontalPodAutoscaler): boolean =>

@@ -1,13 +1,14 @@
 /** Reads and writes the ControllerRevisions of a workload, as revision-plan.ts decides. */
-import { isControlledBy, isReason, selectorFromLabelSelector, semanticallyEqual } from "#api/index.ts";
+import { isControlledBy, selectorFromLabelSelector, semanticallyEqual } from "#api/index.ts";
 import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
-  createOwnWrites,
-  resourceReferences,
   type Client,
+  createOwnWrites,
+  ifAbsent,
   type InformerSet,
   type ResourceReference,
+  resourceReferences,
 } from "#api/client/index.ts";
 import type { KeyMemory, PolicyRule } from "../controller.ts";
 import { applyClaim } from "./adoption.ts";
@@ -75,14 +76,11 @@ export function createRevisionHistory<T extends Workload>(of: {
 
   /** Resolves with undefined when another object has the name. */
   async function create(owner: T, wanted: ControllerRevision): Promise<ControllerRevision | undefined> {
-    try {
-      return await client.create(controllerRevisions, wanted);
-    } catch (error) {
-      if (!isReason(error, "AlreadyExists")) throw error;
-      const { name, namespace } = wanted.metadata;
-      const holder = await client.get(controllerRevisions, { name: name!, namespace });
-      return isControlledBy(holder, owner) && semanticallyEqual(holder.data, wanted.data) ? holder : undefined;
-    }
+    const created = await ifAbsent(client.create(controllerRevisions, wanted));
+    if (created) return created;
+    const { name, namespace } = wanted.metadata;
+    const holder = await client.get(controllerRevisions, { name: name!, namespace });
+    return isControlledBy(holder, owner) && semanticallyEqual(holder.data, wanted.data) ? holder : undefined;
   }
 
   return {

@@ -3,7 +3,7 @@
  * key again, so the controller need not try again by itself.
  */
 import { isReason, semanticallyEqual, type KubeObject } from "#api/index.ts";
-import type { Client, DeleteOptions, ResourceReference } from "#api/client/index.ts";
+import { type Client, type DeleteOptions, ifAbsent, type ResourceReference } from "#api/client/index.ts";
 
 export { ifFound } from "#api/client/index.ts";
 
@@ -47,13 +47,7 @@ export async function createIfAbsent<T extends KubeObject>(
   resource: ResourceReference<T>,
   object: T,
 ): Promise<boolean> {
-  try {
-    await client.create(resource, object);
-    return true;
-  } catch (error) {
-    if (isReason(error, "AlreadyExists")) return false;
-    throw error;
-  }
+  return (await ifAbsent(client.create(resource, object))) !== undefined;
 }
 
 /** Resolves with the object as it then is; undefined when it has changed since it was read, or is gone. */
