@@ -86,6 +86,13 @@ describe("storage", () => {
     expect(web(fileOf("ports: ['8080:80']")).spec.strategy?.rollingUpdate?.maxUnavailable).toBe(0);
   });
 
+  test("a volume whose options are empty is a claim, and one of an unknown type is refused", () => {
+    const file = (type: string) =>
+      `services: {web: {image: a, volumes: ["data:/data"]}}\nvolumes: {data: {driver_opts: {type: "${type}", o: "", device: ""}}}`;
+    expect(convert(file("")).keys).toContain("PersistentVolumeClaim/data");
+    expect(() => convert(file("cifs"))).toThrow("kubun mounts folders and NFS, and not cifs;");
+  });
+
   test("two volumes never become one claim", () => {
     expect(() => convert(fileOf("volumes: ['a_b:/a', 'a-b:/b']", "volumes: {a_b: , a-b: }"))).toThrow(
       "would both be the claim a-b",

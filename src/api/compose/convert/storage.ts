@@ -109,7 +109,7 @@ function namedVolumeOf(
 ): Attachment | undefined {
   const { project, notes } = context;
   const volume = project.volumes![key]!;
-  const { driver = "local", driver_opts: { type, o = "", device = "" } = {} } = volume;
+  const { driver = "local", driver_opts: { type = "", o = "", device = "" } = {} } = volume;
   const at = ["volumes", key];
   const name = claimNameOf(project.name, key, volume.name);
   if (volume.external) {
@@ -140,10 +140,11 @@ function namedVolumeOf(
       },
     };
   }
-  if (type !== undefined || device !== "") {
+  // Files leave these options to variables. If both are empty, Docker makes an ordinary volume.
+  if (type !== "" || device !== "") {
     return notes.refuse(
       [...at, "driver_opts"],
-      `kubun mounts folders and NFS, and not ${type ?? device}; create a claim, and declare the volume as external`,
+      `kubun mounts folders and NFS, and not ${type || device}; create a claim, and declare the volume as external`,
     );
   }
   const twin = Object.entries(project.volumes!).find(
