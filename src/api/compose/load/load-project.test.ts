@@ -149,6 +149,12 @@ test("all errors of the schema come at once, each with its line", () => {
   );
 });
 
+test("a list that is merged into a mapping is refused with its line", () => {
+  const file =
+    "x-a: &list [A=1]\nx-b: &map {image: a}\nservices:\n  web:\n    <<: [*map]\n    environment:\n      <<: *list";
+  expect(() => load(file)).toThrow("compose.yaml:7: << merges only mappings");
+});
+
 describe("a project cannot fill the memory", () => {
   const lines = (length: number, line: (at: number) => string) =>
     Array.from({ length }, (_, at) => `${line(at)}\n`).join("");

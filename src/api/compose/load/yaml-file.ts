@@ -11,6 +11,7 @@ import {
   LineCounter,
   parseAllDocuments,
   type Tags,
+  visit,
 } from "yaml";
 import { errorMessage, isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { Path } from "../model.ts";
@@ -56,7 +57,7 @@ export function parseYamlFile(name: string, text: string, budget: Budget): reado
     if (error) throw new ComposeError(`${name}:${lineCounter.linePos(error.pos[0]).line}: ${error.message}`);
     const replaced = takeTags(document.contents, []);
     budget.spend(expandedBytes(document.contents, new Map()), `${name} and its aliases`);
-    const value = valueOf(name, document);
+    const value = valueOf(name, document, lineCounter);
     if (value === null) return [];
     if (!isJsonObject(value)) throw new ComposeError(`${name}: a Compose file is a mapping with the key services`);
     return [{ value, replaced, find: (path) => find(document, lineCounter, path) }];
@@ -83,13 +84,34 @@ function expandedBytes(node: unknown, anchors: Map<string, number>): number {
   return bytes;
 }
 
-function valueOf(name: string, document: Document): unknown {
+function valueOf(name: string, document: Document, lines: LineCounter): unknown {
   try {
     // The copy shares no values between the aliases of an anchor.
     return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: -1 }) ?? null));
   } catch (error) {
-    throw new ComposeError(`${name}: ${errorMessage(error)}`, { cause: error });
+    const offset = findWrongMerge(document);
+    const message =
+      offset === undefined
+        ? `${name}: ${errorMessage(error)}`
+        : `${name}:${lines.linePos(offset).line}: << merges only mappings, such as the alias of a mapping`;
+    throw new ComposeError(message, { cause: error });
   }
+}
+
+/** Returns the offset of the first key `<<` that is given something else than mappings. The error of `yaml` has no place. */
+function findWrongMerge(document: Document): number | undefined {
+  const resolved = (node: unknown) => (isAlias(node) ? node.resolve(document) : node);
+  let offset: number | undefined;
+  visit(document, {
+    Pair(_, { key, value }) {
+      if (!isScalar(key) || key.source !== "<<" || key.type !== "PLAIN") return undefined;
+      const source = resolved(value);
+      if ((isSeq(source) ? source.items : [source]).every((each) => isMap(resolved(each)))) return undefined;
+      offset = key.range?.[0];
+      return visit.BREAK;
+    },
+  });
+  return offset;
 }
 
 /** Returns the paths of tagged values, and removes those with `!reset`. */
