@@ -1,19 +1,16 @@
 /** Images from a real registry (Debian's docker-registry), with and without a password. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
+import { password, type Registry, startRegistry, user } from "../support/docker-registry.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
 
-const registryBinary = cachedTool("registry");
-const why = obstacle ?? (registryBinary ? undefined : "docker-registry could not be fetched");
-
-const user = "reader";
-const password = "open sesame";
+const why = obstacle ?? (cachedTool("registry") ? undefined : "docker-registry could not be fetched");
 
 describe.skipIf(cannotRun(why))("registry", () => {
   const folder = testFolder();
@@ -36,7 +33,7 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
   });
 
   afterAll(async () => {
-    await Promise.all([open?.stop(), locked?.stop()]);
+    await Promise.all([open, locked].map((each) => each?.[Symbol.asyncDispose]()));
     await cluster?.[Symbol.asyncDispose]();
   });
 
@@ -79,12 +76,8 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
       const waiting = await cluster.must(["get", "pod", "mirrored", "-o", "jsonpath={..waiting.message}"]);
       return /mirror 127.0.0.1:5002: .*connection refused/.test(waiting);
     });
-    const back = await startRegistry({ port: 5002, folder: join(folder, "locked"), htpasswd: true });
-    try {
-      expect(await finished("mirrored")).toBe("pulled and run\n");
-    } finally {
-      await back.stop();
-    }
+    await using _back = await startRegistry({ port: 5002, folder: join(folder, "locked"), htpasswd: true });
+    expect(await finished("mirrored")).toBe("pulled and run\n");
   });
 
   test("a tag that does not exist gives an error", async () => {
@@ -118,97 +111,3 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
     expect(await finished("let-in")).toBe("pulled and run\n");
   });
 });
-
-interface Registry {
-  /** The digest of the last pushed manifest. */
-  readonly digest: string;
-  push(repository: string, tag: string, layer: Uint8Array<ArrayBuffer>): Promise<void>;
-  stop(): Promise<void>;
-}
-
-async function startRegistry(options: {
-  readonly port: number;
-  readonly folder: string;
-  readonly htpasswd?: boolean;
-}): Promise<Registry> {
-  const authFile = `${options.folder}.htpasswd`;
-  const configFile = `${options.folder}.yml`;
-  const auth = options.htpasswd ? `auth: { htpasswd: { realm: test, path: ${authFile} } }\n` : "";
-  if (options.htpasswd) {
-    const hash = await Bun.password.hash(password, { algorithm: "bcrypt", cost: 5 });
-    writeFileSync(authFile, `${user}:${hash.replace("$2b$", "$2y$")}\n`);
-  }
-  writeFileSync(
-    configFile,
-    `version: 0.1\nlog: { level: error }\nstorage: { filesystem: { rootdirectory: ${options.folder} } }\n` +
-      `http: { addr: "127.0.0.1:${options.port}" }\n${auth}`,
-  );
-  const child = Bun.spawn([registryBinary ?? "", "serve", configFile], {
-    stdin: "ignore",
-    stdout: "ignore",
-    stderr: Bun.file(`${options.folder}.log`),
-  });
-  const base = `http://127.0.0.1:${options.port}/v2`;
-  const headers = { Authorization: `Basic ${btoa(`${user}:${password}`)}` };
-  await eventually("the registry answers", async () => {
-    if (child.exitCode !== null) throw new Error(readFileSync(`${options.folder}.log`, "utf8"));
-    return (await fetch(`${base}/`, { headers })).ok;
-  });
-  let digest = "";
-
-  async function put(repository: string, content: Uint8Array<ArrayBuffer>): Promise<{ digest: string; size: number }> {
-    const begun = await fetch(`${base}/${repository}/blobs/uploads/`, { method: "POST", headers });
-    const target = new URL(begun.headers.get("Location") ?? "", base);
-    const id = sha256(content);
-    target.searchParams.set("digest", id);
-    const done = await fetch(target, { method: "PUT", headers, body: content });
-    if (done.status !== 201) throw new Error(`blob: HTTP ${done.status} ${await done.text()}`);
-    return { digest: id, size: content.byteLength };
-  }
-
-  return {
-    get digest() {
-      return digest;
-    },
-    async push(repository, tag, tar) {
-      const json = (value: unknown) => new TextEncoder().encode(JSON.stringify(value));
-      const config = {
-        os: "linux",
-        architecture: "amd64",
-        config: {},
-        rootfs: { type: "layers", diff_ids: [sha256(tar)] },
-      };
-      const manifest = json({
-        schemaVersion: 2,
-        mediaType: manifestType,
-        config: {
-          mediaType: "application/vnd.docker.container.image.v1+json",
-          ...(await put(repository, json(config))),
-        },
-        layers: [
-          {
-            mediaType: "application/vnd.docker.image.rootfs.diff.tar.gzip",
-            ...(await put(repository, Bun.gzipSync(tar))),
-          },
-        ],
-      });
-      const done = await fetch(`${base}/${repository}/manifests/${tag}`, {
-        method: "PUT",
-        headers: { ...headers, "Content-Type": manifestType },
-        body: manifest,
-      });
-      if (done.status !== 201) throw new Error(`manifest: HTTP ${done.status} ${await done.text()}`);
-      digest = sha256(manifest);
-    },
-    async stop() {
-      child.kill();
-      await child.exited;
-    },
-  };
-}
-
-const manifestType = "application/vnd.docker.distribution.manifest.v2+json";
-
-function sha256(content: Uint8Array): string {
-  return `sha256:${new Bun.CryptoHasher("sha256").update(content).digest("hex")}`;
-}
