@@ -93,6 +93,13 @@ export class Content {
     writePrivate(this.#tagsPath, JSON.stringify(Object.fromEntries(this.#tags)));
   }
 
+  /** Removes a blob of this folder at once. Returns false if it is not here, or if a tag needs it. */
+  removeLoose(digest: string): boolean {
+    if (!existsSync(this.pathOf(digest))) return false;
+    this.collect([digest]);
+    return !existsSync(this.pathOf(digest));
+  }
+
   /** Removes the blobs that no tag needs, if they are old, or if `adopted` says that the runtime has them now. */
   collect(adopted: readonly string[] = []): void {
     const needed = new Set([...this.#tags.values()].flatMap(({ blobs }) => blobs));

@@ -167,6 +167,12 @@ export class Manifests {
     });
   }
 
+  /** Removes a manifest that was pushed by its digest. Resolves with false if a tag or a loaded image needs it. */
+  removeUntagged(digest: string): Promise<boolean> {
+    const { content, images } = this.#of;
+    return this.#turn.run(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
+  }
+
   async #removeImage(tag: Tag | undefined): Promise<void> {
     const { images } = this.#of;
     for (const { reference, digest } of await images.pushed()) {

@@ -139,11 +139,16 @@ export class Registry {
 
   async #sendManifest({ repository, last }: Call): Promise<Response> {
     const digest = digestPattern.test(last) ? last : await this.#manifests.resolve(`${repository}:${last}`);
-    const path = digest && (await this.#content.find(digest));
+    const found = digest && (await this.#findManifest(digest));
+    if (!found) throw new RegistryError("MANIFEST_UNKNOWN", `${repository} has no manifest ${last}`);
+    return new Response(found.bytes, { headers: contentHeaders(found.type, digest, found.bytes.length) });
+  }
+
+  async #findManifest(digest: string) {
+    const path = await this.#content.find(digest);
     const bytes = path && Bun.file(path).size <= manifestBytesMax ? await Bun.file(path).bytes() : undefined;
     const type = bytes && mediaTypeOf(bytes);
-    if (!type) throw new RegistryError("MANIFEST_UNKNOWN", `${repository} has no manifest ${last}`);
-    return new Response(bytes, { headers: contentHeaders(type, digest!, bytes.length) });
+    return type ? { type, bytes } : undefined;
   }
 
   async #takeManifest(call: Call): Promise<Response> {
@@ -176,6 +181,8 @@ export class Registry {
       (key, { digest }) => key.startsWith(prefix) && (key === prefix + last || digest === last),
     );
     if (isFound) return empty(202);
+    const isManifest = digestPattern.test(last) && (await this.#findManifest(last)) !== undefined;
+    if (isManifest && (await this.#manifests.removeUntagged(last))) return empty(202);
     throw new RegistryError(
       "MANIFEST_UNKNOWN",
       `${last} of ${repository} was not pushed to this server; delete its ClusterImage instead`,
