@@ -17,6 +17,12 @@ export interface BuildFlags {
 
 const builders = ["docker", "podman", "buildah"];
 
+/**
+ * Podman and buildah read these, also under the name `docker`. Their own format drops `HEALTHCHECK`. Without layers, buildah
+ * has no cache, so each build would be a new image that replaces the pods.
+ */
+const builderDefaults = { BUILDAH_FORMAT: "docker", BUILDAH_LAYERS: "true" };
+
 export async function buildService(
   io: Io,
   { session, site }: Connection,
@@ -39,9 +45,10 @@ export async function buildService(
     throw new UsageError(`${JSON.stringify(image)}, the image of ${name}, is no image name such as shop:1`);
   using folder = temporaryDirectory("kubun-build-");
   const archive = join(folder.path, "image.tar");
+  const env = { ...builderDefaults, ...environment };
   const run = async (words: readonly string[]) => {
     // The standard output of the command is for its results.
-    const child = Bun.spawn([builder, ...words], { stdio: ["ignore", 2, 2], env: environment, signal: io.signal });
+    const child = Bun.spawn([builder, ...words], { stdio: ["ignore", 2, 2], env, signal: io.signal });
     if ((await child.exited) !== 0)
       throw new UsageError(`"${builder} ${words[0]}" has failed for ${name}; its output above says why`);
   };
@@ -56,7 +63,7 @@ export async function buildService(
   site.report(`image ${image}`, "Built");
 }
 
-/** The three builders have the same flags. `folder` takes a Dockerfile that is written in the Compose file. */
+/** The three builders have nearly the same flags. `folder` takes a Dockerfile that is written in the Compose file. */
 export function buildWords(
   { project }: Pick<LoadedProject, "project">,
   build: Build,
@@ -77,13 +84,12 @@ export function buildWords(
     "--target": build.target,
     "--network": build.network,
     "--shm-size": build.shm_size,
-    // Without this format, the image would lose its HEALTHCHECK.
-    "--format": flags.builder.endsWith("docker") ? undefined : "docker",
     "--tag": build.tags,
     "--build-arg": [...pairs(build.args), ...(flags.buildArg ?? [])],
     "--build-context": pairs(build.additional_contexts),
     "--label": pairs(build.labels),
-    "--cache-from": build.cache_from,
+    // Podman and buildah refuse an image as a cache, and the specification says that such a cache must not stop the build.
+    "--cache-from": flags.builder.endsWith("docker") ? build.cache_from : undefined,
     "--add-host": build.extra_hosts?.map((entry) => entry.replace("=", ":")),
     "--ssh": build.ssh,
     "--secret": secrets,
