@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { password, type Registry, startRegistry, user } from "../support/docker-registry.ts";
 import { eventually } from "../support/eventually.ts";
-import { Cluster, obstacle } from "./harness.ts";
+import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -88,6 +88,33 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
       return /ErrImagePull|ImagePullBackOff/.test(text) ? text : undefined;
     });
     expect(waiting).toContain("not found");
+  });
+
+  test("agent compose pull finds a new image, and only the next up replaces the pod", async () => {
+    const compose = (...words: string[]) =>
+      run([agentPath, "compose", "-p", "shop", ...words], { cwd: folder, env: { KUBECONFIG: cluster.kubeconfig } });
+    const write = (tag: string) => {
+      const app = { image: `127.0.0.1:5000/shop:${tag}`, command: "sleep 3600", init: true };
+      writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services: { app } }));
+    };
+    const versionAfter = async (...words: string[]) => {
+      expect(await compose(...words)).toMatchObject({ code: 0 });
+      return (await compose("exec", "-T", "app", "cat", "/version")).stdout;
+    };
+    write("1");
+    await open.push("shop", "1", await busyboxTar({ version: "one" }));
+    expect(await versionAfter("up", "-d")).toBe("one");
+    await open.push("shop", "1", await busyboxTar({ version: "two" }));
+    expect(await versionAfter("up", "-d")).toBe("one");
+    expect(await versionAfter("pull")).toBe("one");
+    expect(await versionAfter("up", "-d")).toBe("two");
+    await open.push("shop", "1", await busyboxTar({ version: "three" }));
+    expect(await versionAfter("up", "-d", "--pull", "always")).toBe("three");
+    write("absent");
+    expect(await compose("pull")).toMatchObject({ code: 1, stderr: expect.stringMatching(/shop:absent: .*not found/) });
+    await eventually("the pods that have pulled are gone", async () => {
+      return !(await cluster.must(["get", "pods", "-n", "shop", "-o", "name"])).includes("pod/pull-");
+    });
   });
 
   test("a registry with a password needs imagePullSecrets", async () => {
