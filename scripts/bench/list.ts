@@ -107,6 +107,16 @@ export const benchmarks: readonly Benchmark[] = [
     goals: [{ title: "least lead over Docker Compose", figure: ["leastLead"], atLeast: 1 }],
   },
   {
+    name: "push",
+    title: "A push after a small change",
+    about:
+      "The image has 1 GB of random bytes, and a top layer of 1 MB that changes. Docker pushes it to kubun and to Debian's docker-registry, in turns. kubun has TLS and RBAC, and answers when pods can run the image. docker-registry has plain HTTP, and only stores the layer.",
+    goals: [
+      { title: "`docker push`, slowest, ms", figure: ["kubunPushMaxMs"], atMost: 2_000 },
+      { title: "`agent image load`, slowest, ms", figure: ["loadMaxMs"], atMost: 2_000 },
+    ],
+  },
+  {
     name: "volumes",
     title: "Snapshots and moves of a volume",
     about:
