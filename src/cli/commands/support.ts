@@ -1,5 +1,6 @@
 /** `agent support`: one archive with state, metrics and logs, and without secrets. It packs what it can get. */
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
+import { open } from "node:fs/promises";
 import type { Client } from "#api/client/index.ts";
 import { type ClusterState, explainProblem, findProblems, problemSources } from "#api/problems/index.ts";
 import type { KubeList, KubeObject } from "#api/index.ts";
@@ -37,7 +38,9 @@ export async function support(io: Io, [given]: readonly string[], { log, ...opti
   await withProgress(io, "collecting", () => collect(io, bundle, options, log));
   const entries = [...bundle.files()].map(([file, text]) => fileEntry(`${name}/${file}`, 0o644, Buffer.from(text)));
   const archive = Bun.gzipSync(Buffer.concat(await Array.fromAsync(writeTar(entries))));
-  writeFileSync(path, archive, { mode: 0o600, flag: "wx" });
+  // With this flag, the `writeFileSync` of Bun for Windows creates no file.
+  await using file = await open(path, "wx", 0o600);
+  await file.writeFile(archive);
   const missing = bundle.missing.length === 0 ? "" : " missing.txt says what could not be read.";
   io.out(
     `Wrote ${path} (${formatBytes(archive.length)}) with ${entries.length} files.${missing}\n` +

@@ -60,6 +60,7 @@ export function nodeOfThisMachine(
     readonly bootId: string | undefined;
   }[],
 ): string | undefined {
+  if (process.platform !== "linux") return undefined;
   const bootId = readText("/proc/sys/kernel/random/boot_id").trim();
   const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   return nodes.find((node) => node.bootId === bootId && addresses.some(({ address }) => address === node.address))

@@ -9,7 +9,8 @@ import { pauseImage, pauseRootfs } from "./pause-image.ts";
 export async function connectDocker(socketPath: string | undefined): Promise<Docker> {
   const { default: Dockerode } = await import("dockerode");
   if (socketPath) return new Dockerode({ socketPath });
-  return process.env.DOCKER_HOST ? new Dockerode() : new Dockerode({ socketPath: "/var/run/docker.sock" });
+  const hasUsualSocket = process.platform === "linux" && !process.env.DOCKER_HOST;
+  return new Dockerode(hasUsualSocket ? { socketPath: "/var/run/docker.sock" } : undefined);
 }
 
 export const statusCodeOf = (error: unknown): number | undefined => (error as { statusCode?: number }).statusCode;
