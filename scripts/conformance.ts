@@ -22,6 +22,7 @@ interface Options extends SelectionOptions {
   readonly results: string;
   readonly record?: boolean;
   readonly keep?: boolean;
+  readonly inDocker?: boolean;
   readonly specs: boolean;
   /** The script calls itself for these steps. */
   readonly step?: "prepare" | "run";
@@ -74,6 +75,12 @@ const program = new Command("npm run conformance --")
       .choices(["IPv4", "IPv6", "IPv4,IPv6", "IPv6,IPv4"])
       .default("IPv4"),
   )
+  .addOption(
+    new Option("--in-docker", 'make the nodes with "agent local", in a Docker of their own').conflicts([
+      "ipFamilies",
+      "record",
+    ]),
+  )
   .option("--procs <number>", "specs at a time", count, 8)
   .option("--results <dir>", "for e2e.log, junit_01.xml and the logs of the agents", "dist/conformance")
   .addOption(
@@ -95,6 +102,7 @@ const options = program.opts<Options>();
 const suite = suites[options.suite];
 if (options.record && program.args.length > 0)
   program.error("--record takes no flags for the agents: a recording has their defaults.");
+if (options.inDocker && program.args.length > 0) program.error("--in-docker takes no flags for the agents.");
 
 if (options.step === "prepare") {
   await ensurePrograms([...commonPrograms, ...suite.programs]);
@@ -137,11 +145,17 @@ async function runInNamespaces(): Promise<number> {
   const record = options.record ? await beginRecording() : undefined;
   console.log(`starting ${options.nodes} nodes; the logs are in ${results}`);
   const families = options.ipFamilies.split(",") as IpFamily[];
-  await using cluster = await startCluster({ nodes: options.nodes, families, agentFlags: program.args, results });
+  await using cluster = await startCluster({
+    nodes: options.nodes,
+    families,
+    agentFlags: program.args,
+    results,
+    isInDocker: options.inDocker === true,
+  });
   console.log("the cluster is ready");
   const run = { ...options, kubeconfig: cluster.kubeconfig, results, signal: stop.signal };
   const outcome = options.specs && !stop.signal.aborted ? await runSuite(run) : undefined;
-  const hasPassed = outcome ? report(outcome, cluster, results) : !options.specs;
+  const hasPassed = outcome ? await report(outcome, cluster, results) : !options.specs;
   if (record && outcome) {
     const hasFailedSpec = outcome.specs.some((spec) => !spec.hasPassed);
     const isComplete = !stop.signal.aborted && (hasPassed || hasFailedSpec);
@@ -163,10 +177,10 @@ async function beginRecording(): Promise<(outcome: Outcome) => Promise<void>> {
   };
 }
 
-/** Prints the summary. Returns true if specs ran, all have passed, and all agents still run. */
-function report({ isSuccess, specs }: Outcome, cluster: Cluster, results: string): boolean {
+/** Prints the summary. Resolves with true if specs ran, all have passed, and all agents still run. */
+async function report({ isSuccess, specs }: Outcome, cluster: Cluster, results: string): Promise<boolean> {
   console.log(specs.length > 0 ? summarize(specs) : `No spec ran. See ${logPath(results)}.`);
-  const crashed = cluster.crashed();
+  const crashed = await cluster.crashed();
   for (const name of crashed) console.log(`The agent of ${name} has ended. See ${join(results, `${name}.log`)}.`);
   return isSuccess && specs.length > 0 && specs.every(({ hasPassed }) => hasPassed) && crashed.length === 0;
 }

@@ -64,6 +64,8 @@ const tools = {
     withDependencies: true,
     binary: "usr/bin/systemd-run",
   },
+  // These files are added to those of `guest`.
+  "guest-docker": { packages: ["docker.io"], withDependencies: true, binary: "usr/sbin/dockerd" },
 } as const satisfies Record<string, Tool>;
 
 export type ToolName = keyof typeof tools;

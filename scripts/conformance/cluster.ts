@@ -1,10 +1,14 @@
 /** The cluster under test: nodes in network namespaces, with a name server and a registry at their gateway. */
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, createWriteStream, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { type IpFamily, joinHostPort } from "#lib/base/index.ts";
 import { Agent, gatewayAddress, Segment, startAll } from "#lab/chaos/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
+import { selfTar } from "#node/runtime/docker/io.ts";
+import { startDocker, writeRunc } from "#test/support/docker.ts";
 import { mustRun, run } from "../run.ts";
 import { startNameServer } from "./name-server.ts";
 import { registryNames, startRegistry } from "./registry.ts";
@@ -16,25 +20,29 @@ export interface ClusterOptions {
   readonly agentFlags: readonly string[];
   /** The folder that gets the kubeconfig and the logs of the agents. */
   readonly results: string;
+  /** The nodes are containers of `agent local`. */
+  readonly isInDocker: boolean;
 }
 
 export interface Cluster extends AsyncDisposable {
   readonly kubeconfig: string;
   /** Names of the nodes whose agent has ended by itself. */
-  crashed(): readonly string[];
+  crashed(): Promise<readonly string[]>;
 }
 
 const podCidrs = { IPv4: "10.42.0.0/16", IPv6: "fd00:42::/56" } as const;
 const builtAgent = resolve(import.meta.dir, "..", "..", "dist", "agent");
 
 /** Needs root, and network and mount namespaces that no other program uses. Resolves when all agents are ready. */
-export async function startCluster({ nodes, families, agentFlags, results }: ClusterOptions): Promise<Cluster> {
+export async function startCluster(options: ClusterOptions): Promise<Cluster> {
+  const { nodes, families, results, isInDocker } = options;
   await using stack = new AsyncDisposableStack();
   const folder = mkdtempSync(join(tmpdir(), "kubun-conformance-"));
   stack.defer(() => rmSync(folder, { recursive: true, force: true }));
   // The registry and the name server have IPv4 only.
-  const segment = stack.use(new Segment(nodes, { families: [...new Set([...families, "IPv4" as const])] }));
-  const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
+  const segment = stack.use(
+    new Segment(isInDocker ? 0 : nodes, { families: [...new Set([...families, "IPv4" as const])] }),
+  );
   const authorityFile = join(folder, "registry-ca.crt");
   stack.use(await startRegistry({ address: gatewayAddress, authorityFile }));
   stack.use(await startNameServer(gatewayAddress, new Map(registryNames.map((name) => [name, gatewayAddress]))));
@@ -43,6 +51,29 @@ export async function startCluster({ nodes, families, agentFlags, results }: Clu
   // With a copy, `dist/agent` can be built again during the run.
   const binary = join(folder, "agent");
   copyFileSync(builtAgent, binary);
+  const kubeconfig = join(results, "kubeconfig");
+  const site = { stack, folder, binary, authorityFile, kubeconfig };
+  const crashed = isInDocker ? await startInDocker(site, options) : await startOnSegment(segment, site, options);
+  const parts = stack.move();
+  return { kubeconfig, crashed, [Symbol.asyncDispose]: () => parts.disposeAsync() };
+}
+
+/** The nodes of either kind get this. */
+interface Site {
+  /** It takes what removes the nodes. */
+  readonly stack: AsyncDisposableStack;
+  readonly folder: string;
+  readonly binary: string;
+  /** The registry has a certificate of this authority. */
+  readonly authorityFile: string;
+  /** The administrator's kubeconfig is written to this path. */
+  readonly kubeconfig: string;
+}
+
+async function startOnSegment(segment: Segment, site: Site, options: ClusterOptions): Promise<Cluster["crashed"]> {
+  const { stack, folder, binary, authorityFile, kubeconfig } = site;
+  const { families, agentFlags, results } = options;
+  const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
   const world = createSystemWorld({ level: "error" });
   const command = ["env", `NODE_EXTRA_CA_CERTS=${authorityFile}`, binary];
   const agents = segment.machines.map((machine) => {
@@ -53,16 +84,34 @@ export async function startCluster({ nodes, families, agentFlags, results }: Clu
   stack.defer(async () => void (await Promise.all(agents.map((agent) => remove(agent, binary)))));
   await startAll(agents);
 
-  const kubeconfig = join(results, "kubeconfig");
   const own = await Bun.file(agents[0]!.kubeconfig).text();
   writeFileSync(kubeconfig, own.replaceAll("127.0.0.1:", joinHostPort(agents[0]!.machine.address, "")), {
     mode: 0o600,
   });
-  const parts = stack.move();
-  return {
-    kubeconfig,
-    crashed: () => agents.filter(({ isUp }) => !isUp).map(({ name }) => name),
-    [Symbol.asyncDispose]: () => parts.disposeAsync(),
+  return async () => agents.filter(({ isUp }) => !isUp).map(({ name }) => name);
+}
+
+/** The image of the nodes is the usual one, with the authority of the registry. */
+async function startInDocker(site: Site, { nodes, results }: ClusterOptions): Promise<Cluster["crashed"]> {
+  const { stack, folder, binary, authorityFile, kubeconfig } = site;
+  await writeRunc(folder);
+  process.env.PATH = `${folder}:${process.env.PATH}`;
+  process.env.DOCKER_HOST = stack.use(await startDocker("--network")).host;
+  const root = join(folder, "root.tar");
+  await pipeline(Readable.from(selfTar(binary)), createWriteStream(root));
+  await mustRun(["tar", "-rf", root, "-C", folder, basename(authorityFile)]);
+  await mustRun(["docker", "import", "--change", `ENV NODE_EXTRA_CA_CERTS=/${basename(authorityFile)}`, root, "node"]);
+  rmSync(kubeconfig, { force: true });
+  await mustRun([binary, "local", "create", "--nodes", String(nodes), "--image", "node", "--kubeconfig", kubeconfig]);
+  const names = Array.from({ length: nodes }, (_, at) => `kubun-local-${at + 1}`);
+  stack.defer(async () => {
+    for (const name of names)
+      await run(["sh", "-c", 'docker logs "$0" >"$1" 2>&1', name, join(results, `${name}.log`)]);
+    await run([binary, "local", "delete", "--yes", "--kubeconfig", kubeconfig]);
+  });
+  return async () => {
+    const states = await mustRun(["docker", "inspect", "--format", "{{.State.Running}} {{.RestartCount}}", ...names]);
+    return names.filter((_, at) => states.split("\n")[at] !== "true 0");
   };
 }
 

@@ -83,6 +83,7 @@ export const downloads = {
     obstacle: () => (process.arch === "x64" ? debianObstacle() : "the virtual machine needs x86-64"),
     ensure: () => ensureTool("qemu").then(() => ensureTool("guest")),
   },
+  "guest-docker": fromDebian("guest-docker"),
   deno: { obstacle: () => undefined, ensure: () => ensureRuntime("deno") },
   node: { obstacle: () => undefined, ensure: () => ensureRuntime("node") },
   "client-go": { obstacle: goObstacle, ensure: () => ensureGoProgram("client-go") },

@@ -28,6 +28,7 @@ export const table: readonly Row[] = [
   // End-to-end tests.
   ["test/e2e/slow-nodes", "full", "alone"],
   ["test/e2e/chaos", "full", "alone", "programs of hosts"],
+  ["test/vm/local", "full", "binary", "virtual machine", "guest-docker"],
   ["test/vm/*", "full", "binary", "virtual machine"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/nft-listing", "full", "root", "programs of hosts"],

@@ -7,6 +7,7 @@ import { finishReleaseFolder } from "#scripts/release/folder.ts";
 import { mustRun } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
+import { writeRunc } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -146,18 +147,3 @@ describe.skipIf(cannotRun(obstacle, !Bun.which("dockerd") && "dockerd is not ins
     expect(readdirSync(temporary)).toEqual([]);
   }, 400_000);
 });
-
-/** Docker 20 gives a privileged container every capability, and fails on a test machine whose root lacks one. */
-async function writeRunc(folder: string): Promise<void> {
-  const own = /bounding set: (.*)/.exec(await mustRun(["setpriv", "--dump"]))![1]!.split(",");
-  const lacking = (await mustRun(["setpriv", "--list-caps"])).split("\n").filter((name) => name && !own.includes(name));
-  const edit = lacking.map((name) => `s/"CAP_${name.toUpperCase()}",//g`).join(";");
-  const script = `#!/bin/sh
-for word; do
-  case $last in --bundle) sed -i '${edit}' "$word/config.json" ;; --process) sed -i '${edit}' "$word" ;; esac
-  last=$word
-done
-exec ${Bun.which("runc")} "$@"
-`;
-  writeFileSync(join(folder, "runc"), script, { mode: 0o755 });
-}

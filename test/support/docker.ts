@@ -1,4 +1,8 @@
 /** A Docker daemon of its own for a test or a benchmark. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { mustRun } from "#scripts/run.ts";
+
 export interface DockerDaemon extends AsyncDisposable {
   /** It is the value for `DOCKER_HOST`. */
   readonly host: string;
@@ -8,7 +12,7 @@ export interface DockerDaemon extends AsyncDisposable {
 export async function startDocker(...flags: readonly string[]): Promise<DockerDaemon> {
   // The command runs until its standard input ends, and the script then takes the daemon down.
   const command = ["scripts/with-docker.sh", ...flags, "sh", "-c", 'echo "$DOCKER_HOST"; cat >/dev/null'];
-  const child = Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
+  const child = Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit", env: process.env });
   const stop = async () => void (await Promise.all([child.stdin.end(), child.exited]));
   let text = "";
   for await (const chunk of child.stdout) {
@@ -16,4 +20,22 @@ export async function startDocker(...flags: readonly string[]): Promise<DockerDa
     if (text.includes("\n")) return { host: text.trim(), [Symbol.asyncDispose]: stop };
   }
   throw new Error("dockerd did not start");
+}
+
+/**
+ * Docker 20 gives a privileged container every capability, and fails on a test machine whose root lacks one. A daemon with `folder` at
+ * the start of its PATH leaves these out.
+ */
+export async function writeRunc(folder: string): Promise<void> {
+  const own = /bounding set: (.*)/.exec(await mustRun(["setpriv", "--dump"]))![1]!.split(",");
+  const lacking = (await mustRun(["setpriv", "--list-caps"])).split("\n").filter((name) => name && !own.includes(name));
+  const edit = lacking.map((name) => `s/"CAP_${name.toUpperCase()}",//g`).join(";");
+  const script = `#!/bin/sh
+for word; do
+  case $last in --bundle) sed -i '${edit}' "$word/config.json" ;; --process) sed -i '${edit}' "$word" ;; esac
+  last=$word
+done
+exec ${Bun.which("runc")} "$@"
+`;
+  writeFileSync(join(folder, "runc"), script, { mode: 0o755 });
 }

@@ -21,6 +21,8 @@ export interface VirtualMachineOptions {
   /** `outsidePort` leads to these TCP ports of the machine. */
   readonly ports?: readonly number[];
   readonly memoryMebibytes: number;
+  /** The machine also has the files of these tools. */
+  readonly tools?: readonly ToolName[];
 }
 
 /** These are the addresses of QEMU's user network. The gateway stands for 127.0.0.1 of the test. */
@@ -42,7 +44,7 @@ export class VirtualMachine implements AsyncDisposable {
     // The files of the disk are hard links, so the folder is on the file system of the tools.
     const folder = mkdtempSync(join(rootOf("guest"), "..", "..", "machine-"));
     try {
-      await makeDisk(folder, options.files ?? {});
+      await makeDisk(folder, options);
       await using stack = new AsyncDisposableStack();
       const machine = stack.use(new VirtualMachine(folder, options));
       await machine.#untilBoot(1);
@@ -171,7 +173,7 @@ const maskedUnits = [
   .map((name) => `${name}.service`)
   .concat("getty.target", "timers.target", "systemd-udevd-control.socket", "systemd-udevd-kernel.socket");
 
-async function makeDisk(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
+async function makeDisk(folder: string, { files = {}, tools = [] }: VirtualMachineOptions): Promise<void> {
   const root = join(folder, "root");
   /** A file that exists is a hard link into the tools, and must not be written. */
   const vacant = (path: string) => {
@@ -179,7 +181,8 @@ async function makeDisk(folder: string, files: Readonly<Record<string, string>>)
     rmSync(root + path, { force: true });
     return root + path;
   };
-  await mustRun(["cp", "--archive", "--link", rootOf("guest"), root]);
+  for (const tool of [...tools, "guest" as const])
+    await mustRun(["cp", "--archive", "--link", "--remove-destination", "-T", rootOf(tool), root]);
   for (const [path, source] of Object.entries(files)) {
     const copy = (...flags: string[]) => mustRun(["cp", "-RHT", "--preserve=mode", ...flags, source, root + path]);
     vacant(path);
