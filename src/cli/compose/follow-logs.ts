@@ -1,5 +1,5 @@
 /** The logs of a project's containers on one terminal, each line with the name of its container. */
-import { isOneOff, podsOf, serviceOf, type Site, type Snapshot, takeSnapshot } from "#api/compose/index.ts";
+import { isOneOff, Observer, podsOf, serviceOf, type Site, type Snapshot } from "#api/compose/index.ts";
 import { isReason } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -65,13 +65,11 @@ export class ProjectLogs {
   }
 
   /** Resolves with the first result of `check` that is not undefined. */
-  async follow<T>(check: (snapshot: Snapshot) => T | undefined): Promise<T> {
-    for (; ; await Bun.sleep(250)) {
-      const snapshot = await takeSnapshot(this.#site);
+  follow<T>(check: (snapshot: Snapshot) => T | undefined): Promise<T> {
+    return new Observer(this.#site).until((snapshot) => {
       this.update(snapshot);
-      const result = check(snapshot);
-      if (result !== undefined) return result;
-    }
+      return check(snapshot);
+    });
   }
 
   async #print({ metadata: { namespace, name } }: Pod, query: URLSearchParams, prefix: string): Promise<void> {
