@@ -69,6 +69,7 @@ describe.skipIf(cannotRun(obstacle, !Bun.which("dockerd") && "dockerd is not ins
   test("three nodes serve a project from a shared folder with HTTPS", async () => {
     await must("agent local create --nodes 3 --share shop");
     await must("docker import busybox.tar busybox:1; docker save busybox:1 | agent image load -");
+    await must("docker exec -i kubun-local-2 agent image import - second:1 <busybox.tar");
     await must("cd shop; agent compose up --wait; agent certs ingress-ca > ../ca.crt");
     expect(await eventually("the page", page)).toBe("from the laptop\n");
     expect(JSON.parse(await must("agent local list -o json"))).toMatchObject([

@@ -42,7 +42,7 @@ export function selfTar(binary: string): AsyncIterable<Uint8Array> {
 export function rootTar(files: ReadonlyMap<string, string>): AsyncIterable<Uint8Array> {
   return writeTar([
     ...directories.map((name): NewEntry => ({ type: "directory", name, mode: 0o755 })),
-    { type: "directory", name: "tmp", mode: 0o1777 },
+    ...["tmp", "var/tmp"].map((name): NewEntry => ({ type: "directory", name, mode: 0o1777 })),
     ...textFiles.map(([name, content]) => fileEntry(name, 0o644, Buffer.from(content))),
     ...[...files].sort(([a], [b]) => (a < b ? -1 : 1)).map(([target, source]) => copyOf(source, target.slice(1))),
     // The link serves `kubectl exec … agent`, and tools that search $PATH.
