@@ -7,7 +7,7 @@ export function registryAttributes(verb: string, path: string) {
   const isRead = verb === "get" || verb === "head";
   const verbs = isRead
     ? ["get"]
-    : verb === "delete" && !path.includes("/blobs/uploads/")
+    : verb === "delete" && !/\/blobs\/uploads\/[^/]*$/.test(path)
       ? ["delete"]
       : ["create", "update"];
   const { group, plural: resource } = clusterImages;

@@ -2,7 +2,7 @@
  * PodSecurity: refuses pods that violate the level which their namespace enforces, warns by the level for warnings, and
  * notes violations of the level for audits in the audit log.
  */
-import { forbidden, invalid, type KubeObject } from "#api/index.ts";
+import { forbidden, invalid, type KubeObject, onLoopbackAnnotation } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
@@ -32,9 +32,21 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
     matches: ({ definition, subresource }) =>
       subresource === "ephemeralcontainers" ||
       (subresource === "" && keyOf(definition) in templates) ||
-      (subresource === "" && definition.group === "" && ["pods", "namespaces"].includes(definition.plural)),
+      (subresource === "" && definition.group === "" && ["pods", "namespaces", "services"].includes(definition.plural)),
+    /** Programs of a node trust its loopback address, so a port there is a host port. The Service works without it. */
+    async admit(request) {
+      const { annotations } = request.object!.metadata;
+      if (request.definition.plural !== "services" || annotations?.[onLoopbackAnnotation] === undefined) return;
+      const { enforce } = (await policyFor(request)).modes;
+      if (enforce.level === "privileged" || exemptionOf(exemptions, request, {}) !== undefined) return;
+      delete annotations[onLoopbackAnnotation];
+      request.warn(
+        `PodSecurity ${levelText(enforce)} allows no port at 127.0.0.1 of a node, so ${onLoopbackAnnotation} is dropped`,
+      );
+    },
     async validate(request) {
       const { definition } = request;
+      if (definition.plural === "services") return;
       if (definition.plural === "namespaces") {
         if (!exemptions.namespaces.includes(request.name)) checkNamespace(context, request, defaults);
         return;
@@ -56,7 +68,7 @@ const annotationPrefix = "pod-security.kubernetes.io/";
 function exemptionOf(
   { namespaces, usernames, runtimeClasses }: Exemptions,
   { namespace, user }: AdmissionRequest,
-  { runtimeClassName }: NonNullable<Pod["spec"]>,
+  { runtimeClassName }: Pick<NonNullable<Pod["spec"]>, "runtimeClassName">,
 ): string | undefined {
   if (namespaces.includes(namespace)) return "namespace";
   if (usernames.includes(user.username)) return "user";
