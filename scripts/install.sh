@@ -27,19 +27,23 @@ fail() {
 	exit 1
 }
 
-# fetch SOURCE TARGET. What begins with HTTPS is never redirected to HTTP.
+# fetch SOURCE TARGET BLOCKS. The file may have this many blocks of 512 bytes. What begins with HTTPS is never redirected to HTTP.
 fetch() {
-	case $1 in
-	https://*) download "$1" "$2" https ;;
-	http://*) download "$1" "$2" http,https ;;
-	*) cp -- "$1" "$2" ;;
-	esac || fail "$1 cannot be read"
+	(
+		ulimit -f "$3" 2>/dev/null || true
+		trap '' XFSZ
+		case $1 in
+		https://*) download "$1" "$2" https ;;
+		http://*) download "$1" "$2" http,https ;;
+		*) cp -- "$1" "$2" ;;
+		esac
+	) || fail "$1 cannot be read, or is too large"
 }
 
 download() {
 	command -v curl >/dev/null || fail "a download needs curl; install it, or copy the release to this machine"
 	if [ -t 2 ]; then progress=--progress-bar; else progress=--silent; fi
-	curl --fail --show-error "$progress" --location --retry 3 --proto "=$3" --output "$2" -- "$1"
+	curl --fail --show-error "$progress" --location --retry 3 --connect-timeout 30 --speed-time 30 --proto "=$3" --output "$2" -- "$1"
 }
 
 # verify FILE CHECKSUM NAME
@@ -54,7 +58,7 @@ verify_signature() {
 	printf '%s\n' "$1" | grep -Eqx 'MCowBQYDK2VwAyEA[A-Za-z0-9+/]{43}=' ||
 		fail "--public-key takes the 60 characters of an Ed25519 key, which begin with MCow"
 	openssl pkeyutl -help 2>&1 | grep -q -- -rawin || fail "the signature needs OpenSSL 3; install it, or $pin"
-	(fetch "$from/SHA256SUMS.sig" "$work/signature") || fail "$from is not signed. If you have built it, $pin"
+	(fetch "$from/SHA256SUMS.sig" "$work/signature" 128) || fail "$from is not signed. If you have built it, $pin"
 	printf -- '-----BEGIN PUBLIC KEY-----\n%s\n-----END PUBLIC KEY-----\n' "$1" >"$work/key"
 	openssl pkeyutl -verify -rawin -pubin -inkey "$work/key" -in "$work/SHA256SUMS" -sigfile "$work/signature" >/dev/null 2>&1 ||
 		fail "$from is not signed by the key $1; it may be forged. If you trust it, pass its key with --public-key, or $pin"
@@ -74,7 +78,7 @@ program_name() {
 fetch_program() {
 	if [ -f "$from" ]; then
 		[ -z "$public_key" ] || fail "one program has no signature; --public-key needs the folder of a release"
-		fetch "$from" "$work/agent"
+		fetch "$from" "$work/agent" 4000000
 		[ -z "$sha256" ] || verify "$work/agent" "$sha256" "$from"
 		return
 	fi
@@ -87,13 +91,13 @@ fetch_program() {
 	*) [ -f "$from/SHA256SUMS" ] || fail "$from is no release: it has no SHA256SUMS. Name one with --from" ;;
 	esac
 	name=$(program_name)
-	fetch "$from/SHA256SUMS" "$work/SHA256SUMS"
+	fetch "$from/SHA256SUMS" "$work/SHA256SUMS" 128
 	[ -z "$sha256" ] || verify "$work/SHA256SUMS" "$sha256" "$from/SHA256SUMS"
 	[ -z "$public_key" ] || verify_signature "$public_key"
 	[ -n "$public_key$sha256" ] || echo "No signature was verified, so be sure where these files come from." >&2
 	expected=$(sed -n "s/^\([0-9a-f]\{64\}\) [ *]$name\$/\1/p" "$work/SHA256SUMS")
 	[ -n "$expected" ] || fail "$from/SHA256SUMS does not list $name"
-	fetch "$from/$name" "$work/agent"
+	fetch "$from/$name" "$work/agent" 4000000
 	verify "$work/agent" "$expected" "$from/$name"
 }
 
@@ -129,7 +133,8 @@ main() {
 		esac
 		case $word in
 		--from=*) from=${word#*=} ;;
-		--sha256=*) sha256=${word#*=} ;;
+		--sha256= | --public-key=) fail "${word%=} needs a value" ;;
+		--sha256=*) sha256=$(printf %s "${word#*=}" | tr A-F a-f) ;;
 		--public-key=*) public_key=${word#*=} ;;
 		--save-as=*) save_as=${word#*=} ;;
 		--token | --token=*) fail "other users can read the arguments of this script; use --token-file or \$KUBUN_TOKEN" ;;
@@ -152,6 +157,7 @@ main() {
 	fetch_program
 	chmod 700 "$work/agent"
 	try_program
+	"$work/agent" version 2>/dev/null | sed -n 's/^kubun: */This is kubun /p' >&2
 	if [ -n "$save_as" ]; then
 		[ $# = 0 ] || fail "--save-as installs nothing, so it takes no $1"
 		install -m 755 -- "$work/agent" "$save_as"

@@ -22,6 +22,9 @@ const server = Bun.serve({
 });
 afterAll(() => server.stop(true));
 
+mkdirSync(join(root, "endless"));
+writeFileSync(join(root, "endless/SHA256SUMS"), new Uint8Array(1e6));
+
 const sumOf = (content: string | Uint8Array): string => Bun.SHA256.hash(content, "hex");
 
 /** A release with these programs, by their processor. `sha256` is that of its SHA256SUMS. */
@@ -77,6 +80,8 @@ describe("install.sh", () => {
     ["does not run here", ["--from", makeRelease("failing", { [architecture]: "#!/bin/sh\nexit 1\n" }).folder]],
     ["is no release", []],
     ["needs a value", ["--from"]],
+    ["--sha256 needs a value", ["--from", program, "--sha256", ""]],
+    ["too large", ["--from", `${server.url.origin}/endless`, "--sha256", sumOf("")]],
     ["use --token-file", ["--from", good.folder, "--token", "secret"]],
   ])("installs nothing, and says: %s", async (message, words) => {
     expect(await install(...words)).toEqual({ code: 1, stdout: "", stderr: expect.stringContaining(message) });
@@ -86,8 +91,6 @@ describe("install.sh", () => {
 const elf = (machine: number) => Uint8Array.of(0x7f, ...Buffer.from("ELF"), ...new Uint8Array(14), machine, 0);
 
 describe("the release of agent upgrade", () => {
-  mkdirSync(join(root, "endless"));
-  writeFileSync(join(root, "endless/SHA256SUMS"), new Uint8Array(1e6));
   const both = makeRelease("both", { amd64: elf(62), arm64: elf(183) });
   const programUrl = `${both.url}/agent-linux-arm64`;
   const read = async (release: string, sha256?: string, architectures?: ReadonlySet<string>) => {
@@ -140,9 +143,16 @@ const verifiers: readonly Verifier[] = [
   {
     name: "install.sh",
     program: "#!/bin/sh\n",
-    async accept(source, { sha256 = "", publicKey = "" }) {
+    async accept(source, { sha256, publicKey }) {
       const saved = join(testFolder(), "agent");
-      const flags = ["--from", source, "--sha256", sha256, "--public-key", publicKey, "--save-as", saved];
+      const flags = [
+        "--from",
+        source,
+        ...(sha256 ? ["--sha256", sha256.toUpperCase()] : []),
+        ...(publicKey ? ["--public-key", publicKey] : []),
+        "--save-as",
+        saved,
+      ];
       const { code, stderr } = await run(["sh", ownScript, ...flags], { env: { TMPDIR: root, no_proxy: "127.0.0.1" } });
       expect(existsSync(saved)).toBe(code === 0);
       if (code !== 0) throw new Error(stderr);

@@ -8,7 +8,7 @@ mkdir -p "$folder/bin"
 
 if [ -n "$INPUT_RELEASE" ]; then
 	sh "$repository/scripts/install.sh" --from "$INPUT_RELEASE" --save-as "$folder/bin/agent" \
-		--public-key "$INPUT_PUBLIC_KEY" --sha256 "$INPUT_SHA256"
+		${INPUT_PUBLIC_KEY:+"--public-key=$INPUT_PUBLIC_KEY"} ${INPUT_SHA256:+"--sha256=$INPUT_SHA256"}
 else
 	(cd "$repository" && npm run build -- --bytecode)
 	cp "$repository/dist/agent" "$folder/bin/agent"
