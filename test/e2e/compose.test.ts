@@ -133,6 +133,57 @@ describe.skipIf(cannotRun(obstacle))("agent compose", () => {
     });
   });
 
+  test("a tenant's port is not open at the loopback address of the node", async () => {
+    const { write, must } = project("guest");
+    await cluster.must(["create", "namespace", "guest"]);
+    await cluster.must(["label", "namespace", "guest", "pod-security.kubernetes.io/enforce=baseline"]);
+    write({ services: { web: web("guest", { ports: ["5000:80"] }) } });
+    await must("up", "--wait");
+    const address = await cluster.must(["get", "service/web-ports", "-n", "guest", "-o", "jsonpath={..ingress[0].ip}"]);
+    expect(await eventually("the port", async () => (await fetch(`http://${address}:5000/`)).text())).toBe("guest\n");
+    await expect(fetch("http://127.0.0.1:5000/")).rejects.toThrow();
+  });
+
+  test("a proxy that looks a name up once finds the new pod of its backend", async () => {
+    const { write, must } = project("proxied");
+    const script = "ping -c 1 app | sed -n '1s/.*(\\(.*\\)).*/\\1/p' > /tmp/address; exec sleep 3600";
+    const healthcheck = { test: "test -s /tmp/address" };
+    const nginx = { ...idle, command: ["sh", "-c", script], healthcheck, depends_on: ["app"] };
+    const ask = async () =>
+      (await must("exec", "-T", "nginx", "sh", "-c", "timeout 5 wget -qO- $(cat /tmp/address)")).stdout;
+    for (const [text, ...words] of [
+      ["one", "up", "--wait"],
+      ["two", "up", "--wait"],
+      ["three", "up", "--wait", "app"],
+      ["three", "restart", "app"],
+    ]) {
+      write({ services: { nginx, app: web(text!) } });
+      await must(...words);
+      expect(await ask()).toBe(`${text}\n`);
+    }
+  });
+
+  test("a mistyped tag and the file of another project stop nothing, and a volume that is left is named", async () => {
+    const { write, must, attempt, names } = project("careful");
+    const database = (image: string, volume: string) =>
+      write({ services: { db: { ...idle, image, volumes: [`${volume}:/data`] } }, volumes: { [volume]: null } });
+    database(busyboxImage, "data");
+    await must("up", "-d");
+    const pods = (await names("pods")).filter((name) => name.includes("/db-"));
+    database("127.0.0.1:1/typo", "data");
+    expect(await attempt("up", "-d")).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/db: .*typo[^]*No service was changed/),
+    });
+    write({ services: { other: idle } });
+    expect(await attempt("up", "-d")).toMatchObject({ code: 1, stderr: expect.stringContaining("have none of them") });
+    expect((await names("pods")).filter((name) => name.includes("/db-"))).toEqual(pods);
+    database(busyboxImage, "renamed");
+    expect((await must("up", "-d")).stderr).toContain("no service uses the volume data any more");
+    write({ services: { other: idle } });
+    expect((await must("up", "-d", "--remove-orphans")).stderr).toMatch(/db +Removed/);
+  });
+
   test("without -d it prints the logs, and can end with the code of a service", async () => {
     const { write, attempt } = project("job");
     write({ services: { tests: { ...idle, command: "sh -c 'echo 3 failed; exit 3'" }, db: idle } });

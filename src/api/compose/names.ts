@@ -15,6 +15,8 @@ export const composeAnnotations = {
   restartedAt: "kubectl.kubernetes.io/restartedAt",
   /** A workload names the services that must outlast it, with commas between them. */
   dependsOn: "compose.kubun.dev/depends-on",
+  /** A workload names the services after whose new pods it needs new ones, too. */
+  restartsWith: "compose.kubun.dev/restarts-with",
 } as const;
 
 /** The rest is for suffixes such as `-ports`, and for the hashes of ReplicaSets. */

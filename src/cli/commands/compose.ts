@@ -41,6 +41,7 @@ export interface UpOptions extends ProjectOptions, PrepareOptions {
   readonly wait?: boolean;
   readonly waitTimeout?: string;
   readonly forceRecreate?: boolean;
+  readonly removeOrphans?: boolean;
   readonly deps: boolean;
   readonly scale: readonly string[];
   readonly abortOnContainerExit?: boolean;
@@ -67,6 +68,7 @@ export async function composeUp(io: Io, words: readonly string[], options: UpOpt
       await up(site, conversion, {
         services,
         waits: options.wait === true,
+        removesAll: options.removeOrphans === true,
         recreated: options.forceRecreate ? named : [],
       }).catch((error: unknown) => {
         if (!signal.aborted || io.signal.aborted) throw error;

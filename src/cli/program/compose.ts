@@ -34,7 +34,7 @@ export function defineCompose(program: AgentCommand, io: Io): void {
     .repeatable("--scale <service=number>", "number of pods of a service; repeatable")
     .option("--abort-on-container-exit", "stop all services when one has ended")
     .option("--exit-code-from <service>", "the same, and return the exit code of this service")
-    .option("--remove-orphans", "remove services that the files no longer have (always done)")
+    .option("--remove-orphans", "remove services that the files no longer have, also if none stays")
     .examples("agent compose up", "agent compose up --wait", "agent compose -f compose.yaml -f prod.yaml up -d web")
     .runs(async (words, options) => (await lifecycle()).composeUp(io, words, options));
   define("down [service...]", "remove the services, and keep their volumes")

@@ -16,6 +16,7 @@ import { isId, type Process, secondsOf } from "./container.ts";
 import { compact, selectorOf, type ServiceContext, serviceMetadata } from "./context.ts";
 import { type Exposure, networkLabelsOf } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
+import { restartsWith } from "./restarts.ts";
 import { type Attachment, replicasOf } from "./storage.ts";
 
 export type Workload = Deployment | Job | DaemonSet;
@@ -40,8 +41,15 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   const isExclusive = needsExclusion(context, parts);
   const template = templateOf(context, parts, { isExclusive, restart: isOneShot(context) ? {} : restart });
   template.metadata!.annotations![composeAnnotations.templateHash] = shortHash([template, restart]);
-  const dependencies = Object.keys(service.depends_on ?? {}).join();
-  const metadata = serviceMetadata(context, "", dependencies ? { [composeAnnotations.dependsOn]: dependencies } : {});
+  const relations = {
+    [composeAnnotations.dependsOn]: Object.keys(service.depends_on ?? {}).join(),
+    [composeAnnotations.restartsWith]: restartsWith(context.name, service).join(),
+  };
+  const metadata = serviceMetadata(
+    context,
+    "",
+    Object.fromEntries(Object.entries(relations).filter(([, names]) => names)),
+  );
   if (isOneShot(context)) {
     const isRepeated = restart.restart === "on-failure";
     const spec: PodSpec = { ...template.spec!, restartPolicy: isRepeated ? "OnFailure" : "Never" };

@@ -56,3 +56,10 @@ function isOver(pod: Pod, { name, state, restartCount: restarts }: ContainerStat
   if (policy === "Never" || (policy === "OnFailure" && exitCode === 0)) return true;
   return staysDown(containerOptionsOf(pod, name), { exitCode, reason, restarts });
 }
+
+/** Returns the port for which the readiness probe of a running container has waited for long. */
+export function closedPortOf({ spec, status }: Pod, nowMs: number): string | number | undefined {
+  const { ready, state } = status?.containerStatuses?.[0] ?? {};
+  const isLate = !ready && nowMs - (parseTime(state?.running?.startedAt) ?? nowMs) > patienceMs;
+  return isLate ? spec?.containers[0]?.readinessProbe?.tcpSocket?.port : undefined;
+}

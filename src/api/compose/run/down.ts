@@ -1,11 +1,8 @@
-/** Stops, restarts and removes the services of a project. None of this needs its files. */
+/** Stops and removes the services of a project. None of this needs its files. */
 import { composeAnnotations, serviceOf } from "../names.ts";
 import type { Workload } from "../convert/workload.ts";
-import { ComposeError } from "../notes.ts";
-import { judge } from "./conditions.ts";
 import { deleteObject, isClaim, isWorkload, listObjects, resourceOf } from "./objects.ts";
 import { isOneOff, Observer, podsOf, type Site, takeSnapshot } from "./observer.ts";
-import { restartWorkload } from "./up.ts";
 
 export interface DownOptions {
   /** The default is the whole project, with its networks. */
@@ -56,21 +53,6 @@ export async function stop(site: Site, services: readonly string[]): Promise<voi
     await observer.until((snapshot) => podsOf(snapshot, name).length === 0 || undefined);
     site.report(name, "Stopped");
   });
-}
-
-/** The services get new pods, as in an update. Rejects with ComposeError if one does not start. */
-export async function restart(site: Site, services: readonly string[]): Promise<void> {
-  const observer = new Observer(site);
-  const restarts = (await workloadsOf(site, services)).map(async (workload) => {
-    const name = serviceOf(workload)!;
-    const isStopped = workload.kind === "Job" || (workload.spec as { readonly replicas?: number }).replicas === 0;
-    if (isStopped) return site.warn(`${name} is not restarted; "agent compose up ${name}" runs it again`);
-    await restartWorkload(site, workload);
-    const verdict = await observer.until((snapshot) => judge(snapshot, name, "settled"));
-    if (verdict !== "met") throw new ComposeError(`${name}: ${verdict.failure}`);
-    site.report(name, "Restarted");
-  });
-  await Promise.all(restarts);
 }
 
 /** An empty list stands for all services. */

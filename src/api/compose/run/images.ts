@@ -1,7 +1,7 @@
 /** Which image each name of a project means: one that was loaded into the cluster, or the one that the last pull has found. */
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { type ClusterImage, clusterImages, internalAddressOf, isReason } from "#api/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
 import { sharedFoldersAnnotation, type Target } from "../convert/context.ts";
 import { composeLabels, objectName, projectLabel, shortHash } from "../names.ts";
 import { ComposeError } from "../notes.ts";
@@ -62,7 +62,7 @@ export async function pull(site: Site, images: readonly string[]): Promise<void>
   const observer = new Observer(site);
   const [pins, { pods }] = await Promise.all([readPins(site), takeSnapshot(site)]);
   const pullOne = async (image: string): Promise<readonly string[]> => {
-    const outcome = await pullOnNode(site, observer, image);
+    const outcome = await pullOnNode(site, observer, { image, imagePullPolicy: "Always" });
     if ("failure" in outcome) return [outcome.failure];
     const running = pods.filter(({ spec }) => spec?.containers[0]?.image === image).map(digestOf);
     const isInUse = running.length > 0 && running.every((digest) => digest === outcome.digest);
@@ -86,13 +86,19 @@ export async function pull(site: Site, images: readonly string[]): Promise<void>
   if (failures.length > 0) throw new ComposeError(failures.join("\n"));
 }
 
+/** Lets a node get the image as the container would. Resolves with the reason if it cannot. */
+export async function ensureImage(site: Site, observer: Observer, container: Container): Promise<string | undefined> {
+  const outcome = await pullOnNode(site, observer, container);
+  return "failure" in outcome ? outcome.failure : undefined;
+}
+
 const digestOf = ({ status }: Pod): string | undefined => status?.containerStatuses?.[0]?.imageID?.split("@")[1];
 
 /** The API has no call for a pull, so a pod asks for the image. Its command does not exist, and nothing of the image runs. */
 async function pullOnNode(
   site: Site,
   observer: Observer,
-  image: string,
+  { image = "", imagePullPolicy }: Pick<Container, "image" | "imagePullPolicy">,
 ): Promise<{ digest: string | undefined } | { failure: string }> {
   const { client, project, namespace } = site;
   const securityContext = {
@@ -108,7 +114,7 @@ async function pullOnNode(
       restartPolicy: "Never",
       automountServiceAccountToken: false,
       securityContext: { seccompProfile: { type: "RuntimeDefault" } },
-      containers: [{ name: "pull", image, imagePullPolicy: "Always", command: ["/dev/null/pull"], securityContext }],
+      containers: [{ name: "pull", image, imagePullPolicy, command: ["/dev/null/pull"], securityContext }],
     },
   });
   try {

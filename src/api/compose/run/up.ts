@@ -6,6 +6,7 @@
  */
 import { ifAbsent, ifFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { type Conversion, keyOf, objectsOf } from "../convert/convert.ts";
 import { defaultClaimSize } from "../convert/storage.ts";
@@ -13,9 +14,11 @@ import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, serviceOf } from "../names.ts";
 import { ComposeError } from "../notes.ts";
 import { type Condition, isUpToDate, judge, wantedOf } from "./conditions.ts";
-import { containerStateOf } from "./container-state.ts";
+import { closedPortOf, containerStateOf } from "./container-state.ts";
+import { ensureImage } from "./images.ts";
 import { deleteObject, isClaim, isWorkload, listObjects, resourceOf } from "./objects.ts";
 import { Observer, podsOf, type Site, type Snapshot, takeSnapshot } from "./observer.ts";
+import { leadersOf, restartFollowers, restartWorkload } from "./restart.ts";
 
 export interface UpOptions {
   /** These services are started. A dependency that is not among them is not waited for. */
@@ -26,6 +29,8 @@ export interface UpOptions {
   readonly waits?: boolean;
   /** These services get new pods also if nothing has changed. */
   readonly recreated?: readonly string[];
+  /** The user has said that services may be removed also if none stays. */
+  readonly removesAll?: boolean;
 }
 
 /** Rejects with a ComposeError that has a line for each service that does not work. The other services run then. */
@@ -40,6 +45,8 @@ export async function up(site: Site, conversion: Conversion, options: UpOptions)
 
   const observer = new Observer(site);
   const stale = staleObjects(conversion, present, services);
+  if (!options.removesAll) refuseOtherProject(site, conversion, before);
+  await pullBeforeStops(site, observer, { wanted, before });
   await removeEarly(
     site,
     observer,
@@ -54,7 +61,16 @@ export async function up(site: Site, conversion: Conversion, options: UpOptions)
   const unexpected = [...errors].find((error) => !(error instanceof ComposeError));
   if (unexpected) throw unexpected;
 
+  const unnamed = before.workloads.filter(
+    (each) => conversion.services.has(serviceOf(each)!) && !services.includes(serviceOf(each)!),
+  );
+  await restartFollowers(site, unnamed, starter.renewed);
+
   const after = await takeSnapshot(site);
+  for (const claim of present.filter((each) => isClaim(each) && isInUse(each, before) && !isInUse(each, after)))
+    site.warn(
+      `no service uses the volume ${claim.metadata.name} any more; it keeps its data, and a volume of another name is empty`,
+    );
   await Promise.all(
     stale.filter((each) => outlastsPods(each) && !isInUse(each, after)).map((each) => deleteObject(site, each)),
   );
@@ -133,6 +149,40 @@ async function check(
   if (problems.length > 0) throw new ComposeError([...new Set(problems), "No service was changed."].join("\n"));
 }
 
+/** Two folders of one name give one project. If all of its services would go, these are probably the files of another. */
+function refuseOtherProject(
+  { project }: Site,
+  { project: { services }, disabled }: Conversion,
+  { workloads }: Snapshot,
+): void {
+  if (
+    workloads.length === 0 ||
+    workloads.some((each) => serviceOf(each)! in services || disabled.includes(serviceOf(each)!))
+  )
+    return;
+  throw new ComposeError(
+    `the project ${project} runs ${workloads.map(serviceOf).join(", ")}, and these files have none of them. ` +
+      "Choose another name with -p, or replace them with --remove-orphans.\nNo service was changed.",
+  );
+}
+
+/** A service that stops before its successor starts would be down for a mistyped tag, and for the time of the download. */
+async function pullBeforeStops(
+  site: Site,
+  observer: Observer,
+  { wanted, before }: { wanted: readonly KubeObject[]; before: Snapshot },
+): Promise<void> {
+  const containerOf = ({ spec }: Workload) => spec!.template.spec!.containers[0]!;
+  const pulls = before.workloads.map(async (old) => {
+    const next = wanted.find((each) => keyOf(each) === keyOf(old)) as Deployment | undefined;
+    if (next?.spec?.strategy?.type !== "Recreate" || containerOf(next).image === containerOf(old).image) return [];
+    const failure = await ensureImage(site, observer, containerOf(next));
+    return failure === undefined ? [] : [`${serviceOf(old)}: ${failure}`];
+  });
+  const problems = (await Promise.all(pulls)).flat();
+  if (problems.length > 0) throw new ComposeError([...problems, "No service was changed."].join("\n"));
+}
+
 /** Claims are never among them. Services that the command has not named keep what they have. */
 function staleObjects(
   conversion: Conversion,
@@ -202,10 +252,13 @@ const words: Readonly<Record<Condition, string>> = {
 
 /** Starts each service once, and waits for each condition once, however many services ask. */
 class Starter {
+  /** These services have got new pods. */
+  readonly renewed: string[] = [];
   readonly #of: StarterOptions;
   /** The result is true if the service has new pods. */
   readonly #starts = new Map<string, Promise<boolean>>();
   readonly #conditions = new Map<string, Promise<void>>();
+  readonly #explained = new Set<string>();
 
   constructor(of: StarterOptions) {
     this.#of = of;
@@ -229,20 +282,21 @@ class Starter {
     const outcome = await this.#applyWorkload(conversion.services.get(name)!.workload, mustRestart);
     await this.#judge(name, "service_started");
     site.report(name, outcome);
+    if (outcome !== "Running") this.renewed.push(name);
     return outcome !== "Running";
   }
 
-  /** Resolves with true if a dependency with `restart: true` has new pods. */
+  /** Resolves with true if a dependency has new pods with which the service restarts. */
   async #awaitDependencies(name: string): Promise<boolean> {
     const { site, conversion, options } = this.#of;
     const dependencies = Object.entries(conversion.project.services[name]!.depends_on ?? {});
     const waits = dependencies
       .filter(([other]) => options.services.includes(other))
-      .map(async ([other, { condition, required, restart = false }]) => {
+      .map(async ([other, { condition, required }]) => {
         try {
           const isNew = await this.#start(other);
           if (condition !== "service_started") await this.#await(other, condition);
-          return isNew && restart;
+          return isNew && leadersOf(conversion.services.get(name)!.workload).includes(other);
         } catch (error) {
           if (required || !(error instanceof ComposeError)) throw error;
           site.warn(`${name} starts without its optional dependency ${error.message}`);
@@ -265,6 +319,7 @@ class Starter {
 
   async #judge(name: string, condition: Condition): Promise<void> {
     const verdict = await this.#of.observer.until((snapshot) => {
+      this.#explainClosedPort(snapshot, name);
       const found = judge(snapshot, name, condition);
       if (found !== undefined || condition !== "service_started") return found;
       // The old pods of an update stay until the new ones are healthy.
@@ -272,6 +327,18 @@ class Starter {
       return ofHealth === "met" ? undefined : ofHealth;
     });
     if (verdict !== "met") throw new ComposeError(`${name}: ${verdict.failure}`);
+  }
+
+  /** The probe of a routed port is patient, so a wrong port would look like a slow start for minutes. */
+  #explainClosedPort(snapshot: Snapshot, name: string): void {
+    const port = podsOf(snapshot, name)
+      .map((pod) => closedPortOf(pod, snapshot.nowMs))
+      .find(Boolean);
+    if (port === undefined || this.#explained.has(name)) return;
+    this.#explained.add(name);
+    this.#of.site.warn(
+      `${name} does not listen on port ${port} yet; if it uses another one, name that in x-kubun.port`,
+    );
   }
 
   /** Containers that have ended run again, as with Docker Compose. */
@@ -297,11 +364,4 @@ class Starter {
     }
     return isChanged ? "Updated" : isSame ? "Running" : "Started";
   }
-}
-
-/** The time has milliseconds, because two restarts may fall into one second. */
-export async function restartWorkload({ client, clock, namespace }: Site, workload: Workload): Promise<void> {
-  const annotations = { [composeAnnotations.restartedAt]: new Date(clock.now()).toISOString() };
-  const patch = { spec: { template: { metadata: { annotations } } } };
-  await client.patch(resourceOf(workload), { namespace, name: workload.metadata.name! }, patch, { type: "merge" });
 }
