@@ -3,4 +3,4 @@ export { destroyCsiMounts } from "./linux/storage/destroy-volumes.ts";
 export { createLinuxHost } from "./linux/linux-host.ts";
 export { serveKubelet, type KubeletServer, type KubeletServerOptions, type KubeletTls } from "./server/https-server.ts";
 export { createLogind } from "./shutdown/logind.ts";
-export { destroyPodsSocket, servePodsApi } from "./server/pods-socket.ts";
+export { destroySockets, serveSockets } from "./server/sockets.ts";

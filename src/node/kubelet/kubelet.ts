@@ -13,11 +13,12 @@ import { createEvictionPart } from "./eviction/eviction-part.ts";
 import { readHostInfo } from "./node/host-info.ts";
 import { createNodePart } from "./node/node-part.ts";
 import type { KubeletOptions } from "./options.ts";
-import { createPluginCall } from "./plugins/plugin-call.ts";
+import { createPluginCall, createPluginWatch } from "./plugins/plugin-call.ts";
 import { createPodsPart } from "./pod/pods-part.ts";
 import { configurationOf } from "./server/configuration.ts";
-import type { PodsApi } from "./server/pods-api.ts";
+import { createPodResourcesApi } from "./server/pod-resources-api.ts";
 import { createKubeletApi, type KubeletApi } from "./server/routes.ts";
+import type { SocketMethods } from "./server/socket-paths.ts";
 import { NodeShutdown } from "./shutdown/node-shutdown.ts";
 import { measureRuntime } from "./stats/measured-runtime.ts";
 import { createReports } from "./stats/reports.ts";
@@ -30,8 +31,8 @@ export interface Kubelet {
   stop(): Promise<void>;
   /** Answers the requests to port 10250. */
   readonly api: KubeletApi;
-  /** With these gRPC methods, programs of the node read its pods. */
-  readonly podsApi: PodsApi["methods"];
+  /** Programs of the node call these methods. */
+  readonly sockets: SocketMethods;
   /** `node` is the Node as last read or written. */
   readonly node: Node | undefined;
 }
@@ -51,13 +52,20 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   const fieldSelector = `spec.nodeName=${nodeName}`;
   const boundPods = createInformer({ world, client, resource: resourceReferences.pods, fieldSelector });
   const callPlugin = options.callPlugin ?? createPluginCall(world);
+  const watchPlugin = options.watchPlugin ?? createPluginWatch(world);
 
   // Each part uses only those above it. They all stop in the same turn, so none sees another one stopped.
   const parts = new DisposableStack();
   parts.defer(() => boundPods.stop());
   const node = parts.use(createNodePart(base, hostInfo, options));
   const volumes = parts.use(
-    createVolumesPart(base, { node, boundPods: () => boundPods.list(), callPlugin, peerTls: options.peerTls }),
+    createVolumesPart(base, {
+      node,
+      boundPods: () => boundPods.list(),
+      callPlugin,
+      watchPlugin,
+      peerTls: options.peerTls,
+    }),
   );
   const containers = parts.use(createContainersPart(base, { hostInfo, node, volumes, settings: options }));
   const pods = parts.use(createPodsPart(base, { hostInfo, node, volumes, containers, boundPods, settings: options }));
@@ -147,7 +155,15 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       offerServers: options.offerServers,
       configuration: () => configurationOf({ ...options, podPidsLimit: hostInfo.podPidsLimit }),
     }),
-    podsApi: pods.podsApi.methods,
+    sockets: {
+      pods: pods.podsApi.methods,
+      podResources: createPodResourcesApi({
+        pods: () => pods.workers.counted.map(({ pod }) => pod),
+        devices: volumes.devices,
+        plugins: volumes.devicePlugins,
+      }),
+      devicePlugins: volumes.devicePlugins.methods,
+    },
     get node() {
       return node.object;
     },

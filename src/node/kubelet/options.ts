@@ -9,7 +9,7 @@ import type { EvictionPolicy } from "./eviction/eviction-manager.ts";
 import type { ImagePolicy } from "./eviction/unused-images.ts";
 import type { KubeletHost } from "./host.ts";
 import type { NodeFacts } from "./node/node-status.ts";
-import type { PluginCall } from "./plugins/plugin-call.ts";
+import type { PluginCall, PluginWatch } from "./plugins/plugin-call.ts";
 import type { AdmitToNetwork } from "./pod/pod-worker.ts";
 import type { NodeShutdownOptions } from "./shutdown/node-shutdown.ts";
 import type { PeerTls } from "./storage/storage-host.ts";
@@ -64,8 +64,9 @@ export interface KubeletOptions {
   readonly backups?: { readonly restic: Restic; readonly serve: ServeRepository; readonly folder: string };
   /** Drivers of devices and volumes register and mount below `driverDirectory`. The default is `directory`. */
   readonly driverDirectory?: string;
-  /** `callPlugin` calls drivers. The default is gRPC over their sockets. */
+  /** `callPlugin` and `watchPlugin` call drivers. The default is gRPC over their sockets. */
   readonly callPlugin?: PluginCall;
+  readonly watchPlugin?: PluginWatch;
   /** `manifestDirectory` holds the manifests of static pods. */
   readonly manifestDirectory?: string | undefined;
   /** Without it, a shutdown of the machine does not wait for pods. */

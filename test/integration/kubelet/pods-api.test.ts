@@ -6,7 +6,7 @@ import { kinds, typeOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { bytes, byteArrays, callSocket, connectGrpc, int, message, string } from "#lib/grpc/index.ts";
-import { servePodsApi } from "#node/kubelet/io.ts";
+import { serveSockets } from "#node/kubelet/io.ts";
 import { until } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { startKubelet } from "./harness.ts";
@@ -26,7 +26,7 @@ test("programs of the node read and watch pods, also while no API server answers
   await using node = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 600_000 }) } });
   await using stack = new AsyncDisposableStack();
   const root = testFolder();
-  stack.defer(servePodsApi(root, node.kubelet.podsApi, world.log));
+  stack.defer(serveSockets(root, node.kubelet.sockets, world.log));
   const socket = { path: join(root, "pods-api/pods-api.sock"), timeoutMs: 60_000 };
   const { metadata } = await node.createPod("job", { restartPolicy: "Never" });
   await node.untilPhase("job", "Running");

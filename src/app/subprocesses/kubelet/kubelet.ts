@@ -4,7 +4,7 @@ import { serverLabel } from "#api/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { createRestic, serveRepository } from "#lib/restic/io.ts";
 import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
-import { createLinuxHost, createLogind, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
+import { createLinuxHost, createLogind, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { agentCommand } from "../../config/agent-command.ts";
 import { kubernetesVersion } from "../../config/version.ts";
@@ -98,7 +98,7 @@ export const kubelet = defineComponent({
       ...tls,
     });
     stack.defer(() => server.close());
-    stack.defer(servePodsApi(config.driverDir, instance.podsApi, world.log));
+    stack.defer(serveSockets(config.driverDir, instance.sockets, world.log));
     stack.defer(() => instance.stop());
     await untilAborted(instance.start(), signal);
     print("runtime", runtime.runtime.name);

@@ -1,5 +1,5 @@
 /** Calls plugins that listen on a Unix socket. */
-import type { World } from "#lib/base/index.ts";
+import { untilAborted, type World } from "#lib/base/index.ts";
 import type { ClientMethod } from "../client-connection.ts";
 import type { Init } from "../proto.ts";
 import { RpcError } from "../status.ts";
@@ -34,6 +34,34 @@ export async function callSocket<Request, Response>(
     return await Promise.race([answer, gone.promise]);
   } finally {
     cancel();
+    connection.close();
+  }
+}
+
+export interface SocketWatch<Response> {
+  readonly path: string;
+  readonly onMessage: (message: Response) => void;
+  readonly signal: AbortSignal;
+}
+
+/** Calls a method that answers with a stream. Resolves when the server ends it. Rejects if it breaks, or when `signal` aborts. */
+export async function watchSocket<Request, Response>(
+  world: Pick<World, "clock">,
+  { path, onMessage, signal }: SocketWatch<Response>,
+  method: ClientMethod<Request, Response>,
+  request: Init<Request>,
+): Promise<void> {
+  const { promise: ended, resolve, reject } = Promise.withResolvers<void>();
+  const address = { hostname: "localhost", port: 0, path, tls: undefined };
+  // The call is told of the end of its connection, too.
+  const connection = await connectGrpc({ world, ...address, sendsPings: false, onClosed: () => undefined });
+  try {
+    const call = connection.call(method, { onMessage, onEnd: (error) => (error ? reject(error) : resolve()) });
+    call.send(request);
+    call.end();
+    await untilAborted(ended, signal);
+  } finally {
+    ended.catch(() => undefined);
     connection.close();
   }
 }

@@ -23,6 +23,8 @@ export interface ConnectOptions {
   /** The client connects to this Unix socket. Host name and port then only appear in the requests. */
   readonly path?: string;
   readonly tls: ClientTls | undefined;
+  /** A server in Go closes a connection that has pings and no data for long, unless it is set up for them. The default is true. */
+  readonly sendsPings?: boolean;
   /** No new calls are possible. This event occurs once, after the calls that fail with the connection. */
   readonly onClosed: (reason: Error) => void;
 }
@@ -74,7 +76,7 @@ export function connectGrpc(options: ConnectOptions): Promise<GrpcConnection> {
         if (!hasPong) return stop(new Error("the server does not answer any more"));
         const connection = connected!.data.connection;
         if (isGoingAway && connection.callCount === 0) return stop(new Error("the server has gone away"));
-        if (connection.callCount > 0) {
+        if (connection.callCount > 0 && options.sendsPings !== false) {
           hasPong = false;
           connection.ping();
         }

@@ -11,7 +11,7 @@ import {
   RuntimeError,
   type RuntimeVersion,
 } from "#node/runtime/index.ts";
-import type { PreparedClaims } from "../devices/prepared-claims.ts";
+import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost, Machine } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
@@ -40,7 +40,7 @@ export interface ContainerStarterOptions {
   readonly events: KubeletEvents;
   readonly images: ImageManager;
   readonly volumes: VolumeManager;
-  readonly devices: PreparedClaims;
+  readonly devices: PodDevices;
   readonly references: ReferenceCache;
   readonly services: () => Iterable<Service>;
   readonly names: ClusterNames;

@@ -9,19 +9,10 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { errorMessage, KeyedLock, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
-import { type DeviceInjection, injectDevices, nothingInjected, readCdiSpecs } from "./cdi.ts";
 import { type ClaimRecord, ClaimRecords } from "./claim-records.ts";
+import { DevicesError } from "./devices-error.ts";
 import type { PreparedDevice } from "./driver-api.ts";
 import type { Driver, Drivers } from "./drivers.ts";
-
-export class DevicesError extends Error {
-  override readonly name = "DevicesError";
-  constructor(cause: unknown) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    // Upstream's message repeats these words.
-    super(`Failed to prepare dynamic resources: prepare dynamic resources: ${why}`, { cause });
-  }
-}
 
 export interface PreparedClaimsOptions {
   readonly world: World;
@@ -30,6 +21,11 @@ export interface PreparedClaimsOptions {
   readonly drivers: Drivers;
   readonly call: PluginCall;
   readonly directory: string;
+}
+
+export interface ClaimedDevice extends PreparedDevice {
+  readonly claimName: string;
+  readonly driverName: string;
 }
 
 const releaseRetryMs = 5_000;
@@ -64,18 +60,20 @@ export class PreparedClaims {
         await this.#locks.run(claim.metadata.uid!, () => this.#prepareClaim(pod, claim, drivers));
       }
     } catch (error) {
-      throw new DevicesError(error);
+      // Upstream's message repeats these words.
+      const message = `Failed to prepare dynamic resources: prepare dynamic resources: ${errorMessage(error)}`;
+      throw new DevicesError("FailedPrepareDynamicResources", message, error);
     }
   }
 
-  async injectionFor(pod: Pod, container: Container): Promise<DeviceInjection> {
+  /** Returns the prepared devices that a container uses. */
+  devicesOf(pod: Pod, container: Container): readonly ClaimedDevice[] {
     const records = this.#records.ofPod(pod.metadata.uid!);
-    const names = requestsOf(pod, container).flatMap(({ claimName, request }) => {
-      const record = records.find(({ name }) => name === claimName);
-      const devices = Object.values(record?.drivers ?? {}).flatMap((each) => each ?? []);
-      return devices.filter((each) => isFor(each, request)).flatMap(({ cdiDeviceIds }) => cdiDeviceIds);
-    });
-    return names.length > 0 ? injectDevices(await readCdiSpecs(this.#options.host), names) : nothingInjected;
+    return requestsOf(pod, container).flatMap(({ claimName = "", request }) =>
+      Object.entries(records.find(({ name }) => name === claimName)?.drivers ?? {}).flatMap(([driverName, devices]) =>
+        (devices ?? []).filter((each) => isFor(each, request)).map((each) => ({ ...each, claimName, driverName })),
+      ),
+    );
   }
 
   /**

@@ -35,6 +35,8 @@ export interface NodeState {
   readonly pressure: () => ReadonlySet<PressureCondition>;
   readonly isShuttingDown: () => boolean;
   readonly volumesInUse: () => readonly string[];
+  /** Returns the extended resources of device plugins. */
+  readonly devices: () => Pick<NodeFacts, "capacity" | "allocatable">;
 }
 
 type NodeSettings = Pick<
@@ -63,7 +65,12 @@ export function createNodePart(
   const { thresholds } = settings.eviction ?? defaultEviction;
   const allocatable = settings.allocatable ?? withoutHugePages(allocatableOf(hostInfo.capacity, thresholds));
   const hostIps = addresses.flatMap(({ type, address }) => (type === "InternalIP" ? [address] : []));
-  const state: NodeState = { pressure: () => new Set(), isShuttingDown: () => false, volumesInUse: () => [] };
+  const state: NodeState = {
+    pressure: () => new Set(),
+    isShuttingDown: () => false,
+    volumesInUse: () => [],
+    devices: () => ({ capacity: {}, allocatable: {} }),
+  };
   let onHeartbeat: HeartbeatListener = () => () => undefined;
 
   const agent = new NodeAgent({
@@ -76,8 +83,8 @@ export function createNodePart(
     facts: async (): Promise<NodeFacts> => ({
       nodeName,
       addresses,
-      capacity: hostInfo.capacity,
-      allocatable,
+      capacity: { ...hostInfo.capacity, ...state.devices().capacity },
+      allocatable: { ...allocatable, ...state.devices().allocatable },
       labels: settings.labels ?? {},
       taints: settings.taints ?? [],
       machine: hostInfo.machine,

@@ -5,6 +5,7 @@ import type {
   ContainerState,
   ContainerStatus as ApiContainerStatus,
   ContainerStateTerminated,
+  ResourceStatus,
 } from "#api/types/core.v1.ts";
 import type { ContainerStatus, RuntimeVersion } from "#node/runtime/index.ts";
 import { isRecursiveReadOnly } from "../containers/container-mounts.ts";
@@ -28,6 +29,8 @@ export interface ContainerStatusInput {
   readonly features: Pick<RuntimeVersion, "recursiveReadOnlyMounts">;
   /** The key is the container id. */
   readonly terminationMessages: ReadonlyMap<string, string>;
+  /** Returns the health of the devices of a container, by its name. */
+  readonly deviceHealth?: (container: string) => ResourceStatus[];
 }
 
 export const unknownEnd: ContainerStateTerminated = {
@@ -50,9 +53,11 @@ export function containerStatusOf(input: ContainerStatusInput, target: Container
   const user = latest?.user && { linux: { ...pickIds(latest.user), supplementalGroups: [...latest.user.groups] } };
   const inForce = (latest && view.resize.inForce.get(latest.id)?.own) ?? container.resources;
   const containerID = latest && latest.state !== "created" ? `${input.runtimeName}://${latest.id}` : undefined;
+  const health = input.deviceHealth?.(container.name);
   const optional: Partial<ApiContainerStatus> = {
     containerID: containerID ?? reported?.containerID,
     allocatedResources: container.resources?.requests,
+    allocatedResourcesStatus: health?.length ? health : undefined,
     resources: inForce,
     volumeMounts: volumeMountsOf(input, container),
     user: user ?? reported?.user,

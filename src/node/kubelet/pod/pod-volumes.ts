@@ -3,7 +3,8 @@ import { hasResourceClaims } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, type World, within } from "#lib/base/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
-import { DevicesError, type PreparedClaims } from "../devices/prepared-claims.ts";
+import { DevicesError } from "../devices/devices-error.ts";
+import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import { isPluginVolume } from "../storage/pod-storage.ts";
 import { VolumeError } from "../volumes/volume-error.ts";
@@ -14,7 +15,7 @@ export interface PodVolumesOptions {
   readonly world: World;
   readonly events: KubeletEvents;
   readonly volumes: VolumeManager;
-  readonly devices: PreparedClaims;
+  readonly devices: PodDevices;
 }
 
 const retryInitialMs = 500;
@@ -35,7 +36,8 @@ export class PodVolumes {
     this.#options = options;
     // A kubelet that restarts does not know what drivers have prepared or mounted. `failed` makes it set the pod up
     // again, which is harmless, or tear it down.
-    const hasDrivers = hasResourceClaims(pod) || (pod.spec?.volumes?.some(isPluginVolume) ?? false);
+    const hasDevices = hasResourceClaims(pod) || options.devices.allocations.of(pod.metadata.uid!).length > 0;
+    const hasDrivers = hasDevices || (pod.spec?.volumes?.some(isPluginVolume) ?? false);
     this.#state = hasDrivers ? { type: "failed", retryAtMs: 0 } : { type: "unmounted" };
   }
 
@@ -79,7 +81,7 @@ export class PodVolumes {
     const { world, events } = this.#options;
     const message = errorMessage(error);
     const isDevices = error instanceof DevicesError;
-    events.pod(pod, "Warning", isDevices ? "FailedPrepareDynamicResources" : "FailedMount", message);
+    events.pod(pod, "Warning", isDevices ? error.reason : "FailedMount", message);
     if (!isDevices && !(error instanceof VolumeError))
       world.log.warn("volumes not ready", { pod: pod.metadata.name, error });
   }

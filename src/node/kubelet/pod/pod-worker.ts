@@ -19,7 +19,7 @@ import { type ClusterNames, dnsConfigOf, omittedSearches, usesMachineServers } f
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { PodLogs } from "../containers/pod-logs.ts";
 import { TerminationMessages } from "../containers/termination-message.ts";
-import type { PreparedClaims } from "../devices/prepared-claims.ts";
+import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { healthcheckOf } from "../probes/healthcheck.ts";
@@ -56,7 +56,7 @@ export interface PodWorkerOptions {
   readonly events: KubeletEvents;
   readonly probes: ProbeManager;
   readonly volumes: VolumeManager;
-  readonly devices: PreparedClaims;
+  readonly devices: PodDevices;
   readonly startContainer: ContainerStarter;
   readonly admitToNetwork: AdmitToNetwork;
   readonly names: ClusterNames;
@@ -365,6 +365,7 @@ export class PodWorker {
       hostIps: this.#options.facts.hostIps,
       acceptedAtMs: this.#acceptedAtMs,
       terminationMessages: this.#messages.byContainer,
+      deviceHealth: (name) => this.#options.devices.allocations.healthOf(this.#pod.metadata.uid!, name),
       ...(this.#failure ? { failure: this.#failure } : {}),
     });
     this.#lastStatus = status;

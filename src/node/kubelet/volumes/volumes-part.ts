@@ -1,11 +1,17 @@
 /** The part of the kubelet that prepares what a pod needs before its containers start: volumes and devices. */
+import { dirname } from "node:path/posix";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type KubeletBase, podDirectoriesOf } from "../base.ts";
+import { deviceRequestsOf } from "../devices/allocation-plan.ts";
+import { DeviceAllocations } from "../devices/device-allocations.ts";
+import { DevicePlugins } from "../devices/device-plugins.ts";
 import { Drivers } from "../devices/drivers.ts";
+import { PodDevices } from "../devices/pod-devices.ts";
 import { PreparedClaims } from "../devices/prepared-claims.ts";
 import type { NodePart } from "../node/node-part.ts";
-import type { PluginCall } from "../plugins/plugin-call.ts";
+import type { PluginCall, PluginWatch } from "../plugins/plugin-call.ts";
 import { PluginRegistry } from "../plugins/plugin-registry.ts";
+import { socketPaths } from "../server/socket-paths.ts";
 import { createStorage } from "../storage/create-storage.ts";
 import type { Freezes } from "../storage/freezes.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
@@ -16,7 +22,8 @@ import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
 
 export interface VolumesPart extends Disposable {
   readonly volumes: VolumeManager;
-  readonly devices: PreparedClaims;
+  readonly devices: PodDevices;
+  readonly devicePlugins: DevicePlugins;
   /** `references` has the ConfigMaps and Secrets that pods refer to. */
   readonly references: ReferenceCache;
   readonly localVolumes: LocalVolumes;
@@ -37,12 +44,13 @@ export interface VolumesPartOptions {
   /** Returns the pods that the API has bound to this node. */
   readonly boundPods: () => Iterable<Pod>;
   readonly callPlugin: PluginCall;
+  readonly watchPlugin: PluginWatch;
   readonly peerTls: LocalVolumesOptions["peerTls"];
 }
 
 export function createVolumesPart(
   base: KubeletBase,
-  { node, boundPods, callPlugin: call, peerTls }: VolumesPartOptions,
+  { node, boundPods, callPlugin: call, watchPlugin: watch, peerTls }: VolumesPartOptions,
 ): VolumesPart {
   const { world, client, host, events, nodeName, directory, driverDirectory } = base;
   const podDirectory = podDirectoriesOf(directory);
@@ -88,11 +96,41 @@ export function createVolumesPart(
     storage: storage.pods,
   });
   const drivers = new Drivers({ world, client, nodeName, plugins });
-  const devices = new PreparedClaims({ world, client, host, drivers, call, directory: `${directory}/resource-claims` });
+  const claims = new PreparedClaims({ world, client, host, drivers, call, directory: `${directory}/resource-claims` });
+  /** Pods wait for the devices of plugins, and report their health. */
+  const wakeDeviceUsers = (): void => {
+    const users = [...boundPods()].filter((pod) => deviceRequestsOf(pod).length > 0);
+    for (const uid of new Set([...users.map(({ metadata }) => metadata.uid!), ...allocations.podUids()])) onChange(uid);
+  };
+  const devicePlugins = new DevicePlugins({
+    world,
+    host,
+    events,
+    call,
+    watch,
+    registry: plugins,
+    folder: dirname(`${driverDirectory}/${socketPaths.devicePlugins}`),
+    file: `${directory}/device-plugin-resources`,
+    onChange() {
+      node.refresh();
+      wakeDeviceUsers();
+    },
+  });
+  node.follow({ devices: () => devicePlugins.resources() });
+  const allocations = new DeviceAllocations({
+    log: world.log,
+    host,
+    call,
+    plugins: devicePlugins,
+    directory: `${directory}/device-allocations`,
+    onReleased: wakeDeviceUsers,
+  });
+  const devices = new PodDevices({ claims, allocations, host });
 
   return {
     volumes,
     devices,
+    devicePlugins,
     references,
     localVolumes: storage.local,
     wasFrozen: (podUid, sinceMs) => storage.freezes.wasFrozen(podUid, sinceMs),
@@ -101,7 +139,7 @@ export function createVolumesPart(
     onChange: (listener) => void listeners.push(listener),
     async load() {
       storage.local.recover();
-      await devices.load();
+      for (const each of [claims, allocations, devicePlugins]) await each.load();
       await storage.csi.load();
     },
     async startDrivers() {
@@ -111,7 +149,16 @@ export function createVolumesPart(
       await storage.drivers.start();
     },
     [Symbol.dispose]() {
-      for (const each of [certificates, plugins, storage.drivers, storage.inventory, drivers, devices, references])
+      for (const each of [
+        certificates,
+        plugins,
+        storage.drivers,
+        storage.inventory,
+        drivers,
+        claims,
+        devicePlugins,
+        references,
+      ])
         each.stop();
     },
   };

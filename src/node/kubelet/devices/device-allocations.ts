@@ -1,0 +1,144 @@
+/**
+ * The devices that pods have from device plugins. An allocation is on the disk before a container gets it, and is removed only
+ * after the last container of its pod has ended. So no two pods have one device, also across a restart.
+ */
+import type { Container, Pod, ResourceStatus } from "#api/types/core.v1.ts";
+import { errorMessage, KeyedLock, type Logger } from "#lib/base/index.ts";
+import type { KubeletHost } from "../host.ts";
+import type { PluginCall } from "../plugins/plugin-call.ts";
+import {
+  type Assignment,
+  candidatesOf,
+  chooseDevices,
+  type DeviceRequest,
+  deviceRequestsOf,
+} from "./allocation-plan.ts";
+import { allocate, type ContainerEdits, getPreferredAllocation, preStartContainer } from "./device-plugin-api.ts";
+import { type DevicePlugin, type DevicePlugins, isHealthy } from "./device-plugins.ts";
+import { DevicesError } from "./devices-error.ts";
+import { Records } from "./records.ts";
+
+export interface Allocation extends Assignment {
+  readonly edits: ContainerEdits;
+}
+
+interface PodRecord {
+  readonly uid: string;
+  readonly allocations: readonly Allocation[];
+}
+
+export interface DeviceAllocationsOptions {
+  readonly log: Logger;
+  readonly host: KubeletHost;
+  readonly call: PluginCall;
+  readonly plugins: DevicePlugins;
+  readonly directory: string;
+  /** Pods may be waiting for the devices that have become free. */
+  readonly onReleased: () => void;
+}
+
+export class DeviceAllocations {
+  readonly #options: DeviceAllocationsOptions;
+  readonly #records: Records<PodRecord>;
+  /** Each resource has a lock, so that a plugin that hangs holds up only its own pods. */
+  readonly #locks = new KeyedLock();
+
+  constructor(options: DeviceAllocationsOptions) {
+    this.#options = options;
+    this.#records = new Records(options);
+  }
+
+  load(): Promise<void> {
+    return this.#records.load();
+  }
+
+  podUids(): readonly string[] {
+    return this.#records.all.map(({ uid }) => uid);
+  }
+
+  /** Without a container, it returns those of the whole pod. */
+  of(podUid: string, container?: string): readonly Allocation[] {
+    const all = this.#records.get(podUid)?.allocations ?? [];
+    return container === undefined ? all : all.filter((each) => each.container === container);
+  }
+
+  /** Allocates what the pod still lacks. Rejects with a DevicesError if it must wait for a plugin or a device. */
+  async prepare(pod: Pod): Promise<void> {
+    const uid = pod.metadata.uid!;
+    for (const request of deviceRequestsOf(pod)) {
+      const { container, resource } = request;
+      if (
+        !this.#options.plugins.isKnown(resource) ||
+        this.of(uid, container).some((each) => each.resource === resource)
+      )
+        continue;
+      await this.#locks
+        .run(resource, () => this.#allocate(uid, request))
+        .catch((error: unknown) => {
+          throw new DevicesError(
+            "FailedAllocateDevices",
+            `Failed to allocate ${resource}: ${errorMessage(error)}`,
+            error,
+          );
+        });
+    }
+  }
+
+  /** Call it before each start of the container. It rejects while a plugin is missing, as after a reboot. */
+  async editsFor(pod: Pod, container: Container): Promise<readonly ContainerEdits[]> {
+    const allocations = this.of(pod.metadata.uid!, container.name);
+    for (const { resource, ids } of allocations) {
+      const { endpoint, options } = this.#pluginOf(resource);
+      if (options.needsPreStart) await this.#options.call(endpoint, preStartContainer, { ids });
+    }
+    return allocations.map(({ edits }) => edits);
+  }
+
+  /** Returns the `allocatedResourcesStatus` of a container (KEP-4680). */
+  healthOf(podUid: string, container: string): ResourceStatus[] {
+    return this.of(podUid, container).map(({ resource, ids }) => {
+      const devices = this.#options.plugins.get(resource)?.devices;
+      const healthOf = (id: string) => {
+        const health = devices?.find((each) => each.id === id)?.health ?? "Unknown";
+        return health === "Healthy" || health === "Unknown" ? health : "Unhealthy";
+      };
+      return { name: resource, resources: ids.map((id) => ({ resourceID: id, health: healthOf(id) })) };
+    });
+  }
+
+  async release(podUid: string): Promise<void> {
+    if (this.#records.get(podUid) === undefined) return;
+    await this.#records.remove(podUid);
+    this.#options.onReleased();
+  }
+
+  async #allocate(uid: string, request: DeviceRequest): Promise<void> {
+    const { call } = this.#options;
+    const { resource, count } = request;
+    const { endpoint, options, devices } = this.#pluginOf(resource);
+    const ofResource = (podUid: string) => this.of(podUid).filter((each) => each.resource === resource);
+    const others = this.podUids().filter((each) => each !== uid);
+    const candidates = candidatesOf(request, {
+      healthy: devices.filter(isHealthy).map(({ id }) => id),
+      own: ofResource(uid),
+      taken: new Set(others.flatMap(ofResource).flatMap(({ ids }) => ids)),
+    });
+    if (candidates.available.length < count)
+      throw new Error(
+        `the container ${request.container} needs ${count}, and ${candidates.available.length} of ${devices.length} devices are free and healthy`,
+      );
+    const preference = options.hasPreferences
+      ? await call(endpoint, getPreferredAllocation, { containers: [{ ...candidates, count }] })
+      : undefined;
+    const ids = chooseDevices(candidates, preference?.containers[0]?.ids ?? [], count);
+    const [edits] = (await call(endpoint, allocate, { containers: [{ ids }] })).containers;
+    if (edits === undefined) throw new Error("the device plugin has answered for no container");
+    await this.#records.save({ uid, allocations: [...this.of(uid), { ...request, ids, edits }] });
+  }
+
+  #pluginOf(resource: string): DevicePlugin {
+    const plugin = this.#options.plugins.get(resource);
+    if (plugin) return plugin;
+    throw new Error(`the device plugin of ${resource} is not registered on this node; see whether its pod runs`);
+  }
+}
