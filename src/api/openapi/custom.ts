@@ -42,6 +42,8 @@ function publish(schema: JSONSchemaProps, dialect: Dialect, common: CommonParts)
       delete published["type"];
     }
     hasInside = !schema.nullable && !preservesUnknown(schema);
+    // kubectl's parser refuses the whole document for one array without items.
+    if (schema.type === "array" && !(hasInside && items)) delete published["type"];
   }
   if (schema["x-kubernetes-int-or-string"]) {
     delete published["type"];
