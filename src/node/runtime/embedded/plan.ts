@@ -314,20 +314,12 @@ const pivot: readonly Step[] = [
 ];
 
 /** Runs while the image is the only mount, so that its paths cannot reach into another one. */
-function changeImage({ rootChanges, security }: ContainerPlan): Step[] {
-  const { directories = [], volumes = [] } = rootChanges ?? {};
-  return [
-    ...directories.flatMap(({ path, mode, uid, gid }) => [
-      // EINVAL: the owner is not among the users of the container.
-      step("fchownat", `set the owner of ${path}`, [AT_FDCWD, path, uid, gid, 0], ["EINVAL"]),
-      step("fchmodat", `set the mode of ${path}`, [AT_FDCWD, path, mode]),
-    ]),
-    ...volumes.flatMap(tryDirectory),
-    // A mount of its own stays writable when the root becomes read-only.
-    ...(security.readOnlyRootFilesystem ? volumes : []).map((path) =>
-      step("mount", `mount volume ${path} of the image`, [path, path, 0, MS.BIND, 0], ["ENOENT", "ENOTDIR"]),
-    ),
-  ];
+function changeImage({ rootChanges }: ContainerPlan): Step[] {
+  return (rootChanges?.directories ?? []).flatMap(({ path, mode, uid, gid }) => [
+    // EINVAL: the owner is not among the users of the container.
+    step("fchownat", `set the owner of ${path}`, [AT_FDCWD, path, uid, gid, 0], ["EINVAL"]),
+    step("fchmodat", `set the mode of ${path}`, [AT_FDCWD, path, mode]),
+  ]);
 }
 
 function mountRoot(plan: ContainerPlan, ...before: readonly Step[]): Step[] {

@@ -48,8 +48,6 @@ export interface ContainerRecord {
  */
 export interface RootChanges {
   readonly directories: readonly DirectoryAttributes[];
-  /** These directories exist and can be written, also in a read-only root. */
-  readonly volumes: readonly string[];
 }
 
 export interface DirectoryAttributes {

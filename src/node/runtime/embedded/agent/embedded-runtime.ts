@@ -16,7 +16,7 @@ import { readNodeStats } from "../../node-stats.ts";
 import { logFilesOf, measureLog } from "../../logs/log-files.ts";
 import { requireOrdinaryHandler } from "../../runtime-handler.ts";
 import { readCriLog } from "../../logs/read-cri-log.ts";
-import { type EmbeddedImages, EmbeddedImageService } from "../../images/service.ts";
+import { type EmbeddedImages, EmbeddedImageService, type FoundImage } from "../../images/service.ts";
 import type { Registries } from "../../images/registries.ts";
 import {
   type ByteStream,
@@ -28,6 +28,7 @@ import {
   type ExecOptions,
   type LogOptions,
   type LogRecord,
+  type Mount,
   type NodeStats,
   type ProcessSession,
   type Runtime,
@@ -41,7 +42,7 @@ import { protectBinary } from "./agent-binary.ts";
 import { detectCgroups } from "../cgroup.ts";
 import { bootTimeMs } from "../shim/fence.ts";
 import { readJson, StateFiles, writeJson } from "../files.ts";
-import { layersOf, resolveImageMount, rootChangesOf } from "./image-mounts.ts";
+import { layersOf, resolveImageMount, volumeMountsOf } from "./image-mounts.ts";
 import { checkDirectory, checkHost, readHostFacts } from "./preflight.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
 import { readSeccompProfile } from "../../seccomp-profile.ts";
@@ -287,18 +288,22 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       if (existing) return existing.record.id;
       if (!sandbox.live) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
       const image = this.#image(config.image);
+      const id = this.#newId();
+      const own = containerPath(host, id);
+      const mounted = [...config.mounts, ...(config.imageMounts ?? [])].map((mount) => mount.containerPath);
+      const volumes = volumeMountsOf(host, image, { mounted, directory: join(own, "volumes") });
       const record: ContainerRecord = {
         version: recordVersion,
-        id: this.#newId(),
+        id,
         sandboxId,
         createdAtMs: this.#world.clock.now(),
-        config,
+        config: { ...config, mounts: [...config.mounts, ...volumes] },
         imageId: image.repoDigests[0] ?? image.id,
         layers: layersOf(image),
         imageMounts: config.imageMounts?.map((each) =>
           resolveImageMount(host, each, layersOf(this.#image(each.image))),
         ),
-        rootChanges: rootChangesOf(host, image),
+        rootChanges: { directories: image.directories ?? [] },
         process: resolveProcess({
           config,
           image: image.process,
@@ -311,14 +316,27 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
         }),
         stopSignal: resolveStopSignal(config, image.process),
       };
-      const own = containerPath(host, record.id);
       for (const name of ["", "upper", "work", "root"])
         mkdirSync(join(own, name), { mode: name === "" ? 0o700 : 0o755 });
+      if (volumes.length > 0) await this.#fillVolumes(image, volumes, own);
       writeJson(containerRecordPath(host, record.id), record);
       sandbox.containers.set(record.id, { record, state: createdState });
       this.#changed(sandboxId);
       return record.id;
     });
+  }
+
+  /** A failure removes `directory`, which is that of the new container. */
+  async #fillVolumes(image: FoundImage, volumes: readonly Mount[], directory: string): Promise<void> {
+    try {
+      for (const { hostPath } of volumes) mkdirSync(hostPath, { recursive: true, mode: 0o755 });
+      for (const volume of volumes) await this.images.fill(image, volume);
+      // No container has kept the image meanwhile.
+      this.#image(image.id);
+    } catch (error) {
+      await rm(directory, { recursive: true, force: true });
+      throw error;
+    }
   }
 
   async startContainer(containerId: string): Promise<void> {
@@ -385,7 +403,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   async containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace> {
     const { sandbox, entry } = this.#container(containerId);
-    const layer = await measureDiskUsage(join(containerPath(this.#paths, containerId), "upper"), options);
+    const measure = (name: string) => measureDiskUsage(join(containerPath(this.#paths, containerId), name), options);
+    const upper = await measure("upper");
+    const volumes = await measure("volumes");
+    const layer = { bytes: upper.bytes + volumes.bytes, inodes: upper.inodes + volumes.inodes };
     return { layer, logs: await measureLog(logFiles(sandbox, entry), options) };
   }
 

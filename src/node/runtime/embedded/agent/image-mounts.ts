@@ -1,9 +1,9 @@
-/** What a container mounts of images: its root file system, and image volumes. */
+/** What a container mounts of images: its root file system, the volumes that its image names, and image volumes. */
 import { join } from "node:path";
 import { LayeredRoot } from "../../images/layered-root.ts";
 import type { FoundImage } from "../../images/service.ts";
-import { type ImageMount, RuntimeError } from "../../types.ts";
-import { layersPath, type Paths, type ResolvedImageMount, type RootChanges } from "../records.ts";
+import { type ImageMount, type Mount, RuntimeError } from "../../types.ts";
+import { layersPath, type Paths, type ResolvedImageMount } from "../records.ts";
 
 /**
  * The topmost layer comes first. An overlay cannot have a layer twice, and the upper copy hides all of the lower one.
@@ -13,10 +13,28 @@ export const layersOf = (image: FoundImage): readonly string[] => [...new Set(im
 const layeredRootOf = (paths: Paths, layers: readonly string[]) =>
   new LayeredRoot(layers.map((layer) => join(layersPath(paths), layer)));
 
-export function rootChangesOf(paths: Paths, image: FoundImage): RootChanges {
+/**
+ * Returns a mount for each `VOLUME` of the image, from a folder below `directory`. Programs such as dockerd count on a file system
+ * there that is no overlay. A path that the pod or the kernel mounts, or one below it, gets none.
+ */
+export function volumeMountsOf(
+  paths: Paths,
+  image: FoundImage,
+  { mounted, directory }: { mounted: readonly string[]; directory: string },
+): readonly Mount[] {
   const root = layeredRootOf(paths, layersOf(image));
-  const volumes = (image.process.volumes ?? []).slice(0, volumesMax).map((path) => root.resolve(path));
-  return { directories: image.directories ?? [], volumes: volumes.filter((path) => path !== "/").sort() };
+  const taken = ["/proc", "/sys", "/dev", ...mounted.map((path) => root.resolve(path))];
+  const volumes = new Set((image.process.volumes ?? []).slice(0, volumesMax).map((path) => root.resolve(path)));
+  return [...volumes]
+    .filter((path) => path !== "/" && !taken.some((each) => `${path}/`.startsWith(`${each}/`)))
+    .filter((path) => root.find(path)?.stats.isDirectory() !== false)
+    .map((containerPath, at) => ({
+      hostPath: join(directory, String(at)),
+      containerPath,
+      readOnly: false,
+      isInDataDirectory: true,
+      propagation: "private",
+    }));
 }
 
 const volumesMax = 100;

@@ -1,6 +1,6 @@
 /** Images and settings that run with containerd and runc, and that the embedded runtime must run the same way. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { copyFileSync, existsSync } from "node:fs";
+import { copyFileSync, mkdirSync, existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { Context } from "#test/conformance/runtime/contract.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
@@ -81,6 +81,19 @@ check("a VOLUME can be written in a read-only root, and opens nothing else", asy
   );
   expect(await output({ image, command, security: { readOnlyRootFilesystem: true } })).toMatch(
     /^\/data\/a\n\/data\/seed\n\/new\/b\n(.*Read-only file system\n){2}$/,
+  );
+});
+
+check("a VOLUME is no overlay, keeps its owner, and hides no mount of the pod", async ({ output }) => {
+  const layer = tarOf("mkdir -p data/sub outer/inner; echo old > data/sub/seed; chown -R 7:8 data; chmod 700 data");
+  const image = await imageOf([layer], { Volumes: { "/data": {}, "/outer/inner": {} } });
+  const hostPath = `${embedded.directory}/outer`;
+  mkdirSync(`${hostPath}/inner/mine`, { recursive: true });
+  const mounts = [{ hostPath, containerPath: "/outer", readOnly: false, propagation: "private" as const }];
+  const command = shell("stat -c %u:%g:%a /data; cat /data/sub/seed; ls /outer/inner; stat -f -c %t / /data");
+  const overlay = "794c7630";
+  expect(await output({ image, command, mounts })).toMatch(
+    new RegExp(`^7:8:700\nold\nmine\n${overlay}\n(?!${overlay})\\w+\n$`),
   );
 });
 
