@@ -13,22 +13,28 @@ export interface SubjectPod {
   readonly spec: PodSpec;
 }
 
+/** A check gets the pod together with the minor version of the standards by which it is judged. `latest` is Infinity. */
+type Subject = SubjectPod & { readonly minor: number };
+
 export interface Check {
   readonly id: string;
   readonly level: "baseline" | "restricted";
   /** `overrides` is the id of a weaker check that this one replaces. */
   readonly overrides?: string;
-  find(pod: SubjectPod): Finding | undefined;
+  /** The standards have the check from this minor version on. The default is 0. */
+  readonly since?: number;
+  find(pod: Subject): Finding | undefined;
 }
 
 /** The checks are in the order of their ids, which is the order of findings in messages. */
 export const checks: readonly Check[] = [
-  { id: "allowPrivilegeEscalation", level: "restricted", find: findPrivilegeEscalation },
+  { id: "allowPrivilegeEscalation", level: "restricted", since: 8, find: findPrivilegeEscalation },
   { id: "appArmorProfile", level: "baseline", find: findAppArmor },
   { id: "capabilities_baseline", level: "baseline", find: findAddedCapabilities },
   {
     id: "capabilities_restricted",
     level: "restricted",
+    since: 22,
     overrides: "capabilities_baseline",
     find: findUnrestrictedCapabilities,
   },
@@ -36,18 +42,19 @@ export const checks: readonly Check[] = [
   { id: "hostNamespaces", level: "baseline", find: findHostNamespaces },
   { id: "hostPathVolumes", level: "baseline", find: findHostPaths },
   { id: "hostPorts", level: "baseline", find: findHostPorts },
-  { id: "hostProbesAndHostLifecycle", level: "baseline", find: findProbeHosts },
+  { id: "hostProbesAndHostLifecycle", level: "baseline", since: 34, find: findProbeHosts },
   { id: "privileged", level: "baseline", find: findPrivileged },
   { id: "procMount", level: "baseline", find: findProcMountOfHostUsers },
-  { id: "procMount_restricted", level: "restricted", overrides: "procMount", find: findProcMount },
+  { id: "procMount_restricted", level: "restricted", since: 35, overrides: "procMount", find: findProcMount },
   { id: "restrictedVolumes", level: "restricted", overrides: "hostPathVolumes", find: findVolumeTypes },
   { id: "runAsNonRoot", level: "restricted", find: findRoot },
-  { id: "runAsUser", level: "restricted", find: findUserZero },
+  { id: "runAsUser", level: "restricted", since: 23, find: findUserZero },
   { id: "seLinuxOptions", level: "baseline", find: findSeLinux },
   { id: "seccompProfile_baseline", level: "baseline", find: findUnconfinedSeccomp },
   {
     id: "seccompProfile_restricted",
     level: "restricted",
+    since: 19,
     overrides: "seccompProfile_baseline",
     find: findNoSeccomp,
   },
@@ -59,7 +66,8 @@ const quote = (names: Iterable<string>): string => [...names].map((name) => JSON
 const named = (names: readonly string[]): string => `${plural("container", names.length)} ${quote(names)}`;
 const plural = (word: string, count: number): string => (count === 1 ? word : `${word}s`);
 const sorted = (values: Iterable<string>): string[] => [...new Set(values)].sort();
-const isWindows = ({ spec }: SubjectPod): boolean => spec.os?.name === "windows";
+const isWindows = ({ spec, minor }: Subject): boolean => minor >= 25 && spec.os?.name === "windows";
+const hasOwnUsers = ({ spec, minor }: Subject): boolean => minor >= 35 && spec.hostUsers === false;
 
 function containers({ spec }: SubjectPod): readonly Container[] {
   return [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
@@ -75,7 +83,7 @@ function setters(onPod: boolean, inContainers: readonly string[]): string[] {
   return [...(onPod ? ["pod"] : []), ...(inContainers.length > 0 ? [named(inContainers)] : [])];
 }
 
-function findPrivilegeEscalation(pod: SubjectPod): Finding | undefined {
+function findPrivilegeEscalation(pod: Subject): Finding | undefined {
   if (isWindows(pod)) return undefined;
   const bad = names(pod, ({ securityContext }) => securityContext?.allowPrivilegeEscalation !== false);
   if (bad.length === 0) return undefined;
@@ -85,7 +93,7 @@ function findPrivilegeEscalation(pod: SubjectPod): Finding | undefined {
 
 const appArmorPrefix = "container.apparmor.security.beta.kubernetes.io/";
 
-function findAppArmor(pod: SubjectPod): Finding | undefined {
+function findAppArmor(pod: Subject): Finding | undefined {
   const isBad = (type: string | undefined) => type !== undefined && type !== "RuntimeDefault" && type !== "Localhost";
   const onPod = pod.spec.securityContext?.appArmorProfile?.type;
   const inContainers = names(pod, ({ securityContext }) => isBad(securityContext?.appArmorProfile?.type));
@@ -115,7 +123,7 @@ const baselineCapabilities: ReadonlySet<string> = new Set(
   ),
 );
 
-function findAddedCapabilities(pod: SubjectPod): Finding | undefined {
+function findAddedCapabilities(pod: Subject): Finding | undefined {
   return forbiddenCapabilities(pod, "non-default capabilities", (name) => baselineCapabilities.has(name));
 }
 
@@ -128,7 +136,7 @@ function forbiddenCapabilities(pod: SubjectPod, reason: string, isAllowed: (name
   return { reason, detail: `${named(bad)} must not include ${list} in securityContext.capabilities.add` };
 }
 
-function findUnrestrictedCapabilities(pod: SubjectPod): Finding | undefined {
+function findUnrestrictedCapabilities(pod: Subject): Finding | undefined {
   if (isWindows(pod)) return undefined;
   const reason = "unrestricted capabilities";
   const keeping = names(pod, ({ securityContext }) => !(securityContext?.capabilities?.drop ?? []).includes("ALL"));
@@ -142,12 +150,12 @@ function findUnrestrictedCapabilities(pod: SubjectPod): Finding | undefined {
 const harmlessUlimits: ReadonlySet<string> = new Set("as core cpu data fsize locks nofile nproc rss stack".split(" "));
 
 /** This check is kubun's own. Devices need `hostPath` volumes, which another check forbids. */
-function findContainerOptions(pod: SubjectPod): Finding | undefined {
+function findContainerOptions(pod: Subject): Finding | undefined {
   const settingsOf = ({ name }: Container): readonly string[] => {
     const { ulimits = {}, sysctls = {} } = containerOptionsOf(pod, name) ?? {};
     return [
       ...Object.keys(ulimits).filter((each) => !harmlessUlimits.has(each)),
-      ...Object.keys(sysctls).filter((each) => !safeSysctls.has(each)),
+      ...Object.keys(sysctls).filter((each) => !isSafeSysctl(each, pod)),
     ];
   };
   const bad = names(pod, (container) => settingsOf(container).length > 0);
@@ -156,19 +164,19 @@ function findContainerOptions(pod: SubjectPod): Finding | undefined {
   return { reason: "forbidden ulimits or sysctls", detail };
 }
 
-function findHostNamespaces({ spec }: SubjectPod): Finding | undefined {
+function findHostNamespaces({ spec }: Subject): Finding | undefined {
   const used = (["hostNetwork", "hostPID", "hostIPC"] as const).filter((field) => spec[field]);
   if (used.length === 0) return undefined;
   return { reason: "host namespaces", detail: used.map((field) => `${field}=true`).join(", ") };
 }
 
-function findHostPaths({ spec }: SubjectPod): Finding | undefined {
+function findHostPaths({ spec }: Subject): Finding | undefined {
   const bad = (spec.volumes ?? []).flatMap(({ name, hostPath }) => (hostPath ? [name] : []));
   if (bad.length === 0) return undefined;
   return { reason: "hostPath volumes", detail: `${plural("volume", bad.length)} ${quote(bad)}` };
 }
 
-function findHostPorts(pod: SubjectPod): Finding | undefined {
+function findHostPorts(pod: Subject): Finding | undefined {
   const portsOf = ({ ports }: Container) =>
     (ports ?? []).flatMap(({ hostPort }) => (hostPort ? [String(hostPort)] : []));
   const bad = names(pod, (container) => portsOf(container).length > 0);
@@ -181,7 +189,7 @@ function findHostPorts(pod: SubjectPod): Finding | undefined {
   };
 }
 
-function findProbeHosts(pod: SubjectPod): Finding | undefined {
+function findProbeHosts(pod: Subject): Finding | undefined {
   const hostsOf = (container: Container): string[] => {
     const { livenessProbe, readinessProbe, startupProbe, lifecycle } = container;
     const handlers = [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop];
@@ -195,18 +203,18 @@ function findProbeHosts(pod: SubjectPod): Finding | undefined {
   return { reason: "probe or lifecycle host", detail: `${named(bad)} ${verb} probe or lifecycle hosts ${hosts}` };
 }
 
-function findPrivileged(pod: SubjectPod): Finding | undefined {
+function findPrivileged(pod: Subject): Finding | undefined {
   const bad = names(pod, ({ securityContext }) => securityContext?.privileged === true);
   if (bad.length === 0) return undefined;
   return { reason: "privileged", detail: `${named(bad)} must not set securityContext.privileged=true` };
 }
 
 /** The hidden parts of /proc are of little use to a pod with its own users. */
-function findProcMountOfHostUsers(pod: SubjectPod): Finding | undefined {
-  return pod.spec.hostUsers === false ? undefined : findProcMount(pod);
+function findProcMountOfHostUsers(pod: Subject): Finding | undefined {
+  return hasOwnUsers(pod) ? undefined : findProcMount(pod);
 }
 
-function findProcMount(pod: SubjectPod): Finding | undefined {
+function findProcMount(pod: Subject): Finding | undefined {
   const mountOf = ({ securityContext }: Container) => securityContext?.procMount ?? "Default";
   const bad = names(pod, (container) => mountOf(container) !== "Default");
   if (bad.length === 0) return undefined;
@@ -224,7 +232,7 @@ const freeVolumes: ReadonlySet<string> = new Set(
   "configMap csi downwardAPI emptyDir ephemeral image persistentVolumeClaim projected secret".split(" "),
 );
 
-function findVolumeTypes({ spec }: SubjectPod): Finding | undefined {
+function findVolumeTypes({ spec }: Subject): Finding | undefined {
   const typesOf = (volume: object) => Object.keys(volume).filter((key) => key !== "name" && !freeVolumes.has(key));
   const bad = (spec.volumes ?? []).filter((volume) => typesOf(volume).length > 0);
   if (bad.length === 0) return undefined;
@@ -234,8 +242,8 @@ function findVolumeTypes({ spec }: SubjectPod): Finding | undefined {
   return { reason: "restricted volume types", detail: `${who} ${bad.length === 1 ? "uses" : "use"} ${what}` };
 }
 
-function findRoot(pod: SubjectPod): Finding | undefined {
-  if (pod.spec.hostUsers === false) return undefined;
+function findRoot(pod: Subject): Finding | undefined {
+  if (hasOwnUsers(pod)) return undefined;
   const reason = "runAsNonRoot != true";
   const onPod = pod.spec.securityContext?.runAsNonRoot;
   const explicit = names(pod, ({ securityContext }) => securityContext?.runAsNonRoot === false);
@@ -249,8 +257,8 @@ function findRoot(pod: SubjectPod): Finding | undefined {
   return { reason, detail: `pod or ${named(silent)} must set securityContext.runAsNonRoot=true` };
 }
 
-function findUserZero(pod: SubjectPod): Finding | undefined {
-  if (pod.spec.hostUsers === false) return undefined;
+function findUserZero(pod: Subject): Finding | undefined {
+  if (hasOwnUsers(pod)) return undefined;
   const inContainers = names(pod, ({ securityContext }) => securityContext?.runAsUser === 0);
   const who = setters(pod.spec.securityContext?.runAsUser === 0, inContainers);
   return who.length === 0
@@ -258,16 +266,10 @@ function findUserZero(pod: SubjectPod): Finding | undefined {
     : { reason: "runAsUser=0", detail: `${who.join(" and ")} must not set runAsUser=0` };
 }
 
-const seLinuxTypes: ReadonlySet<string> = new Set([
-  "",
-  "container_t",
-  "container_init_t",
-  "container_kvm_t",
-  "container_engine_t",
-]);
-
-function findSeLinux(pod: SubjectPod): Finding | undefined {
+function findSeLinux(pod: Subject): Finding | undefined {
   type Options = NonNullable<NonNullable<Container["securityContext"]>["seLinuxOptions"]>;
+  const seLinuxTypes = new Set(["", "container_t", "container_init_t", "container_kvm_t"]);
+  if (pod.minor >= 31) seLinuxTypes.add("container_engine_t");
   const isBad = (options: Options | undefined) =>
     options !== undefined && (!seLinuxTypes.has(options.type ?? "") || Boolean(options.user) || Boolean(options.role));
   const onPod = pod.spec.securityContext?.seLinuxOptions;
@@ -287,19 +289,33 @@ function findSeLinux(pod: SubjectPod): Finding | undefined {
 
 const isConfined = (type: string | undefined): boolean => type === "RuntimeDefault" || type === "Localhost";
 
-function findUnconfinedSeccomp(pod: SubjectPod): Finding | undefined {
+function findUnconfinedSeccomp(pod: Subject): Finding | undefined {
   const isBad = (type: string | undefined) => type !== undefined && !isConfined(type);
   const onPod = pod.spec.securityContext?.seccompProfile?.type;
   const inContainers = names(pod, ({ securityContext }) => isBad(securityContext?.seccompProfile?.type));
   const who = setters(isBad(onPod), inContainers);
-  if (who.length === 0) return undefined;
+  if (who.length === 0) return pod.minor < 19 ? findSeccompAnnotations(pod) : undefined;
   const types = [onPod, ...containers(pod).map(({ securityContext }) => securityContext?.seccompProfile?.type)];
   const values = quote(sorted(types.filter(isBad) as string[]));
   const detail = `${who.join(" and ")} must not set securityContext.seccompProfile.type to ${values}`;
   return { reason: "seccompProfile", detail };
 }
 
-function findNoSeccomp(pod: SubjectPod): Finding | undefined {
+/** Before 1.19 upstream checks only these. Only the field has an effect today, so kubun checks that in every version. */
+function findSeccompAnnotations(pod: Subject): Finding | undefined {
+  const domain = "seccomp.security.alpha.kubernetes.io";
+  const keys = [`${domain}/pod`, ...containers(pod).map(({ name }) => `container.${domain}/${name}`)];
+  const bad = Object.entries(pod.metadata.annotations ?? {})
+    .filter(([key, value]) => keys.includes(key) && !/^((runtime|docker)\/default$|localhost\/)/.test(value))
+    .map(([key, value]) => `${key}=${JSON.stringify(value)}`);
+  if (bad.length === 0) return undefined;
+  return {
+    reason: "seccompProfile",
+    detail: `forbidden ${plural("annotation", bad.length)} ${sorted(bad).join(", ")}`,
+  };
+}
+
+function findNoSeccomp(pod: Subject): Finding | undefined {
   if (isWindows(pod)) return undefined;
   const explicit = findUnconfinedSeccomp(pod);
   if (explicit || isConfined(pod.spec.securityContext?.seccompProfile?.type)) return explicit;
@@ -309,31 +325,35 @@ function findNoSeccomp(pod: SubjectPod): Finding | undefined {
   return { reason: "seccompProfile", detail };
 }
 
-const safeSysctls: ReadonlySet<string> = new Set([
-  "kernel.shm_rmid_forced",
-  ...[
-    "ip_local_port_range",
-    "ip_local_reserved_ports",
-    "ip_unprivileged_port_start",
-    "ping_group_range",
-    "tcp_fin_timeout",
-    "tcp_keepalive_intvl",
-    "tcp_keepalive_probes",
-    "tcp_keepalive_time",
-    "tcp_notsent_lowat",
-    "tcp_rmem",
-    "tcp_slow_start_after_idle",
-    "tcp_syncookies",
-    "tcp_wmem",
-  ].map((name) => `net.ipv4.${name}`),
+/** The values are the minor versions from which the sysctls are allowed. */
+const safeSysctls: ReadonlyMap<string, number> = new Map([
+  ["kernel.shm_rmid_forced", 0],
+  ...Object.entries({
+    ip_local_port_range: 0,
+    ip_unprivileged_port_start: 0,
+    ping_group_range: 0,
+    tcp_syncookies: 0,
+    ip_local_reserved_ports: 27,
+    tcp_fin_timeout: 29,
+    tcp_keepalive_intvl: 29,
+    tcp_keepalive_probes: 29,
+    tcp_keepalive_time: 29,
+    tcp_rmem: 32,
+    tcp_wmem: 32,
+    tcp_notsent_lowat: 37,
+    tcp_slow_start_after_idle: 37,
+  }).map(([name, since]) => [`net.ipv4.${name}`, since] as const),
 ]);
 
-function findSysctls({ spec }: SubjectPod): Finding | undefined {
-  const bad = (spec.securityContext?.sysctls ?? []).flatMap(({ name }) => (safeSysctls.has(name) ? [] : [name]));
+const isSafeSysctl = (name: string, { minor }: Subject): boolean =>
+  safeSysctls.has(name) && safeSysctls.get(name)! <= minor;
+
+function findSysctls(pod: Subject): Finding | undefined {
+  const bad = (pod.spec.securityContext?.sysctls ?? []).flatMap(({ name }) => (isSafeSysctl(name, pod) ? [] : [name]));
   return bad.length === 0 ? undefined : { reason: "forbidden sysctls", detail: bad.join(", ") };
 }
 
-function findHostProcess(pod: SubjectPod): Finding | undefined {
+function findHostProcess(pod: Subject): Finding | undefined {
   const inContainers = names(pod, ({ securityContext }) => securityContext?.windowsOptions?.hostProcess === true);
   const who = setters(pod.spec.securityContext?.windowsOptions?.hostProcess === true, inContainers);
   if (who.length === 0) return undefined;

@@ -14,7 +14,7 @@ const container = (name: string, securityContext: object, rest: object = {}) => 
 const two = (securityContext: object) =>
   pod({ containers: [container("a", securityContext), container("b", securityContext)] });
 const find = (id: string, subject: SubjectPod) => {
-  const found = checks.find((check) => check.id === id)!.find(subject);
+  const found = checks.find((check) => check.id === id)!.find({ ...subject, minor: Infinity });
   return found && `${found.reason}: ${found.detail}`;
 };
 
@@ -224,4 +224,19 @@ describe("namespace labels", () => {
     expect(isStricter(strict.enforce, strict.warn)).toBe(true);
     expect(isStricter(strict.warn, strict.enforce)).toBe(false);
   });
+});
+
+test.each<[string, object, string, string]>([
+  [
+    "probe or lifecycle host",
+    { containers: [{ name: "a", livenessProbe: { tcpSocket: { host: "x" } } }] },
+    "v1.33",
+    "v1.34",
+  ],
+  ["forbidden sysctls", { securityContext: { sysctls: [{ name: "net.ipv4.tcp_rmem" }] } }, "v1.32", "v1.31"],
+  ["seLinuxOptions", { securityContext: { seLinuxOptions: { type: "container_engine_t" } } }, "v1.31", "v1.30"],
+  ["procMount", { hostUsers: false, containers: [container("a", { procMount: "Unmasked" })] }, "v1.35", "v1.34"],
+])("the version of the label decides about %s", (reason, spec, allowing, refusing) => {
+  expect(violations(pod(spec), { level: "baseline", version: allowing })).toBeUndefined();
+  expect(violations(pod(spec), { level: "baseline", version: refusing })).toStartWith(reason);
 });

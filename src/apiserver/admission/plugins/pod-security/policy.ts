@@ -7,7 +7,7 @@ export type Mode = "enforce" | "audit" | "warn";
 
 export interface LevelVersion {
   readonly level: Level;
-  /** `version` is `latest` or `v1.<minor>`. It appears only in messages: the checks are those of the newest version. */
+  /** `version` is `latest` or `v1.<minor>`. The checks are those that Kubernetes had in that version. */
   readonly version: string;
 }
 
@@ -49,13 +49,17 @@ export function policyOf(
 const pathOf = (label: string): string => `metadata.labels[${label}]`;
 
 /** Returns all violations, `reason (detail), …`, or undefined when there are none. */
-export function violations(pod: SubjectPod, { level }: LevelVersion): string | undefined {
+export function violations(pod: SubjectPod, { level, version }: LevelVersion): string | undefined {
   if (level === "privileged") return undefined;
-  const applied = checks.filter((check) => level === "restricted" || check.level === "baseline");
+  const minor = version === "latest" ? Infinity : Number(version.slice("v1.".length));
+  const subject = { ...pod, minor };
+  const applied = checks.filter(
+    (check) => (level === "restricted" || check.level === "baseline") && (check.since ?? 0) <= minor,
+  );
   const overridden = new Set(applied.map(({ overrides }) => overrides));
   const texts = applied.flatMap((check) => {
     if (overridden.has(check.id)) return [];
-    const found = check.find(pod);
+    const found = check.find(subject);
     return found ? [`${found.reason} (${found.detail})`] : [];
   });
   return texts.length === 0 ? undefined : texts.join(", ");
@@ -63,6 +67,8 @@ export function violations(pod: SubjectPod, { level }: LevelVersion): string | u
 
 export const levelText = ({ level, version }: LevelVersion): string => JSON.stringify(`${level}:${version}`);
 
+/** Another version may be stricter in either direction. */
 export function isStricter(next: LevelVersion, old: LevelVersion): boolean {
+  if (next.level !== "privileged" && next.version !== old.version) return true;
   return levels.indexOf(next.level) > levels.indexOf(old.level);
 }
