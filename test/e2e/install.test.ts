@@ -17,6 +17,8 @@ describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
   const machine = new SystemdMachine();
   const folder = testFolder();
   // The clock and the disk of the machine of the tests may be anything.
+  /** The release of this test is not signed. */
+  const installed = { code: 0, stderr: expect.stringMatching(/^No signature was verified.*\nThis is kubun .*\n$/) };
   const install = (...flags: string[]) => machine.run("sh", join(folder, "install.sh"), "--no-check", ...flags);
   const agent = (...words: string[]) => machine.must("agent", ...words);
   const mainPid = () => machine.must("systemctl", "show", "--property=MainPID", "--value", "kubun");
@@ -44,7 +46,7 @@ describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
     "the first node is installed with one command, and a second run changes nothing",
     async () => {
       const flags = ["--node-name", "m1", "--bind", "127.0.0.1"];
-      expect(await install(...flags)).toMatchObject({ code: 0, stderr: "" });
+      expect(await install(...flags)).toMatchObject(installed);
       expect(await agent("get", "namespaces")).toContain("kube-system");
       const pid = await mainPid();
       for (const again of [flags, []]) expect((await install(...again)).stdout).toContain("installed already");
@@ -124,7 +126,7 @@ describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
       expect((await machine.run("systemctl", "is-enabled", "kubun")).stdout).toBe("disabled\n");
 
       writeFileSync(file, token);
-      expect(await install(...flags, "--node-name", "n2")).toMatchObject({ code: 0, stderr: "" });
+      expect(await install(...flags, "--node-name", "n2")).toMatchObject(installed);
       const everywhere =
         "/etc/kubun /etc/systemd /run/kubun /run/systemd /run/log /proc/[0-9]*/cmdline /proc/[0-9]*/environ";
       expect((await machine.run("sh", "-c", `grep -rlsF -D skip -f ${file} ${everywhere}`)).stdout).toBe("");
@@ -136,7 +138,7 @@ describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
       expect((await install(...flags, "--node-name", "n2")).stdout).toContain("installed already");
       await agent("leave", "--yes");
       writeFileSync(file, (await founder.cli(["token", "create"])).stdout.trim());
-      expect(await install(...flags, "--node-name", "n2")).toMatchObject({ code: 0, stderr: "" });
+      expect(await install(...flags, "--node-name", "n2")).toMatchObject(installed);
       expect(await agent("member", "list")).toMatch(/n1 .*\nn2 /);
     },
     timeoutMs,
