@@ -7,7 +7,7 @@ export { withDependencies } from "./load/selection.ts";
 export { parseCommand } from "./load/short-forms.ts";
 export { composeLabels, objectName, pathOnNode, serviceOf } from "./names.ts";
 export { type Build, type ComposeService, type Environment, type Files, type Project, textBytesMax } from "./model.ts";
-export { claimNamesOf } from "./convert/storage.ts";
+export { claimNamesOf, isBelow } from "./convert/storage.ts";
 export { type ContainerState, containerStateOf } from "./run/container-state.ts";
 export { down, stop } from "./run/down.ts";
 export { restart } from "./run/restart.ts";

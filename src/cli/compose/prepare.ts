@@ -1,10 +1,10 @@
 /** Takes a loaded project to its objects: finds out about the cluster, and builds and pulls what is needed. */
-import { isAbsolute, relative } from "node:path";
 import {
   type Conversion,
   convertProject,
   ensureNamespace,
   imageOf,
+  isBelow,
   type LoadedProject,
   pull,
   surveyCluster,
@@ -64,8 +64,6 @@ export async function prepare(
 /** A node sees all paths of its own machine. A node of `agent local` sees the folders that are shared with it. */
 function nodeFinder({ nodes = [] }: Pick<Target, "nodes">): (path: string) => string | undefined {
   const own = nodeOfThisMachine(nodes);
-  const isBelow = (path: string, folder: string) =>
-    !relative(folder, path).startsWith("..") && !isAbsolute(relative(folder, path));
   return (path) =>
     own ?? nodes.find(({ sharedFolders }) => sharedFolders.some((folder) => isBelow(path, folder)))?.name;
 }

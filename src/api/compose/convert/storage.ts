@@ -203,7 +203,7 @@ function bindOf(
     return notes.refuse(path, "a shared mount needs privileged: true");
   const mount = compact({ ...given, mountPropagation });
   const local = target.nodeWithPath?.(source);
-  const isOfProject = !relative(directory, source).startsWith("..") && !isAbsolute(relative(directory, source));
+  const isOfProject = isBelow(source, directory);
   const isOutOfReach = target.nodes !== undefined && isOfProject && local === undefined && extension.node === undefined;
   if (!isOutOfReach) {
     if (bind?.create_host_path === false && local !== undefined && !files.stat(source))
@@ -218,6 +218,12 @@ function bindOf(
   if (!mount.readOnly)
     notes.warn(path, "no node of the cluster sees this file, so the container gets a copy that it cannot change");
   return copyOf(context, "secrets", files.read(source)!, { mountPath: mount.mountPath, mode: 0o555 });
+}
+
+/** A folder counts as below itself. Between two drives of Windows, the relative path is an absolute one. */
+export function isBelow(path: string, folder: string): boolean {
+  const way = relative(folder, path);
+  return !way.startsWith("..") && !isAbsolute(way);
 }
 
 /** A path of the machine binds the pod to one node. */
