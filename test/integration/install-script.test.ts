@@ -121,7 +121,8 @@ describe("the release of agent upgrade", () => {
   });
 });
 
-const [owner, forger] = [0, 1].map(() => generateKeyPairSync("ed25519").privateKey) as [KeyObject, KeyObject];
+const owner = generateKeyPairSync("ed25519").privateKey;
+const forger = generateKeyPairSync("ed25519").privateKey;
 
 async function signedRelease(name: string, program: string | Uint8Array, key: KeyObject | undefined) {
   const folder = join(root, name);
