@@ -106,6 +106,7 @@ export { dnsServerPort } from "./meta/dns-port.ts";
 export {
   componentConditionOf,
   diskComponent,
+  nodeAgentsComponent,
   routesComponent,
   planComponentConditions,
   probeComponent,

@@ -63,7 +63,7 @@ describe.skipIf(cannotRun(obstacle))("volumes", () => {
   const ready = (...names: string[]) =>
     cluster.must(["wait", "--for=condition=Ready", "--timeout=50s", "pod", ...names]);
   const shell = (name: string, script: string) => cluster.must(["exec", name, "--", "sh", "-c", script]);
-  const mounts = async () => (await mountPointsBelow(root)).filter((each) => each !== root);
+  const mounts = async () => (await mountPointsBelow(root)).filter((each) => each.includes("csi/"));
 
   /** Volumes are folders of `disks`, or devices that it has links to. */
   async function bind(source: string, target: string, isBlock: boolean): Promise<void> {
@@ -115,7 +115,7 @@ describe.skipIf(cannotRun(obstacle))("volumes", () => {
       "no attachment is left",
       async () => (await cluster.must(["get", "volumeattachments", "-o", "name"])) === "",
     );
-    expect([await mounts(), readdirSync(join(root, "pods"))]).toEqual([[], []]);
+    expect([await mountPointsBelow(root), readdirSync(join(root, "pods"))]).toEqual([[root], []]);
   });
 
   test.skipIf(cannotRun(!existsSync("/dev/loop-control") && "this machine cannot make a loop device"))(

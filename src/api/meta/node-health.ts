@@ -11,6 +11,9 @@ export const probeComponent = "pod network";
 export const diskComponent = "disk";
 export const routesComponent = "routes";
 
+/** This component reports what drivers, device plugins and log collectors lack on their node. */
+export const nodeAgentsComponent = "node-agents";
+
 export const componentConditionOf = (component: string): string =>
   componentConditionPrefix + component.replaceAll(" ", "-");
 

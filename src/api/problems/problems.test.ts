@@ -145,6 +145,9 @@ const examples: Record<keyof typeof problemTexts, object> = {
   OnlyVoterDown: { members: [voter("a"), { name: "b", role: "learner" }] },
   DiskSlow: { nodes: [node(condition("Ready", "True"), condition("component.kubun.dev/disk", "False"))] },
   RouteServiceFails: { nodes: [node(condition("Ready", "True"), condition("component.kubun.dev/routes", "False"))] },
+  NodeAgentImpaired: {
+    nodes: [node(condition("Ready", "True"), condition("component.kubun.dev/node-agents", "False"))],
+  },
   AlertReceiverFailing: { alertReceivers: [pool(condition("Ready", "False", { message: "status 404" }))] },
   MemberDown: { members: [leader, voter("b"), voter("c", { isActive: false })] },
   MemberLostWrites: { members: [leader, voter("b", { lostEntries: 3 })] },

@@ -1,6 +1,7 @@
 /** Paths below a data directory. */
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { usualDriverDirectory, usualPodLogs } from "#node/kubelet/layout/index.ts";
 
 export interface DataPaths {
   readonly root: string;
@@ -52,9 +53,7 @@ export interface DataPaths {
 }
 
 export const systemDataDirectory = "/var/lib/kubun";
-export const usualPodLogs = "/var/log/pods";
 export const containerdSocket = "/run/containerd/containerd.sock";
-const usualDriverDirectory = "/var/lib/kubelet";
 
 export function dataPaths(root: string): DataPaths {
   return {

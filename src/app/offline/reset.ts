@@ -7,7 +7,7 @@ import { createSystemWorld, writePrivate } from "#lib/base/io.ts";
 import { mountPointsBelow, removeTree, unmountTree } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
 import { localDirectories } from "#node/kubelet/index.ts";
-import { destroyCsiMounts, destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
+import { destroyDriverMounts, destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
 import { clusterFamilies, firstNodeCidr } from "../config/addresses.ts";
@@ -133,7 +133,8 @@ export async function removePodsAndNetwork(
   await destroyContainers(node.runtime as RuntimeName, paths);
   if (node.podLogs) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogs });
   const { log } = createSystemWorld({ level: "warn" });
-  if (node.driverDir) await destroyCsiMounts({ root: node.driverDir, nodeName: node.nodeName, log });
+  if (node.driverDir)
+    await destroyDriverMounts({ kubeletDirectory: paths.kubelet, root: node.driverDir, nodeName: node.nodeName, log });
   if (node.driverDir) destroySockets(node.driverDir);
   // Volumes in memory and on NFS servers are mounts. A disk that holds the local volumes stays mounted.
   for (const folder of foldersOfPods(paths)) await unmountTree(folder);

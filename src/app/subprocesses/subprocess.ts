@@ -7,6 +7,7 @@ import { type Clock, repeat, within } from "#lib/base/index.ts";
 import { sendFile, socketPair } from "#lib/linux/io.ts";
 import { Channel } from "#lib/rpc/index.ts";
 import { agentCommand } from "../config/agent-command.ts";
+import { usualDriverDirectory } from "#node/kubelet/layout/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type AgentMethods, type CommonMethods, loadedMessage, type SubprocessName } from "./protocol.ts";
 import type { ServerSockets } from "./server-sockets.ts";
@@ -67,6 +68,8 @@ export class Subprocess<Methods> {
       functions: { ...usual, ...(usual && methods?.(usual)) },
     });
     this.#process = Bun.spawn([...agentCommand(), "part", name], {
+      // Installers such as Longhorn's take the usual directory if they find a process of this name without --root-dir.
+      ...(name === "kubelet" && config.driverDir === usualDriverDirectory && { argv0: "agent/kubelet" }),
       stdio: ["ignore", "inherit", "inherit", ...ends.slice(1)],
       ...(environment && { env: environment }),
       // The trial of an upgrade ends the whole process group of the agent.

@@ -34,6 +34,10 @@ const problemTexts: ProblemTexts = {
     remedy:
       "디스크를 점검하고, 정전 시 보존되지 않는 쓰기 캐시를 끄세요. 모든 서버의 에이전트를 하나씩 다시 시작하면 이 알림이 사라집니다.",
   },
+  NodeAgentImpaired: {
+    what: "{name} 노드에서 드라이버, 장치 또는 다른 노드 에이전트가 제 역할을 하지 못합니다.",
+    remedy: "메시지의 안내를 따르세요. 노드의 다른 파드에는 영향이 없습니다.",
+  },
   ComponentUnhealthy: {
     what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',
     remedy: "메시지의 안내를 따르거나 메시지에 나온 원인을 제거하세요. 실패한 컴포넌트는 자동으로 다시 시작됩니다.",

@@ -31,3 +31,4 @@ export { TokenBucket, type Rate } from "./token-bucket.ts";
 export { tlsCiphers } from "./tls-ciphers.ts";
 export { randomId } from "./random-id.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
+export { isWithin } from "./paths.ts";

@@ -1,5 +1,6 @@
 import { readFile, realpath } from "node:fs/promises";
 import { basename, dirname, join } from "node:path/posix";
+import { isWithin } from "#lib/base/index.ts";
 import { MS } from "./numbers.ts";
 import { mount, unmount } from "./calls.ts";
 
@@ -30,15 +31,13 @@ async function mounts(): Promise<
   }));
 }
 
-const isBelow = (path: string, root: string) => path === root || root === "/" || path.startsWith(`${root}/`);
-
 /**
  * Returns the mount points at and below `path`. Links in its parents are followed. `path` itself is not looked at,
  * because the file system there may hang.
  */
 export async function mountPointsBelow(path: string): Promise<readonly string[]> {
   const real = join(await realpath(dirname(path)).catch(() => dirname(path)), basename(path));
-  return (await mountPoints()).filter((each) => isBelow(each, real));
+  return (await mountPoints()).filter((each) => isWithin(each, real));
 }
 
 /** Unmounts `path` and everything below it. */
@@ -52,7 +51,13 @@ export async function unmountTree(path: string): Promise<void> {
 export async function shareMountOf(path: string): Promise<void> {
   const real = await realpath(path).catch(() => undefined);
   if (real === undefined) return;
-  const above = (await mounts()).filter(({ point }) => isBelow(real, point));
+  const above = (await mounts()).filter(({ point }) => isWithin(real, point));
   const holder = above.toSorted((left, right) => left.point.length - right.point.length).at(-1);
   if (holder && !holder.isShared) mount({ source: "none", target: holder.point, flags: MS.SHARED });
+}
+
+/** Mounts the directory `source` at `target`. No later mount or unmount below one of them reaches the other. */
+export function bindPrivately(source: string, target: string): void {
+  mount({ source, target, flags: MS.BIND });
+  mount({ source: "none", target, flags: MS.PRIVATE });
 }

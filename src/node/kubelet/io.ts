@@ -1,5 +1,5 @@
 export { destroyPodLogs } from "./linux/destroy-pod-logs.ts";
-export { destroyCsiMounts } from "./linux/storage/destroy-volumes.ts";
+export { destroyDriverMounts } from "./linux/storage/destroy-volumes.ts";
 export { createLinuxHost } from "./linux/linux-host.ts";
 export { serveKubelet, type KubeletServer, type KubeletServerOptions, type KubeletTls } from "./server/https-server.ts";
 export { createLogind } from "./shutdown/logind.ts";

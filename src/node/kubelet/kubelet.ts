@@ -33,6 +33,8 @@ export interface Kubelet {
   readonly api: KubeletApi;
   /** Programs of the node call these methods. */
   readonly sockets: SocketMethods;
+  /** Says what drivers, device plugins and other node agents lack on this node, in one sentence or two for each. */
+  problems(): readonly string[];
   /** `node` is the Node as last read or written. */
   readonly node: Node | undefined;
 }
@@ -164,6 +166,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       }),
       devicePlugins: volumes.devicePlugins.methods,
     },
+    problems: () => [...pods.workers.problems, ...volumes.problems()],
     get node() {
       return node.object;
     },

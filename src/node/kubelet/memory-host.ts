@@ -1,4 +1,5 @@
 /** A machine in memory, for tests and simulated nodes. */
+import { isWithin } from "#lib/base/index.ts";
 import type { MachineUsage } from "./stats/machine-usage.ts";
 import type { Disk, NfsShare } from "./storage/storage-host.ts";
 import type { DiskSpace, DnsConfig } from "#node/runtime/index.ts";
@@ -78,10 +79,9 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
   const diskUsages = new Map<string, DiskSpace>();
   const text = (content: Uint8Array | string) =>
     typeof content === "string" ? content : new TextDecoder().decode(content);
-  const isBelow = (path: string, root: string) => path === root || path.startsWith(`${root}/`);
   const refused = (target: string) => new Error(`dial tcp ${target}: connect: connection refused`);
   const notify = (path: string) => {
-    for (const [onChange, directory] of watchers) if (isBelow(path, directory)) onChange();
+    for (const [onChange, directory] of watchers) if (isWithin(path, directory)) onChange();
   };
   const put = async (path: string, content: Uint8Array | string) => void files.set(path, text(content));
 
@@ -93,6 +93,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
         mounts.delete(path);
         await host.removeTree(path);
       },
+      bind: async (_source, target) => void directories.add(target),
       shareMounts: async () => undefined,
       mountNfs: async (share, target) => void mounts.set(target, share),
       isBlockDevice: async (path) => path.startsWith("/dev/"),
@@ -109,7 +110,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       async copyLocal({ folders }) {
         for (const { from, to } of folders) {
           directories.add(to);
-          const found = [...files].filter(([path]) => isBelow(path, from));
+          const found = [...files].filter(([path]) => isWithin(path, from));
           for (const [path, content] of found) files.set(to + path.slice(from.length), content);
         }
       },
@@ -163,7 +164,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       return [...new Set(names.map((each) => each.split("/")[0]!))];
     },
     async sockets(path) {
-      const there = [...sockets].filter(([each]) => isBelow(each, path));
+      const there = [...sockets].filter(([each]) => isWithin(each, path));
       return new Map(there.map(([each, id]) => [each.slice(path.length + 1), id]));
     },
     watch(path, onChange) {
@@ -186,8 +187,8 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       }
     },
     async removeTree(path) {
-      for (const map of [files, volumes]) for (const key of map.keys()) if (isBelow(key, path)) map.delete(key);
-      for (const key of directories) if (isBelow(key, path)) directories.delete(key);
+      for (const map of [files, volumes]) for (const key of map.keys()) if (isWithin(key, path)) map.delete(key);
+      for (const key of directories) if (isWithin(key, path)) directories.delete(key);
     },
     async mountTmpfs(path) {
       directories.add(path);

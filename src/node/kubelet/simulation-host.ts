@@ -29,6 +29,7 @@ export const hostForSimulation = (host: KubeletHost, directory: string): Kubelet
 /** Local volumes are real folders, so that backups of them work. Their size is 0, because a quota changes the disk. */
 const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: string): StorageHost => ({
   ...storage,
+  bind: nothing,
   shareMounts: nothing,
   mountNfs: nothing,
   isBlockDevice: async () => false,

@@ -106,16 +106,35 @@ test("a pod gets the device that the plugin prefers, and the node and the pod sh
     pods: [{ name: "user", containers: [{ name: "app", devices: [{ resourceName: resource, ids: ["b"] }] }] }],
   });
 
+  expect(t.kubelet.problems()).toEqual([]);
   t.offer({ a: "Healthy", b: "Unhealthy" });
   await t.untilNodeHas("1/2");
   await t.until("user", (pod) => healthIn(pod) === "b Unhealthy");
   await t.untilEvent(nodeName, `DeviceUnhealthy: ${resource} has unhealthy devices: b`);
+  expect(t.kubelet.problems().join()).toStartWith(`The device b (${resource}) of the pod default/user has failed.`);
 
   t.endPlugin();
   await t.untilNodeHas("0/2");
   await t.until("user", (pod) => healthIn(pod) === "b Unknown");
   await t.world.advance(5 * 60_000);
   await t.untilNodeHas("0/0");
+  expect(t.kubelet.problems().join()).toEndWith("Start the plugin again.");
+  await t.startPlugin();
+  expect(t.kubelet.problems()).toEqual([]);
+});
+
+test("a damaged record of devices is a problem until its pod is deleted", async () => {
+  await using t = await startWithPlugin();
+  await t.startPlugin();
+  const { metadata } = await t.podWith("user", 1);
+  await t.untilPhase("user", "Running");
+  t.host.put(`/var/lib/kubelet/device-allocations/${metadata.uid}.json`, "{");
+  await t.restart();
+  expect(t.kubelet.problems().join()).toEndWith("Delete that pod.");
+
+  await t.client.delete(resourceReferences.pods, { namespace: "default", name: "user" });
+  await t.eventually(async () => (await t.host.list("/var/lib/kubelet/device-allocations")).length === 0);
+  expect(t.kubelet.problems()).toEqual([]);
 });
 
 test("no device is given twice, also not after a restart, and a pod waits until one is free", async () => {

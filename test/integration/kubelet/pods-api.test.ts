@@ -26,7 +26,7 @@ test("programs of the node read and watch pods, also while no API server answers
   await using node = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 600_000 }) } });
   await using stack = new AsyncDisposableStack();
   const root = testFolder();
-  stack.defer(serveSockets(root, node.kubelet.sockets, world.log));
+  stack.use(serveSockets(root, node.kubelet.sockets, world.log));
   const socket = { path: join(root, "pods-api/pods-api.sock"), timeoutMs: 60_000 };
   const { metadata } = await node.createPod("job", { restartPolicy: "Never" });
   await node.untilPhase("job", "Running");

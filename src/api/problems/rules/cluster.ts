@@ -5,6 +5,7 @@ import {
   componentConditionOf,
   componentConditionPrefix,
   diskComponent,
+  nodeAgentsComponent,
   routesComponent,
 } from "../../meta/node-health.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
@@ -43,6 +44,8 @@ export function* componentProblems({ nodes = [], localNode }: ClusterState & Loc
     const object = nodeNamed(node);
     if (component === diskComponent) return { code: "DiskSlow", severity: "warning", object, detail, since };
     if (component === routesComponent) return { code: "RouteServiceFails", severity: "warning", object, detail, since };
+    if (component === nodeAgentsComponent)
+      return { code: "NodeAgentImpaired", severity: "warning", object, detail, since };
     return { code: "ComponentUnhealthy", severity: "critical", object, part: component, parameters, detail, since };
   };
   const hasLocalAnswer = (name: string | undefined) => name === localNode?.name && localNode!.components.length > 0;

@@ -3,7 +3,7 @@ import { type ComponentList, whileRunning } from "../../components/component.ts"
 import type { ComponentRunner } from "../../components/runner.ts";
 import type { KubeletMethods } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
-import { kubelet } from "./kubelet.ts";
+import { kubelet, nodeAgents } from "./kubelet.ts";
 import { allNodes, networkPolicies, peerRoutes } from "./network.ts";
 import { hostRepair, podNetworkProbe } from "./pod-network-health.ts";
 import { containerRuntime } from "./runtime.ts";
@@ -18,6 +18,7 @@ export const kubeletComponents: ComponentList = [
   networkPolicies,
   sharedImages,
   kubelet,
+  nodeAgents,
   hostRepair,
   podNetworkProbe,
 ];

@@ -1,6 +1,6 @@
 /** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
 import { join } from "node:path";
-import { serverLabel } from "#api/index.ts";
+import { nodeAgentsComponent, serverLabel } from "#api/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { createRestic, serveRepository } from "#lib/restic/io.ts";
 import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
@@ -98,7 +98,7 @@ export const kubelet = defineComponent({
       ...tls,
     });
     stack.defer(() => server.close());
-    stack.defer(serveSockets(config.driverDir, instance.sockets, world.log));
+    const sockets = stack.use(serveSockets(config.driverDir, instance.sockets, world.log));
     stack.defer(() => instance.stop());
     await untilAborted(instance.start(), signal);
     print("runtime", runtime.runtime.name);
@@ -106,6 +106,19 @@ export const kubelet = defineComponent({
       tls = next;
       server.reload(next);
     };
-    return started({ useCertificates }, stack.move());
+    const problems = () => [...sockets.problems, ...instance.problems()];
+    return started({ useCertificates, problems }, stack.move());
   },
+});
+
+/** One cause, such as a full disk, can give every pod a problem. */
+const problemsMax = 5;
+
+/** What drivers, device plugins and log collectors lack does not keep the node from running other pods. */
+export const nodeAgents = defineComponent({
+  name: nodeAgentsComponent,
+  runsIn: "kubelet",
+  needs: { kubelet },
+  start: (needs) => started(needs.kubelet),
+  health: ({ problems }) => problems().slice(0, problemsMax).join("\n") || undefined,
 });

@@ -53,7 +53,7 @@ export class DeviceAllocations {
   }
 
   podUids(): readonly string[] {
-    return this.#records.all.map(({ uid }) => uid);
+    return [...new Set([...this.#records.all.map(({ uid }) => uid), ...this.#records.damaged])];
   }
 
   /** Without a container, it returns those of the whole pod. */
@@ -106,8 +106,25 @@ export class DeviceAllocations {
     });
   }
 
+  /** Says what is wrong with the devices that these pods have. A pod that waits for a device has a problem of its own. */
+  problems(pods: readonly Pod[]): readonly string[] {
+    return pods.flatMap(({ metadata: { uid, namespace, name } }) => {
+      const pod = `the pod ${namespace}/${name}`;
+      if (this.#records.damaged.has(uid!))
+        return `The record of the devices of ${pod} was damaged, so another pod may get them too. Delete that pod.`;
+      return this.of(uid!).flatMap(({ resource, ids }) => {
+        const devices = this.#options.plugins.get(resource)?.devices ?? [];
+        const failed = ids.filter((id) => !devices.some((each) => each.id === id && isHealthy(each)));
+        if (failed.length === 0) return [];
+        return this.#options.plugins.isConnected(resource)
+          ? `The device ${failed.join(", ")} (${resource}) of ${pod} has failed. Repair it, or delete the pod to give it another.`
+          : `The device plugin of ${resource} does not run, and ${pod} has one of its devices. Start the plugin again.`;
+      });
+    });
+  }
+
   async release(podUid: string): Promise<void> {
-    if (this.#records.get(podUid) === undefined) return;
+    if (!this.podUids().includes(podUid)) return;
     await this.#records.remove(podUid);
     this.#options.onReleased();
   }

@@ -98,6 +98,12 @@ export class DevicePlugins {
     return this.#plugins.get(resource);
   }
 
+  /** Says whether the plugin runs, and has listed its devices. */
+  isConnected(resource: string): boolean {
+    const plugin = this.#plugins.get(resource);
+    return plugin?.hasListed === true && plugin.cancelExpiry === undefined;
+  }
+
   /** The keys are the names of all known resources. */
   get devices(): ReadonlyMap<string, readonly PluginDevice[]> {
     return new Map(Array.from(this.#plugins, ([name, plugin]) => [name, plugin?.devices ?? []]));

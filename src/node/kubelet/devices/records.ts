@@ -1,4 +1,5 @@
 /** Records that outlive the kubelet, one file for each. */
+import { basename } from "node:path/posix";
 import type { Logger } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 
@@ -11,6 +12,7 @@ export interface RecordsOptions {
 export class Records<T extends { readonly uid: string }> {
   readonly #options: RecordsOptions;
   readonly #byUid = new Map<string, T>();
+  readonly #damaged = new Set<string>();
 
   constructor(options: RecordsOptions) {
     this.#options = options;
@@ -18,6 +20,11 @@ export class Records<T extends { readonly uid: string }> {
 
   get all(): readonly T[] {
     return [...this.#byUid.values()];
+  }
+
+  /** Returns the uids whose record `load` could not read, until their `remove`. */
+  get damaged(): ReadonlySet<string> {
+    return this.#damaged;
   }
 
   get(uid: string): T | undefined {
@@ -32,6 +39,7 @@ export class Records<T extends { readonly uid: string }> {
   async remove(uid: string): Promise<void> {
     await this.#options.host.removeTree(this.#fileOf(uid));
     this.#byUid.delete(uid);
+    this.#damaged.delete(uid);
   }
 
   /** Reads the records of the last run. `revise` takes out of each what a restart has made untrue. */
@@ -50,6 +58,7 @@ export class Records<T extends { readonly uid: string }> {
       return JSON.parse(new TextDecoder().decode(content)) as T;
     } catch (error) {
       this.#options.log.warn("a record of devices is damaged", { file, error });
+      this.#damaged.add(basename(file, ".json"));
       return undefined;
     }
   }

@@ -12,6 +12,7 @@ import { readSavedSizes, type SavedSizes } from "../resize/pod-resize.ts";
 import { shutdownRefusal } from "../shutdown/plan.ts";
 import { type ReferenceCache, referencesOf } from "../volumes/configmaps-and-secrets.ts";
 import { admitPod, admitResize, admitToNode, type Room } from "./admission.ts";
+import { type NodeLayout, unmetExpectations } from "../layout/expectations.ts";
 import { isStaticPod, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { PodWorker, type PodWorkerOptions } from "./pod-worker.ts";
 import type { StatusWriter } from "./status-writer.ts";
@@ -25,6 +26,7 @@ export interface PodWorkersOptions extends Omit<
   readonly statuses: StatusWriter;
   readonly references: ReferenceCache;
   readonly images: ImageManager;
+  readonly layout: NodeLayout;
   /** Returns the pressure conditions of the node. */
   readonly pressure: () => ReadonlySet<PressureCondition>;
   /** Returns the Node as it was last read or written. It may be minutes old. */
@@ -55,6 +57,15 @@ export class PodWorkers {
 
   get pods(): readonly Pod[] {
     return [...this.#workers.values()].map(({ pod }) => pod);
+  }
+
+  /** Says which pods cannot do their work, because the node lacks what they expect of it. */
+  get problems(): readonly string[] {
+    return this.counted.flatMap(({ pod }) =>
+      unmetExpectations(pod, this.#options.layout)
+        .filter(({ isEssential }) => isEssential)
+        .map(({ message }) => `The pod ${pod.metadata.namespace}/${pod.metadata.name} mounts ${message}`),
+    );
   }
 
   /** Returns the workers of the pods that are not over. */
@@ -176,6 +187,8 @@ export class PodWorkers {
       worker.fail({ reason: refusal.reason, message: `Pod was rejected: ${refusal.message}` });
     } else if (isNew(pod)) {
       for (const message of ignoredFields(pod)) events.pod(pod, "Warning", "FieldIgnored", message);
+      for (const { message, isEssential } of unmetExpectations(pod, this.#options.layout))
+        events.pod(pod, isEssential ? "Warning" : "Normal", "NotOnThisNode", message);
     }
     worker.wake();
   }

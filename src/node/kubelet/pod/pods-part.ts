@@ -50,7 +50,7 @@ export interface PodsPartOptions {
 
 /** Probes, statuses, fences and static pods each serve the workers and call them back, so they are built together. */
 export function createPodsPart(base: KubeletBase, options: PodsPartOptions): PodsPart {
-  const { world, client, runtime, host, events, nodeName, directory } = base;
+  const { world, client, runtime, host, events, nodeName, directory, driverDirectory } = base;
   const { hostInfo, node, volumes, containers, boundPods, settings } = options;
   const isShuttingDown = () => node.state.isShuttingDown();
   const runtimeCache = createRuntimeCache(runtime);
@@ -92,6 +92,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     podDirectory: podDirectoriesOf(directory),
 
     features: hostInfo.runtimeVersion,
+    layout: { runtimeName: hostInfo.runtimeVersion.runtimeName, driverDirectory, logRoot: containers.logRoot },
     pidsLimit: hostInfo.podPidsLimit,
     facts: node.facts,
     node: () => node.object,

@@ -1,12 +1,18 @@
 /** Serves the sockets of `socketPaths`. Only root can reach them. */
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Logger } from "#lib/base/index.ts";
+import { errorMessage, type Logger } from "#lib/base/index.ts";
 import { listenGrpc } from "#lib/grpc/index.ts";
 import { type SocketMethods, socketPaths } from "./socket-paths.ts";
 
-/** `root` is the directory of drivers. A node without a socket still runs pods, so a failure is only logged. */
-export function serveSockets(root: string, methods: SocketMethods, log: Logger): () => Promise<void> {
+export interface ServedSockets extends AsyncDisposable {
+  /** `problems` has an entry for each socket that is not served. */
+  readonly problems: readonly string[];
+}
+
+/** `root` is the directory of drivers. A node without a socket still runs pods, so this never throws. */
+export function serveSockets(root: string, methods: SocketMethods, log: Logger): ServedSockets {
+  const problems: string[] = [];
   const servers = Object.entries(socketPaths).flatMap(([name, relative]) => {
     const path = join(root, relative);
     try {
@@ -23,11 +29,16 @@ export function serveSockets(root: string, methods: SocketMethods, log: Logger):
         log,
       });
     } catch (error) {
-      log.warn("a socket of the kubelet is not served", { path, error });
+      problems.push(
+        `The socket ${path} is not served: ${errorMessage(error)}. Remove the cause or choose another --driver-dir, and restart the agent.`,
+      );
       return [];
     }
   });
-  return async () => void (await Promise.all(servers.map((server) => server.close())));
+  return {
+    problems,
+    [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server.close()))),
+  };
 }
 
 /** Other files of plugins stay. */

@@ -86,6 +86,11 @@ export class PodStorage {
     return this.#pods.get(pod.metadata.uid!)?.get(volume)?.ready;
   }
 
+  /** Returns what the claim of the volume is bound to, after `setUp` has succeeded. */
+  boundVolume(pod: Pod, volume: string): PersistentVolume | undefined {
+    return this.#pods.get(pod.metadata.uid!)?.get(volume)?.persistent;
+  }
+
   /** Returns each pod that has the volume at `path`, until its `tearDown`. */
   usersOf(path: string): readonly PathUser[] {
     return [...this.#pods.values()].flatMap((entries) => {

@@ -13,6 +13,11 @@ export interface StorageHost {
    * deletes files of the mounted file system. Does nothing for a missing path.
    */
   removeMountPoint(path: string, root: string): Promise<void>;
+  /**
+   * Shows the directory `source` at `target`, without the mounts below it. A failure leaves no empty `target`, which a
+   * backup would take for the volume. Does nothing if `target` is a mount point, or if the agent is not root.
+   */
+  bind(source: string, target: string): Promise<void>;
   /** Lets new mounts below `path` pass between containers and the machine. */
   shareMounts(path: string): Promise<void>;
   /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */

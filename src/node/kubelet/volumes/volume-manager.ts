@@ -13,10 +13,12 @@ import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
 import { podCgroupOf } from "../resize/sizes.ts";
 import type { ReferenceCache } from "./configmaps-and-secrets.ts";
+import { volumePathOf } from "../layout/volume-paths.ts";
 import { mountsOf } from "./mounts.ts";
 import { ServiceAccountTokens } from "./service-account-tokens.ts";
 import { isContentVolume, volumeContent } from "./volume-content.ts";
 import { VolumeError } from "./volume-error.ts";
+import type { VolumeViews } from "./volume-views.ts";
 
 export interface VolumeManager {
   /**
@@ -46,17 +48,18 @@ export interface VolumeManagerOptions {
   readonly references: ReferenceCache;
   readonly certificates: CertificateSources;
   readonly storage: PodStorage;
+  readonly views: VolumeViews;
   readonly podDirectory: (podUid: string) => string;
 }
 
 export function createVolumeManager(options: VolumeManagerOptions): VolumeManager {
-  const { host, references, certificates, storage } = options;
+  const { host, references, certificates, storage, views } = options;
   const tokens = new ServiceAccountTokens(options);
 
   const directoryOf = (pod: Pod, volume: Volume): string =>
     volume.hostPath?.path ??
     storage.get(pod, volume.name!)?.path ??
-    `${options.podDirectory(pod.metadata.uid!)}/volumes/kubernetes.io~${pluginOf(volume)}/${volume.name}`;
+    `${options.podDirectory(pod.metadata.uid!)}/${volumePathOf(volume)}`;
 
   async function setUpVolume(pod: Pod, volume: Volume, facts: DownwardFacts): Promise<void> {
     // The runtime mounts images.
@@ -103,6 +106,12 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
           throw new VolumeError(volume.name!, error);
         }
       }
+      const sources = usedVolumesOf(pod).map((volume) => ({
+        volume,
+        persistent: storage.boundVolume(pod, volume.name!),
+        path: directoryOf(pod, volume),
+      }));
+      times.push(await views.show(pod, sources));
       const due = times.filter((each) => each !== undefined);
       return { refreshAtMs: due.length > 0 ? Math.min(...due) : undefined };
     },
@@ -110,6 +119,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       tokens.forget(podUid);
       certificates.forget(podUid);
       await storage.tearDown(podUid);
+      await views.remove(podUid);
       await host.removeTree(`${options.podDirectory(podUid)}/volumes`);
     },
     emptyDirsOnDisk: (pod) =>
@@ -137,13 +147,4 @@ const isInMemory = (medium = ""): boolean => medium === "Memory" || medium.start
 function tmpfsBytes(pod: Pod, sizeLimit: string | undefined): number {
   const limits = [units(sizeLimit), podCgroupOf(pod).memoryLimitBytes].filter((bytes) => bytes > 0);
   return limits.length === 0 ? 0 : Math.min(...limits);
-}
-
-/** Returns upstream's name of the volume's plugin, so that paths on disk are as in upstream. */
-function pluginOf(volume: Volume): string {
-  if (volume.emptyDir) return "empty-dir";
-  if (volume.configMap) return "configmap";
-  if (volume.secret) return "secret";
-  if (volume.downwardAPI) return "downward-api";
-  return "projected";
 }

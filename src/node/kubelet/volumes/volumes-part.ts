@@ -19,6 +19,7 @@ import type { PodStorage } from "../storage/pod-storage.ts";
 import { CertificateSources } from "./certificate-sources.ts";
 import { createReferenceCache, type ReferenceCache } from "./configmaps-and-secrets.ts";
 import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
+import { VolumeViews } from "./volume-views.ts";
 
 export interface VolumesPart extends Disposable {
   readonly volumes: VolumeManager;
@@ -31,6 +32,8 @@ export interface VolumesPart extends Disposable {
   readonly measureClaims: PodStorage["measure"];
   /** Returns the uids of the pods for which drivers have prepared or mounted something. */
   readonly podsOfDrivers: () => readonly string[];
+  /** Says what keeps backup agents from volumes, and pods from devices. */
+  readonly problems: () => readonly string[];
   /** Tells `listener` the uid of a pod whose sources have changed. Undefined means all pods: a driver has registered. */
   onChange(listener: (podUid: string | undefined) => void): void;
   /** Reads what an earlier kubelet has recorded on the disk. */
@@ -86,6 +89,7 @@ export function createVolumesPart(
     onInUseChanged: node.refresh,
   });
   node.follow({ volumesInUse: () => storage.csi.inUse });
+  const views = new VolumeViews(base);
   const volumes = createVolumeManager({
     world,
     client,
@@ -93,6 +97,7 @@ export function createVolumesPart(
     references,
     certificates,
     podDirectory,
+    views,
     storage: storage.pods,
   });
   const drivers = new Drivers({ world, client, nodeName, plugins });
@@ -136,6 +141,7 @@ export function createVolumesPart(
     wasFrozen: (podUid, sinceMs) => storage.freezes.wasFrozen(podUid, sinceMs),
     measureClaims: (pod) => storage.pods.measure(pod),
     podsOfDrivers: () => [...devices.podUids(), ...storage.csi.podUids()],
+    problems: () => [...views.problems, ...allocations.problems([...boundPods()])],
     onChange: (listener) => void listeners.push(listener),
     async load() {
       storage.local.recover();

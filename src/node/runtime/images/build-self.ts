@@ -24,6 +24,8 @@ const textFiles: readonly (readonly [path: string, content: string])[] = [
   ["etc/passwd", "root:x:0:0:root:/root:/bin/false\nnobody:x:65534:65534:nobody:/nonexistent:/bin/false\n"],
   ["etc/group", "root:x:0:\nnobody:x:65534:\n"],
   ["etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n"],
+  // Log collectors mount this file of their node, and do not start without it. An image has no id, so it is empty.
+  ["etc/machine-id", ""],
 ];
 
 const directories = ["etc", "root", "usr/bin", "var", "run", "home"];

@@ -1,11 +1,14 @@
-/** Detaches and removes what CSI drivers have mounted for the pods of this node, for `agent reset`. */
+/** Detaches and removes what the pods of this node have below the directory of drivers, for `agent reset`. */
 import { dirname } from "node:path/posix";
 import type { Logger } from "#lib/base/index.ts";
+import { podsDirectoryOf } from "../../base.ts";
 import { VolumeRecords } from "../../storage/csi/volume-records.ts";
+import { removeViews } from "../../volumes/volume-views.ts";
 import { createLinuxHost } from "../linux-host.ts";
 
 /** The drivers are not asked: their containers have ended. The data of the volumes stays. */
-export async function destroyCsiMounts(of: {
+export async function destroyDriverMounts(of: {
+  readonly kubeletDirectory: string;
   readonly root: string;
   readonly nodeName: string;
   readonly log: Logger;
@@ -19,4 +22,6 @@ export async function destroyCsiMounts(of: {
     }
     await records.remove(record);
   }
+  const directories = { host, directory: of.kubeletDirectory, driverDirectory: of.root };
+  for (const uid of await host.list(podsDirectoryOf(of.kubeletDirectory))) await removeViews(directories, uid);
 }

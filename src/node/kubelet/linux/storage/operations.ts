@@ -5,7 +5,7 @@
 import { writeSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { errorMessage } from "#lib/base/index.ts";
-import { processControl, unmountTree } from "#lib/linux/io.ts";
+import { bindPrivately, processControl, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { readFileSystem } from "../machine-usage.ts";
@@ -23,6 +23,7 @@ import { mountNfs } from "./mount-nfs.ts";
 import { fingerprintOf, viewResting } from "./resting-volumes.ts";
 
 export const operations = {
+  bind: bindPrivately,
   mountNfs,
   mountDisk,
   growDisk,

@@ -2,7 +2,7 @@
 import { mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
 import { linesOf, streamOf } from "#lib/base/index.ts";
-import { mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
+import { bindPrivately, mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
 import { InconsistentCopyError, type StorageHost } from "../../storage/storage-host.ts";
 import type { Operations, Report } from "./operations.ts";
 
@@ -42,6 +42,18 @@ export function createStorageHost(agentCommand?: readonly string[]): StorageHost
       await removeUnmounted(path);
       for (let parent = dirname(path); parent.startsWith(`${root}/`); parent = dirname(parent)) {
         await rmdir(parent).catch(unless("ENOENT", "ENOTEMPTY", "EBUSY"));
+      }
+    },
+    async bind(source, target) {
+      if (process.getuid?.() !== 0 || (await isMounted(target))) return;
+      const isRemote = (await pathsOnRemoteFileSystems([source])).length > 0;
+      await mkdir(target, { recursive: true, mode: 0o750 });
+      try {
+        if (isRemote) await run("bind", [source, target], { timeoutMs: answerTimeoutMs });
+        else bindPrivately(source, target);
+      } catch (error) {
+        await rmdir(target).catch(unless("EBUSY", "ENOTEMPTY"));
+        throw error;
       }
     },
     shareMounts: shareMountOf,

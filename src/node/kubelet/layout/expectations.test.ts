@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import { type NodeLayout, unmetExpectations } from "./expectations.ts";
+
+const usual: NodeLayout = { runtimeName: "kubun", driverDirectory: "/var/lib/kubelet", logRoot: "/var/log/pods" };
+const moved = { driverDirectory: "/data/kubelet", logRoot: "/data/kubelet/logs" };
+
+function check(paths: readonly string[], node: Partial<NodeLayout>, args: string[] = []): string {
+  const volumes = paths.map((path, index) => ({ name: `v${index}`, hostPath: { path } }));
+  const pod = { metadata: {}, spec: { volumes, containers: [{ name: "agent", args }] } };
+  return unmetExpectations(pod, { ...usual, ...node })
+    .map(({ message, isEssential }) => `${isEssential ? "essential" : "optional"} ${message}`)
+    .join("\n");
+}
+
+test.each<[string, Partial<NodeLayout>]>([
+  ["/var/lib/kubelet/pods", {}],
+  ["/var/log/containers", {}],
+  ["/var/log/", {}],
+  ["/", moved],
+  ["/var/log/journal", moved],
+  ["/var/lib/kubelet-plugins", moved],
+  ["/var/lib/kubelet/m1/pods", { driverDirectory: "/var/lib/kubelet/m1" }],
+  ["/run/containerd/containerd.sock", { runtimeName: "containerd" }],
+  ["/var/run/docker.sock", { runtimeName: "docker" }],
+  ["/var/lib/kubelet", { ...moved, runtimeName: "simulated" }],
+])("%s needs no explanation on the node %j", (path, node) => {
+  expect(check([path], node)).toBe("");
+});
+
+test.each<[string, Partial<NodeLayout>, RegExp]>([
+  ["/var/lib/kubelet/device-plugins/", moved, /^essential .* is in \/data\/kubelet\. .* --driver-dir /],
+  ["/var/log/pods", moved, /^essential .* --pod-logs /],
+  ["/var/log/", moved, /^optional .* --pod-logs /],
+  ["/var/lib/kubelet/config.yaml", {}, /^optional .*\/configz/],
+  ["/etc/cni/net.d", {}, /^essential .* no CNI plugin/],
+  ["/var/run/containerd/containerd.sock", {}, /^optional .* --runtime cri/],
+])("%s is explained on the node %j", (path, node, expected) => {
+  expect(check([path], node)).toMatch(expected);
+});
+
+test("paths with the same reason share a message", () => {
+  expect(check(["/var/lib/docker/containers", "/proc", "/var/run/docker.sock"], {})).toBe(
+    "optional /var/lib/docker/containers, /var/run/docker.sock: Docker does not run the pods of this node. Their logs are in /var/log/pods.",
+  );
+});
+
+test("the read-only port of upstream's kubelet is explained", () => {
+  expect(check([], {}, ["--kubelet=http://$(NODE):10255/stats"])).toStartWith("optional port 10255");
+  expect(check([], {}, ["--user", "10255"])).toBe("");
+});

@@ -1,0 +1,118 @@
+/**
+ * What node agents (log collectors, drivers, network plugins) expect of a node, and this one does not have. A missing
+ * host path is created as an empty folder, so without these messages such a pod would run and do nothing.
+ * docs/node-agents.md lists the charts from which the expectations come.
+ */
+import { resolve } from "node:path/posix";
+import type { Pod } from "#api/types/core.v1.ts";
+import { isWithin } from "#lib/base/index.ts";
+import { usualDriverDirectory, usualPodLogs } from "./index.ts";
+import { containersOf, specOf } from "../pod/pod-spec.ts";
+
+export interface NodeLayout {
+  /** `runtimeName` is that of `RuntimeVersion`, such as `kubun` or `containerd`. */
+  readonly runtimeName: string;
+  readonly driverDirectory: string;
+  readonly logRoot: string;
+}
+
+export interface UnmetExpectation {
+  readonly message: string;
+  /** The pod cannot do its work. Otherwise the path or port is one that charts name just in case. */
+  readonly isEssential: boolean;
+}
+
+interface PathRule {
+  /** The rule concerns these paths, and all below them. */
+  readonly paths: readonly string[];
+  /** With `isExact`, it does not concern those below. */
+  readonly isExact?: true;
+  readonly isEssential?: true;
+  /** Says why the node lacks the paths, and what to do. It returns false if the node has them. */
+  readonly explain: (node: NodeLayout) => string | false;
+}
+
+const explainLogs = ({ logRoot }: NodeLayout) =>
+  logRoot !== usualPodLogs &&
+  `the logs of containers are in ${logRoot}. Start the agent with --pod-logs ${usualPodLogs}, or give the pod that folder`;
+
+/** The first rule that concerns a path decides. */
+const pathRules: readonly PathRule[] = [
+  {
+    paths: ["config.yaml", "kubeconfig", "pki"].map((name) => `${usualDriverDirectory}/${name}`),
+    explain: () =>
+      "the kubelet keeps no such file. Its port serves the settings at /configz, and the ca.crt of a ServiceAccount verifies it",
+  },
+  {
+    paths: [usualDriverDirectory],
+    isEssential: true,
+    explain: ({ driverDirectory }) =>
+      driverDirectory !== usualDriverDirectory &&
+      `the kubelet is in ${driverDirectory}. Start the agent with --driver-dir ${usualDriverDirectory}, or give the pod that folder`,
+  },
+  { paths: [usualPodLogs, "/var/log/containers"], isEssential: true, explain: explainLogs },
+  { paths: ["/var/log"], isExact: true, explain: explainLogs },
+  {
+    paths: ["/etc/cni/net.d"],
+    isEssential: true,
+    explain: ({ runtimeName }) =>
+      ["kubun", "docker"].includes(runtimeName) &&
+      "kubun connects pods and enforces NetworkPolicies itself, and calls no CNI plugin. Remove the plugin; " +
+        "a service mesh can use its init container instead",
+  },
+  {
+    paths: ["/run/netns"],
+    explain: ({ runtimeName }) =>
+      runtimeName === "kubun" && "the network namespaces of pods have no names. They are in /proc/<pid>/ns/net",
+  },
+  {
+    paths: ["/run/containerd", "/var/lib/containerd", "/etc/containerd"],
+    explain: ({ runtimeName }) =>
+      !["containerd", "docker"].includes(runtimeName) &&
+      "containerd does not run the pods of this node. If the pod needs that, use a node with --runtime cri",
+  },
+  {
+    paths: ["/run/docker.sock", "/var/lib/docker"],
+    explain: ({ runtimeName, logRoot }) =>
+      runtimeName !== "docker" && `Docker does not run the pods of this node. Their logs are in ${logRoot}`,
+  },
+  {
+    paths: ["/run/crio", "/run/podman", "/run/k3s", "/run/host-containerd", "/run/dockershim.sock"],
+    explain: ({ runtimeName }) =>
+      runtimeName === "kubun" && "kubun runs the pods of this node itself, without a CRI socket",
+  },
+  {
+    paths: ["/etc/kubernetes/pki", "/etc/kubernetes/admin.conf", "/etc/kubernetes/kubelet.conf", "/var/lib/etcd"],
+    explain: () =>
+      'kubun keeps no files of kubeadm. Give the pod a ServiceAccount, and save the store with "agent snapshot save"',
+  },
+];
+
+/** Returns one entry for each reason. A simulated node has no expectations to meet. */
+export function unmetExpectations(pod: Pod, node: NodeLayout): readonly UnmetExpectation[] {
+  if (node.runtimeName === "simulated") return [];
+  const paths = (specOf(pod).volumes ?? []).flatMap(({ hostPath }) => hostPath?.path ?? []);
+  const ofPaths = [...Map.groupBy(new Set(paths), (path) => ruleOf(path, node))].flatMap(([rule, concerned]) => {
+    const reason = rule?.explain(node);
+    return reason ? [{ message: `${concerned.join(", ")}: ${reason}.`, isEssential: rule!.isEssential === true }] : [];
+  });
+  if (!namesReadOnlyPort(pod)) return ofPaths;
+  const message = "port 10255: the kubelet has no port without authentication. Use HTTPS on port 10250, with a token.";
+  return [...ofPaths, { message, isEssential: false }];
+}
+
+function ruleOf(hostPath: string, { driverDirectory, logRoot }: NodeLayout): PathRule | undefined {
+  const path = resolve("/", hostPath).replace(/^\/var\/run(?=\/)/, "/run");
+  const rule = pathRules.find(({ paths, isExact }) =>
+    paths.some((each) => (isExact ? path === each : isWithin(path, each))),
+  );
+  // The directories of this node may lie below the usual ones.
+  const isProvided = rule?.isEssential && (isWithin(path, driverDirectory) || isWithin(path, logRoot));
+  return isProvided ? undefined : rule;
+}
+
+function namesReadOnlyPort(pod: Pod): boolean {
+  return containersOf(pod).some(({ container: { command = [], args = [], env = [] } }) =>
+    [...command, ...args, ...env.map(({ value = "" }) => value)].some((text) => /(:|port=)10255\b/i.test(text)),
+  );
+}
