@@ -68,25 +68,24 @@ const { resourceReferences }: typeof import("#api/client/index.ts") = await impo
 
 test("the kind is served with its columns, validated, and readable by the role view", async () => {
   await using cluster = await startCluster({ controllers: true });
-  const path = "/apis/scheduling.k8s.io/v1beta1/namespaces/default/workloads";
-  const spec = { podGroupTemplates: [{ name: "workers", schedulingPolicy: { basic: {} } }] };
-  const object = { apiVersion: "scheduling.k8s.io/v1beta1", kind: "Workload", metadata: { name: "training" } };
-  expect(await cluster.api.call("POST", path, { ...object, spec: { podGroupTemplates: [] } })).toMatchObject({
-    code: 422,
-  });
-  expect(await cluster.api.call("POST", path, { ...object, spec })).toMatchObject({ code: 201 });
+  const path = "/api/v1/namespaces/default/rangeallocations";
+  const object = { apiVersion: "v1", kind: "RangeAllocation", metadata: { name: "ports" } };
+  expect(await cluster.api.call("POST", path, object)).toMatchObject({ code: 422 });
+  expect(await cluster.api.call("POST", path, { ...object, range: "8000-8099" })).toMatchObject({ code: 201 });
 
   const table = await cluster.api.call("GET", path, undefined, {
     headers: { accept: "application/json;as=Table;g=meta.k8s.io;v=v1" },
   });
-  expect(table.body.columnDefinitions.map(({ name }: { name: string }) => name)).toEqual(["Name", "Groups", "Age"]);
-  expect(table.body.rows[0].cells.slice(0, 2)).toEqual(["training", 1]);
+  expect(table.body.columnDefinitions.map(({ name }: { name: string }) => name)).toEqual(["Name", "Range", "Age"]);
+  expect(table.body.rows[0].cells.slice(0, 2)).toEqual(["ports", "8000-8099"]);
 
   const { body: view } = await cluster.api.call(
     "GET",
     "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:aggregate-to-view",
   );
-  expect(view.rules.flatMap(({ resources }: { resources?: string[] }) => resources ?? [])).toContain("workloads");
+  expect(view.rules.flatMap(({ resources }: { resources?: string[] }) => resources ?? [])).toContain(
+    "rangeallocations",
+  );
 });
 
 test("the controller runs with the rights that it declares", async () => {

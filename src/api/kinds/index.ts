@@ -62,6 +62,7 @@ export { resourceClaimTemplates } from "./resource/v1/resourceclaimtemplate.ts";
 export { resourceSlices } from "./resource/v1/resourceslice.ts";
 export { priorityClasses } from "./scheduling/v1/priorityclass.ts";
 export { podGroups } from "./scheduling/v1beta1/podgroup.ts";
+export { workloads } from "./scheduling/v1beta1/workload.ts";
 export { csiDrivers } from "./storage/v1/csidriver.ts";
 export { csiNodes } from "./storage/v1/csinode.ts";
 export { csiStorageCapacities } from "./storage/v1/csistoragecapacity.ts";

@@ -3,6 +3,7 @@ import { horizontalPodAutoscalers } from "#api/kinds/autoscaling/v2/horizontalpo
 import { runtimeClasses } from "#api/kinds/node/v1/runtimeclass.ts";
 import { podDisruptionBudgets } from "#api/kinds/policy/v1/poddisruptionbudget.ts";
 import { priorityClasses } from "#api/kinds/scheduling/v1/priorityclass.ts";
+import { workloads } from "#api/kinds/scheduling/v1beta1/workload.ts";
 import { expect } from "bun:test";
 import type { InvalidCase, KindSample } from "./sample.ts";
 
@@ -37,7 +38,45 @@ const negativeReplicas: InvalidCase = [
 
 const metric = "spec.metrics[0]";
 
+const gangOf = (minCount: number) => ({ name: "workers", schedulingPolicy: { gang: { minCount } } });
+
 export const policySamples: readonly KindSample[] = [
+  {
+    resource: workloads,
+    valid: { metadata: { name: "sample" }, spec: { podGroupTemplates: [gangOf(2)] } },
+    change: { spec: { podGroupTemplates: [gangOf(3)] } },
+    invalid: [
+      ["no template", ({ spec }) => (spec.podGroupTemplates = []), [expect.stringContaining("must specify one of")]],
+      [
+        "a controller without a name",
+        ({ spec }) => (spec.controllerRef = { kind: "Job" }),
+        ["spec.controllerRef.name: Required value"],
+      ],
+      [
+        "a second template with the same name and another priority",
+        ({ spec }) => spec.podGroupTemplates.push({ ...gangOf(1), priority: 1 }),
+        [
+          expect.stringContaining("detected multiple priority configurations"),
+          expect.stringContaining("spec.podGroupTemplates[1]: Duplicate value"),
+        ],
+      ],
+    ],
+    frozen: [
+      [
+        "another template",
+        ({ spec }) => (spec.podGroupTemplates[0].name = "other"),
+        [
+          "spec.podGroupTemplates[0]: Forbidden: item may not be added",
+          "spec.podGroupTemplates: Forbidden: item may not be removed",
+        ],
+      ],
+      [
+        "another priority",
+        ({ spec }) => (spec.podGroupTemplates[0].priority = 1),
+        ["spec.podGroupTemplates[0].priority: Invalid value: 1: field is immutable"],
+      ],
+    ],
+  },
   {
     resource: podDisruptionBudgets,
     valid: { metadata: { name: "sample" }, spec: { minAvailable: "50%", selector: { matchLabels: { app: "web" } } } },

@@ -4,7 +4,7 @@ import type { FieldError } from "#api/meta/status.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
-import type { PodGroup, PodGroupSchedulingPolicy } from "#api/types/scheduling.v1beta1.ts";
+import type { PodGroup, PodGroupSchedulingPolicy, PodGroupSpec } from "#api/types/scheduling.v1beta1.ts";
 
 /** Pods that name a PodGroup in `spec.schedulingGroup` are scheduled together: at least `minCount` of them, or none. */
 export const podGroups = defineResource<PodGroup>({
@@ -13,6 +13,7 @@ export const podGroups = defineResource<PodGroup>({
   kind: "PodGroup",
   plural: "podgroups",
   namespaced: true,
+  roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("PodGroup")],
   hasGeneration: true,
   ...separateStatus,
@@ -20,11 +21,8 @@ export const podGroups = defineResource<PodGroup>({
     if (spec) spec.disruptionMode ??= { single: {} };
   },
   allowsUnconditionalUpdate: false,
-  validate: ({ spec }) => [
-    ...validatePolicy(spec?.schedulingPolicy ?? {}, "spec.schedulingPolicy"),
-    ...validateChoice(spec?.disruptionMode ?? { single: {} }, ["single", "all"], "spec.disruptionMode"),
-  ],
-  validateUpdate: (next, old) => validateImmutable(withoutCount(next), withoutCount(old), "spec"),
+  validate: ({ spec }) => validateGroup(spec, "spec"),
+  validateUpdate: (next, old) => validateImmutable(withoutCount(next.spec), withoutCount(old.spec), "spec"),
   validateStatusUpdate: ({ status }) => validateConditions(status?.conditions, "status.conditions"),
   columns: [
     nameColumn,
@@ -36,8 +34,16 @@ export const podGroups = defineResource<PodGroup>({
 });
 
 /** The size of a gang is the only part of the spec that can change. */
-function withoutCount({ spec }: PodGroup) {
+export function withoutCount(spec: PodGroupSpec) {
   return spec?.schedulingPolicy?.gang ? { ...spec, schedulingPolicy: { gang: {} } } : spec;
+}
+
+/** Validates what a PodGroup and its template in a Workload have in common. */
+export function validateGroup(spec: PodGroupSpec | undefined, path: string): FieldError[] {
+  return [
+    ...validatePolicy(spec?.schedulingPolicy ?? {}, `${path}.schedulingPolicy`),
+    ...validateChoice(spec?.disruptionMode ?? { single: {} }, ["single", "all"], `${path}.disruptionMode`),
+  ];
 }
 
 function validatePolicy(policy: PodGroupSchedulingPolicy, path: string): FieldError[] {
