@@ -11,6 +11,8 @@ export interface RandomDevices {
 export const claimNames = ["c1", "c2", "c3"] as const;
 
 const model = fc.constantFrom("a", "b");
+/** Selectors fail on a device without a model. */
+const modelIfAny = fc.option(model, { freq: 12 });
 const isModel = (name: string) => ({
   selectors: [{ cel: { expression: `device.attributes["${testDriver}"].model == "${name}"` } }],
 });
@@ -31,8 +33,8 @@ export function randomDevices(
   namespaces: readonly string[],
 ): fc.Arbitrary<RandomDevices> {
   const devices = (most: number) =>
-    fc.array(model, { maxLength: most }).map((models) => {
-      return models.map((each, at) => ({ name: `d${at}`, attributes: { model: { string: each } } }));
+    fc.array(modelIfAny, { maxLength: most }).map((models) => {
+      return models.map((each, at) => ({ name: `d${at}`, ...(each && { attributes: { model: { string: each } } }) }));
     });
   const isNear = { key: "zone", operator: "In" as const, values: ["a"] };
   const local = fc.tuple(...nodeNames.map(() => devices(3))).map((perNode) => {

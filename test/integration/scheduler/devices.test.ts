@@ -56,6 +56,23 @@ test("a pod goes where its claim can be allocated, and the allocation is written
   ]);
 });
 
+test("a selector that fails on one node keeps the pod off the others, until that device is gone", async () => {
+  await using cluster = await startWithDevices({ n1: 1 });
+  const { client } = cluster;
+  await addNode(cluster, newNode("n2"));
+  const selectors = [{ cel: { expression: `device.attributes["${testDriver}"].fast` } }];
+  const spec = { devices: { requests: [testRequest("gpu", { selectors })] } };
+  const fast = [{ name: "gpu-0", attributes: { fast: { bool: true } } }];
+  const { items: withoutAttribute } = await client.list(resources.resourceSlices, {});
+  await client.create(resources.resourceSlices, testSlice("n2", fast, { nodeName: "n2" }));
+  await client.create(resources.resourceClaims, { ...newClaim("fast"), spec });
+  await client.create(resources.pods, using("p", "fast"));
+  const { message } = await whyNot(cluster, "p", "CEL runtime error: no such key: fast");
+  expect(message).toStartWith("0/2 nodes are available: claim default/fast, request gpu: selector #0");
+  await client.delete(resources.resourceSlices, { name: withoutAttribute[0]!.metadata.name! });
+  expect(await placeOf(cluster, "p")).toBe("n2");
+});
+
 test("each device goes to one pod; a waiting pod gets the next device", async () => {
   await using cluster = await startWithDevices({ n1: 3, n2: 3 });
   const { client } = cluster;

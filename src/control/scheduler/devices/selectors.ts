@@ -4,8 +4,8 @@ import { Budget, compile, deviceEnvironment, deviceValue, evaluate, type StructV
 import { Cache } from "#lib/cache/index.ts";
 import type { PooledDevice } from "./pools.ts";
 
-/** `stepsMax` is the limit for one evaluation: about 10 ms. */
-const stepsMax = 100_000;
+/** One evaluation takes at most about 0.1 s. Admission has already refused selectors that could cost more. */
+const stepsMax = 1_000_000;
 
 const programs = new Cache<string, ReturnType<typeof compile>>({
   name: "device-selectors",
@@ -31,6 +31,9 @@ export function select(selectors: readonly DeviceSelector[] = [], device: Pooled
   }
   return true;
 }
+
+/** Returns whether the reason for which a node does not fit comes from `select`. */
+export const isSelectorFailure = (reason: string): boolean => reason.includes(": selector #");
 
 function resultOn(expression: string, device: PooledDevice): SelectorResult {
   let known = results.get(device);

@@ -14,7 +14,7 @@ import { checkedRequests, isExtended } from "../state/resources.ts";
 import { DeviceFit, deviceFitKey } from "./filter/device-fit.ts";
 import { DomainRules, keepPassing } from "./filter/domain-checks.ts";
 import { FeasibleNodes } from "./filter/feasible-nodes.ts";
-import { FilterStatuses, noNode, passes } from "./filter/filter-statuses.ts";
+import { FilterStatuses, noNode, passes, type PluginStatus } from "./filter/filter-statuses.ts";
 import { NodeFit } from "./filter/node-fit.ts";
 import { PreparedFilters, type NamedFilter } from "./filter/prepared-filters.ts";
 import { ResourceFit } from "./filter/resource-fit.ts";
@@ -141,10 +141,7 @@ export class Engine {
     this.#order.refresh();
     for (const { name, refuseAll } of this.#refusingAll) {
       const reason = refuseAll?.(pod, this.#snapshot);
-      if (reason === undefined) continue;
-      const message = allUnavailable(this.#snapshot.cluster.nodes.length, reason);
-      const refused = { message, refusedBy: new Set([name]) };
-      return this.#preempt(pod, refused, { statuses: this.#noStatuses(), nominated, seed });
+      if (reason !== undefined) return this.#refuseEverywhere(pod, { plugin: name, reason, nominated, seed });
     }
     const narrowed = this.#narrowedNodes(pod);
     // A pod that has made room on a node goes there if it fits, whatever other nodes offer.
@@ -156,6 +153,8 @@ export class Engine {
     const quick = withNominated || few ? undefined : this.#quickBest(filters, seed);
     if (quick !== undefined) return { type: "bind", nodeName: slots.at(quick)!.name };
     const feasible = this.#filter(filters, withNominated, few);
+    const error = this.#firstError(filters, withNominated, few);
+    if (error) return this.#refuseEverywhere(pod, { plugin: error.plugin, reason: error.reasons[0]!, nominated, seed });
     if (feasible.count === 0) {
       const complete = few && !narrowed ? this.#prepare(pod) : filters;
       return this.#refuse(complete, { withNominated, narrowed, nominated, seed });
@@ -366,6 +365,36 @@ export class Engine {
     }
     this.#searchFrom = (this.#searchFrom + asked) % end;
     return feasible;
+  }
+
+  /** The nodes must have been filtered, because they are asked again only if that has shown an error. */
+  #firstError(
+    filters: PreparedFilters,
+    withNominated: NominatedStatuses | undefined,
+    few: readonly number[] | undefined,
+  ): PluginStatus | undefined {
+    const { deviceFilters, deviceFit } = filters.tables;
+    const mayHaveError = deviceFit
+      ? deviceFit.errorSlots.size > 0
+      : deviceFilters.length > 0 && this.#statuses.hasErrors;
+    if (!mayHaveError) return undefined;
+    const suspects = deviceFit?.errorSlots ?? (few && new Set(few));
+    for (const slot of this.#order.slots) {
+      if (suspects && !suspects.has(slot)) continue;
+      const status = this.#statuses.get(withNominated?.get(slot) ?? filters.statusAt(slot));
+      if (status.isError) return status;
+    }
+    return undefined;
+  }
+
+  #refuseEverywhere(
+    pod: PodInfo,
+    options: Pick<PreemptorOptions, "nominated" | "seed"> & { readonly plugin: PluginName; readonly reason: string },
+  ): Decision {
+    const { plugin, reason, nominated, seed } = options;
+    const message = allUnavailable(this.#snapshot.cluster.nodes.length, reason);
+    const refused = { message, refusedBy: new Set([plugin]) };
+    return this.#preempt(pod, refused, { statuses: this.#noStatuses(), nominated, seed });
   }
 
   /** Asks about all nodes again, now for their reasons. */

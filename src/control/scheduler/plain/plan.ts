@@ -53,13 +53,17 @@ export function plan(pod: PodInfo, snapshot: Snapshot, options: PlanOptions): Sc
     return { type: "unschedulable", message: noNodes, reason: noNodes, refusedBy, refusals: [] };
   }
   return snapshot.cluster.withoutNomination(pod, (nominated) => {
-    for (const { name: plugin, refuseAll } of active) {
-      const reason = refuseAll?.(pod, snapshot);
-      if (reason === undefined) continue;
+    const refuseEverywhere = (plugin: PluginName, reason: string) => {
       const refusals = nodes.map(({ name }) => ({ nodeName: name, plugin, reasons: [reason], isResolvable: false }));
       return refuse(pod, snapshot, { ...options, nominated, refusals, message: allUnavailable(nodes.length, reason) });
+    };
+    for (const { name, refuseAll } of active) {
+      const reason = refuseAll?.(pod, snapshot);
+      if (reason !== undefined) return refuseEverywhere(name, reason);
     }
     const { feasible, refusals } = filterNodes(pod, snapshot, nominated);
+    const error = refusals.find(({ isError }) => isError);
+    if (error) return refuseEverywhere(error.plugin, error.reasons[0]!);
     if (feasible.length === 0) {
       const message = unavailable(nodes.length, countReasons(refusals));
       return refuse(pod, snapshot, { ...options, nominated, refusals, message });

@@ -1,6 +1,7 @@
 import { hasResourceClaims } from "#api/index.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { allocationsOn, claimsOf, whyResourceClaimsBlock } from "../devices/claims.ts";
+import { isSelectorFailure } from "../devices/selectors.ts";
 import { proportional, type Plugin } from "./plugin.ts";
 
 /** A request has at most this many alternatives. The first scores this many points, and each later one a point less. */
@@ -18,7 +19,8 @@ export const dynamicResources: Plugin = {
     const allocations = allocationsOn(claimsOf(pod, devices), devices);
     return ({ node }) => {
       const found = allocations(node!);
-      return typeof found === "string" ? { reasons: [found], isResolvable: false } : undefined;
+      if (typeof found !== "string") return undefined;
+      return { reasons: [found], isResolvable: false, isError: isSelectorFailure(found) };
     };
   },
   // Prefers nodes that have the earlier alternatives of requests.

@@ -89,6 +89,10 @@ export interface FilterStatus {
   readonly reasons: readonly string[];
   /** `isResolvable` says whether the node could fit after other pods have left it. */
   readonly isResolvable: boolean;
+  /**
+   * An error keeps the pod off all nodes (decision 0121). The engine looks for errors only in the filters of `devices`.
+   */
+  readonly isError?: boolean;
 }
 
 export interface Score {

@@ -6,7 +6,7 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { nothingFound } from "../../devices/allocator.ts";
 import { claimsOf } from "../../devices/claims.ts";
 import { dynamicResources } from "../../plugins/dynamic-resources.ts";
-import type { Filter, Score, Snapshot } from "../../plugins/plugin.ts";
+import type { Filter, FilterStatus, Score, Snapshot } from "../../plugins/plugin.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
 import { SlotTable } from "../index/slot-table.ts";
@@ -31,6 +31,8 @@ export class DeviceFit extends SlotTable {
   statuses = new Int32Array(0);
   /** `rawScores` holds raw scores by slot. They differ where requests have alternatives. */
   rawScores = new Int32Array(0);
+  /** `errorSlots` holds the nodes whose status is an error. */
+  readonly errorSlots = new Set<number>();
   readonly #snapshot: Snapshot;
   readonly #slots: Slots;
   readonly #statuses: FilterStatuses;
@@ -66,15 +68,18 @@ export class DeviceFit extends SlotTable {
   protected allocate(length: number): void {
     this.statuses = new Int32Array(length).fill(noNode);
     this.rawScores = new Int32Array(length);
+    this.errorSlots.clear();
   }
 
   protected update(slot: number, info: NodeInfo | undefined): void {
-    this.statuses[slot] = info ? this.#statusOf(info) : noNode;
+    const status = info && this.#filter?.(info);
+    if (status?.isError) this.errorSlots.add(slot);
+    else this.errorSlots.delete(slot);
+    this.statuses[slot] = info ? this.#codeOf(status) : noNode;
     this.rawScores[slot] = (this.statuses[slot] === passes && this.#score?.of(info!)) || 0;
   }
 
-  #statusOf(info: NodeInfo): number {
-    const status = this.#filter?.(info);
+  #codeOf(status: FilterStatus | undefined): number {
     if (!status) return passes;
     return status.reasons[0] === nothingFound ? this.#statuses.codeOf("DynamicResources", status) : namesClaim;
   }

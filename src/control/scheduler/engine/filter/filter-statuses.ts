@@ -17,12 +17,14 @@ export const noNode = -1;
 export class FilterStatuses {
   readonly #list: PluginStatus[] = [{ plugin: "", reasons: [], isResolvable: false }];
   readonly #codes = new Map<string, number>();
+  #hasErrors = false;
 
-  codeOf(plugin: PluginName, { reasons, isResolvable }: FilterStatus): number {
+  codeOf(plugin: PluginName, { reasons, isResolvable, isError = false }: FilterStatus): number {
     const key = `${plugin};${isResolvable};${reasons.join(";")}`;
     let code = this.#codes.get(key);
     if (code === undefined) {
-      code = this.#list.push({ plugin, reasons, isResolvable }) - 1;
+      code = this.#list.push({ plugin, reasons, isResolvable, isError }) - 1;
+      this.#hasErrors ||= isError;
       this.#codes.set(key, code);
     }
     return code;
@@ -30,6 +32,11 @@ export class FilterStatuses {
 
   isResolvable(code: number): boolean {
     return code > 0 && this.#list[code]!.isResolvable;
+  }
+
+  /** Returns whether any status so far has been an error. */
+  get hasErrors(): boolean {
+    return this.#hasErrors;
   }
 
   get size(): number {
