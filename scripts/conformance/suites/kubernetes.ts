@@ -1,5 +1,7 @@
 /** The end-to-end specs of Kubernetes. Those marked `[Serial]` run alone, after the others. */
 import { existsSync, readFileSync } from "node:fs";
+import { ingressController, ownClassName } from "#api/routing/index.ts";
+import { mustRun } from "../../run.ts";
 import { programPath } from "../programs.ts";
 import { parseJunit } from "../report.ts";
 import { type Selection, selectSpecs } from "../selections.ts";
@@ -9,9 +11,26 @@ export const kubernetes: Suite = {
   programs: ["e2e.test", "ginkgo"],
   select(options) {
     const selection = selectSpecs(options);
-    return (run) => runSpecs(selection, run);
+    return async (run) => {
+      await unsetDefaultIngressClass(run);
+      return runSpecs(selection, run);
+    };
   },
 };
+
+/** A spec expects that no class is the default. The class is created here if its controller has not done so yet. */
+async function unsetDefaultIngressClass({ kubeconfig }: Run): Promise<void> {
+  const ingressClass = {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "IngressClass",
+    metadata: { name: ownClassName, annotations: { "ingressclass.kubernetes.io/is-default-class": "false" } },
+    spec: { controller: ingressController },
+  };
+  const apply = ["apply", "--server-side", "--force-conflicts", "-f", "-"];
+  await mustRun([programPath("kubectl"), "--kubeconfig", kubeconfig, ...apply], {
+    stdin: JSON.stringify(ingressClass),
+  });
+}
 
 async function runSpecs({ focus, skip, labels }: Selection, run: Run): Promise<Outcome> {
   const ginkgoFlags = [
