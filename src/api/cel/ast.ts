@@ -107,4 +107,6 @@ export type Macro =
   | "transformMapEntry"
   | "sortBy"
   | "optMap"
-  | "optFlatMap";
+  | "optFlatMap"
+  // The target of `cel.bind(name, value, result)` is the value.
+  | "bind";

@@ -44,6 +44,8 @@ export interface Checked {
   readonly structs: ReadonlyMap<StructExpr, StructDeclaration>;
   /** `slots` gives the slot of the first name that a macro binds. A second name has the next slot. */
   readonly slots: ReadonlyMap<MacroExpr, number>;
+  /** `untypedSorts` holds each `sortBy` whose keys are `dyn`. Upstream charges less for these. */
+  readonly untypedSorts: ReadonlySet<MacroExpr>;
 }
 
 export type Reference =
@@ -81,8 +83,9 @@ const literalArguments: Readonly<Record<string, "last" | "first">> = {
   findAll: "first",
 };
 
-export function check(expr: Expr, environment: Environment): Checked {
-  return new Checker(environment).run(expr);
+/** `nodeTypes` is filled with the type of each node. Programs do not need it, so it is not part of the result. */
+export function check(expr: Expr, environment: Environment, nodeTypes?: Map<Expr, CelType>): Checked {
+  return new Checker(environment, nodeTypes).run(expr);
 }
 
 interface Local {
@@ -92,11 +95,13 @@ interface Local {
 
 class Checker {
   readonly #environment: Environment;
+  readonly #nodeTypes: Map<Expr, CelType> | undefined;
   readonly #issues: Issue[] = [];
   readonly #overloads = new Map<CallExpr, readonly Overload[]>();
   readonly #references = new Map<Expr, Reference>();
   readonly #structs = new Map<StructExpr, StructDeclaration>();
   readonly #slots = new Map<MacroExpr, number>();
+  readonly #untypedSorts = new Set<MacroExpr>();
   /** `#locals` holds the names bound by the macros around the current node, innermost last. */
   readonly #locals: Local[] = [];
   /**
@@ -105,8 +110,9 @@ class Checker {
    */
   #allowsMixedTypes = false;
 
-  constructor(environment: Environment) {
+  constructor(environment: Environment, nodeTypes: Map<Expr, CelType> | undefined) {
     this.#environment = environment;
+    this.#nodeTypes = nodeTypes;
   }
 
   run(expr: Expr): Checked {
@@ -118,10 +124,17 @@ class Checker {
       references: this.#references,
       structs: this.#structs,
       slots: this.#slots,
+      untypedSorts: this.#untypedSorts,
     };
   }
 
   #check(expr: Expr): CelType {
+    const type = this.#typeOf(expr);
+    this.#nodeTypes?.set(expr, type);
+    return type;
+  }
+
+  #typeOf(expr: Expr): CelType {
     switch (expr.kind) {
       case "literal":
         return literalType(expr.value);
@@ -309,6 +322,7 @@ class Checker {
     this.#locals.push(...names);
     const args = expr.args.map((arg) => this.#check(arg));
     this.#locals.length -= names.length;
+    if (expr.macro === "sortBy" && args[0]!.kind === "dyn") this.#untypedSorts.add(expr);
     const [first = dynType, last = first] = args;
     const isPredicate = args.length === 2 || ["all", "exists", "existsOne", "filter"].includes(expr.macro);
     if (isPredicate && !isAssignable(boolType, first, new Map())) {
@@ -333,6 +347,8 @@ class Checker {
         return optionalType(last);
       case "optFlatMap":
         return last;
+      case "bind":
+        return this.#environment.hasBind ? last : this.#undeclared(expr.at, "bind");
     }
   }
 
@@ -349,6 +365,7 @@ class Checker {
             { name: first, type: key },
             { name: second, type: value },
           ];
+    if (macro === "bind") return [{ name: first, type: target }];
     if (target.kind === "dyn") return bind(dynType, dynType, dynType);
     if (macro === "optMap" || macro === "optFlatMap") {
       if (target.kind === "optional") return bind(dynType, dynType, target.element);

@@ -21,7 +21,22 @@ export const deviceEnvironment: Environment = {
     }),
   },
   functions: kubernetesFunctions,
+  hasBind: true,
 };
+
+/** These are the limits of the validation of ResourceSlices. */
+const sizesMax: readonly (readonly [path: RegExp, size: number])[] = [
+  [/^device\.driver$/, 63],
+  [/^device\.(attributes|capacity)\.@keys$/, 63],
+  [/^device\.(attributes|capacity)(\.@values(\.@keys)?)?$/, 32],
+  [/^device\.attributes\.@values\.[^.]+$/, 64],
+  [/^device(\.capacity\.@values\.@values)?$/, 0],
+];
+
+export function deviceSizeAt(path: readonly string[]): number | undefined {
+  const text = path.join(".");
+  return sizesMax.find(([pattern]) => pattern.test(text))?.[1];
+}
 
 /** Returns the value of the variable `device`. Names without a domain belong to the domain of the driver. */
 export function deviceValue(driver: string, device: Device): StructValue {

@@ -7,6 +7,8 @@ export interface Environment {
   /** `variables` holds types by name. A name can contain a dot: `authorizer.requestResource`. */
   readonly variables: Readonly<Record<string, CelType>>;
   readonly functions: FunctionTable;
+  /** `hasBind` says whether expressions can use `cel.bind`. */
+  readonly hasBind?: boolean;
   /** Looks up the struct for `Name{…}`. Returns undefined if there is no such struct. */
   readonly struct?: (name: string) => StructDeclaration | undefined;
 }

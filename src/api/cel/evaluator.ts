@@ -1,8 +1,11 @@
 /**
- * Compiles a checked tree to nested functions. Each function call and each element that a macro visits costs a step.
+ * Compiles a checked tree to nested functions. Each function call and each element that a macro visits takes a step.
+ * Besides, the functions charge the costs that `cost/` defines.
  */
 import type { CallExpr, Element, Expr, LogicalExpr, MacroExpr, SelectExpr } from "./ast.ts";
 import type { Checked } from "./checker.ts";
+import { type ActualCost, actualCostOf, actualSortCost } from "./cost/calls.ts";
+import { creationCosts, isConstant, isFreeCall, isIndex, isRead, type Loop, loopCosts } from "./cost/constructs.ts";
 import { EvaluationError } from "./errors.ts";
 import type { Overload } from "./functions.ts";
 import { unescapeName } from "./names.ts";
@@ -26,8 +29,8 @@ export type Variables = Readonly<Record<string, Value | undefined>>;
 
 export interface Frame {
   readonly variables: Variables;
-  /** `locals` holds the values bound by macros. The index is the slot. */
-  readonly locals: Value[];
+  /** `locals` holds the values bound by macros. The index is the slot. A function gives a value on its first use. */
+  readonly locals: (Value | (() => Value))[];
   readonly budget: Budget;
 }
 
@@ -45,8 +48,20 @@ class Planner {
   }
 
   plan(expr: Expr): Evaluate {
+    const evaluate = this.#inner(expr);
+    return isRead(expr, this.#checked) ? charging(1, evaluate) : evaluate;
+  }
+
+  /** Plans a part of a read or a branch of `?:`. Such a part does not count as a read of its own. */
+  #inner(expr: Expr): Evaluate {
+    const evaluate = this.#node(expr);
+    const isCreation = expr.kind === "list" || expr.kind === "map" || expr.kind === "struct";
+    return isCreation && !isConstant(expr, this.#checked) ? charging(creationCosts[expr.kind], evaluate) : evaluate;
+  }
+
+  #node(expr: Expr): Evaluate {
     const reference = this.#checked.references.get(expr);
-    if (reference?.kind === "local") return ({ locals }) => locals[reference.slot]!;
+    if (reference?.kind === "local") return ({ locals }) => localOf(locals, reference.slot);
     if (reference?.kind === "type") return () => reference.value;
     if (reference) return ({ variables }) => valueOf(variables, reference.name);
     switch (expr.kind) {
@@ -62,8 +77,8 @@ class Planner {
         return this.#call(expr);
       case "conditional": {
         const condition = this.plan(expr.condition);
-        const yes = this.plan(expr.yes);
-        const no = this.plan(expr.no);
+        const yes = this.#inner(expr.yes);
+        const no = this.#inner(expr.no);
         return (frame) => (asBool(condition(frame)) ? yes(frame) : no(frame));
       }
       case "logical":
@@ -110,8 +125,13 @@ class Planner {
   }
 
   #select({ operand, field, mode }: SelectExpr): Evaluate {
-    const evaluate = this.plan(operand);
-    const read = (frame: Frame): Value | undefined => fieldOf(evaluate(frame), field);
+    const evaluate = this.#inner(operand);
+    const read = (frame: Frame): Value | undefined => {
+      const found = fieldOf(evaluate(frame), field);
+      const isSkipped = found === Optional.none || (found === undefined && mode === "optional");
+      if (!isSkipped) frame.budget.charge(1);
+      return found;
+    };
     if (mode === "test")
       return (frame) => {
         const found = read(frame);
@@ -126,11 +146,15 @@ class Planner {
 
   #call(expr: CallExpr): Evaluate {
     const overloads = this.#checked.overloads.get(expr)!;
+    if (isIndex(expr)) {
+      const parts = expr.args.map((arg) => this.#inner(arg));
+      return callOf(overloads, parts, (_, found) => (found === Optional.none ? 0 : 1));
+    }
     const isMethod = overloads[0]!.isMethod;
     const args = [...(isMethod ? [expr.target!] : []), ...expr.args].map((arg) => this.plan(arg));
     const [target, other] = args;
     if (isMethod && (expr.name === "or" || expr.name === "orValue")) return otherwise(target!, other!, expr.name);
-    return callOf(overloads, args);
+    return callOf(overloads, args, isFreeCall(expr, this.#checked) ? () => 0 : actualCostOf(overloads));
   }
 
   /** An operand that fails does not matter if another one decides the result: `1/0 > 0 || true` is true. */
@@ -144,12 +168,45 @@ class Planner {
   }
 
   #macro(expr: MacroExpr): Evaluate {
+    const { macro } = expr;
+    if (macro !== "bind" && macro !== "optMap" && macro !== "optFlatMap") return this.#loop(expr, macro);
+    const target = this.plan(expr.target);
+    const body = this.plan(expr.args[0]!);
+    const slot = this.#checked.slots.get(expr)!;
+    if (macro === "bind") {
+      return (frame) => {
+        frame.locals[slot] = bound(target, frame, slot);
+        return body(frame);
+      };
+    }
+    return (frame) => {
+      const { budget, locals } = frame;
+      const costBefore = budget.cost;
+      const optional = target(frame);
+      if (!(optional instanceof Optional)) return noOverload();
+      const { value } = optional;
+      // cel-go evaluates the target twice: for `hasValue()`, and for `value()` when the body needs it.
+      const valueCost = budget.cost - costBefore + 1;
+      budget.charge(value === undefined || macro === "optMap" ? 2 : 1);
+      if (value === undefined) return optional;
+      locals[slot] = () => {
+        budget.charge(valueCost);
+        return value;
+      };
+      return macro === "optMap" ? new Optional(body(frame)) : body(frame);
+    };
+  }
+
+  #loop(expr: MacroExpr, loop: Loop): Evaluate {
     const target = this.plan(expr.target);
     const args = expr.args.map((arg) => this.plan(arg));
     const slot = this.#checked.slots.get(expr)!;
     const first = args[0]!;
     const last = args[1] ?? first;
     const isPair = expr.names.length === 2;
+    const costs = loopCosts[loop];
+    const addsConstant = costs.builds === "list" && loop !== "filter" && isConstant(expr.args.at(-1)!, this.#checked);
+    const stepCost = addsConstant ? costs.step - creationCosts.list : costs.step;
 
     /**
      * Binds each element and calls `visit`, which can return true to stop. Its argument is the element of a list. For a
@@ -160,13 +217,17 @@ class Planner {
       const { locals, budget } = frame;
       const isMap = range instanceof MapValue;
       if (!isMap && !isList(range)) return noOverload();
+      budget.charge(costs.result);
       let index = 0n;
+      let isDone: boolean | void = false;
       for (const element of isMap ? range.keys() : range) {
+        budget.charge(costs.condition);
+        if (isDone) return;
         budget.spend(1);
         const key = isPair && !isMap ? index++ : element;
         locals[slot] = key;
         if (isPair) locals[slot + 1] = isMap ? range.get(element)! : element;
-        if (visit(key)) return;
+        isDone = visit(key);
       }
     };
     const isWanted = (frame: Frame): boolean => args.length < 2 || asBool(first(frame));
@@ -175,28 +236,36 @@ class Planner {
       const found: Made[] = [];
       each(frame, (key) => {
         const made = make(key);
-        if (made !== undefined) found.push(made);
+        if (made === undefined) return;
+        frame.budget.charge(stepCost);
+        found.push(made);
       });
       return found;
     };
 
-    switch (expr.macro) {
+    switch (loop) {
       case "all":
       case "exists":
         return (frame) => {
-          const result = new LogicalResult(expr.macro === "exists");
-          each(frame, () => result.isDecidedBy(first, frame));
+          const result = new LogicalResult(loop === "exists");
+          each(frame, () => {
+            frame.budget.charge(stepCost);
+            return result.isDecidedBy(first, frame);
+          });
           return result.value;
         };
       case "existsOne":
         return (frame) => collect(frame, () => (asBool(first(frame)) ? true : undefined)).length === 1;
       case "filter":
         return (frame) => collect(frame, (key) => (asBool(first(frame)) ? key : undefined));
-      case "sortBy":
+      case "sortBy": {
+        const isUntyped = this.#checked.untypedSorts.has(expr);
         return (frame) => {
           const pairs = collect(frame, (key) => [first(frame), key] as const);
+          frame.budget.charge(isUntyped ? 1 : actualSortCost(pairs.map(([key]) => key)));
           return sortByKeys(pairs, frame.budget);
         };
+      }
       case "map":
       case "transformList":
         return (frame) => collect(frame, () => (isWanted(frame) ? last(frame) : undefined));
@@ -208,18 +277,35 @@ class Planner {
           const made = collect(frame, () => (isWanted(frame) ? last(frame) : undefined));
           return LiteralMap.of(made.flatMap((map) => (map instanceof MapValue ? entriesOf(map) : noOverload())));
         };
-      case "optMap":
-      case "optFlatMap":
-        return (frame) => {
-          const optional = target(frame);
-          if (!(optional instanceof Optional)) return noOverload();
-          if (optional.value === undefined) return optional;
-          frame.locals[slot] = optional.value;
-          const made = last(frame);
-          return expr.macro === "optMap" ? new Optional(made) : made;
-        };
     }
   }
+}
+
+function charging(cost: number, evaluate: Evaluate): Evaluate {
+  return (frame) => {
+    frame.budget.charge(cost);
+    return evaluate(frame);
+  };
+}
+
+/** Returns the function that evaluates the value of `cel.bind`. A value that has failed is not evaluated again. */
+function bound(value: Evaluate, frame: Frame, slot: number): () => Value {
+  let outcome: { readonly value: Value } | { readonly error: unknown } | undefined;
+  return () => {
+    try {
+      // Macros in the value use the same slots as those in the body, which is running by now.
+      outcome ??= { value: value({ ...frame, locals: frame.locals.slice(0, slot) }) };
+    } catch (error) {
+      outcome = { error };
+    }
+    if ("error" in outcome) throw outcome.error;
+    return outcome.value;
+  };
+}
+
+function localOf(locals: Frame["locals"], slot: number): Value {
+  const local = locals[slot]!;
+  return typeof local === "function" ? (locals[slot] = local()) : local;
 }
 
 const entriesOf = (map: MapValue): (readonly [Value, Value])[] =>
@@ -254,7 +340,7 @@ class LogicalResult {
 }
 
 /** Runs for every operator, so it avoids closures and copies. */
-function callOf(overloads: readonly Overload[], args: readonly Evaluate[]): Evaluate {
+function callOf(overloads: readonly Overload[], args: readonly Evaluate[], costOf: ActualCost): Evaluate {
   return (frame) => {
     const { budget } = frame;
     const values: Value[] = [];
@@ -267,11 +353,17 @@ function callOf(overloads: readonly Overload[], args: readonly Evaluate[]): Eval
     budget.spend(steps);
     for (const { accepts, call } of overloads) {
       if (!areAccepted(accepts, values)) continue;
-      if (values.length === 2) return call(values[0], values[1], budget);
-      return values.length === 1 ? call(values[0], budget) : call(...values, budget);
+      const result = apply(call, values, budget);
+      budget.charge(costOf(values, result, budget));
+      return result;
     }
     return noOverload();
   };
+}
+
+function apply(call: Overload["call"], values: readonly Value[], budget: Budget): Value {
+  if (values.length === 2) return call(values[0], values[1], budget);
+  return values.length === 1 ? call(values[0], budget) : call(...values, budget);
 }
 
 function areAccepted(accepts: Overload["accepts"], values: readonly Value[]): boolean {

@@ -1,4 +1,5 @@
-export { deviceEnvironment, deviceValue } from "./devices.ts";
+export { estimateCost, type SizeAt } from "./cost/estimate.ts";
+export { deviceEnvironment, deviceSizeAt, deviceValue } from "./devices.ts";
 export type { Environment, StructDeclaration } from "./environment.ts";
 export { EvaluationError, type Issue, OutOfBudgetError } from "./errors.ts";
 export type { Variables } from "./evaluator.ts";
@@ -6,7 +7,8 @@ export { fromJson, toJson } from "./json.ts";
 export { type AuthorizationResult, type AuthorizationQuery, Authorizer, ResourceCheck } from "./library/authorizer.ts";
 export { kubernetesFunctions, mutationFunctions } from "./library/index.ts";
 export { applyConfigurationType, checkStructNames, jsonPatchType, patchStruct } from "./library/patches.ts";
-export { SharedBudget, type Compilation, compile, evaluate, type Program } from "./program.ts";
+export { isKeyword, unescapeName } from "./names.ts";
+export { SharedBudget, type Compilation, compile, evaluate, expressionCostMax, type Program } from "./program.ts";
 export { celTypeOf } from "./schema-type.ts";
 export * from "./types.ts";
 export { patternCost, PatternError, Regex } from "./regex.ts";

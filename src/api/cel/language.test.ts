@@ -261,6 +261,14 @@ test("syntax errors", () => {
   ).toEqual([]);
 });
 
+test("cel.bind evaluates its value on the first use, and exists only where the environment has it", () => {
+  const environment = { variables: {}, functions: kubernetesFunctions, hasBind: true };
+  const result = (expression: string) => evaluate(compile(expression, environment).program!, {}, new Budget(100));
+  expect(result("cel.bind(x, 1 / 0, true || x > 0)")).toBe(true);
+  expect(result("cel.bind(x, [1].map(a, [2].map(b, a + b)), [10, 20].map(y, x[0][0] + y))")).toEqual([13n, 23n]);
+  expect(run("cel.bind(x, 1, x)")).toContain("undeclared reference to 'bind'");
+});
+
 describe("limits", () => {
   const exhausted = "error: operation cancelled: actual cost limit exceeded";
 
@@ -280,6 +288,10 @@ describe("limits", () => {
     expect(run(`${doubled("[1]", 60)}.value().size()`)).toBe(exhausted);
     const long = `lists.range(10000).map(x, 'a').join()`;
     expect(run(`${long}.replace('a', ${long}).replace('a', ${long})`)).toBe(exhausted);
+  });
+
+  test("limits the work to find the cost of a call", () => {
+    expect(run(`optional.of(dyn(''))${".optMap(x, dyn([x, x]))".repeat(60)}.value().indexOf(1)`)).toBe(exhausted);
   });
 
   test("rejects deep expressions but not long ones", () => {

@@ -12,6 +12,8 @@ const words: ReadonlySet<string> = new Set(
   ).split(" "),
 );
 
+export const isKeyword = (name: string): boolean => words.has(name);
+
 export function unescapeName(name: string): string {
   if (!name.includes("__")) return name;
   const word = /^__(\w+)__$/.exec(name)?.[1];

@@ -239,6 +239,7 @@ class Parser {
   }
 
   #macro(at: number, name: string, target: Expr, given: readonly Expr[]): Expr | undefined {
+    if (name === "bind" && target.kind === "identifier" && target.name === "cel") return this.#bind(at, given);
     const forms = Object.hasOwn(macros, name) ? macros[name]! : [];
     const form = forms.find((each) => each.names + each.args === given.length);
     if (!form) return undefined;
@@ -251,6 +252,15 @@ class Parser {
     });
     const args = given.slice(form.names);
     return { kind: "macro", macro: form.macro, target, names, args, at, depth: this.#depth(at, [target, ...args]) };
+  }
+
+  #bind(at: number, given: readonly Expr[]): Expr | undefined {
+    const [variable, target, ...args] = given;
+    if (!variable || !target || args.length !== 1) return undefined;
+    if (variable.kind !== "identifier") {
+      throw new CelSyntaxError(variable.at, "cel.bind() variable names must be simple identifiers");
+    }
+    return { kind: "macro", macro: "bind", target, names: [variable.name], args, at, depth: this.#depth(at, given) };
   }
 
   #arguments(): readonly Expr[] {

@@ -48,19 +48,28 @@ export function evaluate(program: Program, variables: Variables, budget: Budget)
 
 const stepsPerPause = 300_000;
 
-/** A SharedBudget is a budget for several expressions together (about 1 s) and for each of them (about 0.1 s). */
-export class SharedBudget {
-  #left: number;
-  #spent = 0;
-  readonly #each: number;
+/** This is upstream's limit for one evaluation of one expression. */
+export const expressionCostMax = 1_000_000;
 
-  constructor(steps = 10_000_000, each = 1_000_000) {
-    this.#left = steps;
-    this.#each = each;
+/**
+ * A SharedBudget is a budget for several expressions together (by default about 1 s) and for each of them (about 0.1
+ * s).
+ */
+export class SharedBudget {
+  #costLeft: number;
+  #stepsLeft: number;
+  #spent = 0;
+  readonly #stepsOfEach: number;
+
+  constructor({ cost = 10_000_000, steps = 10_000_000, stepsOfEach = 1_000_000 } = {}) {
+    this.#costLeft = cost;
+    this.#stepsLeft = steps;
+    this.#stepsOfEach = stepsOfEach;
   }
 
+  /** After an OutOfBudgetError, this is false if the expression has only exceeded its own limit. */
   get isUsedUp(): boolean {
-    return this.#left <= 0;
+    return this.#costLeft < 0 || this.#stepsLeft <= 0;
   }
 
   /**
@@ -75,13 +84,14 @@ export class SharedBudget {
 
   /** Evaluates a program within the shared budget. It can be called while another expression is running. */
   evaluate(program: Program, variables: Variables): Value {
-    const steps = Math.min(this.#left, this.#each);
-    const budget = new Budget(steps);
+    const steps = Math.min(this.#stepsLeft, this.#stepsOfEach);
+    const budget = new Budget(steps, { costMax: Math.min(this.#costLeft, expressionCostMax) });
     try {
       return evaluate(program, variables, budget);
     } finally {
       const spent = steps - Math.max(budget.left, 0);
-      this.#left -= spent;
+      this.#costLeft -= budget.cost;
+      this.#stepsLeft -= spent;
       this.#spent += spent;
     }
   }

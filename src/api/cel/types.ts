@@ -130,7 +130,7 @@ const scalars: ReadonlySet<CelType> = new Set([boolType, intType, uintType, doub
 
 /** `null` is accepted for all types except scalars, lists and maps. */
 function isNullable(type: CelType): boolean {
-  return type.kind === "object" || (type.kind === "simple" && !scalars.has(type));
+  return type.kind === "object" || type.kind === "optional" || (type.kind === "simple" && !scalars.has(type));
 }
 
 function bind(name: string, source: CelType, bindings: Bindings): boolean {

@@ -81,17 +81,30 @@ export abstract class Opaque {
 export const charactersPerStep = 10;
 
 /**
- * A Budget holds the number of steps that an expression can still use. The cost of a function depends on the size of
- * its arguments.
+ * A Budget limits an evaluation in two ways. The cost is upstream's measure, which decides what a cluster accepts. Steps
+ * measure the work that is done here, and bound time and memory where the cost does not (decision 0120).
  */
 export class Budget {
   #left: number;
   #paid: Set<string> | undefined;
+  #cost = 0;
+  readonly #costMax: number;
 
-  constructor(steps: number) {
+  constructor(steps: number, { costMax = Infinity } = {}) {
     this.#left = steps;
+    this.#costMax = costMax;
   }
 
+  get cost(): number {
+    return this.#cost;
+  }
+
+  charge(cost: number): void {
+    this.#cost += cost;
+    if (this.#cost > this.#costMax) throw new OutOfBudgetError();
+  }
+
+  /** Returns the steps that are left. */
   get left(): number {
     return this.#left;
   }

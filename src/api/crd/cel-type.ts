@@ -55,24 +55,33 @@ const formats: Readonly<Record<string, CelType>> = {
   "date-time": timestampType,
 };
 
-const metadataSchema: Schema = {
-  type: "object",
-  properties: { name: { type: "string" }, generateName: { type: "string" } },
-};
-const resourceFields: Readonly<Record<string, Schema>> = {
-  apiVersion: { type: "string" },
-  kind: { type: "string" },
-  metadata: metadataSchema,
-};
+const nameLengthMax = 253;
 
-/** Rules can only use more fields of the metadata if the schema describes apiVersion, kind and metadata. */
-const hasResourceFields = ({ apiVersion, kind, metadata }: Readonly<Record<string, Schema>>): boolean =>
-  apiVersion?.type === "string" && kind?.type === "string" && metadata?.properties !== undefined;
+/** Returns the fields that rules see. A whole object always has an apiVersion, a kind and a name. */
+export function fieldsOf(schema: Schema, isResource = isEmbedded(schema)): Readonly<Record<string, Schema>> {
+  const own = schema.properties ?? {};
+  if (!isResource) return own;
+  const { apiVersion, kind, metadata } = own;
+  const { name, generateName } = metadata?.properties ?? {};
+  const hasType = apiVersion?.type === "string" && kind?.type === "string";
+  if (hasType && name?.type === "string" && generateName?.type === "string") return own;
+  const properties = {
+    // Rules can only use more fields of the metadata if the schema describes apiVersion and kind.
+    ...(hasType ? metadata?.properties : {}),
+    name: textUpTo(nameLengthMax, name),
+    generateName: textUpTo(nameLengthMax - 1, generateName),
+  };
+  return { ...own, apiVersion: { type: "string" }, kind: { type: "string" }, metadata: { type: "object", properties } };
+}
+
+const textUpTo = (lengthMax: number, own: Schema | undefined): Schema => ({
+  type: "string",
+  maxLength: Math.min(lengthMax, Number(own?.maxLength ?? lengthMax)),
+});
 
 function structOf(schema: Schema, name: string, isResource: boolean): CelType {
   const fields = new Map<string, CelType | undefined>();
-  const own = schema.properties ?? {};
-  const properties = isResource && !hasResourceFields(own) ? { ...own, ...resourceFields } : own;
+  const properties = fieldsOf(schema, isResource);
   return {
     kind: "object",
     name,

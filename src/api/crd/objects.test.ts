@@ -228,12 +228,36 @@ describe("rules", () => {
     expect(problems(first, 9, 1)).toEqual([]);
   });
 
-  test("have a limited budget", () => {
-    const rule = "self.all(a, self.all(b, self.all(c, a + b + c >= 0)))";
-    const found = problems(ruled([{ rule }], { type: "array", items: { type: "integer" } }), Array(2000).fill(1));
-    expect(found).toEqual([
-      'spec: Invalid value: "array": validation failed due to running out of cost budget, no further validation rules will be run',
-    ]);
+  describe("have a limited cost", () => {
+    const numbers: Schema = { type: "array", items: { type: "integer" } };
+    const ones = (length: number) => Array(length).fill(1);
+    // A list of n numbers costs about n × n.
+    const rule = "sets.contains(self, self)";
+
+    test("each", () => {
+      expect(problems(ruled([{ rule }], numbers), ones(999))).toEqual([]);
+      expect(problems(ruled([{ rule }, { rule: "false" }], numbers), ones(1000))).toEqual([
+        `spec: Invalid value: "array": 'operation cancelled: actual cost limit exceeded': no further validation rules will be run due to call cost exceeds limit for rule: ${rule}`,
+      ]);
+    });
+
+    test("together", () => {
+      expect(problems(ruled(Array(10).fill({ rule }), numbers), ones(999))).toEqual([]);
+      expect(problems(ruled(Array(11).fill({ rule }), numbers), ones(999))).toEqual([
+        'spec: Invalid value: "array": validation failed due to running out of cost budget, no further validation rules will be run',
+      ]);
+    });
+
+    test("also in their messages", () => {
+      expect(problems(ruled([{ rule: "false", messageExpression: `string(${rule})` }], numbers), ones(1000))).toEqual([
+        expect.stringContaining("call cost exceeds limit for messageExpression"),
+      ]);
+    });
+
+    test("but a stored value that exceeds it can stay", () => {
+      expect(problems(ruled([{ rule }], numbers), ones(1000), ones(1000))).toEqual([]);
+      expect(problems(ruled([{ rule }], numbers), ones(1001), ones(1000))).toHaveLength(1);
+    });
   });
 });
 

@@ -6,6 +6,7 @@ import {
   type Environment,
   EvaluationError,
   formatType,
+  OutOfBudgetError,
   type Program,
   type Value,
   type Variables,
@@ -44,7 +45,8 @@ export function run({ text, program, problem }: Expression, variables: Variables
   try {
     return budget.evaluate(program, variables);
   } catch (error) {
-    if (!(error instanceof EvaluationError)) throw error;
+    const isOverOwnLimit = error instanceof OutOfBudgetError && !budget.isUsedUp;
+    if (!(error instanceof EvaluationError || isOverOwnLimit)) throw error;
     throw new ExpressionError(`expression '${text}' resulted in error: ${error.message}`);
   }
 }

@@ -12,8 +12,8 @@ import {
 
 export type MatchConditions = readonly Expression[];
 
-/** The limit is a quarter of the budget of a policy. */
-const stepsMax = 2_500_000;
+/** The limits are a quarter of the budget of a policy. */
+const limits = { cost: 2_500_000, steps: 2_500_000 };
 
 export const compileMatchConditions = (
   conditions: readonly MatchCondition[] | undefined,
@@ -30,7 +30,7 @@ export function* conditionsMatch(
   variables: Variables,
   failurePolicy: string | undefined,
 ): Paused<boolean> {
-  const budget = new SharedBudget(stepsMax);
+  const budget = new SharedBudget(limits);
   const failures: string[] = [];
   for (const condition of conditions) {
     if (budget.takePause()) yield;

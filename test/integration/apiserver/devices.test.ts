@@ -11,7 +11,7 @@ const claim = (exactly: object) => ({
   spec: { devices: { requests: [{ name: "gpu", exactly: { deviceClassName: "gpu", ...exactly } }] } },
 });
 
-test("selectors are CEL expressions with a boolean result", async () => {
+test("selectors are CEL expressions with a boolean result and a limited cost", async () => {
   await using api = await startServer();
   const select = (expression: string) =>
     api.call("POST", `${claims}?dryRun=All`, claim({ selectors: [{ cel: { expression } }] }));
@@ -24,7 +24,12 @@ test("selectors are CEL expressions with a boolean result", async () => {
     "spec.devices.requests[0].exactly.selectors[0].cel.expression",
   ]);
   expect(unknown.body.message).toContain("compilation failed: ERROR: <input>:1:7: undefined field 'colour'");
-  expect((await select("device.driver")).body.message).toEndWith("must evaluate to bool");
+  expect((await select("device.driver")).body.message).toEndWith(
+    "must evaluate to bool or the unknown type, not string",
+  );
+  const nested = (depth: number) => `${"device.attributes.all(x, ".repeat(depth)}true${")".repeat(depth)}`;
+  expect((await select(nested(3))).code).toBe(201);
+  expect((await select(nested(4))).body.message).toEndWith("Forbidden: too complex, exceeds cost limit");
 });
 
 test("admin access needs a label on the namespace", async () => {

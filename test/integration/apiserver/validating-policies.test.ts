@@ -138,7 +138,7 @@ describe("a policy", () => {
     await using api = await startServer();
     await bind(api, [{ expression: slow }]);
     expect(outcome(await create(api))).toBe(
-      denied("validation failed due to running out of cost budget, no further validation rules will be run"),
+      denied(`expression '${slow}' resulted in error: operation cancelled: actual cost limit exceeded`),
     );
   });
 });

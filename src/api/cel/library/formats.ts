@@ -14,7 +14,7 @@ import { urlProblem } from "./url.ts";
 
 type Check = (text: string) => readonly string[];
 
-class Format extends Opaque {
+export class Format extends Opaque {
   readonly typeName = "kubernetes.NamedFormat";
   readonly name: string;
   readonly check: Check;

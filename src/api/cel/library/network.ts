@@ -16,7 +16,7 @@ class Ip extends Opaque {
   }
 }
 
-class Cidr extends Opaque {
+export class Cidr extends Opaque {
   readonly typeName = "net.CIDR";
   readonly block: CidrValue;
   constructor(block: CidrValue) {

@@ -2,7 +2,17 @@
 import { AssertionError } from "#lib/base/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { define, method, type Overload } from "../functions.ts";
-import { Duration, isList, MapValue, numberOf, Optional, StructValue, Timestamp, type Value } from "../values.ts";
+import {
+  type Budget,
+  Duration,
+  isList,
+  MapValue,
+  numberOf,
+  Optional,
+  StructValue,
+  Timestamp,
+  type Value,
+} from "../values.ts";
 
 export const optionals: readonly Overload[] = [
   define("optional.of(A): optional(A)", (value: Value) => new Optional(value)),
@@ -17,7 +27,19 @@ export const optionals: readonly Overload[] = [
   }),
   method("optional(A).or(optional(A)): optional(A)", leftToEvaluator),
   method("optional(A).orValue(A): A", leftToEvaluator),
+  method("list(A).first(): optional(A)", (list: readonly Value[]) => new Optional(list[0])),
+  method("list(A).last(): optional(A)", (list: readonly Value[]) => new Optional(list.at(-1))),
+  define("optional.unwrap(list(optional(A))): list(A)", unwrap),
+  method("list(optional(A)).unwrapOpt(): list(A)", unwrap),
 ];
+
+function unwrap(list: readonly Value[], budget: Budget): readonly Value[] {
+  budget.spend(list.length);
+  return list.flatMap((each) => {
+    if (!(each instanceof Optional)) throw new EvaluationError("no such overload");
+    return each.value === undefined ? [] : [each.value];
+  });
+}
 
 /** The evaluator implements these methods, because it evaluates the second operand only if necessary. */
 function leftToEvaluator(): never {

@@ -35,14 +35,17 @@ export function compileRules(schema: Schema, type: CelType): readonly CompiledRu
   return (schema["x-kubernetes-validations"] ?? []).map((source) => compileRule(source, type));
 }
 
+export function environmentOf({ optionalOldSelf }: ValidationRule, self: CelType): Environment {
+  const oldSelf: CelType = optionalOldSelf ? { kind: "optional", element: self } : self;
+  return { variables: { self, oldSelf }, functions: kubernetesFunctions };
+}
+
 function compileRule(source: ValidationRule, self: CelType): CompiledRule {
-  const oldSelf: CelType = source.optionalOldSelf ? { kind: "optional", element: self } : self;
-  const alone: Environment = { variables: { self }, functions: kubernetesFunctions };
-  const both: Environment = { ...alone, variables: { self, oldSelf } };
+  const both = environmentOf(source, self);
   // If the rule compiles without `oldSelf`, it does not use it.
-  const first = compile(source.rule, alone);
-  const usesOldSelf = first.program === undefined && compile(source.rule, both).program !== undefined;
-  const { program, text } = first.program ? first : compile(source.rule, both);
+  const alone = compile(source.rule, { ...both, variables: { self } });
+  const { program, text } = alone.program ? alone : compile(source.rule, both);
+  const usesOldSelf = alone.program === undefined && program !== undefined;
   const rule = { source, usesOldSelf, ...compileMessage(source, both) };
   if (program === undefined) return { ...rule, program, problem: `compilation failed: ${text}` };
   if (!isOf(program, "bool")) {
@@ -172,40 +175,58 @@ class RuleRun {
       else if (before !== undefined) variables["oldSelf"] = before;
       const outcome = this.#evaluate(program, variables);
       if (outcome === true) continue;
-      if (outcome === outOfSteps) {
-        const why = "validation failed due to running out of cost budget, no further validation rules will be run";
-        this.errors.push(invalidValue(field, kind, why));
-        this.#isOver = true;
-        return;
+      if (outcome instanceof OutOfBudgetError) {
+        if (this.#budget.isUsedUp) return this.#stop(invalidValue(field, kind, `validation ${overBudget}`));
+        // The result would not matter. So an object stays updatable if it is older than the rule or the limit.
+        if (!usesOldSelf && isUnchanged()) continue;
+        return this.#stop(invalidValue(field, kind, `'${outcome.message}': ${overLimit} rule: ${ruleText(source)}`));
       }
       if (outcome instanceof EvaluationError) {
-        this.errors.push(invalidValue(field, kind, `${outcome.message} evaluating rule: ${ruleText(source)}`));
+        this.errors.push(invalidValue(field, kind, `${failureText(outcome)} rule: ${ruleText(source)}`));
       } else if (usesOldSelf || !isUnchanged()) {
-        const detail = this.#message(rule, variables);
+        const made = rule.message && this.#evaluate(rule.message, variables);
+        if (made instanceof OutOfBudgetError) return this.#stop(invalidValue(field, kind, this.#costlyMessage(source)));
+        const detail = messageOf(source, made);
         this.errors.push(errorOf(source, { path, kind, detail, schema }));
       }
     }
   }
 
-  #evaluate(program: Program, variables: Record<string, Value>): Value | EvaluationError | typeof outOfSteps {
+  #evaluate(program: Program, variables: Record<string, Value>): Value | EvaluationError | OutOfBudgetError {
     try {
       return this.#budget.evaluate(program, variables);
     } catch (error) {
-      if (error instanceof EvaluationError) return error;
-      if (error instanceof OutOfBudgetError) return outOfSteps;
+      if (error instanceof EvaluationError || error instanceof OutOfBudgetError) return error;
       throw error;
     }
   }
 
-  #message({ source, message }: CompiledRule, variables: Record<string, Value>): string {
-    const made = message && this.#evaluate(message, variables);
-    const text = typeof made === "string" ? made.trim() : "";
-    const isFit = text !== "" && text.length <= messageLengthMax && !text.includes("\n");
-    return isFit ? text : source.message ? source.message.trim() : `failed rule: ${ruleText(source)}`;
+  #stop(error: FieldError): void {
+    this.errors.push(error);
+    this.#isOver = true;
+  }
+
+  #costlyMessage({ messageExpression }: ValidationRule): string {
+    if (this.#budget.isUsedUp) return `messageExpression evaluation ${overBudget}`;
+    return `${overLimit} messageExpression: ${JSON.stringify(messageExpression)}`;
   }
 }
 
-const outOfSteps = Symbol("out of steps");
+const overBudget = "failed due to running out of cost budget, no further validation rules will be run";
+const overLimit = "no further validation rules will be run due to call cost exceeds limit for";
+
+function failureText({ message }: EvaluationError): string {
+  if (!message.startsWith("no such overload")) return `${message} evaluating`;
+  return `'${message}': call arguments did not match a supported operator, function or macro signature for`;
+}
+
+/** `made` is the outcome of the messageExpression, if the rule has one. */
+function messageOf(source: ValidationRule, made: unknown): string {
+  const text = typeof made === "string" ? made.trim() : "";
+  const isFit = text !== "" && text.length <= messageLengthMax && !text.includes("\n");
+  return isFit ? text : source.message ? source.message.trim() : `failed rule: ${ruleText(source)}`;
+}
+
 const messageLengthMax = 5 * 1024;
 
 const ruleText = ({ message, rule }: ValidationRule): string => (message || rule).trim();

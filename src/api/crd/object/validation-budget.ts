@@ -4,6 +4,9 @@ import { Budget, SharedBudget } from "#api/cel/index.ts";
 /** The steps are enough for the largest object that fits into a request, if its patterns have a usual size. */
 const patternSteps = 20_000_000;
 
+/** A unit of upstream's cost takes up to three steps when strings are compared, and usually less than one. */
+const ruleSteps = { steps: 30_000_000, stepsOfEach: 3_000_000 };
+
 /** These steps take about 20 ms. */
 const briefPatternSteps = 1_000_000;
 const briefRuleSteps = 300_000;
@@ -13,7 +16,7 @@ let brief: ValidationBudget[] | undefined;
 
 export class ValidationBudget {
   readonly patterns = new Budget(brief ? briefPatternSteps : patternSteps);
-  readonly rules = brief ? new SharedBudget(briefRuleSteps) : new SharedBudget();
+  readonly rules = new SharedBudget(brief ? { steps: briefRuleSteps } : ruleSteps);
 
   constructor() {
     brief?.push(this);

@@ -1,7 +1,8 @@
 /**
- * DeviceRequests: selectors in ResourceClaims and DeviceClasses must be valid CEL, and admin access to devices that are
- * in use needs a label on the namespace.
+ * DeviceRequests: selectors in ResourceClaims and DeviceClasses must be valid CEL of a limited cost, and admin access
+ * to devices that are in use needs a label on the namespace.
  */
+import { equalJson } from "#lib/base/index.ts";
 import { forbiddenField, invalid, invalidValue, type FieldError, type KubeObject } from "#api/index.ts";
 import type {
   DeviceClass,
@@ -10,7 +11,14 @@ import type {
   ResourceClaim,
   ResourceClaimTemplate,
 } from "#api/types/resource.v1.ts";
-import { compile, deviceEnvironment, formatType } from "#api/cel/index.ts";
+import {
+  compile,
+  deviceEnvironment,
+  deviceSizeAt,
+  estimateCost,
+  expressionCostMax,
+  formatType,
+} from "#api/cel/index.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
 
 const adminLabel = "resource.kubernetes.io/admin-access";
@@ -21,9 +29,12 @@ export function deviceRequests(context: PluginContext): AdmissionPlugin {
     isRequired: true,
     operations: ["CREATE", "UPDATE"],
     matches: ({ definition, subresource }) => definition.group === "resource.k8s.io" && subresource === "",
-    async validate({ definition, name, namespace, object, operation }) {
+    async validate({ definition, name, namespace, object, oldObject, operation }) {
       const { kind, group } = definition;
-      const { selectors, requests, path } = deviceFields(kind, object!);
+      const fields = deviceFields(kind, object!);
+      // Stored selectors are not checked again, because they can be older than a limit.
+      if (oldObject && equalJson(fields, deviceFields(kind, oldObject))) return;
+      const { selectors, requests, path } = fields;
       const errors = [
         ...selectorErrors(selectors, "spec.selectors"),
         ...requests.flatMap((request, index) => requestErrors(request, `${path}[${index}]`)),
@@ -75,7 +86,11 @@ function selectorErrors(selectors: readonly DeviceSelector[] = [], path: string)
     const { program, text } = compile(expression, deviceEnvironment);
     const field = `${path}[${index}].cel.expression`;
     if (!program) return [invalidValue(field, expression, `compilation failed: ${text}`)];
-    const isBool = ["bool", "dyn"].includes(formatType(program.type));
-    return isBool ? [] : [invalidValue(field, expression, "must evaluate to bool")];
+    const type = formatType(program.type);
+    if (type !== "bool" && type !== "dyn") {
+      return [invalidValue(field, expression, `must evaluate to bool or the unknown type, not ${type}`)];
+    }
+    const cost = estimateCost(expression, deviceEnvironment, deviceSizeAt);
+    return cost > expressionCostMax ? [forbiddenField(field, "too complex, exceeds cost limit")] : [];
   });
 }

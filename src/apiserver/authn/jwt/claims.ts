@@ -92,7 +92,7 @@ const stepsMax = 1_000_000;
 
 class Evaluation {
   readonly #variables: Variables;
-  readonly #budget = new SharedBudget(stepsMax);
+  readonly #budget = new SharedBudget({ steps: stepsMax });
 
   constructor(variables: Variables) {
     this.#variables = variables;

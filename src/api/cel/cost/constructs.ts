@@ -1,0 +1,76 @@
+/** The costs of everything in an expression that is not a call. */
+import type { CallExpr, Expr, Macro } from "../ast.ts";
+import type { Checked } from "../checker.ts";
+
+export const creationCosts = { list: 10, map: 30, struct: 40 } as const;
+
+export type Loop = Exclude<Macro, "optMap" | "optFlatMap" | "bind">;
+
+/** cel-go expands a macro to a loop with an accumulator. These are the costs of the code that it adds. */
+interface LoopCost {
+  /** `condition` is paid before each element, to find out whether the result is already known. */
+  readonly condition: number;
+  /** `step` is paid for each element that goes into the result. */
+  readonly step: number;
+  readonly result: number;
+  readonly builds?: "list" | "map";
+}
+
+const appending = { condition: 0, step: 2 + creationCosts.list, result: 1, builds: "list" } as const;
+
+export const loopCosts: Readonly<Record<Loop, LoopCost>> = {
+  all: { condition: 2, step: 1, result: 1 },
+  exists: { condition: 3, step: 1, result: 1 },
+  existsOne: { condition: 0, step: 2, result: 2 },
+  filter: { ...appending, step: appending.step + 1 },
+  map: appending,
+  transformList: appending,
+  sortBy: { ...appending, result: 3 },
+  transformMap: { condition: 0, step: 3, result: 1, builds: "map" },
+  transformMapEntry: { condition: 0, step: 2, result: 1, builds: "map" },
+};
+
+export const isIndex = ({ name }: CallExpr): boolean => name === "_[_]" || name === "_[?_]";
+
+/** Returns whether `expr` is a read such as `a.b[0]`, which costs 1 in addition to its fields and indexes. */
+export function isRead(expr: Expr, { references }: Checked): boolean {
+  const reference = references.get(expr);
+  if (reference) return reference.kind !== "type";
+  if (expr.kind === "select" && expr.mode === "test") return false;
+  let start = expr;
+  for (let inner = containerOf(start); inner; inner = containerOf(start)) start = inner;
+  return start !== expr && start.kind !== "conditional";
+}
+
+function containerOf(expr: Expr): Expr | undefined {
+  if (expr.kind === "select") return expr.operand;
+  return expr.kind === "call" && isIndex(expr) ? expr.args[0] : undefined;
+}
+
+const conversions: ReadonlySet<string> = new Set(
+  "bool bytes double duration dyn int string timestamp type uint".split(" "),
+);
+
+/** cel-go evaluates constants when it compiles, so they cost nothing afterwards. */
+export function isConstant(expr: Expr, checked: Checked): boolean {
+  const is = (part: Expr): boolean => isConstant(part, checked);
+  switch (expr.kind) {
+    case "literal":
+      return true;
+    case "list":
+      return expr.elements.every(({ value }) => is(value));
+    case "map":
+      return expr.entries.every(({ key, value }) => is(key) && is(value));
+    case "call":
+      return conversions.has(expr.name) && expr.args.every(is);
+    default:
+      return checked.references.get(expr)?.kind === "type";
+  }
+}
+
+/** A search in a constant list is free too, because cel-go makes a set of the list. */
+export function isFreeCall(expr: CallExpr, checked: Checked): boolean {
+  if (expr.name !== "@in") return isConstant(expr, checked);
+  const container = expr.args[1]!;
+  return container.kind === "list" && isConstant(container, checked);
+}

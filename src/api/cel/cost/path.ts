@@ -1,0 +1,29 @@
+/**
+ * A Path leads from a variable to a value in it: `self`, `ports`, `@items`, `name`.
+ *
+ * cel-go keeps paths in slices of Go, so two paths that extend the same one can share their last name: the later one
+ * overwrites it. That makes some estimates too low, and definitions in use can depend on those. So paths here share
+ * their names in the same way (decision 0120).
+ */
+export class Path {
+  static readonly none = new Path([], 0);
+  readonly #shared: string[];
+  readonly #length: number;
+
+  private constructor(shared: string[], length: number) {
+    this.#shared = shared;
+    this.#length = length;
+  }
+
+  get names(): string[] {
+    return this.#shared.slice(0, this.#length);
+  }
+
+  to(name: string): Path {
+    // The capacity of a slice doubles, so it is full when its length is a power of two.
+    const isFull = (this.#length & (this.#length - 1)) === 0;
+    const shared = isFull ? this.names : this.#shared;
+    shared[this.#length] = name;
+    return new Path(shared, this.#length + 1);
+  }
+}

@@ -1,0 +1,32 @@
+/** Costs depend on sizes: the characters of a string, the elements of a list, the entries of a map. */
+import { textLength } from "../library/standard.ts";
+import { isList, MapValue, Optional, type Value } from "../values.ts";
+
+/** A Size is the range in which the size of a value lies, as far as it is known before the evaluation. */
+export interface Size {
+  readonly min: number;
+  readonly max: number;
+}
+
+/** Upstream counts with 64 bits, and stops at their end. Unlike Infinity, this number gives 0 when multiplied by 0. */
+export const unbounded = 2 ** 64;
+
+export const between = (min: number, max: number): Size => ({
+  min: Math.min(min, unbounded),
+  max: Math.min(max, unbounded),
+});
+export const exactly = (size: number): Size => between(size, size);
+export const upTo = (max: number): Size => between(0, max);
+export const unknownSize = upTo(unbounded);
+
+export const either = (a: Size, b: Size): Size => between(Math.min(a.min, b.min), Math.max(a.max, b.max));
+
+export function sizeOfValue(value: Value): number {
+  if (typeof value === "string") return textLength(value);
+  if (typeof value !== "object") return 1;
+  if (isList(value) || value instanceof Uint8Array) return value.length;
+  if (value instanceof MapValue) return value.size;
+  if (!(value instanceof Optional) || value.value === undefined) return 1;
+  // No steps are spent on the text inside an optional, so its code points must not be counted.
+  return typeof value.value === "string" ? value.value.length : sizeOfValue(value.value);
+}

@@ -1,0 +1,94 @@
+/** The sizes that upstream assumes for the values of a schema. Without a limit in it, a value can fill a request. */
+import { isKeyword, type SizeAt, unescapeName } from "#api/cel/index.ts";
+import { fieldsOf } from "../cel-type.ts";
+import { isIntOrString, itemsOf, type Schema, valuesOf } from "../schema.ts";
+
+const requestBytesMax = 3 * 1024 * 1024;
+/** Quotes or brackets take two bytes. */
+const contentBytesMax = requestBytesMax - 2;
+const characterBytesMax = 4;
+
+const timeBytes = new Map([
+  ["duration", { min: 3, max: 32 }],
+  ["date", { min: 12, max: 12 }],
+  ["date-time", { min: 21, max: 32 }],
+]);
+
+/** Upstream gives the keys of maps no length. */
+const keySchema: Schema = { type: "string", maxLength: 0 };
+
+/** One SchemaSizes serves all rules of a definition, so that each part of its schema is measured once. */
+export class SchemaSizes {
+  readonly #bytesMin = new Map<Schema, number | undefined>();
+  readonly #sizesMax = new Map<Schema, number>();
+  readonly #fields = new Map<Schema, Readonly<Record<string, Schema>>>();
+
+  /** As in upstream, every path begins at `self`, whatever its first name is. */
+  below(self: Schema): SizeAt {
+    return (path) => {
+      let schema: Schema | undefined = self;
+      for (const name of path.slice(1)) schema &&= this.#part(schema, name);
+      return schema && this.#sizesMax.getOrInsertComputed(schema, (found) => this.#sizeMax(found));
+    };
+  }
+
+  /** Returns how many values of the schema fit into a request. */
+  countMax(schema: Schema): number {
+    return Math.floor(requestBytesMax / ((this.#smallest(schema) ?? 0) + 1));
+  }
+
+  field(schema: Schema, name: string): Schema | undefined {
+    const fields = this.#fields.getOrInsertComputed(schema, () => fieldsOf(schema));
+    return Object.hasOwn(fields, name) ? fields[name] : undefined;
+  }
+
+  #part(schema: Schema, name: string): Schema | undefined {
+    if (name === "@items" || name === "@values") return itemsOf(schema) ?? valuesOf(schema);
+    if (name === "@keys") return valuesOf(schema) && keySchema;
+    // Upstream finds the size of `self.__namespace__`, but not that of `self.namespace`.
+    return isKeyword(name) ? undefined : this.field(schema, unescapeName(name));
+  }
+
+  #sizeMax(schema: Schema): number {
+    if (isIntOrString(schema) || schema.type === "string") return Math.max(textSizeMax(schema), 0);
+    const items = itemsOf(schema);
+    const element = items ?? valuesOf(schema);
+    if (element === undefined) return 0;
+    // An item needs a comma. The value of a map also needs a key.
+    const elementBytes = (this.#smallest(element) ?? 0) + (items ? 1 : 6);
+    const limit = items ? schema.maxItems : schema.maxProperties;
+    return Math.max(Number(limit ?? Math.floor(contentBytesMax / elementBytes)), 0);
+  }
+
+  /** Returns the bytes of the shortest JSON, or undefined if the schema has no type in CEL. */
+  #smallest(schema: Schema): number | undefined {
+    return this.#bytesMin.getOrInsertComputed(schema, () => {
+      if (isIntOrString(schema) || schema.type === "integer" || schema.type === "number") return 1;
+      if (schema.type === "boolean") return "true".length;
+      if (schema.type === "string") return timeBytes.get(schema.format ?? "")?.min ?? '""'.length;
+      const element = itemsOf(schema) ?? valuesOf(schema);
+      if (element) return this.#smallest(element) && "[]".length;
+      return schema.type === "object" ? this.#smallestObject(schema) : undefined;
+    });
+  }
+
+  #smallestObject(schema: Schema): number {
+    let bytes = "{}".length;
+    for (const name of new Set(schema.required)) {
+      const field = this.field(schema, name);
+      const value = field && field.default === undefined ? this.#smallest(field) : undefined;
+      if (value !== undefined) bytes += Buffer.byteLength(`"${name}":,`) + value;
+    }
+    return bytes;
+  }
+}
+
+function textSizeMax(schema: Schema): number {
+  const { format = "", enum: choices = [] } = isIntOrString(schema) ? {} : schema;
+  const time = timeBytes.get(format);
+  if (time) return time.max;
+  if (schema.maxLength !== undefined) return Number(schema.maxLength) * (format === "byte" ? 1 : characterBytesMax);
+  if (choices.length === 0 || format === "byte") return contentBytesMax;
+  const texts = choices.filter((choice) => typeof choice === "string");
+  return texts.reduce((longest, text) => Math.max(longest, Buffer.byteLength(text)), 0);
+}

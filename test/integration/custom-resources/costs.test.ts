@@ -1,0 +1,31 @@
+/** The figures in the file are those that the libraries of Kubernetes 1.37 report for the same expressions. */
+import { expect, test } from "bun:test";
+import { Budget, compile, deviceEnvironment, deviceSizeAt, estimateCost, evaluate, fromJson } from "#api/cel/index.ts";
+import { celTypeOf } from "#api/crd/cel-type.ts";
+import { SchemaSizes } from "#api/crd/definition/schema-sizes.ts";
+import { environmentOf } from "#api/crd/object/validate-rules.ts";
+import upstream from "../../testdata/custom-resources/upstream-costs.json";
+
+/** A cost that depends on an unknown size has more digits than a double holds. */
+const figure = (cost: number) => (cost > 1e15 ? "unlimited" : cost);
+
+test("rules have upstream's estimate, cost and result", () => {
+  const type = celTypeOf(upstream.schema, "self")!;
+  const self = fromJson(upstream.value, type);
+  const found = upstream.rules.map(({ rule }) => {
+    const environment = environmentOf({ rule }, type);
+    const budget = new Budget(Infinity);
+    const result = evaluate(compile(rule, environment).program!, { self, oldSelf: self }, budget);
+    const estimate = figure(estimateCost(rule, environment, new SchemaSizes().below(upstream.schema)));
+    return { rule, estimate, cost: budget.cost, result };
+  });
+  expect<unknown>(found).toEqual(upstream.rules);
+});
+
+test("selectors of devices have upstream's estimate", () => {
+  const found = upstream.selectors.map(({ selector }) => ({
+    selector,
+    estimate: figure(estimateCost(selector, deviceEnvironment, deviceSizeAt)),
+  }));
+  expect<unknown>(found).toEqual(upstream.selectors);
+});
