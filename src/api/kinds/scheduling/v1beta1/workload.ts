@@ -18,8 +18,8 @@ export const workloads = defineResource<Workload>({
   allowsUnconditionalUpdate: false,
   validate: ({ spec }) => [...validateController(spec?.controllerRef), ...validateTemplates(spec?.podGroupTemplates)],
   validateUpdate: ({ spec: next }, { spec: old }) => [
-    ...validateImmutable(next?.controllerRef, old.controllerRef, "spec.controllerRef"),
-    ...validateTemplatesUpdate(next?.podGroupTemplates, old.podGroupTemplates),
+    ...validateImmutable(next?.controllerRef, old?.controllerRef, "spec.controllerRef"),
+    ...validateTemplatesUpdate(next?.podGroupTemplates, old?.podGroupTemplates),
   ],
   columns: [nameColumn, ageColumn],
 });
