@@ -31,6 +31,8 @@ export interface Cluster extends AsyncDisposable {
 }
 
 const podCidrs = { IPv4: "10.42.0.0/16", IPv6: "fd00:42::/56" } as const;
+/** A spec gives a Service an address from these ranges for documentation. By default, kubun allows no external IP. */
+const externalIps = "203.0.113.0/24,2001:db8::/96";
 const builtAgent = resolve(import.meta.dir, "..", "..", "dist", "agent");
 
 /** Needs root, and network and mount namespaces that no other program uses. Resolves when all agents are ready. */
@@ -72,7 +74,8 @@ interface Site {
 
 async function startOnSegment(segment: Segment, site: Site, options: ClusterOptions): Promise<Cluster["crashed"]> {
   const { stack, folder, binary, authorityFile, kubeconfig } = site;
-  const { families, agentFlags, results } = options;
+  const { families, results } = options;
+  const agentFlags = ["--external-ips", externalIps, ...options.agentFlags];
   const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
   const world = createSystemWorld({ level: "error" });
   const command = ["env", `NODE_EXTRA_CA_CERTS=${authorityFile}`, binary];

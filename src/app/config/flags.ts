@@ -66,6 +66,11 @@ const node = {
     description: "leave out: PodSecurity, LimitRanger, …",
     readList: (texts) => texts,
   },
+  externalIpRanges: {
+    flag: "--external-ips <cidrs>",
+    description: "ranges that Services may use in externalIPs (default: none); several with commas",
+    readList: read.cidrs,
+  },
   admissionConfigFile: {
     flag: "--admission-control-config-file <file>",
     description: "AdmissionConfiguration, as kube-apiserver takes it",
@@ -224,11 +229,6 @@ const cluster = {
         .map((range) => serviceCidrs[familyOf(range)])
         .join(),
     read: read.cidrOfEachFamily([64, 124]),
-  },
-  externalIpRanges: {
-    flag: "--external-ips <cidrs>",
-    description: "ranges that Services may use in externalIPs (default: none); several with commas",
-    readList: read.cidrs,
   },
   nodePorts: {
     flag: "--node-port-range <range>",
