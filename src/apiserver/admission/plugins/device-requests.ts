@@ -29,11 +29,11 @@ export function deviceRequests(context: PluginContext): AdmissionPlugin {
     isRequired: true,
     operations: ["CREATE", "UPDATE"],
     matches: ({ definition, subresource }) => definition.group === "resource.k8s.io" && subresource === "",
-    async validate({ definition, name, namespace, object, oldObject, operation }) {
+    async validate({ definition, name, namespace, object, old, operation }) {
       const { kind, group } = definition;
       const fields = deviceFields(kind, object!);
       // Stored selectors are not checked again, because they can be older than a limit.
-      if (oldObject && equalJson(fields, deviceFields(kind, oldObject))) return;
+      if (old && equalJson(fields, deviceFields(kind, old))) return;
       const { selectors, requests, path } = fields;
       const errors = [
         ...selectorErrors(selectors, "spec.selectors"),
