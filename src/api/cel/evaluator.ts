@@ -137,7 +137,12 @@ class Planner {
         const found = read(frame);
         return found instanceof Optional ? found.value !== undefined : found !== undefined;
       };
-    if (mode === "value") return (frame) => read(frame) ?? noSuchKey(field);
+    if (mode === "value") {
+      return (frame) => {
+        const found = read(frame);
+        return found === undefined ? noSuchKey(field) : found;
+      };
+    }
     return (frame) => {
       const found = read(frame);
       return found instanceof Optional ? found : found === undefined ? Optional.none : new Optional(found);

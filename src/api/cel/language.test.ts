@@ -261,6 +261,10 @@ test("syntax errors", () => {
   ).toEqual([]);
 });
 
+test("a key whose value is null exists", () => {
+  expect(run("object.a == null", { object: { a: null } })).toBe(true);
+});
+
 test("cel.bind evaluates its value on the first use, and exists only where the environment has it", () => {
   const environment = { variables: {}, functions: kubernetesFunctions, hasBind: true };
   const result = (expression: string) => evaluate(compile(expression, environment).program!, {}, new Budget(100));

@@ -207,24 +207,24 @@ describe("rules", () => {
       { rule: "self.min <= self.max", messageExpression: "'%d is more than %d'.format([self.min, self.max])" },
     ];
     expect(problems(ruled(rules, range), { min: 2, max: 1 })).toEqual([
-      'spec: Invalid value: "object": failed rule: self.min <= self.max',
+      "spec: Invalid value: failed rule: self.min <= self.max",
       "spec.min: Forbidden: upside down",
-      'spec: Invalid value: "object": 2 is more than 1',
+      "spec: Invalid value: 2 is more than 1",
     ]);
   });
 
   test("with oldSelf only run if there is an old value", () => {
     const fixed = ruled([{ rule: "self == oldSelf", message: "is immutable" }], { type: "integer" });
     expect(problems(fixed, 1)).toEqual([]);
-    expect(problems(fixed, 2, 1)).toEqual(['spec: Invalid value: "integer": is immutable']);
+    expect(problems(fixed, 2, 1)).toEqual(["spec: Invalid value: 2: is immutable"]);
     const tags: Schema = { type: "array", items: text, "x-kubernetes-list-type": "set" };
     const open: Schema = { type: "object", properties: { tags }, "x-kubernetes-preserve-unknown-fields": true };
     const frozen = ruled([{ rule: "self == oldSelf", message: "is immutable" }], open);
     expect(problems(frozen, { tags: ["a", "b"], x: 1 }, { tags: ["b", "a"], x: 1 })).toEqual([]);
-    expect(problems(frozen, { x: 2 }, { x: 1 })).toEqual(['spec: Invalid value: "object": is immutable']);
+    expect(problems(frozen, { x: 2 }, { x: 1 })).toEqual(["spec: Invalid value: is immutable"]);
     const rule = "oldSelf.hasValue() || self < 5";
     const first = ruled([{ rule, optionalOldSelf: true, message: "begins low" }], { type: "integer" });
-    expect(problems(first, 9)).toEqual(['spec: Invalid value: "integer": begins low']);
+    expect(problems(first, 9)).toEqual(["spec: Invalid value: 9: begins low"]);
     expect(problems(first, 9, 1)).toEqual([]);
   });
 

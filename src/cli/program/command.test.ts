@@ -32,6 +32,7 @@ describe("arguments in kubectl's notation", () => {
     ["-n kube-system get pods -n default", { namespace: "default" }],
     ["get pods -n=kube-system -l=app=web", { namespace: "kube-system", selector: "app=web" }],
     ["get pods -l app=web,tier!=back -A", { selector: "app=web,tier!=back", allNamespaces: true }],
+    ["join m1 --external-ips 203.0.113.0/24", { externalIps: ["203.0.113.0/24"] }],
     ["get pods --watch=true", { watch: true }],
     ["get pods --watch=false", {}],
     ["get pods --no-headers", { headers: false }],

@@ -64,7 +64,7 @@ test("ServerSideApply should work for CRDs", async () => {
   const ports = [1, 2, 3].map((number) => ({ number }));
   expect(refusal(await apply("c", { ports }))).toEqual([
     422,
-    'Thing.apply.example.com "one" is invalid: spec: Invalid value: "object": two ports at most',
+    'Thing.apply.example.com "one" is invalid: spec: Invalid value: two ports at most',
   ]);
   const unknown = await apply("c", { color: "red" });
   expect(refusal(unknown)).toEqual([

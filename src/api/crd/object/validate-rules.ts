@@ -187,7 +187,7 @@ class RuleRun {
         const made = rule.message && this.#evaluate(rule.message, variables);
         if (made instanceof OutOfBudgetError) return this.#stop(invalidValue(field, kind, this.#costlyMessage(source)));
         const detail = messageOf(source, made);
-        this.errors.push(errorOf(source, { path, kind, detail, schema }));
+        this.errors.push(errorOf(source, { path, value, detail, schema }));
       }
     }
   }
@@ -239,19 +239,21 @@ function unchanged({ value, old }: Omit<Place, "isUnchanged">, parent: Place): (
 
 function errorOf(
   rule: ValidationRule,
-  at: { readonly path: string; readonly kind: string; readonly detail: string; readonly schema: Schema },
+  at: { readonly path: string; readonly value: unknown; readonly detail: string; readonly schema: Schema },
 ): FieldError {
   const inside = rule.fieldPath ? findField(rule.fieldPath, at.schema) : undefined;
   const below = typeof inside === "object" ? inside.path : "";
   const field = [at.path, below].filter((part) => part !== "").join(".") || "<nil>";
+  // Objects and lists can be large, so the message leaves them out.
+  const shown = at.schema.type === "object" || at.schema.type === "array" ? undefined : at.value;
   switch (rule.reason) {
     case "FieldValueForbidden":
       return forbiddenField(field, at.detail);
     case "FieldValueRequired":
       return required(field, at.detail);
     case "FieldValueDuplicate":
-      return duplicate(field, at.kind);
+      return duplicate(field, shown);
     default:
-      return invalidValue(field, at.kind, at.detail);
+      return invalidValue(field, shown, at.detail);
   }
 }

@@ -101,7 +101,7 @@ export const customSamples: readonly KindSample[] = [
       [
         "a value that violates a rule",
         (object) => void (object.spec = { cronSpec: "* * * * *", replicas: 5 }),
-        ['spec: Invalid value: "object": too much'],
+        ["spec: Invalid value: too much"],
       ],
     ],
     invalidStatus: [
