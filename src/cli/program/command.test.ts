@@ -32,7 +32,6 @@ describe("arguments in kubectl's notation", () => {
     ["-n kube-system get pods -n default", { namespace: "default" }],
     ["get pods -n=kube-system -l=app=web", { namespace: "kube-system", selector: "app=web" }],
     ["get pods -l app=web,tier!=back -A", { selector: "app=web,tier!=back", allNamespaces: true }],
-    ["join m1 --external-ips 203.0.113.0/24", { externalIps: ["203.0.113.0/24"] }],
     ["get pods --watch=true", { watch: true }],
     ["get pods --watch=false", {}],
     ["get pods --no-headers", { headers: false }],
@@ -107,4 +106,9 @@ describe("the program", () => {
       });
     }
   });
+});
+
+test("a server that joins takes the ranges of external IPs, because each server reads them for itself", async () => {
+  const { options } = await parse("join m1 --external-ips 203.0.113.0/24");
+  expect(options).toMatchObject({ externalIps: ["203.0.113.0/24"] });
 });
