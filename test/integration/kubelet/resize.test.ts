@@ -51,6 +51,7 @@ describe("a resize", () => {
       allocatedResources: { cpu: "300m", memory: "32Mi" },
       resources: size("300m", "32Mi"),
     });
+    expect(pod.status!.allocatedResources).toEqual({ cpu: "300m", memory: "32Mi" });
     expect(await limitsOf(t, "p")).toEqual(["30000/32", "30000/32"]);
     const reasons = (await t.events("p")).map((each) => each.split(":")[0]);
     expect(reasons.slice(-2)).toEqual(["ResizeStarted", "ResizeCompleted"]);

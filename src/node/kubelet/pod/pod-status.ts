@@ -60,11 +60,13 @@ export function podStatusOf(input: StatusInput): PodStatus {
 const endWaiting = (status: ApiContainerStatus): ApiContainerStatus =>
   status.state?.waiting ? { ...status, state: { terminated: unknownEnd } } : status;
 
-/** Only pods with pod-level resources get these fields. For all others, the statuses of the containers say the same. */
+/** Only pods with pod-level resources get `resources`. For all others, the statuses of the containers say the same. */
 function podLevelResourcesOf({ pod, resize }: PodView): Pick<PodStatus, "allocatedResources" | "resources"> {
-  if (!hasPodLevelResources(specOf(pod))) return {};
+  const requests = podAmounts(pod, "requests");
+  const allocatedResources = requests.size > 0 ? formatAmounts(requests) : undefined;
+  if (!hasPodLevelResources(specOf(pod))) return { allocatedResources };
   const resources = (resize.inProgress && pod.status?.resources) || specOf(pod).resources;
-  return { allocatedResources: formatAmounts(podAmounts(pod, "requests")), resources };
+  return { allocatedResources, resources };
 }
 
 type OfRole = (...roles: readonly ContainerRole[]) => readonly ApiContainerStatus[];
