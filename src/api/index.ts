@@ -111,3 +111,4 @@ export {
   planComponentConditions,
   probeComponent,
 } from "./meta/node-health.ts";
+export { isPlaceholder, placeholderVersion, placeholderWarnings } from "./kinds/apiextensions/v1/placeholder.ts";

@@ -3,6 +3,7 @@ import type { KubeObject } from "../meta/object.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { Condition, LabelSelector } from "../types/meta.v1.ts";
 import text from "../data/gateway-api.jsonl" with { type: "text" };
+import { placeholderAnnotation } from "../kinds/apiextensions/v1/placeholder.ts";
 
 export const gatewayGroup = "gateway.networking.k8s.io";
 
@@ -225,21 +226,12 @@ interface DefinitionLine {
   readonly schema: JSONSchemaProps;
 }
 
-/** Returns whether a cluster has brought the definition along. Those that users install have descriptions. */
-export const isBundledDefinition = ({ spec }: CustomResourceDefinition): boolean =>
-  spec.versions.every(({ schema }) => schema?.openAPIV3Schema?.description === undefined);
-
-export function isOutdatedDefinition(present: CustomResourceDefinition, bundled: CustomResourceDefinition): boolean {
-  const versionOf = ({ metadata }: CustomResourceDefinition) =>
-    metadata.annotations?.[`${gatewayGroup}/bundle-version`] ?? "";
-  return versionOf(present).localeCompare(versionOf(bundled), "en", { numeric: true }) < 0;
-}
-
 /** The definitions are parsed when the cluster is made, and not kept. */
 export function gatewayDefinitions(): readonly CustomResourceDefinition[] {
   const lines = text.trimEnd().split("\n");
   return lines.map((line) => {
     const { name, annotations, names, scope, versions, schema } = JSON.parse(line) as DefinitionLine;
+    annotations[placeholderAnnotation] = annotations[`${gatewayGroup}/bundle-version`]!;
     return {
       metadata: { name: `${name}.${gatewayGroup}`, annotations },
       spec: {

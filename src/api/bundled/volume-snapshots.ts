@@ -2,6 +2,7 @@
 import type { KubeObject } from "../meta/object.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { ObjectReference } from "../types/core.v1.ts";
+import { placeholderAnnotation } from "../kinds/apiextensions/v1/placeholder.ts";
 
 export const snapshotGroup = "snapshot.storage.k8s.io";
 
@@ -178,6 +179,7 @@ function definitionOf(
 ): CustomResourceDefinition {
   const annotations = {
     "api-approved.kubernetes.io": "https://github.com/kubernetes-csi/external-snapshotter/pull/814",
+    [placeholderAnnotation]: "1",
   };
   const all = [...columns, ["Age", "date", ".metadata.creationTimestamp"] as const];
   return {

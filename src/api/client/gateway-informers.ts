@@ -75,8 +75,8 @@ export class GatewayInformers {
 
 const open = (informers: InformerSet) => ({
   httpRoutes: informers.informer(gatewayResources.httpRoutes),
-  grpcRoutes: informers.informer(gatewayResources.grpcRoutes),
-  // Definitions that a user has installed may be older than these two kinds.
+  // Definitions that a user has installed may be older than these three kinds.
+  grpcRoutes: informers.informer(gatewayResources.grpcRoutes, { isOptional: true }),
   tlsRoutes: informers.informer(gatewayResources.tlsRoutes, { isOptional: true }),
   tlsPolicies: informers.informer(gatewayResources.tlsPolicies, { isOptional: true }),
   grants: informers.informer(gatewayResources.grants),

@@ -13,6 +13,7 @@ import {
   badRequest,
   dropGatedFields,
   invalid,
+  isPlaceholder,
   type KubeObject,
   type ResourceDefinition,
 } from "#api/index.ts";
@@ -71,6 +72,11 @@ export function ownWrite(nowMs: number, leaderKey?: LeaderKey): WriteRequest {
   return { user, manager, nowMs, dryRun: false, subresource: "", warn: () => {}, leaderKey, client: undefined, size };
 }
 
+interface CreateRequest extends WriteRequest {
+  /** The object is admitted as a new one, and then takes the place of the placeholder with its name. */
+  readonly isReplacement?: boolean;
+}
+
 export interface UpdateRequest extends WriteRequest {
   /** The default is the strategy of the object itself. */
   readonly strategy?: UpdateStrategy;
@@ -94,7 +100,7 @@ export class Registry extends ObjectStore {
     this.#offloader = options.offloader;
   }
 
-  async create(definition: ResourceDefinition, object: KubeObject, request: WriteRequest): Promise<StoredObject> {
+  async create(definition: ResourceDefinition, object: KubeObject, request: CreateRequest): Promise<StoredObject> {
     const { namespace = "" } = object.metadata;
     clearSystemMetadata(object);
     await this.setOwners(definition, object, undefined, request, request.size.bytes);
@@ -124,7 +130,7 @@ export class Registry extends ObjectStore {
   async #createNamed(
     definition: ResourceDefinition,
     object: KubeObject,
-    request: WriteRequest,
+    request: CreateRequest,
   ): Promise<StoredObject | undefined> {
     const { nowMs, user, warn, size } = request;
     const { resourceVersion } = object.metadata;
@@ -141,7 +147,22 @@ export class Registry extends ObjectStore {
     // Upstream's store makes this check. So it comes last, and a dry run passes without it.
     if (resourceVersion && !request.dryRun)
       throw badRequest("resourceVersion should not be set on objects to be created");
+    if (request.isReplacement) return this.#replacePlaceholder(definition, object, request);
     return this.insert(definition, object, request);
+  }
+
+  /** The definition keeps its uid and its status, so its objects are served without a gap. */
+  #replacePlaceholder(definition: ResourceDefinition, object: KubeObject, request: WriteRequest): Promise<StoredObject> {
+    const name = object.metadata.name!;
+    const change: Change = async (current) => {
+      const old = current as KubeObject;
+      if (!isPlaceholder(old)) throw alreadyExists(resourceName(definition), name);
+      const next = cloneJson(object);
+      clearSystemMetadata(next);
+      await this.prepare(definition, next, old, { ...request, strategy: mainStrategy }, request.size.bytes);
+      return next;
+    };
+    return this.replace(definition, { namespace: "", name }, change, request);
   }
 
   /**

@@ -1,5 +1,5 @@
 /** Validation of CustomResourceDefinitions. It is not in `kinds/` because it needs schemas and CEL. */
-import type { KubeObject, ResourceDefinition } from "#api/index.ts";
+import { type KubeObject, placeholderWarnings, type ResourceDefinition } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { isKnownFormat } from "../object/formats.ts";
 import { hasSchema } from "../schema.ts";
@@ -18,7 +18,7 @@ export const definitionRules: Rules = {
   warnings(next, old) {
     const before = new Set(old ? unknownFormats(of(old)) : []);
     const added = unknownFormats(of(next)).filter((format) => !before.has(format));
-    return added.map((format) => `unrecognized format ${JSON.stringify(format)}`);
+    return [...added.map((format) => `unrecognized format ${JSON.stringify(format)}`), ...(old ? placeholderWarnings(of(next), of(old)) : [])];
   },
 };
 

@@ -25,6 +25,7 @@ import {
   writeRequest,
   type ResourceRequest,
 } from "../request.ts";
+import { isAboutDefinition, replacesPlaceholder } from "../placeholders.ts";
 
 /** Attempts while the object is created or deleted at the same time. */
 const triesMax = 5;
@@ -83,7 +84,8 @@ export async function applyPatchTo(
   for (let tries = 1; ; tries++) {
     try {
       const isThere = info.subresource !== "" || (await registry.find(definition, info)) !== undefined;
-      if (isThere) {
+      const isReplacement = isAboutDefinition(request) && (await replacesPlaceholder(request, configuration));
+      if (isThere && !isReplacement) {
         return { stored: await registry.update(definition, info, apply, { ...owned, strategy }), isCreated: false };
       }
       const creation = { ...request, info: { ...info, verb: "create" } };
@@ -93,7 +95,8 @@ export async function applyPatchTo(
       const object = await apply(names, 0);
       checkNoUid(request, object);
       const { client } = writeRequest(creation, write.dryRun);
-      return { stored: await registry.create(definition, object, { ...owned, client }), isCreated: true };
+      const stored = await registry.create(definition, object, { ...owned, client, isReplacement });
+      return { stored, isCreated: true };
     } catch (error) {
       // The object was created or deleted since `find`.
       const isRace = info.subresource === "" && isReason(error, "AlreadyExists", "NotFound");

@@ -8,8 +8,6 @@ import {
   gatewayGroup,
   gatewayResources,
   type GatewayRoute,
-  isBundledDefinition,
-  isOutdatedDefinition,
   isReason,
 } from "#api/index.ts";
 import { type ResourceReference, resourceReferences } from "#api/client/index.ts";
@@ -22,9 +20,10 @@ import {
 } from "#api/routing/index.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
 import { addressesOf, concernsAddresses, isEligible } from "../load-balancer/node-addresses.ts";
+import { keepPlaceholders, placeholderPermission } from "../shared/placeholders.ts";
 import { ReferenceChecks, referencePermission } from "../shared/reference-checks.ts";
 import { followRouting } from "../shared/routing.ts";
-import { createIfAbsent, ifFound, writeAll, writeStatus } from "../shared/writes.ts";
+import { createIfAbsent, writeAll, writeStatus } from "../shared/writes.ts";
 import { OwnAddresses } from "./own-addresses.ts";
 import { newProblems, statusOfClass, statusOfGateway, statusOfPolicy, statusOfRoute } from "./status.ts";
 
@@ -43,11 +42,7 @@ export const gatewayController: ControllerDescriptor = {
   name: "gateway-controller",
   concurrency: 1,
   permissions: [
-    {
-      apiGroups: ["apiextensions.k8s.io"],
-      resources: ["customresourcedefinitions"],
-      verbs: ["create", "get", "update"],
-    },
+    placeholderPermission,
     { apiGroups: [gatewayGroup], resources: ["gatewayclasses"], verbs: ["create"] },
     {
       apiGroups: [gatewayGroup],
@@ -81,28 +76,6 @@ export const gatewayController: ControllerDescriptor = {
       hasClass = true;
     }
 
-    /** Definitions that a user has installed stay as they are, and get no further ones of another version beside them. */
-    async function keepDefinitions(): Promise<void> {
-      const definitions = resources.customResourceDefinitions;
-      const bundled = gatewayDefinitions();
-      const present = await Promise.all(
-        bundled.map(({ metadata }) => ifFound(client.get(definitions, { name: metadata.name! }))),
-      );
-      hasDefinitions = present.some((each) => each && !isBundledDefinition(each));
-      for (const [index, wanted] of hasDefinitions ? [] : bundled.entries()) {
-        const before = present[index];
-        if (before === undefined) await createIfAbsent(client, definitions, wanted);
-        else if (isOutdatedDefinition(before, wanted)) {
-          await client.update(definitions, {
-            ...before,
-            metadata: { ...before.metadata, ...wanted.metadata },
-            spec: wanted.spec,
-          });
-        }
-      }
-      hasDefinitions = true;
-    }
-
     /** Writes the status, and an Event for each condition that has become a problem. */
     async function report<T extends Gateway | GatewayRoute | BackendTlsPolicy>(
       resource: ResourceReference<T>,
@@ -125,7 +98,8 @@ export const gatewayController: ControllerDescriptor = {
       ],
       async reconcile() {
         if (ingress === undefined) return undefined;
-        if (!hasDefinitions) await keepDefinitions();
+        if (!hasDefinitions) await keepPlaceholders(client, gatewayDefinitions());
+        hasDefinitions = true;
         if (!hasClass) {
           try {
             await createClass();

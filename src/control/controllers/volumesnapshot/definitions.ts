@@ -1,7 +1,7 @@
 /** Creates the kinds of the VolumeSnapshot API and the class `local`, after the start of a cluster and not during it. */
 import { isReason, localVolumeDriver, snapshotDefinitions, snapshotGroup, snapshotResources } from "#api/index.ts";
-import { resourceReferences } from "#api/client/index.ts";
 import type { ControllerDescriptor } from "../controller.ts";
+import { keepPlaceholders, placeholderPermission } from "../shared/placeholders.ts";
 import { createIfAbsent } from "../shared/writes.ts";
 import { defaultClassAnnotation } from "./plan.ts";
 
@@ -31,12 +31,13 @@ export const snapshotDefinitionsController = withSnapshots({
   name: "snapshot-definitions-controller",
   concurrency: 1,
   permissions: [
-    { apiGroups: ["apiextensions.k8s.io"], resources: ["customresourcedefinitions"], verbs: ["create"] },
+    placeholderPermission,
     { apiGroups: [snapshotGroup], resources: ["volumesnapshotclasses"], verbs: ["create"] },
   ],
   setUp: ({ client }) => ({
     watches: [{ synced: Promise.resolve(), start: (enqueue) => (enqueue("definitions"), () => undefined) }],
     async reconcile() {
+      await keepPlaceholders(client, snapshotDefinitions());
       try {
         await createIfAbsent(client, snapshotResources.classes, {
           metadata: { name: "local", annotations: { [defaultClassAnnotation]: "true" } },
@@ -46,9 +47,6 @@ export const snapshotDefinitionsController = withSnapshots({
         return undefined;
       } catch (error) {
         if (!isReason(error, "NotFound")) throw error;
-        // Definitions that a user has installed stay.
-        for (const each of snapshotDefinitions())
-          await createIfAbsent(client, resourceReferences.customResourceDefinitions, each);
         return { requeueAfterMs: definitionsMs };
       }
     },

@@ -1,0 +1,43 @@
+/** To a client that installs a CustomResourceDefinition, a placeholder of that name does not exist (decision 0118). */
+import { isPlaceholder, type KubeObject, notFound } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
+import { requiredAttributes } from "../authz/attributes.ts";
+import { resourceName } from "../registry/keys.ts";
+import type { ResourceRequest } from "./request.ts";
+
+export const isAboutDefinition = ({ definition, info }: ResourceRequest): boolean =>
+  definition.plural === "customresourcedefinitions" && definition.custom === undefined && info.subresource === "";
+
+/** Returns whether `sent` is a whole new definition that takes the place of a placeholder. */
+export async function replacesPlaceholder(request: ResourceRequest, sent: object): Promise<boolean> {
+  const { metadata, spec } = sent as Partial<CustomResourceDefinition>;
+  if (spec?.versions === undefined || metadata?.uid || metadata?.resourceVersion || isPlaceholder(sent)) return false;
+  const name = request.info.name || metadata?.name;
+  if (!name || !(await hasPlaceholder(request, name))) return false;
+  // The new schema applies to objects that exist, so the right to create is not enough.
+  const mayChange = (await isAllowed(request, "patch", name)) || (await isAllowed(request, "update", name));
+  return mayChange && isAllowed(request, "create", name);
+}
+
+/**
+ * Helm refuses a chart if one of its objects exists without the name of the release, which the server cannot know. A
+ * failed installation also deletes the objects of the chart.
+ */
+export async function hidePlaceholderFromHelm(request: ResourceRequest): Promise<void> {
+  const { context, definition, info } = request;
+  if (info.verb !== "get" && info.verb !== "delete") return;
+  const isHelm = /^[^/]*helm/i.test(context.request.headers.get("user-agent") ?? "");
+  if (isHelm && (await hasPlaceholder(request, info.name))) throw notFound(resourceName(definition), info.name);
+}
+
+async function hasPlaceholder({ parts, definition }: ResourceRequest, name: string): Promise<boolean> {
+  const found = await parts.registry.find(definition, { namespace: "", name });
+  return found !== undefined && isPlaceholder(parts.versions.read(definition, found) as KubeObject);
+}
+
+async function isAllowed({ parts, context, info }: ResourceRequest, verb: string, name: string): Promise<boolean> {
+  for (const attributes of requiredAttributes({ ...info, verb, name }, context.url)) {
+    if (!(await parts.authorizer.authorize(context.user, attributes)).allowed) return false;
+  }
+  return true;
+}

@@ -1,0 +1,37 @@
+/** Keeps the definitions that the cluster brings along for the kinds of another project (decision 0118). */
+import { isPlaceholder, placeholderVersion } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { createIfAbsent, ifFound } from "./writes.ts";
+
+const definitions = resourceReferences.customResourceDefinitions;
+
+export const placeholderPermission = {
+  apiGroups: [definitions.group],
+  resources: [definitions.plural],
+  verbs: ["create", "get", "update"],
+};
+
+/** Creates the definitions that are missing, and renews placeholders. Definitions that a user has installed stay. */
+export async function keepPlaceholders(client: Client, bundled: readonly CustomResourceDefinition[]): Promise<void> {
+  for (const wanted of bundled) {
+    const present = await ifFound(client.get(definitions, { name: wanted.metadata.name! }));
+    if (present === undefined) await createIfAbsent(client, definitions, wanted);
+    else if (isOwn(present, wanted) && isOutdated(present, wanted)) {
+      const annotations = { ...present.metadata.annotations, ...wanted.metadata.annotations };
+      await client.update(definitions, { ...wanted, metadata: { ...present.metadata, annotations } });
+    }
+  }
+}
+
+/** Earlier versions of kubun wrote no annotation. Their definitions are known by the author or by the content. */
+function isOwn(present: CustomResourceDefinition, wanted: CustomResourceDefinition): boolean {
+  if (isPlaceholder(present)) return true;
+  const authors = present.metadata.managedFields?.filter(({ fieldsV1 }) => fieldsV1?.["f:spec"] !== undefined) ?? [];
+  if (authors.length === 0) return equalJson(present.spec.versions, wanted.spec.versions);
+  return authors.every(({ manager }) => manager === "kube-controller-manager");
+}
+
+const isOutdated = (present: CustomResourceDefinition, wanted: CustomResourceDefinition): boolean =>
+  (placeholderVersion(present) ?? "").localeCompare(placeholderVersion(wanted)!, "en", { numeric: true }) < 0;

@@ -1,0 +1,106 @@
+/** The definitions that the cluster brings along for other projects give way to those that a user installs. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { gatewayDefinitions, isPlaceholder, snapshotDefinitions } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
+import { keepPlaceholders } from "#control/controllers/shared/placeholders.ts";
+import { until } from "#test/support/eventually.ts";
+import { mergePatch } from "../apiserver/fixtures.ts";
+import type { TestCluster } from "../controllers/cluster.ts";
+import { anything, define, definition, definitionsPath, startCustomCluster, thing, things, version } from "./definitions.ts";
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await startCustomCluster();
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+function release(group: string, annotations: Record<string, string>, served = "v1"): CustomResourceDefinition {
+  const made = definition(group, [version(served, anything)]);
+  return { ...made, metadata: { ...made.metadata, annotations } };
+}
+
+const placeholder = (group: string, number = "1") => release(group, { channel: "standard", "kubun.dev/placeholder": number });
+const older = (group: string, channel = "standard") => release(group, { channel }, "v1alpha1");
+const pathOf = (group: string) => `${definitionsPath}/things.${group}`;
+const stored = async (group: string) => (await cluster.api.call("GET", pathOf(group))).body;
+
+const create = (sent: CustomResourceDefinition) => cluster.api.call("POST", `${definitionsPath}?fieldManager=user`, sent);
+const patch = (sent: CustomResourceDefinition) =>
+  cluster.api.call("PATCH", `${pathOf(sent.spec.group)}?fieldManager=user`, sent, mergePatch);
+const apply = (sent: CustomResourceDefinition, query = "") =>
+  cluster.api.call("PATCH", `${pathOf(sent.spec.group)}?fieldManager=user${query}`, sent, {
+    headers: { "content-type": "application/apply-patch+yaml" },
+  });
+
+test("all definitions of other projects are placeholders", () => {
+  expect([...gatewayDefinitions(), ...snapshotDefinitions()].filter((each) => !isPlaceholder(each))).toEqual([]);
+});
+
+test.each(Object.entries({ create, patch, apply }))("%s installs an older release, which stays", async (way, install) => {
+  const group = `${way}.example.com`;
+  const { metadata } = await define(cluster, placeholder(group));
+  await cluster.api.call("POST", things(group), thing(group, "kept", { spec: { size: 1 } }));
+  const { body, headers } = await install(older(group));
+  expect(body).toMatchObject({ metadata: { uid: metadata.uid }, status: { storedVersions: ["v1alpha1"] } });
+  expect(headers.get("warning")).toContain("kubun ignores each Thing");
+  await keepPlaceholders(cluster.client, [placeholder(group, "2")]);
+  expect((await stored(group)).metadata.annotations).toEqual({ channel: "standard" });
+  expect((await cluster.api.call("GET", things(group, "v1alpha1"))).body.items).toMatchObject([{ spec: { size: 1 } }]);
+  expect((await create(older(group))).body.reason).toBe("AlreadyExists");
+});
+
+test("after a client-side apply, the cluster owns no field", async () => {
+  const group = "owners.example.com";
+  await define(cluster, placeholder(group));
+  await patch(older(group));
+  expect((await apply(older(group, "experimental"))).code).toBe(200);
+});
+
+test("a placeholder outlasts a label, a dry run, and definitions that cannot replace it", async () => {
+  const group = "lasting.example.com";
+  await define(cluster, placeholder(group));
+  const sent = older(group);
+  const answers = [
+    await cluster.api.call("PATCH", pathOf(group), { metadata: { labels: { team: "a" } } }, mergePatch),
+    await apply(sent, "&dryRun=All"),
+    await create({ ...sent, spec: { ...sent.spec, scope: "Cluster" } }),
+    await create(placeholder(group)),
+  ];
+  expect(answers.map(({ code }) => code)).toEqual([200, 201, 422, 409]);
+  await keepPlaceholders(cluster.client, [placeholder(group, "2")]);
+  expect((await stored(group)).metadata).toMatchObject({ ...placeholder(group, "2").metadata, labels: { team: "a" } });
+});
+
+test("the right to create definitions does not replace one", async () => {
+  const group = "rights.example.com";
+  const rbac = "/apis/rbac.authorization.k8s.io/v1";
+  const metadata = { name: "creator" };
+  const rules = [{ apiGroups: ["*"], resources: ["customresourcedefinitions"], verbs: ["create"] }];
+  const binding = { roleRef: { kind: "ClusterRole", ...metadata }, subjects: [{ kind: "User", ...metadata }] };
+  await cluster.api.call("POST", `${rbac}/clusterroles`, { metadata, rules });
+  await cluster.api.call("POST", `${rbac}/clusterrolebindings`, { metadata, ...binding });
+  await define(cluster, placeholder(group));
+  const user = { username: "creator", groups: [] };
+  expect((await cluster.api.call("POST", definitionsPath, older(group), { user })).body.reason).toBe("AlreadyExists");
+});
+
+test("Helm can neither find nor delete a placeholder", async () => {
+  const group = "helm.example.com";
+  const helm = async (method: string) =>
+    (await cluster.api.call(method, pathOf(group), undefined, { headers: { "user-agent": "Helm/4.2.0" } })).code;
+  await define(cluster, placeholder(group));
+  expect([await helm("GET"), await helm("DELETE")]).toEqual([404, 404]);
+  await create(older(group));
+  expect([await helm("GET"), await helm("DELETE")]).toEqual([200, 200]);
+});
+
+test.each([
+  ["kube-controller-manager", true],
+  ["kubectl", false],
+])("a definition without the annotation, written by %s, becomes a placeholder: %p", async (manager, expected) => {
+  const group = `${manager}.example.com`;
+  await cluster.api.call("POST", `${definitionsPath}?fieldManager=${manager}`, release(group, {}));
+  await until(async () => (await cluster.api.call("GET", things(group))).code === 200);
+  await keepPlaceholders(cluster.client, [placeholder(group)]);
+  expect(isPlaceholder(await stored(group))).toBe(expected);
+});
