@@ -17,8 +17,8 @@ const SCALARS: Readonly<Record<ScalarType["scalar"], string>> = {
   string: "string",
   bool: "boolean",
   int32: "number",
-  int64: "number",
-  float64: "number",
+  int64: "number | bigint",
+  float64: "number | bigint",
   bytes: "string",
   time: "string",
   microTime: "string",
@@ -30,6 +30,9 @@ const SCALARS: Readonly<Record<ScalarType["scalar"], string>> = {
   json: "unknown",
   any: "unknown",
 };
+
+/** These fields of 64 bits never reach 2^53: the server counts them, or validation limits them to 32 bits. */
+const SMALL = [/^ObjectMeta\.generation$/, /^ListMeta\./, /SecurityContext\./, /^PodSpec\.activeDeadlineSeconds$/, /\.(user|defaultUser|expirationSeconds)$/];
 
 /** File name → contents. */
 export function generateTypes(): ReadonlyMap<string, string> {
@@ -83,7 +86,8 @@ function interfaceText(type: StructType, refer: (name: string) => string): strin
   const fields = [...type.fields.values()].filter((field) => !(type.isKind && isTypeMeta(field)));
   const lines = fields.map((field) => {
     const optional = !(type.isKind && field.name === "metadata") && (field.optional || field.omitempty);
-    return `  ${propertyName(field.name)}${optional ? "?" : ""}: ${typeText(field.type, refer)};\n`;
+    const isSmall = SMALL.some((pattern) => pattern.test(`${name}.${field.name}`));
+    return `  ${propertyName(field.name)}${optional ? "?" : ""}: ${typeText(field.type, refer, isSmall)};\n`;
   });
   return `export interface ${name} {\n${typeMeta}${lines.join("")}}\n`;
 }
@@ -91,12 +95,13 @@ function interfaceText(type: StructType, refer: (name: string) => string): strin
 const isTypeMeta = (field: Field): boolean => field.name === "apiVersion" || field.name === "kind";
 const propertyName = (name: string): string => (/^[a-zA-Z_$][\w$]*$/.test(name) ? name : JSON.stringify(name));
 
-function typeText(type: Type, refer: (name: string) => string): string {
+function typeText(type: Type, refer: (name: string) => string, isSmall = false): string {
   switch (type.kind) {
     case "scalar":
+      if (isSmall && type.scalar === "int64") return "number";
       return type.values ? refer(type.name) : SCALARS[type.scalar];
     case "list": {
-      const element = typeText(type.element, refer);
+      const element = typeText(type.element, refer, isSmall);
       return element.includes(" ") ? `(${element})[]` : `${element}[]`;
     }
     case "map":

@@ -179,13 +179,11 @@ test("an object with only a name is accepted or refused with a message, for ever
 describe("what a Go client could not read is not stored", () => {
   const json = { headers: { "content-type": "application/json" } };
 
-  test.each(["9223372036854775807", "-9223372036854775808"])("the int64 %s", async (number) => {
+  test.each(["9223372036854775808", "-9223372036854775809"])("the integer %s", async (number) => {
     await using api = await start();
     const tolerations = `{"tolerations": [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": ${number}}]`;
     const text = `{"metadata": {"name": "p"}, "spec": ${tolerations}, "containers": [{"name": "c", "image": "i"}]}}`;
-    const { body } = await api.call("POST", pods, text, json);
-    const stored = BigInt(JSON.stringify(body.spec.tolerations[0].tolerationSeconds));
-    expect(BigInt.asIntN(64, stored)).toBe(stored);
+    expect((await api.call("POST", pods, text, json)).code).toBe(400);
   });
 
   test.each(["9999-12-31T23:59:59-01:00", "0000-01-01T00:00:00+01:00"])("the time %s", async (time) => {

@@ -1,5 +1,5 @@
 /** Tells whether a manager wrote a change, from two versions of an object and the fields that the manager has. */
-import { equalJson, getKey, isJsonObject } from "#lib/base/index.ts";
+import { equalJson, getKey, isJsonObject, parseJson } from "#lib/base/index.ts";
 import { type FieldSet, isEmpty } from "./field-set.ts";
 import type { PathElement } from "./path-element.ts";
 
@@ -20,7 +20,7 @@ function childOf(parent: unknown, element: PathElement): unknown {
   const text = element.slice(2);
   if (element.startsWith("f:")) return isJsonObject(parent) ? getKey(parent, text) : undefined;
   if (element === "." || !Array.isArray(parent)) return undefined;
-  const wanted = JSON.parse(text) as object;
+  const wanted = parseJson(text) as object;
   if (element.startsWith("v:")) return parent.find((each) => equalJson(each, wanted));
   const keys = Object.entries(wanted);
   return parent.find((each) => isJsonObject(each) && keys.every(([key, value]) => equalJson(getKey(each, key), value)));

@@ -3,7 +3,7 @@
  * Fields that still have the value from the annotation belong to kubectl, even if managedFields names another manager.
  * This holds for the manager `kubectl` only.
  */
-import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import { isJsonObject, type JsonObject, parseJson } from "#lib/base/index.ts";
 import { canonicalJson } from "../meta/hash.ts";
 import { validateAnnotations } from "../meta/validate-meta.ts";
 import type { KubeObject } from "../meta/object.ts";
@@ -40,7 +40,7 @@ function fieldsLastApplied(live: KubeObject, { apiVersion, type }: ApplyVersion)
 
 function parseObject(text: string | undefined): JsonObject | undefined {
   try {
-    const value: unknown = JSON.parse(text ?? "null");
+    const value = parseJson(text ?? "null");
     return isJsonObject(value) ? value : undefined;
   } catch {
     // Any client may write this annotation. One that is not JSON is ignored.

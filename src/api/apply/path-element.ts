@@ -6,6 +6,7 @@
  *   v:"x"           the element of a set that has this value
  */
 import { Cache } from "#lib/cache/index.ts";
+import { compareNumbers, isNumeric, parseJson } from "#lib/base/index.ts";
 
 export type PathElement = string;
 
@@ -29,9 +30,9 @@ export function readElement(text: string): PathElement | undefined {
     case "f:":
       return text;
     case "k:":
-      return keyedElement(sortedKeys(JSON.parse(text.slice(2)) as Record<string, unknown>));
+      return keyedElement(sortedKeys(parseJson(text.slice(2)) as Record<string, unknown>));
     case "v:":
-      return valueElement(JSON.parse(text.slice(2)));
+      return valueElement(parseJson(text.slice(2)));
     default:
       return undefined;
   }
@@ -58,7 +59,7 @@ function compareElements(a: PathElement, b: PathElement): number {
   return left === "k" ? compareEntries(entriesOf(a), entriesOf(b)) : compareValues(valueOf(a), valueOf(b));
 }
 
-const valueOf = (element: PathElement): unknown => JSON.parse(element.slice(2));
+const valueOf = (element: PathElement): unknown => parseJson(element.slice(2));
 
 type Entries = readonly (readonly [string, unknown])[];
 
@@ -72,11 +73,11 @@ const entries = new Cache<PathElement, Entries>({
 const parseEntries = (element: PathElement): Entries => Object.entries(valueOf(element) as object);
 const entriesOf = (element: PathElement): Entries => entries.getOrCreate(element, parseEntries);
 
-const typeOrder = ["number", "string", "boolean", "object"];
+const typeOrder = ["number", "bigint", "string", "boolean", "object"];
 
 function compareValues(a: unknown, b: unknown): number {
+  if (isNumeric(a) && isNumeric(b)) return compareNumbers(a, b);
   if (typeof a !== typeof b) return typeOrder.indexOf(typeof a) - typeOrder.indexOf(typeof b);
-  if (typeof a === "number") return a - (b as number);
   if (typeof a === "string") return compareText(a, b as string);
   if (typeof a === "boolean") return Number(a) - Number(b);
   return compareEntries(Object.entries(a ?? {}), Object.entries(b ?? {}));
@@ -97,7 +98,7 @@ function compareEntries(a: Entries, b: Entries): number {
 export function printElement(element: PathElement): string {
   const text = element.slice(2);
   if (element.startsWith("f:")) return `.${text}`;
-  const value = JSON.parse(text) as unknown;
+  const value = parseJson(text);
   if (element.startsWith("v:")) return `[=${JSON.stringify(value)}]`;
   const keys = Object.entries(value as object).map(([key, each]) => `${key}=${JSON.stringify(each)}`);
   return `[${keys.join(",")}]`;

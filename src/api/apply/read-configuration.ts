@@ -1,5 +1,5 @@
 /** Reads the body of an apply request: a partial object in YAML or JSON. */
-import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import { isJsonObject, type JsonObject, parseJson } from "#lib/base/index.ts";
 import { DecodeError } from "../codec/errors.ts";
 import { countKeys } from "../codec/json-scan.ts";
 import { countKeysOf } from "../codec/read-object.ts";
@@ -16,7 +16,7 @@ export interface Configuration {
 export function readConfiguration(bytes: Uint8Array): Configuration {
   const text = new TextDecoder().decode(bytes);
   try {
-    const { value, problems } = parseJson(text) ?? parseYaml(text);
+    const { value, problems } = parseAsJson(text) ?? parseYaml(text);
     const object = value ?? {};
     if (!isJsonObject(object)) {
       const found = Array.isArray(object) ? "array" : typeof object === "boolean" ? "bool" : typeof object;
@@ -36,10 +36,10 @@ export function readConfiguration(bytes: Uint8Array): Configuration {
  * Programs send JSON, and parsing it as JSON is much faster than as YAML. Returns undefined for errors and duplicate
  * keys: the YAML parser describes them.
  */
-function parseJson(text: string): { readonly value: unknown; readonly problems: readonly string[] } | undefined {
+function parseAsJson(text: string): { readonly value: unknown; readonly problems: readonly string[] } | undefined {
   if (!text.startsWith("{")) return undefined;
   try {
-    const value: unknown = JSON.parse(text);
+    const value = parseJson(text);
     return countKeys(text) === countKeysOf(value) ? { value, problems: [] } : undefined;
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;

@@ -103,7 +103,8 @@ const untypedScalars: ReadonlySet<Scalar> = new Set(["any", "fieldsV1", "json", 
 function checkScalar(checked: CheckedValue, scalar: Scalar): void {
   const { value } = checked;
   const expected = typeofScalar[scalar];
-  if (typeof value === expected || untypedScalars.has(scalar)) return;
+  const found = typeof value === "bigint" ? "number" : typeof value;
+  if (found === expected || untypedScalars.has(scalar)) return;
   if (expected === undefined) {
     if (typeof value === "object") report(checked, `expected any scalar, got ${goValue(value)}`);
   } else if (expected === "number") {

@@ -1,7 +1,7 @@
 /** Backup and BackupSchedule: the store, its keys, the loaded images and all local volumes, in repositories of restic. */
 import type { KubeObject } from "../meta/object.ts";
 import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
-import { defineOwnKind, described, listOf, object, text } from "./own-kind.ts";
+import { count, defineOwnKind, described, listOf, object, text } from "./own-kind.ts";
 
 export interface BackupTarget {
   /** The location is `nodes` for the disks of other nodes, or a place. */
@@ -109,8 +109,7 @@ export interface BackupScheduleStatus {
   readonly lateTime?: string | undefined;
 }
 
-const integer: JSONSchemaProps = { type: "integer" };
-const count = (description: string, value: number, minimum = 0): JSONSchemaProps => ({
+const setting = (description: string, value: number, minimum = 0): JSONSchemaProps => ({
   type: "integer",
   minimum,
   maximum: 1_000,
@@ -127,7 +126,7 @@ const target = object(
       maxLength: 1_000,
     },
     secretName: described("A Secret in kube-system with the key password, and the credentials of the location."),
-    copies: count("With the location nodes, this many other nodes keep each backup.", 2, 1),
+    copies: setting("With the location nodes, this many other nodes keep each backup.", 2, 1),
   },
   ["location", "secretName"],
 );
@@ -156,7 +155,7 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
     phase: { type: "string", enum: [...backupPhases] },
     message: text,
     errors: listOf(text),
-    attempts: integer,
+    attempts: count,
     startTime: text,
     completionTime: text,
     repositories: listOf(object({ place: text, name: text })),
@@ -167,16 +166,16 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
         isReleased: { type: "boolean" },
         node: text,
         group: text,
-        capacityBytes: integer,
-        sizeBytes: integer,
+        capacityBytes: count,
+        sizeBytes: count,
         copies,
       }),
     ),
     state: copies,
     objects: copies,
     images: copies,
-    sizeBytes: integer,
-    addedBytes: integer,
+    sizeBytes: count,
+    addedBytes: count,
     verification: object({ request: text, time: text, error: text }),
     discardError: text,
   }),
@@ -199,14 +198,14 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
       target,
       keep: {
         ...object({
-          last: count("Keep this many of the newest backups.", 3, 1),
-          daily: count("Keep the newest backup of this many days.", 7),
-          weekly: count("Keep the newest backup of this many weeks.", 4),
-          monthly: count("Keep the newest backup of this many months.", 6),
+          last: setting("Keep this many of the newest backups.", 3, 1),
+          daily: setting("Keep the newest backup of this many days.", 7),
+          weekly: setting("Keep the newest backup of this many weeks.", 4),
+          monthly: setting("Keep the newest backup of this many months.", 6),
         }),
         default: {},
       },
-      verifyEveryDays: count("Read and check all data this often.", 7, 1),
+      verifyEveryDays: setting("Read and check all data this often.", 7, 1),
       suspend: { type: "boolean", description: "Neither make nor discard backups." },
     },
     ["schedule", "target"],

@@ -1,6 +1,6 @@
 /** ClusterImage: says which image a name means in the whole cluster, if the image was loaded on a node. */
 import type { KubeObject } from "../meta/object.ts";
-import { defineOwnKind, object } from "./own-kind.ts";
+import { count, defineOwnKind, object } from "./own-kind.ts";
 
 export interface ClusterImage extends KubeObject {
   readonly spec: {
@@ -26,7 +26,7 @@ const properties = {
   architecture: text("Of the nodes that use this image, such as amd64."),
   id: digest("Digest of the image's configuration."),
   digest: digest("Digest of the image's manifest. Nodes verify all that they copy by it."),
-  sizeBytes: { type: "integer", minimum: 0, description: "Size of the layers as they are transferred." },
+  sizeBytes: { ...count, description: "Size of the layers as they are transferred." },
   nodeName: text("The node on which the image was loaded."),
   nodeRole: { type: "string", enum: ["server", "worker"], description: "The role of that node." },
 };

@@ -1,7 +1,7 @@
 /** LocalVolumeInventory: the folders of local volumes and snapshots that lie on the disk of one node. */
 import type { LocalKind } from "../kinds/storage/local-volumes.ts";
 import type { KubeObject } from "../meta/object.ts";
-import { defineOwnKind, object } from "./own-kind.ts";
+import { count, defineOwnKind, object } from "./own-kind.ts";
 
 /** The object has the name of its node, whose kubelet writes it. A node that never had a folder has none. */
 export interface LocalVolumeInventory extends KubeObject {
@@ -24,7 +24,7 @@ const folder = object(
     kind: { type: "string", enum: ["localVolumes", "localSnapshots"] },
     name: { type: "string", maxLength: 255, description: "The name below kubelet/volumes or kubelet/snapshots." },
     claim: { type: "string", maxLength: 317, description: "The claim through which a pod has last mounted it." },
-    capacityBytes: { type: "integer", minimum: 0 },
+    capacityBytes: count,
   },
   ["kind", "name"],
 );

@@ -3,7 +3,7 @@ import type { KubeObject } from "../meta/object.ts";
 import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { Taint } from "../types/core.v1.ts";
 import type { Condition } from "../types/meta.v1.ts";
-import { conditions, defineOwnKind, object, readyColumn, text } from "./own-kind.ts";
+import { conditions, count, defineOwnKind, object, readyColumn, text } from "./own-kind.ts";
 
 /** The nodes of a pool have this label, with the name of the pool. */
 export const nodePoolLabel = "kubun.dev/node-pool";
@@ -66,7 +66,6 @@ const described = (description: string, schema: JSONSchemaProps): JSONSchemaProp
 const matching = (pattern: string): JSONSchemaProps => ({ ...text, pattern, maxLength: 253 });
 const mapOf = (values: JSONSchemaProps): JSONSchemaProps => ({ type: "object", additionalProperties: values });
 const listOf = (items: JSONSchemaProps): JSONSchemaProps => ({ type: "array", items });
-const count = { type: "integer", minimum: 0 };
 
 const amount = { "x-kubernetes-int-or-string": true, pattern: "^[0-9]+(\\.[0-9]+)?(m|k|[MGTP]|[KMGTP]i)?$" };
 const labelValue = matching("^([A-Za-z0-9]([-\\w.]{0,61}[A-Za-z0-9])?)?$");
@@ -131,8 +130,8 @@ const spec = object(
     labels: mapOf(labelValue),
     taints: listOf(object({ key: labelKey, value: labelValue, effect }, ["key", "effect"])),
     price: described("Of one node, in any unit. The pool with the lowest price for each pod grows.", {
+      ...count,
       type: "number",
-      minimum: 0,
       default: 1,
     }),
     startTimeoutSeconds: described("A machine whose node is not ready for so long is replaced.", {

@@ -58,6 +58,9 @@ export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): Ow
 
 export const text: JSONSchemaProps = { type: "string" };
 
+/** The maximum keeps the value a number, and no bigint. */
+export const count: JSONSchemaProps = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
+
 export const described = (description: string): JSONSchemaProps => ({ ...text, description });
 
 export const listOf = (items: JSONSchemaProps): JSONSchemaProps => ({ type: "array", items });

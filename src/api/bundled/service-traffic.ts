@@ -3,7 +3,7 @@
  * its Service, and exists only while an autoscaler or a guarded Deployment needs it.
  */
 import type { KubeObject } from "../meta/object.ts";
-import { defineOwnKind, object, text } from "./own-kind.ts";
+import { count, defineOwnKind, object, text } from "./own-kind.ts";
 
 export interface ServiceTraffic extends KubeObject {
   readonly spec: ServiceTrafficSpec;
@@ -57,7 +57,6 @@ export const sumOfTraffic = (a: TrafficCounts, b: Partial<TrafficCounts>): Traff
   newErrors: a.newErrors + (b.newErrors ?? 0),
 });
 
-const count = { type: "integer", minimum: 0 };
 const report = object(
   {
     time: { ...text, maxLength: 40 },

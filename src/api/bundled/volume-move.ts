@@ -1,6 +1,6 @@
 /** VolumeMove: asks for a local volume to be taken to another node, together with its pods. */
 import type { KubeObject } from "../meta/object.ts";
-import { defineOwnKind, described, immutable, listOf, object, text } from "./own-kind.ts";
+import { count, defineOwnKind, described, immutable, listOf, object, text } from "./own-kind.ts";
 
 export interface VolumeMove extends KubeObject {
   readonly spec: {
@@ -82,6 +82,6 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
     since: text,
     to: text,
     volumes: listOf(object({ name: text, fromFolder: text, toFolder: text })),
-    passes: { type: "integer" },
+    passes: count,
   }),
 });

@@ -1,4 +1,5 @@
 /** The VolumeSnapshot API of Kubernetes CSI, version 1: kinds and their definitions. */
+import type { Int64 } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { ObjectReference } from "../types/core.v1.ts";
@@ -37,10 +38,10 @@ export interface VolumeSnapshotContent extends KubeObject {
   readonly status?: {
     readonly snapshotHandle?: string;
     /** The time is in nanoseconds since 1970. */
-    readonly creationTime?: number;
+    readonly creationTime?: Int64;
     readonly readyToUse?: boolean;
     /** The size is in bytes. */
-    readonly restoreSize?: number;
+    readonly restoreSize?: Int64;
     readonly error?: SnapshotError;
   };
 }

@@ -1,6 +1,7 @@
 /**
  * Conversion between JSON and CEL values. Fields of objects are converted on first use, because most are never used.
  */
+import { type Int64, jsonInteger } from "#lib/base/index.ts";
 import type { CelType, ObjectType } from "./types.ts";
 import { EvaluationError } from "./errors.ts";
 import { asMerging } from "./merging-lists.ts";
@@ -18,8 +19,9 @@ export function fromJson(json: unknown, type: CelType): Value {
       return fromText(json, type);
     case "number":
       return isDouble(type) || !Number.isInteger(json) ? json : BigInt(json);
-    case "boolean":
     case "bigint":
+      return isDouble(type) ? Number(json) : json;
+    case "boolean":
       return json;
     case "object":
       break;
@@ -155,9 +157,8 @@ export function toJson(value: Value): unknown {
   throw new EvaluationError("unsupported conversion to JSON");
 }
 
-/** JSON numbers are doubles here. Larger ints would lose digits. */
-function toNumber(value: bigint): number {
-  const number = Number(value);
-  if (!Number.isSafeInteger(number)) throw new EvaluationError(`integer out of range for JSON: ${value}`);
-  return number;
+/** Only a uint can be too large. */
+function toNumber(value: bigint): Int64 {
+  if (value >= 2n ** 63n) throw new EvaluationError(`integer out of range for JSON: ${value}`);
+  return jsonInteger(value);
 }

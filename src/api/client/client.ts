@@ -9,6 +9,7 @@ import {
   acceptLocalObjects,
 } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
+import { readJson } from "#lib/base/index.ts";
 import { type AfterTurn, type BatchAnswer, batched, type SendBatch, type SendJson } from "./batcher.ts";
 import { apiVersionOf } from "./resources.ts";
 import type {
@@ -70,7 +71,7 @@ export function createClient(options: ClientOptions): Client {
   const sendOne: SendJson = async <R>(method: string, path: string, body: unknown, contentType?: string) => {
     const headers: Record<string, string> = contentType ? { "Content-Type": contentType } : {};
     const response = await send(path, { method, body: JSON.stringify(body), headers }, {});
-    return (localDocument(response) ?? (await response.json())) as R;
+    return (localDocument(response) ?? (await readJson(response))) as R;
   };
   const sendBatch: SendBatch = async (path, body) =>
     localDocument(await send(path, { method: "POST" }, { body })) as BatchAnswer;
@@ -78,7 +79,7 @@ export function createClient(options: ClientOptions): Client {
 
   return {
     async get<T extends KubeObject>(resource: ResourceReference<T>, name: ObjectName) {
-      return (await (await send(objectPath(resource, name))).json()) as T;
+      return (await readJson(await send(objectPath(resource, name)))) as T;
     },
 
     async list<T extends KubeObject>(resource: ResourceReference<T>, list: ListOptions = {}) {
@@ -87,7 +88,7 @@ export function createClient(options: ClientOptions): Client {
         ? { Accept: metadataOf("PartialObjectMetadataList") }
         : {};
       const response = await send(path, { headers }, list.isShared ? {} : undefined);
-      const answer = (localDocument(response) ?? (await response.json())) as KubeList<T>;
+      const answer = (localDocument(response) ?? (await readJson(response))) as KubeList<T>;
       // Items of a list have no kind and apiVersion. With them, an item can be used like any other object.
       const apiVersion = apiVersionOf(resource);
       for (const item of (answer.items ??= [])) {

@@ -3,6 +3,7 @@
  * sequence. Blank lines are keep-alives.
  */
 import type { KubeObject } from "#api/index.ts";
+import { parseJson } from "#lib/base/index.ts";
 import type { WatchEvent } from "./types.ts";
 
 /** Objects have at most 1.5 MiB, as in etcd. A longer line means that the peer does not speak the watch protocol. */
@@ -48,7 +49,7 @@ export function createWatchDecoder<T extends KubeObject>(): WatchDecoder<T> {
 function parseEvent<T extends KubeObject>(line: string): WatchEvent<T> {
   let event: WatchEvent<T>;
   try {
-    event = JSON.parse(line) as WatchEvent<T>;
+    event = parseJson(line) as WatchEvent<T>;
   } catch (error) {
     throw new WatchDecodeError(`watch stream carries a line that is not JSON: ${line.slice(0, 80)}`, { cause: error });
   }

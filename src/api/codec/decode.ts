@@ -3,7 +3,7 @@
  * as unknown fields. The API server decides whether problems are ignored, become warnings or refuse the request.
  */
 import { ProtoError } from "#lib/protobuf/index.ts";
-import { isJsonObject } from "#lib/base/index.ts";
+import { isJsonObject, parseJson } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { groupVersion } from "../meta/object.ts";
 import { badRequest, invalid, invalidValue, unsupportedMediaType } from "../meta/status.ts";
@@ -71,7 +71,7 @@ interface ParsedBody {
 function parseJsonBody(options: DecodeOptions): ParsedBody {
   const text = new TextDecoder().decode(options.bytes);
   try {
-    return { value: JSON.parse(text), problems: [], text };
+    return { value: parseJson(text), problems: [], text };
   } catch {
     throw unrecognized(options, `json parse error: ${scanJson(text).error ?? "invalid JSON"}`);
   }

@@ -10,5 +10,5 @@ export {
 export { encodeBody, typeOfObject } from "./encode.ts";
 export { encodeList, encodeMessage, encodeWatchFrame, enveloped } from "./protobuf-write.ts";
 export { readCustomObject } from "./read-custom.ts";
-export { isInt32 } from "./scalars.ts";
+export { isInt32, isInt64 } from "./scalars.ts";
 export { dumpYaml, parseYamlDocuments } from "./yaml.ts";

@@ -199,7 +199,7 @@ class MessageReader extends WireReader {
         return this.varint() | 0;
       case "int64":
         this.#expect(wireType, 0);
-        return this.varint();
+        return this.int64();
       case "float64":
         this.#expect(wireType, FIXED64);
         return this.double();

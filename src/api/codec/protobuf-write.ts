@@ -2,7 +2,7 @@
  * Writes the protobuf encoding of objects. The bytes equal upstream's: like Go's encoder, it always writes structs and
  * scalars that are not pointers, even if they are zero. `WireWriter` says why messages are written back to front.
  */
-import { assert, concatBytes, isJsonObject } from "#lib/base/index.ts";
+import { assert, concatBytes, type Int64, isJsonObject } from "#lib/base/index.ts";
 import { WireWriter } from "#lib/protobuf/index.ts";
 import {
   type EitherType,
@@ -140,9 +140,9 @@ class ObjectWriter extends WireWriter {
         return this.varint(number, value ? 1 : 0);
       case "int32":
       case "int64":
-        return this.varint(number, value as number);
+        return this.int64(number, value as Int64);
       case "float64":
-        return this.double(number, value as number);
+        return this.double(number, Number(value));
       default: {
         const end = this.length;
         this.#message(scalar, value);

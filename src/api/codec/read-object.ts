@@ -2,7 +2,7 @@
  * Reads parsed JSON as a built-in type, in place. Unknown fields are dropped and reported; values of the wrong type are
  * errors; null means absent; zero values are dropped where Go's encoder omits them; scalars get their stored form.
  */
-import { isJsonObject } from "#lib/base/index.ts";
+import { isJsonObject, isNumeric } from "#lib/base/index.ts";
 import { type EitherType, type Field, goName, type StructType, type Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
 import { nestingMax } from "./json-scan.ts";
@@ -139,7 +139,7 @@ class Reader implements ReadResult {
   }
 
   #mismatch(value: unknown, type: Type): never {
-    const found = typeof value === "number" && isNumeric(type) ? `number ${value}` : describeValue(value);
+    const found = isNumeric(value) && isNumericType(type) ? `number ${value}` : describeValue(value);
     const field = this.#path.filter((each, at) => typeof each === "string" && !this.#isMapKey(at)).join(".");
     const where = this.#struct ? `struct field ${goStruct(this.#struct)}.${field}` : "value";
     throw new DecodeError(`json: cannot unmarshal ${found} into Go ${where} of type ${goName(type)}`);
@@ -154,7 +154,7 @@ class Reader implements ReadResult {
   }
 }
 
-const isNumeric = (type: Type): boolean => type.kind === "scalar" && /^(?:int|float)/.test(type.scalar);
+const isNumericType = (type: Type): boolean => type.kind === "scalar" && /^(?:int|float)/.test(type.scalar);
 const goStruct = (type: StructType): string => type.name.slice(type.name.indexOf(".") + 1);
 
 /** Returns whether a zero value is dropped. An empty list of managedFields has a meaning: it removes all owners. */

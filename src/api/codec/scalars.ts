@@ -2,6 +2,7 @@
  * Reads scalars: from the value in JSON to the value that is stored. Quantities and times are normalized as upstream
  * does it, so that a client reads the same text from both servers.
  */
+import { type Int64, isNumeric, jsonNumber } from "#lib/base/index.ts";
 import { formatQuantity, isCanonicalQuantity, quantityFormatMessage, tryParseQuantity } from "../meta/quantity.ts";
 import type { Scalar } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
@@ -23,9 +24,10 @@ export function readScalar(scalar: Scalar, value: unknown): unknown {
     case "int32":
       return isInt32(value) ? value : MISMATCH;
     case "int64":
-      return Number.isInteger(value) ? readInt64(value as number) : MISMATCH;
+      if (!isInt64(value)) return MISMATCH;
+      return typeof value === "number" ? jsonNumber(value) : value;
     case "float64":
-      return typeof value === "number" ? value : MISMATCH;
+      return isNumeric(value) ? jsonNumber(Number(value)) : MISMATCH;
     case "bytes":
       return typeof value === "string" ? readBase64(value) : MISMATCH;
     case "time":
@@ -97,6 +99,7 @@ export function describeValue(value: unknown): string {
     case "string":
       return "string";
     case "number":
+    case "bigint":
       return "number";
     case "boolean":
       return "bool";
@@ -107,14 +110,9 @@ export function describeValue(value: unknown): string {
 
 export const isInt32 = (value: unknown): value is number => typeof value === "number" && (value | 0) === value;
 
-/** `int64Max` is the largest double that is an int64. */
-const int64Max = 2 ** 63 - 1024;
-
-/** As a double, the largest int64 is 2^63. A Go client could not read that, nor any list with the object. */
-function readInt64(value: number): number | typeof MISMATCH {
-  if (Math.abs(value) <= int64Max) return value;
-  return Math.abs(value) === 2 ** 63 ? Math.sign(value) * int64Max : MISMATCH;
-}
+/** A Go client could not read a larger integer, nor any list with the object. */
+export const isInt64 = (value: unknown): value is Int64 =>
+  typeof value === "bigint" || (Number.isInteger(value) && Math.abs(value as number) < 2 ** 63);
 
 function notAString(value: unknown): never {
   throw new DecodeError(`json: cannot unmarshal ${describeValue(value)} into Go value of type string`);
@@ -122,13 +120,13 @@ function notAString(value: unknown): never {
 
 function readIntOrString(value: unknown): unknown {
   if (typeof value === "string" || isInt32(value)) return value;
-  const what = typeof value === "number" ? `number ${value}` : describeValue(value);
+  const what = isNumeric(value) ? `number ${value}` : describeValue(value);
   throw new DecodeError(`json: cannot unmarshal ${what} into Go value of type int32`);
 }
 
 function readQuantity(value: unknown): string {
   if (isCanonicalQuantity(value)) return value;
-  const quantity = typeof value === "string" || typeof value === "number" ? tryParseQuantity(value) : undefined;
+  const quantity = typeof value === "string" || isNumeric(value) ? tryParseQuantity(String(value)) : undefined;
   if (!quantity) throw new DecodeError(quantityFormatMessage);
   return formatQuantity(quantity);
 }

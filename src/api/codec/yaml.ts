@@ -6,6 +6,7 @@ import {
   boolYaml11Tag,
   defineScalarTag,
   dump,
+  DUMP_SCHEMA,
   FAILSAFE_SCHEMA,
   loadAll,
   mergeTag,
@@ -13,6 +14,7 @@ import {
   nullYaml11Tag,
   YAMLException,
 } from "js-yaml";
+import { type Int64, jsonInteger, jsonNumber } from "#lib/base/index.ts";
 import { DecodeError } from "./errors.ts";
 import { nestingMax } from "./json-scan.ts";
 
@@ -37,6 +39,13 @@ const floatTag = defineScalarTag("tag:yaml.org,2002:float", {
   identify: () => false,
 });
 const schema = FAILSAFE_SCHEMA.withTags(nullYaml11Tag, boolYaml11Tag, intTag, floatTag, mergeTag);
+
+/** js-yaml writes no bigint by itself. */
+const dumpedIntTag = DUMP_SCHEMA.tags.find(({ tagName }) => tagName === intTag.tagName)!;
+const dumpSchema = DUMP_SCHEMA.withTags({
+  ...dumpedIntTag,
+  identify: (value: unknown) => typeof value === "bigint" || dumpedIntTag.identify(value),
+});
 
 export interface YamlDocument {
   /** `value` is undefined for an empty document. */
@@ -65,6 +74,7 @@ export function parseYamlDocuments(text: string): unknown[] {
 /** Formats as kubectl does: sorted keys, lists not indented, double quotes around text that YAML 1.1 could misread. */
 export function dumpYaml(value: unknown): string {
   return dump(value, {
+    schema: dumpSchema,
     noRefs: true,
     skipInvalid: true,
     sortKeys: true,
@@ -129,26 +139,21 @@ function plain(value: unknown, bound: Bound, depth = 0): unknown {
 }
 
 /** Reads Go's integer literals: 0x1f, 0b11, 0o17, and 017, which is octal. Underscores are ignored. */
-function readInteger(source: string): number | typeof NOT_RESOLVED {
-  const match = /^([-+]?)(?:0x([0-9a-fA-F]+)|0b([01]+)|0o?([0-7]+)|(0|[1-9][0-9]*))$/.exec(source.replaceAll("_", ""));
+function readInteger(source: string): Int64 | typeof NOT_RESOLVED {
+  const match = /^([-+]?)(?:0o?([0-7]+)|(0x[0-9a-fA-F]+|0b[01]+|0|[1-9][0-9]*))$/.exec(source.replaceAll("_", ""));
   if (!match) return NOT_RESOLVED;
-  const [, sign, hex, binary, octal, decimal] = match;
-  const magnitude =
-    hex !== undefined
-      ? Number.parseInt(hex, 16)
-      : binary !== undefined
-        ? Number.parseInt(binary, 2)
-        : octal !== undefined
-          ? Number.parseInt(octal, 8)
-          : Number(decimal);
-  return Number.isFinite(magnitude) ? (sign === "-" ? -magnitude : magnitude) : NOT_RESOLVED;
+  const [, sign, octal, other] = match;
+  const literal = octal === undefined ? other! : `0o${octal}`;
+  // This also keeps very long texts from BigInt, which is slow with them.
+  if (!Number.isFinite(Number(literal))) return NOT_RESOLVED;
+  return jsonInteger(sign === "-" ? -BigInt(literal) : BigInt(literal));
 }
 
-function readFloat(source: string): number | typeof NOT_RESOLVED {
+function readFloat(source: string): number | bigint | typeof NOT_RESOLVED {
   const text = source.replaceAll("_", "");
   if (/^[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?$/.test(text)) {
     // Numbers beyond the range of a float are text, as upstream. `dumpYaml` relies on it.
-    return Number.isFinite(Number(text)) ? Number(text) : NOT_RESOLVED;
+    return Number.isFinite(Number(text)) ? jsonNumber(Number(text)) : NOT_RESOLVED;
   }
   if (/^[-+]?\.(?:inf|Inf|INF)$/.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
   return /^\.(?:nan|NaN|NAN)$/.test(text) ? Number.NaN : NOT_RESOLVED;

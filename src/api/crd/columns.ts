@@ -1,6 +1,7 @@
 /** The columns of custom resources in `kubectl get`. */
 import { formatAge, type KubeObject, nameColumn, parseTime, type TableColumn } from "#api/index.ts";
 import type { CustomResourceColumnDefinition } from "#api/types/apiextensions.v1.ts";
+import { isNumeric } from "#lib/base/index.ts";
 import { parseJsonPath } from "./json-path.ts";
 
 const ageOnly: readonly CustomResourceColumnDefinition[] = [
@@ -35,14 +36,15 @@ function columnOf(definition: CustomResourceColumnDefinition): TableColumn<KubeO
   };
 }
 
-function cellOf(type: string, value: unknown, nowMs: number): string | number | boolean | null {
+function cellOf(type: string, value: unknown, nowMs: number): string | number | bigint | boolean | null {
   switch (type) {
     case "string":
       return typeof value === "string" ? value : JSON.stringify(value);
     case "integer":
+      if (typeof value === "bigint") return value;
       return typeof value === "number" ? Math.trunc(value) : null;
     case "number":
-      return typeof value === "number" ? value : null;
+      return isNumeric(value) ? Number(value) : null;
     case "boolean":
       return typeof value === "boolean" ? value : null;
     case "date":

@@ -100,7 +100,7 @@ describe("values", () => {
       ['spec: Invalid value: "yesterday": spec in body must be of type date-time: "yesterday"', unchecked],
     ],
     ["more than 32 bits", { type: "integer", format: "int32" }, 2 ** 31, [expect.stringContaining("of type int32")]],
-    ["more than 64 bits", { type: "integer" }, 2 ** 63, [expect.stringContaining("must be between")]],
+    ["more than 64 bits", { type: "integer" }, 2 ** 63, [expect.stringContaining("must be of type int64")]],
     [
       "a time without a zone",
       { type: "string", format: "date-time" },

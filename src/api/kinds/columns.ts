@@ -1,4 +1,5 @@
 /** Columns that many kinds have, and those of kinds without own columns. */
+import type { Int64 } from "#lib/base/index.ts";
 import { formatAge } from "../meta/time.ts";
 import type { KubeObject } from "../meta/object.ts";
 import type { TableColumn } from "./resource-definition.ts";
@@ -47,7 +48,7 @@ export function textColumn<T>(
 export function numberColumn<T>(
   name: string,
   description: string,
-  value: (object: T) => number,
+  value: (object: T) => Int64,
   options: ColumnOptions = {},
 ): TableColumn<T> {
   return { name, type: "integer", description, priority: options.wide ? 1 : 0, value };

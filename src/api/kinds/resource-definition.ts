@@ -164,7 +164,7 @@ export interface TableColumn<T> {
   /** A column with priority 0 is always shown, and others only with `-o wide`. */
   readonly priority: number;
   /** Returns the cell as kubectl prints it. `nowMs` is for ages such as `5m`. */
-  readonly value: (object: T, nowMs: number) => string | number | boolean | null;
+  readonly value: (object: T, nowMs: number) => string | number | bigint | boolean | null;
 }
 
 /** `allVerbs` holds the verbs of a stored kind, in the order of discovery. */

@@ -1,4 +1,5 @@
 /** The rules for ObjectMeta, which are the same for all kinds. */
+import type { Int64 } from "#lib/base/index.ts";
 import type { ManagedFieldsEntry, ObjectMeta, OwnerReference } from "../types/meta.v1.ts";
 import { semanticallyEqual } from "./equality.ts";
 import { validateLabels } from "./labels.ts";
@@ -217,7 +218,7 @@ export function validateTemplateMeta(meta: ObjectMeta | undefined, path: string)
   ];
 }
 
-export function validateNonnegative(value: number, path: string): FieldError[] {
+export function validateNonnegative(value: Int64, path: string): FieldError[] {
   return value < 0 ? [invalidValue(path, value, "must be greater than or equal to 0")] : [];
 }
 

@@ -3,7 +3,7 @@
  * request it, because they parse it faster. Only fields that our documents use are defined here. Values without a fixed
  * type (extensions, enumerations) are YAML text in that message; JSON is valid YAML.
  */
-import { assert } from "#lib/base/index.ts";
+import { assert, type Int64 } from "#lib/base/index.ts";
 import { WireWriter } from "#lib/protobuf/index.ts";
 import type { Schema } from "./dialect.ts";
 
@@ -37,8 +37,8 @@ function writeFields(out: WireWriter, { fields, extensions }: Message, object: S
 }
 
 const text: Write = (out, number, value) => out.text(number, value as string);
-const double: Write = (out, number, value) => out.double(number, value as number);
-const integer: Write = (out, number, value) => out.varint(number, value as number);
+const double: Write = (out, number, value) => out.double(number, Number(value));
+const integer: Write = (out, number, value) => out.int64(number, value as Int64);
 const flag: Write = (out, number, value) => out.varint(number, value ? 1 : 0);
 const any: Write = (out, number, value) => out.block(number, () => out.text(2, JSON.stringify(value)));
 

@@ -2,7 +2,7 @@
  * Patches in both directions. `applyPatch` makes the patched object, decoded like a request body. `threeWayMerge` and
  * `twoWayMerge` make patches, for clients.
  */
-import { cloneJson, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
+import { cloneJson, isJsonObject, type JsonObject, parseJson, setKey } from "#lib/base/index.ts";
 import { type Decoded, decodePatched } from "../codec/decode.ts";
 import { countKeys, scanJson } from "../codec/json-scan.ts";
 import { DecodeError } from "../codec/errors.ts";
@@ -130,7 +130,7 @@ function applierOf(mediaType: string, type: StructType | undefined): Apply {
 
 function parsePatch(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     throw badRequest(`error decoding patch: ${scanJson(text).error ?? "invalid JSON"}`);
   }

@@ -85,7 +85,7 @@ function addDevices(usage: Map<string, Quantity>, { spec }: ResourceClaim): void
     const options: readonly ExactDeviceRequest[] = exactly ? [exactly] : firstAvailable;
     for (const [className, alike] of Map.groupBy(options, (each) => each.deviceClassName)) {
       const counts = alike.map((each) => (each.allocationMode === "All" ? devicesMax : (each.count ?? 1)));
-      totals.set(className, (totals.get(className) ?? 0) + Math.max(...counts));
+      totals.set(className, (totals.get(className) ?? 0) + Math.max(...counts.map(Number)));
     }
   }
   for (const [className, total] of totals) usage.set(`${className}${deviceClassSuffix}`, parseQuantity(total));

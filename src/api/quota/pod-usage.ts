@@ -22,7 +22,7 @@ function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
   if (status?.phase === "Failed" || status?.phase === "Succeeded") return true;
   const { deletionTimestamp, deletionGracePeriodSeconds } = metadata;
   if (deletionTimestamp === undefined || deletionGracePeriodSeconds === undefined) return false;
-  return nowMs > (parseTime(deletionTimestamp) ?? nowMs) + deletionGracePeriodSeconds * 1000;
+  return nowMs > (parseTime(deletionTimestamp) ?? nowMs) + Number(deletionGracePeriodSeconds) * 1000;
 }
 
 /** Returns the sum of the containers or the pod-level resources, and the overhead of the RuntimeClass. */

@@ -219,7 +219,7 @@ export interface ValidatingAdmissionPolicySpec {
 }
 
 export interface ValidatingAdmissionPolicyStatus {
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   typeChecking?: TypeChecking;
   conditions?: Condition[];
 }

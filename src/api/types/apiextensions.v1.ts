@@ -48,7 +48,7 @@ export interface CustomResourceDefinitionCondition {
   lastTransitionTime?: string;
   reason?: string;
   message?: string;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
 }
 
 export interface CustomResourceDefinitionList {
@@ -80,7 +80,7 @@ export interface CustomResourceDefinitionStatus {
   conditions?: CustomResourceDefinitionCondition[];
   acceptedNames?: CustomResourceDefinitionNames;
   storedVersions?: string[];
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
 }
 
 export interface CustomResourceDefinitionVersion {
@@ -129,20 +129,20 @@ export interface JSONSchemaProps {
   format?: string;
   title?: string;
   default?: unknown;
-  maximum?: number;
+  maximum?: number | bigint;
   exclusiveMaximum?: boolean;
-  minimum?: number;
+  minimum?: number | bigint;
   exclusiveMinimum?: boolean;
-  maxLength?: number;
-  minLength?: number;
+  maxLength?: number | bigint;
+  minLength?: number | bigint;
   pattern?: string;
-  maxItems?: number;
-  minItems?: number;
+  maxItems?: number | bigint;
+  minItems?: number | bigint;
   uniqueItems?: boolean;
-  multipleOf?: number;
+  multipleOf?: number | bigint;
   enum?: unknown[];
-  maxProperties?: number;
-  minProperties?: number;
+  maxProperties?: number | bigint;
+  minProperties?: number | bigint;
   required?: string[];
   items?: JSONSchemaProps | JSONSchemaProps[];
   allOf?: JSONSchemaProps[];

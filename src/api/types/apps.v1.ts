@@ -7,7 +7,7 @@ export interface ControllerRevision {
   kind?: string;
   metadata: ObjectMeta;
   data: unknown;
-  revision?: number;
+  revision?: number | bigint;
 }
 
 export interface ControllerRevisionList {
@@ -53,7 +53,7 @@ export interface DaemonSetStatus {
   numberMisscheduled: number;
   desiredNumberScheduled: number;
   numberReady: number;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   updatedNumberScheduled?: number;
   numberAvailable?: number;
   numberUnavailable?: number;
@@ -104,7 +104,7 @@ export interface DeploymentSpec {
 }
 
 export interface DeploymentStatus {
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   replicas?: number;
   updatedReplicas?: number;
   readyReplicas?: number;
@@ -160,7 +160,7 @@ export interface ReplicaSetStatus {
   readyReplicas?: number;
   availableReplicas?: number;
   terminatingReplicas?: number;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   conditions?: ReplicaSetCondition[];
 }
 
@@ -226,7 +226,7 @@ export interface StatefulSetSpec {
 }
 
 export interface StatefulSetStatus {
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   replicas: number;
   readyReplicas?: number;
   currentReplicas?: number;

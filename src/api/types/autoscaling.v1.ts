@@ -49,7 +49,7 @@ export interface HorizontalPodAutoscalerCondition {
   lastTransitionTime?: string;
   reason?: string;
   message?: string;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
 }
 
 export interface HorizontalPodAutoscalerList {
@@ -67,7 +67,7 @@ export interface HorizontalPodAutoscalerSpec {
 }
 
 export interface HorizontalPodAutoscalerStatus {
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   lastScaleTime?: string;
   currentReplicas: number;
   desiredReplicas: number;

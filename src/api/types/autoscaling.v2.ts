@@ -61,7 +61,7 @@ export interface HorizontalPodAutoscalerCondition {
   lastTransitionTime?: string;
   reason?: string;
   message?: string;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
 }
 
 export interface HorizontalPodAutoscalerList {
@@ -80,7 +80,7 @@ export interface HorizontalPodAutoscalerSpec {
 }
 
 export interface HorizontalPodAutoscalerStatus {
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   lastScaleTime?: string;
   currentReplicas?: number;
   desiredReplicas: number;

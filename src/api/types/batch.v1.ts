@@ -30,7 +30,7 @@ export interface CronJobList {
 export interface CronJobSpec {
   schedule: string;
   timeZone?: string;
-  startingDeadlineSeconds?: number;
+  startingDeadlineSeconds?: number | bigint;
   concurrencyPolicy?: ConcurrencyPolicy;
   suspend?: boolean;
   jobTemplate: JobTemplateSpec;
@@ -78,7 +78,7 @@ export interface JobSchedulingConfiguration {
 export interface JobSpec {
   parallelism?: number;
   completions?: number;
-  activeDeadlineSeconds?: number;
+  activeDeadlineSeconds?: number | bigint;
   podFailurePolicy?: PodFailurePolicy;
   successPolicy?: SuccessPolicy;
   backoffLimit?: number;

@@ -247,7 +247,7 @@ export interface ContainerExtendedResourceRequest {
 
 export interface ContainerImage {
   names?: string[];
-  sizeBytes?: number;
+  sizeBytes?: number | bigint;
 }
 
 export interface ContainerPort {
@@ -703,9 +703,9 @@ export interface LimitRangeSpec {
 }
 
 export interface LinuxContainerUser {
-  uid: number;
-  gid: number;
-  supplementalGroups?: number[];
+  uid: number | bigint;
+  gid: number | bigint;
+  supplementalGroups?: (number | bigint)[];
 }
 
 export interface LoadBalancerIngress {
@@ -916,7 +916,7 @@ export interface NodeStatus {
 }
 
 export interface NodeSwapStatus {
-  capacity?: number;
+  capacity?: number | bigint;
 }
 
 export interface NodeSystemInfo {
@@ -1155,7 +1155,7 @@ export interface PodCertificateProjection {
 
 export interface PodCondition {
   type: string;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   status: string;
   lastProbeTime?: string;
   lastTransitionTime?: string;
@@ -1209,11 +1209,11 @@ export interface PodLogOptions {
   container?: string;
   follow?: boolean;
   previous?: boolean;
-  sinceSeconds?: number;
+  sinceSeconds?: number | bigint;
   sinceTime?: string;
   timestamps?: boolean;
-  tailLines?: number;
-  limitBytes?: number;
+  tailLines?: number | bigint;
+  limitBytes?: number | bigint;
   insecureSkipTLSVerifyBackend?: boolean;
   stream?: string;
 }
@@ -1287,7 +1287,7 @@ export interface PodSpec {
   containers: Container[];
   ephemeralContainers?: EphemeralContainer[];
   restartPolicy?: RestartPolicy;
-  terminationGracePeriodSeconds?: number;
+  terminationGracePeriodSeconds?: number | bigint;
   activeDeadlineSeconds?: number;
   dnsPolicy?: DNSPolicy;
   nodeSelector?: Record<string, string>;
@@ -1328,7 +1328,7 @@ export interface PodSpec {
 }
 
 export interface PodStatus {
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   phase?: PodPhase;
   conditions?: PodCondition[];
   message?: string;
@@ -1417,7 +1417,7 @@ export interface Probe {
   periodSeconds?: number;
   successThreshold?: number;
   failureThreshold?: number;
-  terminationGracePeriodSeconds?: number;
+  terminationGracePeriodSeconds?: number | bigint;
 }
 
 export interface ProbeHandler {
@@ -1513,7 +1513,7 @@ export interface ReplicationControllerStatus {
   fullyLabeledReplicas?: number;
   readyReplicas?: number;
   availableReplicas?: number;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   conditions?: ReplicationControllerCondition[];
 }
 
@@ -1863,7 +1863,7 @@ export type Signal =
   | "SIGXFSZ";
 
 export interface SleepAction {
-  seconds: number;
+  seconds: number | bigint;
 }
 
 export interface StorageOSPersistentVolumeSource {
@@ -1910,7 +1910,7 @@ export interface Toleration {
   operator?: TolerationOperator;
   value?: string;
   effect?: TaintEffect;
-  tolerationSeconds?: number;
+  tolerationSeconds?: number | bigint;
 }
 
 export type TolerationOperator = "Equal" | "Exists" | "Gt" | "Lt";

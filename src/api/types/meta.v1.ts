@@ -53,7 +53,7 @@ export interface ApplyOptions {
 export interface Condition {
   type: string;
   status: string;
-  observedGeneration?: number;
+  observedGeneration?: number | bigint;
   lastTransitionTime: string;
   reason: string;
   message: string;
@@ -70,7 +70,7 @@ export interface CreateOptions {
 export interface DeleteOptions {
   apiVersion?: string;
   kind?: string;
-  gracePeriodSeconds?: number;
+  gracePeriodSeconds?: number | bigint;
   preconditions?: Preconditions;
   orphanDependents?: boolean;
   propagationPolicy?: string;
@@ -157,8 +157,8 @@ export interface ListOptions {
   allowWatchBookmarks?: boolean;
   resourceVersion?: string;
   resourceVersionMatch?: string;
-  timeoutSeconds?: number;
-  limit?: number;
+  timeoutSeconds?: number | bigint;
+  limit?: number | bigint;
   continue?: string;
   sendInitialEvents?: boolean;
   shardSelector?: string;
@@ -184,7 +184,7 @@ export interface ObjectMeta {
   generation?: number;
   creationTimestamp?: string;
   deletionTimestamp?: string;
-  deletionGracePeriodSeconds?: number;
+  deletionGracePeriodSeconds?: number | bigint;
   labels?: Record<string, string>;
   annotations?: Record<string, string>;
   ownerReferences?: OwnerReference[];

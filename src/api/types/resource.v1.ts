@@ -77,11 +77,11 @@ export interface DeviceAllocationResult {
 }
 
 export interface DeviceAttribute {
-  int?: number;
+  int?: number | bigint;
   bool?: boolean;
   string?: string;
   version?: string;
-  ints?: number[];
+  ints?: (number | bigint)[];
   bools?: boolean[];
   strings?: string[];
   versions?: string[];
@@ -177,7 +177,7 @@ export interface DeviceSubRequest {
   deviceClassName: string;
   selectors?: DeviceSelector[];
   allocationMode?: string;
-  count?: number;
+  count?: number | bigint;
   tolerations?: DeviceToleration[];
   capacity?: CapacityRequirements;
   derivedAttributes?: DeviceDerivedAttribute[];
@@ -227,7 +227,7 @@ export interface DeviceToleration {
   operator?: DeviceTolerationOperator;
   value?: string;
   effect?: DeviceTaintEffect;
-  tolerationSeconds?: number;
+  tolerationSeconds?: number | bigint;
 }
 
 export type DeviceTolerationOperator = "Equal" | "Exists";
@@ -236,7 +236,7 @@ export interface ExactDeviceRequest {
   deviceClassName: string;
   selectors?: DeviceSelector[];
   allocationMode?: string;
-  count?: number;
+  count?: number | bigint;
   adminAccess?: boolean;
   tolerations?: DeviceToleration[];
   capacity?: CapacityRequirements;
@@ -323,8 +323,8 @@ export interface ResourceClaimTemplateSpec {
 
 export interface ResourcePool {
   name: string;
-  generation: number;
-  resourceSliceCount: number;
+  generation: number | bigint;
+  resourceSliceCount: number | bigint;
 }
 
 export interface ResourceSlice {

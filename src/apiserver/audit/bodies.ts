@@ -1,5 +1,6 @@
 /** Bodies for the levels Request and RequestResponse. They are decoded only when an event needs them. */
 import { decodeBody, localDocument, parseYamlDocuments, protobufMediaType } from "#api/index.ts";
+import { parseJson } from "#lib/base/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import { isLongRunning } from "../request-info.ts";
 import type { AuditRecord } from "./record.ts";
@@ -40,7 +41,7 @@ function documentOf(record: AuditRecord, bytes: Uint8Array, contentType: string 
   try {
     if (contentType?.startsWith(protobufMediaType)) return decodeBody({ bytes, contentType }).object;
     const text = new TextDecoder().decode(bytes);
-    return contentType?.includes("yaml") ? parseYamlDocuments(text)[0] : JSON.parse(text);
+    return contentType?.includes("yaml") ? parseYamlDocuments(text)[0] : parseJson(text);
   } catch {
     // The handler has answered with what is wrong.
     return undefined;

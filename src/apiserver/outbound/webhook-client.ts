@@ -1,5 +1,5 @@
 /** Calls webhooks: sends JSON, and expects JSON within a timeout. */
-import { errorMessage, type World } from "#lib/base/index.ts";
+import { errorMessage, parseJson, type World } from "#lib/base/index.ts";
 import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
 import { describeStatus } from "./failure.ts";
 import { addressesOf, targetOf, type Backends, type ClientConfig } from "./target.ts";
@@ -54,7 +54,7 @@ const timeoutQuery = (ms: number): string => `?timeout=${ms < 1000 ? `${ms}ms` :
 export function parseAnswer({ status, text }: BufferedResponse): unknown {
   if (status < 200 || status > 206) throw new Error(describeStatus(status, text));
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch (error) {
     throw new Error(`couldn't get version/kind; json parse error: ${errorMessage(error)}`, { cause: error });
   }

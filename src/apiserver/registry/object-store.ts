@@ -301,7 +301,7 @@ export class ObjectStore {
     if (metadata.finalizers.length === 0) delete metadata.finalizers;
     const requested = deletion.gracePeriodSeconds;
     const wasDeleting = metadata.deletionTimestamp !== undefined;
-    const before = metadata.deletionGracePeriodSeconds ?? 0;
+    const before = Number(metadata.deletionGracePeriodSeconds ?? 0);
     let grace = definition.deletionGraceSeconds?.(next, requested) ?? 0;
     if (wasDeleting) grace = requested === undefined ? before : Math.min(grace, before);
     this.#lifecycle(definition)?.beforeDelete?.(next, nowMs);

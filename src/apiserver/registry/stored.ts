@@ -4,7 +4,7 @@
  * resourceVersion inserted. Reading needs no parsing.
  */
 import { groupVersion, type KubeObject, managedFieldsText } from "#api/index.ts";
-import { assert } from "#lib/base/index.ts";
+import { assert, parseJson } from "#lib/base/index.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -37,7 +37,7 @@ export function encodeStored(object: KubeObject): Uint8Array {
 
 /** Returns a new object with its resourceVersion. The caller may change it. */
 export function decodeStored(stored: Stored): KubeObject {
-  const object = JSON.parse(decoder.decode(stored.value)) as KubeObject;
+  const object = parseJson(decoder.decode(stored.value)) as KubeObject;
   object.metadata.resourceVersion = String(stored.revision);
   return object;
 }

@@ -1,4 +1,5 @@
 /** Paths to one field, for `--sort-by` and `wait --for=jsonpath`. A small part of kubectl's JSONPath. */
+import { compareNumbers, isNumeric } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
 export type FieldPath = readonly (string | number)[];
@@ -41,7 +42,7 @@ const collator = new Intl.Collator("en", { numeric: true });
 /** Sorts missing values first, and numbers by value, also numbers within texts. */
 export function compareFields(a: unknown, b: unknown): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
-  if (typeof a === "number" && typeof b === "number") return a - b;
+  if (isNumeric(a) && isNumeric(b)) return compareNumbers(a, b);
   return collator.compare(textOf(a), textOf(b));
 }
 

@@ -1,6 +1,7 @@
 /** Objects in arguments: `pod x y`, `deploy/web svc/web`, `pods,services`, `all`. */
 import { collectionPath, type DiscoveredResource, objectPath, type ObjectName } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
+import { readJson } from "#lib/base/index.ts";
 import { resourceName, singularName } from "../connection/discovery.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
@@ -98,7 +99,7 @@ export async function fetchObjects(
   selection: Selection,
 ): Promise<readonly KubeObject[]> {
   const response = await session.client.raw(targetPath(session, target, selection));
-  const body = (await response.json()) as KubeObject & { items?: KubeObject[] };
+  const body = (await readJson(response)) as KubeObject & { items?: KubeObject[] };
   if (!body.items) return [body];
   const { group, version, kind } = target.resource;
   const apiVersion = group === "" ? version : `${group}/${version}`;

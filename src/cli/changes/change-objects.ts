@@ -1,6 +1,7 @@
 /** What `label`, `annotate`, `taint`, `cordon` and `patch` share: choose objects, patch each one, and report it. */
 import { objectPath, type PatchType } from "#api/client/index.ts";
 import { applyPatch, isReason, type KubeObject, typeOfKind } from "#api/index.ts";
+import { readJson } from "#lib/base/index.ts";
 import { readManifests } from "../arguments/manifests.ts";
 import { type ChosenObject, chooseObjects, type Selection, shortName } from "../arguments/targets.ts";
 import type { ConnectionOptions, Session } from "../connection/session.ts";
@@ -83,7 +84,7 @@ async function changeOne(session: Session, chosen: ChosenObject, { options, mana
 }
 
 export async function readObject({ client }: Session, chosen: ChosenObject, subresource?: string): Promise<KubeObject> {
-  return (await (await client.raw(objectPath(chosen.resource, chosen.name, subresource))).json()) as KubeObject;
+  return (await readJson(await client.raw(objectPath(chosen.resource, chosen.name, subresource)))) as KubeObject;
 }
 
 /** Returns the objects of `-f`, or else those that the words and selectors name. */

@@ -4,7 +4,7 @@
  */
 import type { DiscoveredResource } from "#api/client/index.ts";
 import { isReason, type KubeObject, threeWayMerge, typeOfKind } from "#api/index.ts";
-import { cloneJson } from "#lib/base/index.ts";
+import { cloneJson, parseJson } from "#lib/base/index.ts";
 import { readManifests } from "../arguments/manifests.ts";
 import { follow, limit } from "../connection/follow.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
@@ -130,7 +130,7 @@ export async function applyOne(
   }
 
   const previous = current.metadata.annotations?.[lastApplied];
-  const original = previous ? (JSON.parse(previous) as KubeObject) : {};
+  const original = previous ? (parseJson(previous) as KubeObject) : {};
   const { contentType, patch } = threeWayMerge({ original, modified, current }, typeOfKind(resource)?.name);
   if (Object.keys(patch).length === 0) return { object: current, outcome: "unchanged" };
   if (dryRun === "client") return { object: current, outcome: "configured" };

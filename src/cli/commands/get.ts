@@ -2,6 +2,7 @@
 import { createWatchDecoder, type DiscoveredResource } from "#api/client/index.ts";
 import { formatAge, isReason, keyOf, type KubeObject } from "#api/index.ts";
 import type { Table, TableRow } from "#api/types/meta.v1.ts";
+import { readJson } from "#lib/base/index.ts";
 import { compareFields, type FieldPath, parseFieldPath, readField } from "../arguments/field-path.ts";
 import { fetchObjects, parseTargets, type Selection, type Target, targetPath } from "../arguments/targets.ts";
 import { singularName } from "../connection/discovery.ts";
@@ -122,7 +123,7 @@ const tableMediaType = "application/json;as=Table;g=meta.k8s.io;v=v1,application
 async function fetchTable(session: Session, target: Target, options: SortedOptions): Promise<Table> {
   const path = targetPath(session, target, options, options.sortBy ? { includeObject: "Object" } : {});
   const response = await session.client.raw(path, { headers: { Accept: tableMediaType } });
-  return (await response.json()) as Table;
+  return (await readJson(response)) as Table;
 }
 
 interface ColumnOptions extends Pick<

@@ -1,5 +1,6 @@
 /** `agent history …`: earlier versions of an object, from the history that the server keeps. */
 import { isReason, type KubeObject } from "#api/index.ts";
+import { readJson } from "#lib/base/index.ts";
 import { fetchObjects, type NamedTarget, parseTargets, targetPath } from "../arguments/targets.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
@@ -112,7 +113,7 @@ async function open(
 
 async function fetchVersions(session: Session, target: NamedTarget, limit: number): Promise<readonly Version[]> {
   const path = targetPath(session, target, {}, { history: "true", limit: String(Math.min(limit, versionsMax)) });
-  const { items } = (await (await session.client.raw(path)).json()) as { readonly items: readonly Version[] };
+  const { items } = (await readJson(await session.client.raw(path))) as { readonly items: readonly Version[] };
   return items;
 }
 

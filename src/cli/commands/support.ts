@@ -4,7 +4,7 @@ import { open } from "node:fs/promises";
 import type { Client } from "#api/client/index.ts";
 import { type ClusterState, explainProblem, findProblems, problemSources } from "#api/problems/index.ts";
 import type { KubeList, KubeObject } from "#api/index.ts";
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, parseJson } from "#lib/base/index.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { limit } from "../connection/follow.ts";
 import { locateNode } from "../connection/local-node.ts";
@@ -79,7 +79,7 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
   const state: Record<string, readonly KubeObject[]> = {};
   await mapLimited(Object.entries(objectSources), 8, async ([key, path]) => {
     const file = `objects/${key.toLowerCase()}.json`;
-    const list = await bundle.attempt(file, async () => JSON.parse(await read(path)) as KubeList);
+    const list = await bundle.attempt(file, async () => parseJson(await read(path)) as KubeList);
     if (list) bundle.addData(file, (state[key] = bundle.redaction.withoutValues(list.items)));
   });
   const nodes = (state["nodes"] ?? []).slice(0, nodesMax).map(({ metadata }) => metadata.name);

@@ -10,6 +10,7 @@ import {
   type Transport,
 } from "#api/client/index.ts";
 import { dataPaths, defaultDataDirectory, userAgent } from "#app/index.ts";
+import { readJson } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
@@ -81,7 +82,7 @@ export async function requestJson<T>(
 ): Promise<T> {
   const { client } = await openSession(io, options);
   const response = await client.raw(path, { method, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
-  return (await response.json()) as T;
+  return (await readJson(response)) as T;
 }
 
 /** A request without accepted credentials is served as the user `system:anonymous`, which has almost no permissions. */

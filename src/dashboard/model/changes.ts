@@ -60,7 +60,7 @@ function ofReplicaSet({ metadata, spec }: ReplicaSet) {
 /** Its `data` is the strategic merge patch that restores it. */
 function ofControllerRevision({ revision = 0, data }: ControllerRevision) {
   const template = (data as { spec?: { template?: PodTemplateSpec } } | undefined)?.spec?.template;
-  return { number: revision, template, rollback: { type: "strategic", body: data } satisfies Patch };
+  return { number: Number(revision), template, rollback: { type: "strategic", body: data } satisfies Patch };
 }
 
 /** Makes the same Job as `kubectl create job --from=cronjob/NAME`. */

@@ -1,5 +1,6 @@
 /** YAML for the editor, by the library `yaml`, which knows where each field stands in the text. */
 import { type Document, isMap, isNode, isScalar, parseAllDocuments, stringify } from "yaml";
+import { jsonInteger } from "#lib/base/index.ts";
 import type { Path } from "./schema.ts";
 
 /** The parser reads `yes` and `no` as booleans, as that of Kubernetes does. Timestamps stay strings. */
@@ -28,7 +29,7 @@ export interface Manifest {
 
 /** Leaves out empty documents. */
 export function parseManifests(text: string): readonly Manifest[] {
-  return parseAllDocuments(text, { ...dialect, prettyErrors: false })
+  return parseAllDocuments(text, { ...dialect, prettyErrors: false, intAsBigInt: true })
     .map((document): Manifest => {
       const errors = document.errors.map(({ pos: [from, to], message }) => ({
         from,
@@ -37,7 +38,7 @@ export function parseManifests(text: string): readonly Manifest[] {
       }));
       const spanOf = (path: Path) => spanIn(document, path);
       try {
-        return { errors, spanOf, value: errors.length === 0 ? document.toJS() : undefined };
+        return { errors, spanOf, value: errors.length === 0 ? document.toJS({ reviver }) : undefined };
       } catch (error) {
         // The cause is an alias without its anchor, or too many aliases.
         return { errors: [{ ...spanOf([]), message: (error as Error).message }], spanOf, value: undefined };
@@ -45,6 +46,8 @@ export function parseManifests(text: string): readonly Manifest[] {
     })
     .filter(({ value }) => value !== null);
 }
+
+const reviver = (_key: unknown, value: unknown): unknown => (typeof value === "bigint" ? jsonInteger(value) : value);
 
 function spanIn(document: Document.Parsed, path: Path): Span {
   const parent = document.getIn(path.slice(0, -1), true);

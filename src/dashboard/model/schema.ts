@@ -81,6 +81,7 @@ export class KindSchema {
 }
 
 function hasType(value: unknown, type: string): boolean {
+  if (typeof value === "bigint") return type === "integer" || type === "number";
   if (type === "integer") return Number.isInteger(value);
   if (type === "array") return Array.isArray(value);
   return type === "object" ? isJsonObject(value) : typeof value === type;

@@ -8,6 +8,7 @@ export { crc32 } from "./crc32.ts";
 export { parseDuration } from "./duration.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
 export { formatConflicts, formats, type FormatTable, refuseNewerFormat } from "./formats.ts";
+export { compareNumbers, type Int64, isNumeric, jsonInteger, jsonNumber, parseJson, readJson } from "./int64.ts";
 export * from "./ip.ts";
 export { cloneJson, equalJson, getKey, isJsonObject, jsonLength, type JsonObject, setKey } from "./json.ts";
 export type { KeepRunning, Running } from "./keep-running.ts";

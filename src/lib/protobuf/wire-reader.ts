@@ -41,6 +41,15 @@ export class WireReader {
     return this.#high * two32 + (low >>> 0);
   }
 
+  /** Reads a signed 64-bit integer exactly. Beyond 2^53 the result is a bigint. */
+  int64(): number | bigint {
+    const start = this.at;
+    const value = this.varint();
+    if (Number.isSafeInteger(value)) return value;
+    this.at = start;
+    return BigInt.asIntN(64, this.bigVarint());
+  }
+
   /** Reads an unsigned 64-bit integer exactly. */
   bigVarint(): bigint {
     const low = this.#lowHalf();

@@ -119,6 +119,11 @@ export class WireWriter {
     this.#tag(number, VARINT);
   }
 
+  int64(number: number, value: number | bigint): void {
+    if (typeof value === "bigint") this.bigVarint(number, value);
+    else this.varint(number, value);
+  }
+
   /** Writes the low 64 bits of `value` exactly. */
   bigVarint(number: number, value: bigint): void {
     this.#bigBase128(value);

@@ -7,6 +7,7 @@ import {
   type KubeObject,
   type ScalePaths,
 } from "#api/index.ts";
+import { isNumeric } from "#lib/base/index.ts";
 import { validateEmbedded } from "./validate-embedded.ts";
 import { parseJsonPath } from "../json-path.ts";
 import { validateLists } from "./validate-lists.ts";
@@ -83,7 +84,7 @@ function validateScale(scale: ScalePaths | undefined, object: KubeObject): Field
   if (scale === undefined) return [];
   return [scale.specReplicasPath, scale.statusReplicasPath].flatMap((path) => {
     const [replicas] = parseJsonPath(path)?.(object) ?? [];
-    if (typeof replicas !== "number") return [];
+    if (!isNumeric(replicas)) return [];
     if (replicas < 0) return [invalidValue(path, replicas, "should be a non-negative integer")];
     return replicas > int32Max ? [invalidValue(path, replicas, `should be less than or equal to ${int32Max}`)] : [];
   });

@@ -4,8 +4,8 @@
  * Errors in values that an update does not change are ignored. So existing objects can still be updated after the
  * schema became stricter.
  */
-import { equalJson, isJsonObject } from "#lib/base/index.ts";
-import { type FieldError, invalidValue, isInt32, notSupported, required, tooLong, tooMany } from "#api/index.ts";
+import { equalJson, isJsonObject, isNumeric } from "#lib/base/index.ts";
+import { type FieldError, invalidValue, isInt32, isInt64, notSupported, required, tooLong, tooMany } from "#api/index.ts";
 import { matchesFormat } from "./formats.ts";
 import { oldItems } from "./validate-lists.ts";
 import { matchesPattern } from "./pattern.ts";
@@ -49,7 +49,7 @@ function check(schema: Schema, place: Place): Findings {
   if (value !== null) {
     checkCombinations(schema, place, findings);
     if (typeof value === "string") add(checkText(schema, value, place));
-    else if (typeof value === "number") add(checkNumber(schema, value, path));
+    else if (isNumeric(value)) add(checkNumber(schema, value, path));
     else if (Array.isArray(value)) checkList(schema, value, place, findings);
   }
   if (schema.enum !== undefined) add(checkEnum(schema.enum, value, path));
@@ -65,13 +65,13 @@ function checkType(schema: Schema, value: unknown, path: string): FieldError[] {
   if (found === "null" && schema.nullable) return [];
   const isRight = types.includes(found) || (found === "integer" && types.includes("number"));
   if (!isRight) return [wrongType(path, types.join(","), found)];
-  return found === "integer" && types.includes("integer") ? checkBits(schema, value as number, path) : [];
+  return found === "integer" && types.includes("integer") ? checkBits(schema, value, path) : [];
 }
 
 /** An operator in Go cannot read a larger integer, nor any list with the object. */
-function checkBits({ format }: Schema, value: number, path: string): FieldError[] {
+function checkBits({ format }: Schema, value: unknown, path: string): FieldError[] {
   if (format === "int32") return isInt32(value) ? [] : [wrong(path, value, "must be of type int32")];
-  return Math.abs(value) < 2 ** 63 ? [] : [wrong(path, value, "must be between -9.2e18 and 9.2e18")];
+  return isInt64(value) ? [] : [wrong(path, value, "must be of type int64")];
 }
 
 const wrongType = (path: string, wanted: string, value: string): FieldError => ({
@@ -84,6 +84,7 @@ const wrongType = (path: string, wanted: string, value: string): FieldError => (
 function typeNameOf(value: unknown): string {
   if (value === null) return "null";
   if (Array.isArray(value)) return "array";
+  if (typeof value === "bigint") return "integer";
   if (typeof value === "number") return Number.isInteger(value) ? "integer" : "number";
   return typeof value;
 }
@@ -140,7 +141,7 @@ function checkText(schema: Schema, text: string, { path, budget }: Place): Field
   const errors: FieldError[] = [];
   if (minLength !== undefined || maxLength !== undefined) {
     const length = [...text].length;
-    if (maxLength !== undefined && length > maxLength) errors.push(tooLong(fieldOf(path), maxLength));
+    if (maxLength !== undefined && length > maxLength) errors.push(tooLong(fieldOf(path), Number(maxLength)));
     if (minLength !== undefined && length < minLength) {
       errors.push(wrong(path, text, `should be at least ${minLength} chars long`));
     }
@@ -151,25 +152,27 @@ function checkText(schema: Schema, text: string, { path, budget }: Place): Field
   return errors;
 }
 
-function checkNumber(schema: Schema, value: number, path: string): FieldError[] {
+/** The bounds are doubles, as upstream. The value is compared with all its digits. */
+function checkNumber(schema: Schema, value: number | bigint, path: string): FieldError[] {
   const { minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf } = schema;
   const errors: FieldError[] = [];
-  if (multipleOf !== undefined && !isMultiple(value, multipleOf)) {
+  if (multipleOf !== undefined && !isMultiple(value, Number(multipleOf))) {
     errors.push(wrong(path, value, `should be a multiple of ${multipleOf}`));
   }
-  if (maximum !== undefined && (exclusiveMaximum ? value >= maximum : value > maximum)) {
+  if (maximum !== undefined && (exclusiveMaximum ? value >= Number(maximum) : value > Number(maximum))) {
     errors.push(wrong(path, value, `should be less than ${exclusiveMaximum ? "" : "or equal to "}${maximum}`));
   }
-  if (minimum !== undefined && (exclusiveMinimum ? value <= minimum : value < minimum)) {
+  if (minimum !== undefined && (exclusiveMinimum ? value <= Number(minimum) : value < Number(minimum))) {
     errors.push(wrong(path, value, `should be greater than ${exclusiveMinimum ? "" : "or equal to "}${minimum}`));
   }
   return errors;
 }
 
 /** Allows for rounding errors: 0.3 is a multiple of 0.1. */
-function isMultiple(value: number, factor: number): boolean {
+function isMultiple(value: number | bigint, factor: number): boolean {
   if (factor <= 0) return false;
-  const ratio = factor < 1 ? (1 / factor) * value : value / factor;
+  if (isInt64(value) && Number.isInteger(factor)) return BigInt(value) % BigInt(factor) === 0n;
+  const ratio = factor < 1 ? (1 / factor) * Number(value) : Number(value) / factor;
   return Math.abs(ratio - Math.round(ratio)) < 1e-9 * Math.max(1, Math.abs(ratio));
 }
 
@@ -192,7 +195,7 @@ function checkList(schema: Schema, list: readonly unknown[], { old, path, budget
     findings.errors.push(wrong(path, list.length, `should have at least ${minItems} items`));
   }
   if (maxItems !== undefined && list.length > maxItems)
-    findings.errors.push(tooMany(fieldOf(path), list.length, maxItems));
+    findings.errors.push(tooMany(fieldOf(path), list.length, Number(maxItems)));
 }
 
 function checkObject(
@@ -208,7 +211,7 @@ function checkObject(
     return;
   }
   if (maxProperties !== undefined && names.length > maxProperties) {
-    findings.errors.push(tooMany(fieldOf(path), names.length, maxProperties));
+    findings.errors.push(tooMany(fieldOf(path), names.length, Number(maxProperties)));
     return;
   }
   const oldObject = isJsonObject(old) ? old : {};

@@ -10,6 +10,7 @@ import {
   unreachableTaint,
 } from "#api/index.ts";
 import type { Pod, PodSpec, Toleration } from "#api/types/core.v1.ts";
+import { isNumeric } from "#lib/base/index.ts";
 import { type AdmissionPlugin, type DefaultTolerationSeconds, forResource } from "../plugin.ts";
 
 /** A pod with a controller is replaced on another node after this time. */
@@ -56,7 +57,7 @@ function timeFor(pod: Pod, isNew: boolean, configured: number | undefined): Pick
   return { tolerationSeconds: configured ?? replacedSeconds };
 }
 
-const isLimited = ({ tolerationSeconds }: Toleration): boolean => typeof tolerationSeconds === "number";
+const isLimited = ({ tolerationSeconds }: Toleration): boolean => isNumeric(tolerationSeconds);
 
 /** The node controller decides this later, because a new claim gets its volume only after the pod has a node. */
 function mayNeedOneNode({ volumes = [], nodeSelector = {}, affinity }: PodSpec): boolean {

@@ -11,7 +11,7 @@ import {
   sentLocalObject,
   acceptsLocalObjects,
 } from "#api/index.ts";
-import { concatBytes } from "#lib/base/index.ts";
+import { concatBytes, readJson } from "#lib/base/index.ts";
 import type { TimeLimit } from "../../time-limit.ts";
 import { type BatchItem, readBody, type RequestContext } from "../../context.ts";
 import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "../../request-info.ts";
@@ -113,7 +113,7 @@ interface SentBatch {
   readonly items?: unknown;
 }
 
-async function readJson(context: RequestContext): Promise<SentBatch> {
+async function readBatch(context: RequestContext): Promise<SentBatch> {
   const bytes = await readBody(context);
   const contentType = context.request.headers.get("content-type");
   const { object, problems } = decodeBody<SentBatch>({ bytes, contentType });
@@ -122,7 +122,7 @@ async function readJson(context: RequestContext): Promise<SentBatch> {
 }
 
 async function readItems(context: RequestContext): Promise<readonly SentItem[]> {
-  const { items }: SentBatch = sentLocalObject(context.request) ?? (await readJson(context));
+  const { items }: SentBatch = sentLocalObject(context.request) ?? (await readBatch(context));
   if (!Array.isArray(items)) throw badRequest("items must be a list of requests: method, path, body");
   if (items.length > batchItemsMax) {
     throw badRequest(`a batch has at most ${batchItemsMax} items; this one has ${items.length}`);
@@ -155,7 +155,7 @@ async function documentOf(context: ItemContext, serve: Serve): Promise<object> {
   return {
     code: response.status,
     ...(warnings.length === 0 ? {} : { warnings }),
-    body: answer?.document() ?? (await response.json()),
+    body: answer?.document() ?? (await readJson(response)),
   };
 }
 

@@ -1,5 +1,5 @@
 /** DELETE of one object or of a collection. */
-import { badRequest, groupVersion, isReason, type ResourceDefinition } from "#api/index.ts";
+import { badRequest, groupVersion, isInt64, isReason, type ResourceDefinition } from "#api/index.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import type { Deletion } from "../../registry/object-store.ts";
 import { decodeDeleteOptions, isDryRun, unsafeOption } from "./decode.ts";
@@ -74,14 +74,14 @@ export async function deleteCollection(request: ResourceRequest): Promise<Respon
 /** Checks the options and fills in defaults. */
 export function deletionOf(definition: ResourceDefinition, options: DeleteOptions): Deletion {
   const { gracePeriodSeconds, propagationPolicy, orphanDependents, preconditions } = options;
-  if (gracePeriodSeconds !== undefined && !(Number.isInteger(gracePeriodSeconds) && gracePeriodSeconds >= 0)) {
+  if (gracePeriodSeconds !== undefined && !(isInt64(gracePeriodSeconds) && gracePeriodSeconds >= 0)) {
     if (gracePeriodSeconds !== -1) throw badRequest("gracePeriodSeconds must be a non-negative integer");
   }
   if (propagationPolicy !== undefined && orphanDependents !== undefined) {
     throw badRequest("orphanDependents and deletionPropagation cannot be both set");
   }
   return {
-    ...(gracePeriodSeconds === undefined ? {} : { gracePeriodSeconds: Math.max(gracePeriodSeconds, 0) }),
+    ...(gracePeriodSeconds === undefined ? {} : { gracePeriodSeconds: Math.max(Number(gracePeriodSeconds), 0) }),
     ...(preconditions === undefined ? {} : { preconditions }),
     propagation: propagationOf(definition, propagationPolicy, orphanDependents),
   };

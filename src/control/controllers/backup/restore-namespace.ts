@@ -8,7 +8,7 @@ import {
 } from "#api/client/index.ts";
 import { type Backup, isReason, type KubeObject, type Restore, restores, snapshotContents } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { errorMessage, linesOf } from "#lib/base/index.ts";
+import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
 import { createIfAbsent } from "../shared/writes.ts";
 import { type PlannedObject, planNamespace } from "./namespace-plan.ts";
 import { type BackupContext, Repositories } from "./repositories.ts";
@@ -114,7 +114,7 @@ async function readObjects(context: BackupContext, backup: Backup, namespace: st
     const objects: KubeObject[] = [];
     let length = 0;
     for await (const line of linesOf(bytes, lineLengthMax)) {
-      const object = JSON.parse(line) as KubeObject;
+      const object = parseJson(line) as KubeObject;
       if ((object.metadata.namespace ?? object.metadata.name) !== namespace) continue;
       length += line.length;
       if (length > namespaceLengthMax)

@@ -51,7 +51,7 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   const requeue = nextMs === undefined ? {} : { requeueAfterMs: nextMs - nowMs };
   const dueMs = newestDue(facts, schedule);
   if (dueMs === undefined) return plan(requeue);
-  const deadlineMs = (spec.startingDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
+  const deadlineMs = Number(spec.startingDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
   if (dueMs + deadlineMs < nowMs) {
     const message = `Missed scheduled time to start a job: ${formatTime(dueMs)}`;
     return plan({ ...requeue, events: [...events, { type: "Warning", reason: "MissSchedule", message }] });

@@ -10,6 +10,7 @@ import type {
   ResourceSlice,
 } from "#api/types/resource.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { compareNumbers } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { evictionTimeMs } from "../node/taints.ts";
 import { evictPod } from "../shared/disruption.ts";
@@ -46,7 +47,7 @@ export const deviceTaintController = defineController({
     /** Only the slices of the newest generation of the pool are valid. */
     function publishedTaintsOf({ driver, pool, device }: DeviceRequestAllocationResult): readonly DeviceTaint[] {
       const known = slices.byIndex(byPool, `${driver}/${pool}`).map(({ spec }) => spec);
-      const newest = Math.max(...known.map((each) => each.pool.generation));
+      const newest = known.map((each) => each.pool.generation).sort(compareNumbers).at(-1);
       const current = known.filter((each) => each.pool.generation === newest);
       return current.flatMap(({ devices = [] }) => devices.find(({ name }) => name === device)?.taints ?? []);
     }

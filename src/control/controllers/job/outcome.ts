@@ -69,7 +69,7 @@ function hasRestartedTooOften({ spec }: Job, pods: readonly Pod[]): boolean {
 export function deadlineInMs({ spec, status }: Job, nowMs: number): number | undefined {
   const start = parseTime(status?.startTime);
   if (spec?.activeDeadlineSeconds === undefined || start === undefined || spec.suspend) return undefined;
-  return Math.max(0, start + spec.activeDeadlineSeconds * 1_000 - nowMs);
+  return Math.max(0, start + Number(spec.activeDeadlineSeconds) * 1_000 - nowMs);
 }
 
 function completionOf(job: Job, pods: readonly Pod[], count: Count): JobOutcome | undefined {

@@ -58,5 +58,5 @@ async function findSnapshot(client: Client, key: Key): Promise<Source | string> 
   if (!isOwn || !content.status?.readyToUse) return "is not ready yet";
   if (content.spec.driver !== localVolumeDriver) return "is no snapshot of a local volume";
   const location = locationOfSnapshot(content.status.snapshotHandle!);
-  return { name: `localSnapshots/${location.folder}`, location, sizeBytes: content.status.restoreSize ?? 0 };
+  return { name: `localSnapshots/${location.folder}`, location, sizeBytes: Number(content.status.restoreSize ?? 0) };
 }

@@ -73,7 +73,7 @@ export function evictionTimeMs(
     if (used.length === 0) return nowMs;
     const seconds = used.map((each) => each.tolerationSeconds).filter((each) => each !== undefined && each !== null);
     if (seconds.length === 0) return Number.POSITIVE_INFINITY;
-    return (parseTime(taint.timeAdded) ?? nowMs) + Math.max(0, Math.min(...seconds)) * 1000;
+    return (parseTime(taint.timeAdded) ?? nowMs) + Math.max(0, Math.min(...seconds.map(Number))) * 1000;
   });
   const soonest = Math.min(...times);
   return Number.isFinite(soonest) ? soonest : undefined;

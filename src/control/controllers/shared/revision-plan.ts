@@ -2,7 +2,7 @@
  * The earlier templates of a workload, as ControllerRevisions. `kubectl rollout history|undo` reads them, and pods of
  * an older revision are created from them. Pure.
  */
-import { cloneJson } from "#lib/base/index.ts";
+import { cloneJson, compareNumbers, type Int64, jsonInteger, parseJson } from "#lib/base/index.ts";
 import { canonicalJson, newControllerRef, podTemplateHash, semanticallyEqual, type KubeObject } from "#api/index.ts";
 import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -37,7 +37,7 @@ export function planRevision<T extends RevisionedWorkload>(
   const data = dataOf(owner.spec?.template ?? {});
   const same = revisions.toSorted(byNumber).findLast((each) => semanticallyEqual(each.data, data));
   if (same && same === newest) return { revision: same, write: "nothing" };
-  const revision = (newest?.revision ?? 0) + 1;
+  const revision = jsonInteger(BigInt(newest?.revision ?? 0) + 1n);
   if (same) return { revision: { ...same, revision }, write: "renumber" };
   return { revision: newRevision(owner, resource, revision), write: "create" };
 }
@@ -67,12 +67,12 @@ interface RevisionData {
 
 /** The keys are sorted, because kubectl compares the bytes with those of a patch of its own. */
 const dataOf = (template: PodTemplateSpec): RevisionData =>
-  JSON.parse(canonicalJson({ spec: { template: { ...template, $patch: "replace" } } }));
+  parseJson(canonicalJson({ spec: { template: { ...template, $patch: "replace" } } })) as RevisionData;
 
 function newRevision<T extends RevisionedWorkload>(
   owner: T,
   resource: ResourceReference<T>,
-  revision: number,
+  revision: Int64,
 ): ControllerRevision {
   const { name, namespace, annotations } = owner.metadata;
   const template = cloneJson(owner.spec?.template ?? {});
@@ -95,5 +95,5 @@ function newRevision<T extends RevisionedWorkload>(
 }
 
 function byNumber(a: ControllerRevision, b: ControllerRevision): number {
-  return (a.revision ?? 0) - (b.revision ?? 0) || (a.metadata.name! < b.metadata.name! ? -1 : 1);
+  return compareNumbers(a.revision ?? 0, b.revision ?? 0) || (a.metadata.name! < b.metadata.name! ? -1 : 1);
 }

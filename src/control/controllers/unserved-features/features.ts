@@ -3,6 +3,7 @@ import { type ResourceReference, resourceReferences as kinds } from "#api/client
 import type { KubeObject } from "#api/index.ts";
 import { ownClassName } from "#api/routing/index.ts";
 import type { Pod, SecurityContext } from "#api/types/core.v1.ts";
+import type { Int64 } from "#lib/base/index.ts";
 
 export interface UnservedFeature {
   readonly resource: ResourceReference<KubeObject>;
@@ -30,7 +31,7 @@ const missing = <T extends KubeObject>(
   isWaiting: (object: T) => boolean,
 ) => disabled(undefined, resource, effect, isWaiting);
 
-type Observed = KubeObject & { readonly status?: { readonly observedGeneration?: number } };
+type Observed = KubeObject & { readonly status?: { readonly observedGeneration?: Int64 } };
 
 const workloads: readonly ResourceReference<Observed>[] = [
   kinds.daemonSets,

@@ -113,7 +113,7 @@ export function statusOf({ metadata, status = {} }: VolumeSnapshotContent): NonN
   return {
     boundVolumeSnapshotContentName: metadata.name!,
     readyToUse,
-    ...(creationTime === undefined ? {} : { creationTime: formatTime(Math.floor(creationTime / 1e6)) }),
+    ...(creationTime === undefined ? {} : { creationTime: formatTime(Math.floor(Number(creationTime) / 1e6)) }),
     ...(restoreSize === undefined ? {} : { restoreSize: formatQuantity(quantityFromValue(restoreSize, "BinarySI")) }),
     ...(error ? { error } : {}),
   };

@@ -121,7 +121,7 @@ function prepareOption(
   const takesAll = ask.allocationMode === "All";
   const option = { name: names[0]!, names, ask, deviceClass, takesAll, suits };
   const devices = pools.flatMap((each) => (each.pool.problem ? [] : each.devices));
-  if (!takesAll) return { ...option, devices, count: ask.count ?? 1 };
+  if (!takesAll) return { ...option, devices, count: Number(ask.count ?? 1) };
   // The number of devices is unknown while a pool has a problem.
   const unknown = pools.find(({ pool }) => pool.problem)?.pool;
   if (unknown) {

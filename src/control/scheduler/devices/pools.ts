@@ -5,6 +5,7 @@
 import { nodeTestFromSelector, parseQuantity, type NodeTest } from "#api/index.ts";
 import type { Node, NodeSelector } from "#api/types/core.v1.ts";
 import type { Counter, Device, ResourceSlice } from "#api/types/resource.v1.ts";
+import { compareNumbers } from "#lib/base/index.ts";
 
 /** `Amounts` holds the values of counters by `set/name`, in billionths. */
 export type Amounts = ReadonlyMap<string, bigint>;
@@ -52,7 +53,7 @@ export class Pool {
 
   constructor(id: string, slices: readonly ResourceSlice[]) {
     this.id = id;
-    const generation = Math.max(...slices.map(({ spec }) => spec.pool.generation));
+    const generation = slices.map(({ spec }) => spec.pool.generation).sort(compareNumbers).at(-1);
     const newest = slices.filter(({ spec }) => spec.pool.generation === generation);
     this.devices = newest.flatMap((slice) => this.#devicesOf(slice)).map((each, index) => ({ ...each, index }));
     const sets = newest.flatMap(({ spec }) => spec.sharedCounters ?? []);

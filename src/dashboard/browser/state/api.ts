@@ -2,6 +2,7 @@
 import { signal } from "@preact/signals";
 import { ApiError, type KubeList, type KubeObject, tokenProtocol } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
+import { readJson } from "#lib/base/index.ts";
 import type { Patch } from "../../model/changes.ts";
 import { warningsIn } from "../../model/format.ts";
 import { followServerTime } from "./clock.ts";
@@ -49,7 +50,7 @@ export async function request(path: string, options: RequestOptions = {}): Promi
 }
 
 export async function requestJson<T>(path: string, options?: RequestOptions): Promise<T> {
-  return (await (await request(path, options)).json()) as T;
+  return (await readJson(await request(path, options))) as T;
 }
 
 /**

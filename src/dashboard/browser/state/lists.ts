@@ -3,7 +3,7 @@ import { computed, type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { collectionPath } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { type Cancel, sleep } from "#lib/base/index.ts";
+import { type Cancel, parseJson, sleep } from "#lib/base/index.ts";
 import {
   isRefusal,
   type ListEvent,
@@ -114,7 +114,7 @@ export function watch(
 ): Promise<void> {
   return runSocket(path, {
     signal: ended,
-    onMessage: (message) => onEvent(JSON.parse(typeof message === "string" ? message : decoder.decode(message))),
+    onMessage: (message) => onEvent(parseJson(typeof message === "string" ? message : decoder.decode(message)) as ListEvent<KubeObject>),
   });
 }
 

@@ -233,7 +233,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     events.container(pod, container, "Warning", "FailedPostStartHook", "PostStartHook failed");
     world.log.warn("postStart hook failed", { pod: pod.metadata.name, container: container.name, output });
     events.container(pod, container, "Normal", "Killing", "FailedPostStartHook");
-    await runtime.stopContainer(containerId, specOf(pod).terminationGracePeriodSeconds ?? 30);
+    await runtime.stopContainer(containerId, Number(specOf(pod).terminationGracePeriodSeconds ?? 30));
   }
 
   return async (request) => {

@@ -393,7 +393,7 @@ function planReplacement(builder: PlanBuilder, container: Container, running: Co
   if (!reason || builder.isBusy(stopKey(running))) return;
   const probe = failed === "liveness" ? container.livenessProbe : failed ? container.startupProbe : undefined;
   const graceSeconds = probe?.terminationGracePeriodSeconds ?? specOf(view.pod).terminationGracePeriodSeconds ?? 30;
-  builder.stop(running, { deadlineMs: view.nowMs + graceSeconds * 1000, reason });
+  builder.stop(running, { deadlineMs: view.nowMs + Number(graceSeconds) * 1000, reason });
 }
 
 export const containerHashAnnotation = "io.kubernetes.container.hash";

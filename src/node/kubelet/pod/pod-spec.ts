@@ -47,7 +47,7 @@ export const isStaticPod = ({ metadata }: Pod): boolean =>
 export const isTerminalPhase = (phase: string | undefined): boolean => phase === "Succeeded" || phase === "Failed";
 
 export const graceSecondsOf = (pod: Pod): number =>
-  pod.metadata.deletionGracePeriodSeconds ?? specOf(pod).terminationGracePeriodSeconds ?? 30;
+  Number(pod.metadata.deletionGracePeriodSeconds ?? specOf(pod).terminationGracePeriodSeconds ?? 30);
 
 /**
  * Returns whether a container that ended with `exitCode` is started again: container rules (KEP-5307), then the pod's

@@ -56,7 +56,7 @@ export async function runHandler(
     if (handler.httpGet) return await runHttp(dependencies, handler.httpGet, target);
     if (handler.tcpSocket) return await runTcp(dependencies, handler.tcpSocket, target);
     if (handler.grpc) return await runGrpc(dependencies, handler.grpc, target);
-    if (handler.sleep) await runSleep(dependencies, handler.sleep.seconds, target.timeoutMs);
+    if (handler.sleep) await runSleep(dependencies, Number(handler.sleep.seconds), target.timeoutMs);
     return { ok: true, output: "" };
   } catch (error) {
     return { ok: false, output: errorMessage(error) };

@@ -158,5 +158,8 @@ function deletionGraceSeconds(pod: Pod, requested: number | undefined): number {
   const phase = pod.status?.phase;
   if (!pod.spec?.nodeName || phase === "Succeeded" || phase === "Failed") return 0;
   const seconds = requested ?? pod.spec.terminationGracePeriodSeconds ?? 0;
-  return seconds < 0 ? 1 : seconds;
+  return seconds < 0 ? 1 : Math.min(Number(seconds), graceSecondsMax);
 }
+
+/** This is the longest duration of Go, 292 years. The end of a much longer period could not be written as a time. */
+const graceSecondsMax = 9_223_372_036;

@@ -83,7 +83,7 @@ export class CsiDrivers {
     const object = await ifFound(client.get(csiDrivers, { name }));
     const periodSeconds = object?.spec.nodeAllocatableUpdatePeriodSeconds;
     await this.#writes.run("", () => this.#write(name, info));
-    this.#after(name, periodSeconds ? periodSeconds * 1000 : renewalMs, async () => {
+    this.#after(name, periodSeconds ? Number(periodSeconds) * 1000 : renewalMs, async () => {
       const driver = this.#registered.get(name);
       if (!driver) return this.#withdraw(name);
       await this.#announce(name, periodSeconds ? await call(driver.endpoint, nodeService.getInfo, {}) : info);

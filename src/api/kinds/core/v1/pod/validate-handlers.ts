@@ -5,6 +5,7 @@ import { forbiddenField, invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateNonnegative } from "#api/meta/validate-meta.ts";
 import type { HTTPGetAction, Lifecycle, LifecycleHandler, Probe, ProbeHandler } from "#api/types/core.v1.ts";
+import type { Int64 } from "#lib/base/index.ts";
 
 interface Probes {
   readonly livenessProbe?: Probe;
@@ -12,7 +13,7 @@ interface Probes {
   readonly startupProbe?: Probe;
 }
 
-export function validateProbes(probes: Probes, graceSeconds: number | undefined, path: string): FieldError[] {
+export function validateProbes(probes: Probes, graceSeconds: Int64 | undefined, path: string): FieldError[] {
   const { livenessProbe, readinessProbe, startupProbe } = probes;
   const errors: FieldError[] = [];
   if (livenessProbe) {
@@ -43,7 +44,7 @@ const probeNumbers = [
   "failureThreshold",
 ] as const;
 
-function validateProbe(probe: Probe, graceSeconds: number | undefined, path: string): FieldError[] {
+function validateProbe(probe: Probe, graceSeconds: Int64 | undefined, path: string): FieldError[] {
   const errors = validateHandler(probe, graceSeconds, path);
   for (const field of probeNumbers) errors.push(...validateNonnegative(probe[field] ?? 0, `${path}.${field}`));
   const grace = probe.terminationGracePeriodSeconds;
@@ -60,7 +61,7 @@ function validateSucceedsOnce(probe: Probe, path: string): FieldError[] {
 
 export function validateLifecycle(
   lifecycle: Lifecycle | undefined,
-  graceSeconds: number | undefined,
+  graceSeconds: Int64 | undefined,
   path: string,
 ): FieldError[] {
   const errors: FieldError[] = [];
@@ -71,7 +72,7 @@ export function validateLifecycle(
 
 type Handler = ProbeHandler & LifecycleHandler;
 
-function validateHandler(handler: Handler, graceSeconds: number | undefined, path: string): FieldError[] {
+function validateHandler(handler: Handler, graceSeconds: Int64 | undefined, path: string): FieldError[] {
   const errors: FieldError[] = [];
   let count = 0;
   const only = (type: keyof Handler, validate: (field: string) => FieldError[]): void => {
@@ -101,7 +102,7 @@ function validateHttpGet(action: HTTPGetAction, path: string): FieldError[] {
   return errors;
 }
 
-function validateSleep(seconds: number, graceSeconds: number | undefined, path: string): FieldError[] {
+function validateSleep(seconds: Int64, graceSeconds: Int64 | undefined, path: string): FieldError[] {
   if (graceSeconds === undefined || (seconds >= 0 && seconds <= graceSeconds)) return [];
   const detail = `must be non-negative and less than terminationGracePeriodSeconds (${graceSeconds})`;
   return [invalidValue(path, seconds, detail)];

@@ -1,0 +1,74 @@
+/**
+ * JSON with integers of 64 bits (decision 0119). An integer is a number up to 2^53 and a bigint beyond, so each has one
+ * form, and `===` compares them.
+ */
+
+/** Comparisons work with both forms. Arithmetic needs `Number(value)` or `BigInt(value)`. */
+export type Int64 = number | bigint;
+
+const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
+
+// This is the hook that the language has for it. Every `JSON.stringify` then writes all digits, at no cost for other values.
+// eslint-disable-next-line no-extend-native
+Object.defineProperty(BigInt.prototype, "toJSON", {
+  configurable: true,
+  value(this: bigint) {
+    // Older browsers can only round.
+    return rawJSON ? rawJSON(String(this)) : Number(this);
+  },
+});
+
+export const isNumeric = (value: unknown): value is number | bigint =>
+  typeof value === "number" || typeof value === "bigint";
+
+export const compareNumbers = (a: number | bigint, b: number | bigint): number => Number(a > b) - Number(a < b);
+
+/** Returns the one form of an integer. Beyond 64 bits, that is the nearest double, as in Go. */
+export function jsonInteger(value: bigint): Int64 {
+  const number = Number(value);
+  return Number.isSafeInteger(number) || BigInt.asIntN(64, value) !== value ? number : value;
+}
+
+/** Returns the form that a double has after it was written and parsed: 1e18 becomes a bigint. */
+export function jsonNumber(value: number): number | bigint {
+  return isLarge(value) ? jsonInteger(BigInt(String(value))) : value;
+}
+
+const isLarge = (value: number): boolean => Math.abs(value) >= 2 ** 53 && Math.abs(value) <= 2 ** 63;
+
+/** Does what `JSON.parse` does, and rounds no integer of 64 bits. */
+export function parseJson(text: string): unknown {
+  return mayHaveLargeInteger(text) ? JSON.parse(text, reviveInteger) : JSON.parse(text);
+}
+
+/** Does what `response.json()` does, and rounds no integer of 64 bits. */
+export const readJson = async (response: Response): Promise<unknown> => parseJson(await response.text());
+
+function reviveInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
+  if (typeof value !== "number" || !isLarge(value)) return value;
+  const source = context?.source ?? "";
+  return /^-?\d+$/.test(source) ? jsonInteger(BigInt(source)) : value;
+}
+
+/** 2^53 has this many digits. */
+const digitsMin = 16;
+
+/** A run of 16 digits covers one of every 16 characters, so the others need no look. */
+function mayHaveLargeInteger(text: string): boolean {
+  for (let at = digitsMin - 1; at < text.length; at += digitsMin) {
+    if (!isDigit(text, at)) continue;
+    let start = at;
+    while (start > 0 && isDigit(text, start - 1)) start--;
+    while (at < text.length && isDigit(text, at)) at++;
+    if (at - start >= digitsMin && isDelimiter(text[start - 1]) && isDelimiter(text[at])) return true;
+  }
+  return false;
+}
+
+function isDigit(text: string, at: number): boolean {
+  const code = text.charCodeAt(at);
+  return code >= 0x30 && code <= 0x39;
+}
+
+/** The digits of a fraction or a hash have other neighbours. */
+const isDelimiter = (character = " "): boolean => ":,[]}- \t\r\n".includes(character);
