@@ -75,7 +75,7 @@ class Reader implements ReadResult {
         delete object[key];
       } else {
         const read = this.#value(value, field.type);
-        if (read === undefined || (isLeftOut(field) && isEmpty(read, field.type))) delete object[key];
+        if (read === undefined || isLeftOut(read, field)) delete object[key];
         else if (read !== value) object[key] = read;
       }
       this.#path.pop();
@@ -157,8 +157,14 @@ class Reader implements ReadResult {
 const isNumericType = (type: Type): boolean => type.kind === "scalar" && /^(?:int|float)/.test(type.scalar);
 const goStruct = (type: StructType): string => type.name.slice(type.name.indexOf(".") + 1);
 
-/** Returns whether a zero value is dropped. An empty list of managedFields has a meaning: it removes all owners. */
-const isLeftOut = ({ name, omitempty, pointer }: Field): boolean => omitempty && !pointer && name !== "managedFields";
+/**
+ * For these fields, empty is not the same as absent. Empty managedFields remove all owners. Validation refuses empty
+ * policies of an autoscaler, and empty dependencies of a schema.
+ */
+const keptWhenEmpty: ReadonlySet<string> = new Set(["managedFields", "policies", "dependencies"]);
+
+const isLeftOut = (value: unknown, { name, omitempty, pointer, type }: Field): boolean =>
+  omitempty && !pointer && isEmpty(value, type) && !keptWhenEmpty.has(name);
 
 function zeroOf(type: Type): unknown {
   if (type.kind === "scalar") return zeroScalar(type.scalar);

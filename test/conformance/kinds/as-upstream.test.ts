@@ -1,5 +1,6 @@
 /** Objects that kube-apiserver 1.37 treated differently, until a comparison of the two servers showed it. */
 import { expect, test } from "bun:test";
+import { decodeParsed } from "#api/index.ts";
 import { KindCheck, type Loose } from "./harness.ts";
 import { samples } from "./samples/index.ts";
 import { withType } from "./samples/sample.ts";
@@ -15,6 +16,10 @@ const withVolume = (source: object) => (pod: Loose) => (pod.spec.volumes = [{ na
 test.each<[string, string, (object: Loose) => void]>([
   ["Event", "the name of a ClusterRole", ({ metadata }) => (metadata.name = "system:node.17a")],
   ["PodDisruptionBudget", "an underscore in its name", ({ metadata }) => (metadata.name = "web_1")],
+  ["StatefulSet", "a negative limit of revisions", ({ spec }) => (spec.revisionHistoryLimit = -1)],
+  ["StatefulSet", "any hostname, which its pods do not get", ({ spec }) => (spec.template.spec.hostname = "A_")],
+  ["LimitRange", "no name", ({ metadata }) => Object.assign(metadata, { name: "", uid: "uid-1" })],
+  ["HorizontalPodAutoscaler", "a target of the core group", ({ spec }) => (spec.scaleTargetRef = { kind: "ReplicationController", name: "web" })],
   ["PersistentVolumeClaim", "an empty data source", ({ spec }) => (spec.dataSource = {})],
   [
     "ResourceClaim",
@@ -67,4 +72,55 @@ test("an autoscaler with an average value of an object's metric can be written a
   const objectMetric = ({ spec }: Loose) => spec.metrics.find(({ type }: Loose) => type === "Object");
   expect(objectMetric(stored).object.target.type).toBe("AverageValue");
   expect(objectMetric(resource.toStored!(resource.fromStored!(stored)))).toEqual(objectMetric(stored));
+});
+
+test.each([
+  ["Service", "internalTrafficPolicy"],
+  ["PersistentVolume", "volumeMode"],
+  ["PersistentVolumeClaim", "volumeMode"],
+  ["Job", "completionMode"],
+  ["Job", "podReplacementPolicy"],
+])("a %s gets no default for an empty %s", (kind, field) => {
+  const errors = checkOf(kind).create(({ spec }) => (spec[field] = ""));
+  expect(errors).toEqual([expect.stringContaining(`spec.${field}: Unsupported value: ""`)]);
+});
+
+test("an autoscaler gets no default for an empty list of policies", () => {
+  const check = checkOf("HorizontalPodAutoscaler", "v2");
+  const errors = check.create((autoscaler) => {
+    autoscaler.spec.behavior = { scaleDown: { policies: [] } };
+    decodeParsed(autoscaler, check.resource.type);
+  });
+  expect(errors).toEqual([expect.stringContaining("must specify at least one Policy")]);
+});
+
+const deletions = { resourceRules: [{ operations: ["DELETE"], apiGroups: [""], apiVersions: ["v1"], resources: ["pods"] }] };
+
+test.each<[string, string, (object: Loose) => void]>([
+  ["HorizontalPodAutoscaler", "must specify API group", ({ spec }) => (spec.scaleTargetRef.apiVersion = "v1")],
+  ["HorizontalPodAutoscaler", "unexpected GroupVersion", ({ spec }) => (spec.scaleTargetRef.apiVersion = "a/b/c")],
+  ["MutatingAdmissionPolicy", '"DELETE"', ({ spec }) => (spec.matchConstraints = deletions)],
+  ["MutatingAdmissionPolicyBinding", '"DELETE"', ({ spec }) => (spec.matchResources = deletions)],
+])("a %s is refused with %s, unless it was stored so", (kind, message, change) => {
+  const check = checkOf(kind);
+  expect(check.create(change)).toEqual([expect.stringContaining(message)]);
+  expect(check.update(change)).toEqual([expect.stringContaining(message)]);
+  expect(check.update(({ metadata }) => (metadata.labels = { a: "b" }), check.created(change))).toEqual([]);
+});
+
+test.each([
+  ["a".repeat(247), "Always"],
+  ["a".repeat(248), "IfNotPresent"],
+  ["a".repeat(64), "IfNotPresent"],
+  ["../x", "IfNotPresent"],
+  ["team/Tools/web", "IfNotPresent"],
+  ["[::1]:5000/team/web", "Always"],
+])("only a valid name of an image counts as the tag latest (%#)", (image, policy) => {
+  const pod = checkOf("Pod").created(({ spec }) => (spec.containers[0].image = image));
+  expect(pod.spec.containers[0].imagePullPolicy).toBe(policy);
+});
+
+test("an EndpointSlice loses its deprecated topology", () => {
+  const slice = checkOf("EndpointSlice").created(({ endpoints }) => (endpoints[0].deprecatedTopology = { a: "b" }));
+  expect(slice.endpoints[0]).not.toHaveProperty("deprecatedTopology");
 });

@@ -60,7 +60,7 @@ export class KindCheck {
   }
 
   /** The cells of `kubectl get -o wide` by column. */
-  row(object: KubeObject): Record<string, string | number | boolean | null> {
+  row(object: KubeObject): Record<string, string | number | bigint | boolean | null> {
     return Object.fromEntries(this.resource.columns.map((column) => [column.name, column.value(object, nowMs)]));
   }
 }

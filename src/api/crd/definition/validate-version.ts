@@ -4,7 +4,7 @@ import type { CustomResourceDefinitionVersion } from "#api/types/apiextensions.v
 import { validateCosts } from "./validate-costs.ts";
 import { validateDefaults } from "./validate-defaults.ts";
 import { findField } from "../field-path.ts";
-import type { Schema } from "../schema.ts";
+import { hasSchema, type Schema } from "../schema.ts";
 import { validateSchemaRules } from "./validate-keywords.ts";
 import { validateStructural } from "./validate-structural.ts";
 
@@ -15,6 +15,9 @@ export function validateSchema({ schema: validation, subresources }: Version, pa
   if (schema === undefined) return [required(path, "schemas are required")];
   const errors = subresources?.status ? validateRoot(schema, path) : [];
   if (schema.nullable) errors.push(forbiddenField(`${path}.nullable`, "nullable cannot be true at the root"));
+  if (hasSchema(schema, ({ $schema }) => $schema !== undefined)) {
+    errors.push(invalidValue(path, "", "OpenAPIV3Schema 'schema' is not supported"));
+  }
   const structural = validateStructural(schema, path);
   errors.push(...structural, ...validateSchemaRules(schema, path));
   // Defaults and costs are validated with the schema, so it must be valid first.

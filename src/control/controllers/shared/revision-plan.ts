@@ -42,14 +42,15 @@ export function planRevision<T extends RevisionedWorkload>(
   return { revision: newRevision(owner, resource, revision), write: "create" };
 }
 
-/** Returns the oldest revisions beyond `revisionHistoryLimit`, without those `inUse`. */
+/** Returns the oldest revisions beyond `revisionHistoryLimit`, without those `inUse`. A negative limit keeps all. */
 export function surplusRevisions(
   owner: RevisionedWorkload,
   revisions: readonly ControllerRevision[],
   inUse: ReadonlySet<string>,
 ): readonly ControllerRevision[] {
   const history = revisions.filter((each) => !inUse.has(each.metadata.name!)).toSorted(byNumber);
-  return history.slice(0, Math.max(0, history.length - (owner.spec?.revisionHistoryLimit ?? 10)));
+  const limit = owner.spec?.revisionHistoryLimit ?? 10;
+  return limit < 0 ? [] : history.slice(0, Math.max(0, history.length - limit));
 }
 
 export function templateOf(revision: ControllerRevision): PodTemplateSpec {

@@ -47,7 +47,7 @@ export function newMember(statefulSet: StatefulSet, revision: ControllerRevision
     spec: {
       ...pod.spec!,
       hostname: name,
-      ...(serviceName ? { subdomain: serviceName } : {}),
+      subdomain: serviceName || undefined,
       ...(volumes.length > 0 ? { volumes } : {}),
     },
   };

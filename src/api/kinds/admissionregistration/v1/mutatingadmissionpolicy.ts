@@ -4,7 +4,7 @@ import { invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { MutatingAdmissionPolicy, Mutation } from "#api/types/admissionregistration.v1.ts";
-import { defaultPolicy, paramKindText, validatePolicy } from "./policies.ts";
+import { defaultPolicy, paramKindText, validateMutatedOperations, validatePolicy } from "./policies.ts";
 import { reinvocationPolicies } from "./rules.ts";
 
 export const mutatingAdmissionPolicies = defineResource<MutatingAdmissionPolicy>({
@@ -28,6 +28,8 @@ export const mutatingAdmissionPolicies = defineResource<MutatingAdmissionPolicy>
       ...validateOneOf("spec.reinvocationPolicy", spec?.reinvocationPolicy, reinvocationPolicies),
     ];
   },
+  validateCreate: ({ spec }) => validateMutatedOperations("spec.matchConstraints", spec?.matchConstraints),
+  validateUpdate: (next, old) => validateMutatedOperations("spec.matchConstraints", next.spec?.matchConstraints, old.spec?.matchConstraints),
   columns: [
     nameColumn,
     numberColumn("Mutations", "Number of mutations", ({ spec }) => spec?.mutations?.length ?? 0),

@@ -159,3 +159,12 @@ function paramRefText(reference: ParamRef | undefined): string {
   if (!name) return formatLabelSelector(selector);
   return namespace ? `${namespace}/${name}` : name;
 }
+
+/** A deletion has no object to mutate. Rules that were stored with this operation may keep it. */
+export function validateMutatedOperations(path: string, next?: MatchResources, old?: MatchResources): FieldError[] {
+  if (!namesDeletion(next) || namesDeletion(old)) return [];
+  return [notSupported(`${path}.resourceRules.operations`, "DELETE", ["*", "CONNECT", "CREATE", "UPDATE"])];
+}
+
+const namesDeletion = ({ resourceRules = [] }: MatchResources = {}): boolean =>
+  resourceRules.some(({ operations }) => operations?.includes("DELETE"));

@@ -76,8 +76,11 @@ export const statefulSets = defineResource<StatefulSet>({
     ageColumn,
     ...templateColumns.slice(0, 2),
   ],
-  warnings: (next, old) => templateWarnings(next.spec?.template, old?.spec?.template, "spec.template"),
+  warnings: (next, old) => [...templateWarnings(next.spec?.template, old?.spec?.template, "spec.template"),
+ ...((next.spec?.revisionHistoryLimit ?? 0) < 0 ? [unlimitedHistory] : [])],
 });
+
+const unlimitedHistory = "spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended";
 
 function defaultSpec(spec: StatefulSetSpec): void {
   // Older Python clients cannot read a StatefulSet without it.
@@ -116,10 +119,10 @@ function validate({ spec = {} as StatefulSetSpec }: StatefulSet): FieldError[] {
   }
   return [
     ...errors,
-    ...validateCounts(spec, ["replicas", "minReadySeconds", "revisionHistoryLimit"], "spec"),
+    ...validateCounts(spec, ["replicas", "minReadySeconds"], "spec"),
     ...validateCounts(spec.ordinals, ["start"], "spec.ordinals"),
     ...validateWorkloadSelector(spec.selector, "spec.selector", "statefulset"),
-    ...validateReplicatedTemplate(withClaims(spec), comparableSelector(spec.selector), {
+    ...validateReplicatedTemplate(templateOfPods(spec), comparableSelector(spec.selector), {
       path: "spec.template",
       kind: "StatefulSet",
     }),
@@ -129,13 +132,13 @@ function validate({ spec = {} as StatefulSetSpec }: StatefulSet): FieldError[] {
   ];
 }
 
-/** Returns the template with a volume for each claim template, because containers may mount them. */
-function withClaims({ template, volumeClaimTemplates = [] }: StatefulSetSpec): PodTemplateSpec | undefined {
-  if (!template?.spec || volumeClaimTemplates.length === 0) return template;
-  const volumes = template.spec.volumes ?? [];
+/** The controller adds a volume for each claim template, and sets the hostname and the subdomain itself. */
+function templateOfPods({ template, volumeClaimTemplates = [] }: StatefulSetSpec): PodTemplateSpec | undefined {
+  if (!template?.spec) return template;
+  const { volumes = [], hostname: _hostname, subdomain: _subdomain, ...spec } = template.spec;
   const names = new Set(volumes.map(({ name }) => name));
   const claimed = volumeClaimTemplates.map(claimVolume).filter(({ name }) => !names.has(name));
-  return { ...template, spec: { ...template.spec, volumes: [...volumes, ...claimed] } };
+  return { ...template, spec: { ...spec, volumes: [...volumes, ...claimed] } };
 }
 
 function claimVolume({ metadata }: PersistentVolumeClaim): Volume {

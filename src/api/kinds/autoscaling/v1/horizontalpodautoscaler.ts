@@ -3,7 +3,7 @@ import { validateCounts } from "#api/meta/checks.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v1.ts";
 import { horizontalPodAutoscalers } from "../v2/horizontalpodautoscaler.ts";
-import { validateAutoscalerSpec } from "../v2/validate.ts";
+import { validateApiVersions, validateAutoscalerSpec } from "../v2/validate.ts";
 import { fromV2, toV2 } from "./conversion.ts";
 
 export const horizontalPodAutoscalersV1 = defineResource<HorizontalPodAutoscaler>({
@@ -25,6 +25,8 @@ export const horizontalPodAutoscalersV1 = defineResource<HorizontalPodAutoscaler
   ...separateStatus,
   prepareForCreate: initialStatus({ currentReplicas: 0, desiredReplicas: 0 }),
   validate: (autoscaler) => validateAutoscalerSpec(toV2(autoscaler).spec, "spec"),
+  validateCreate: (autoscaler) => validateApiVersions(toV2(autoscaler)),
+  validateUpdate: (next, old) => validateApiVersions(toV2(next), toV2(old)),
   validateStatusUpdate: ({ status }) => validateCounts(status, ["currentReplicas", "desiredReplicas"], "status"),
   columns: horizontalPodAutoscalers.columns.map((column) => ({
     ...column,

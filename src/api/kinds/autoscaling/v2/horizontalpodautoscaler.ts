@@ -8,7 +8,7 @@ import type {
   MetricSpec,
   MetricStatus,
 } from "#api/types/autoscaling.v2.ts";
-import { sourceField, validateAutoscalerSpec } from "./validate.ts";
+import { sourceField, validateApiVersions, validateAutoscalerSpec } from "./validate.ts";
 
 export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>({
   group: "autoscaling",
@@ -27,6 +27,8 @@ export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>(
   ...separateStatus,
   prepareForCreate: initialStatus({ desiredReplicas: 0 }),
   validate: ({ spec }) => validateAutoscalerSpec(spec, "spec"),
+  validateCreate: validateApiVersions,
+  validateUpdate: validateApiVersions,
   validateStatusUpdate: ({ status }) => validateCounts(status, ["currentReplicas", "desiredReplicas"], "status"),
   columns: [
     nameColumn,

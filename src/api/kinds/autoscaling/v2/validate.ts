@@ -5,6 +5,7 @@ import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/
 import type { FieldError } from "#api/meta/status.ts";
 import type {
   CrossVersionObjectReference,
+  HorizontalPodAutoscaler,
   HorizontalPodAutoscalerSpec,
   HPAScalingPolicy,
   HPAScalingRules,
@@ -50,6 +51,29 @@ function validateReference(reference: Partial<CrossVersionObjectReference> | und
     ...validateRequiredSegment(reference?.kind, `${path}.kind`),
     ...validateRequiredSegment(reference?.name, `${path}.name`),
   ];
+}
+
+/** An autoscaler that was stored with a wrong apiVersion may keep it. */
+export function validateApiVersions({ spec }: HorizontalPodAutoscaler, old?: HorizontalPodAutoscaler): FieldError[] {
+  const target = spec?.scaleTargetRef;
+  const before = old?.spec?.scaleTargetRef;
+  const isSameTarget = old !== undefined && target?.apiVersion === before?.apiVersion && target?.kind === before?.kind;
+  return [
+    ...(isSameTarget ? [] : validateApiVersion(target, "spec.scaleTargetRef", target?.kind !== "ReplicationController")),
+    ...(validateDescribedObjects(old?.spec?.metrics).length > 0 ? [] : validateDescribedObjects(spec?.metrics)),
+  ];
+}
+
+const validateDescribedObjects = (metrics: readonly MetricSpec[] = []): FieldError[] =>
+  metrics.flatMap(({ object }, index) =>
+    validateApiVersion(object?.describedObject, `spec.metrics[${index}].object.describedObject`, false),
+  );
+
+function validateApiVersion(reference: CrossVersionObjectReference | undefined, path: string, needsGroup: boolean): FieldError[] {
+  const apiVersion = reference?.apiVersion ?? "";
+  const refuse = (detail: string) => [invalidValue(`${path}.apiVersion`, apiVersion, detail)];
+  if (apiVersion.split("/").length > 2) return refuse(`unexpected GroupVersion string: ${apiVersion}`);
+  return needsGroup && apiVersion.indexOf("/") < 1 ? refuse("apiVersion must specify API group") : [];
 }
 
 const selectPolicies = ["Disabled", "Max", "Min"];

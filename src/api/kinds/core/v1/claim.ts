@@ -16,7 +16,7 @@ const accessModes = ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWrit
 const volumeModes = ["Block", "Filesystem"];
 
 export function defaultClaimSpec(spec: PersistentVolumeClaimSpec): void {
-  spec.volumeMode ||= "Filesystem";
+  spec.volumeMode ??= "Filesystem";
   normalizeResourceList(spec.resources?.requests);
   normalizeResourceList(spec.resources?.limits);
 }

@@ -28,6 +28,9 @@ export const limitRanges = defineResource<LimitRange>({
   defaults: ({ spec }) => {
     for (const item of spec?.limits ?? []) defaultItem(item);
   },
+  prepareForCreate: ({ metadata }) => {
+    metadata.name ||= metadata.uid;
+  },
   validate,
   columns: [nameColumn, createdAtColumn],
 });

@@ -118,7 +118,7 @@ const reclaimPolicies = ["Delete", "Recycle", "Retain"];
 
 /** Inline volumes of VolumeAttachments get these defaults, too. */
 export function defaultVolumeSpec(spec: PersistentVolumeSpec): void {
-  spec.volumeMode ||= "Filesystem";
+  spec.volumeMode ??= "Filesystem";
   normalizeResourceList(spec.capacity);
   defaultSource(spec);
 }

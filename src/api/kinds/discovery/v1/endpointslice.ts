@@ -8,7 +8,6 @@ import {
   validateQualifiedName,
   validateRequired,
 } from "#api/meta/checks.ts";
-import { validateLabels } from "#api/meta/labels.ts";
 import { checkDns1123Label, checkDns1123Subdomain } from "#api/meta/names.ts";
 import { duplicate, invalidValue, required, tooMany } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -31,6 +30,8 @@ export const endpointSlices = defineResource<EndpointSlice>({
       port.protocol ??= "TCP";
     }
   },
+  prepareForCreate: dropTopology,
+  prepareForUpdate: dropTopology,
   validate,
   validateUpdate: (next, old) => validateImmutable(next.addressType, old.addressType, "addressType"),
   columns: [
@@ -46,6 +47,11 @@ export const endpointSlices = defineResource<EndpointSlice>({
   ],
 });
 
+/** Only the former version v1beta1 could write this field. */
+function dropTopology({ endpoints = [] }: EndpointSlice): void {
+  for (const endpoint of endpoints) delete endpoint.deprecatedTopology;
+}
+
 const shownMax = 3;
 
 function shorten(list: readonly string[]): string {
@@ -57,7 +63,6 @@ function shorten(list: readonly string[]): string {
 const endpointsMax = 1000;
 const addressesMax = 100;
 const portsMax = 100;
-const topologyLabelsMax = 16;
 const hintsMax = 8;
 
 function validate(slice: EndpointSlice): FieldError[] {
@@ -75,7 +80,6 @@ function validateEndpoints({ endpoints = [], addressType }: EndpointSlice, path:
 
 function validateEndpoint(endpoint: Endpoint, addressType: string, path: string): FieldError[] {
   const addresses = endpoint.addresses ?? [];
-  const topology = endpoint.deprecatedTopology ?? {};
   const errors: FieldError[] = [];
   if (addresses.length === 0) errors.push(required(`${path}.addresses`, "must contain at least 1 address"));
   else if (addresses.length > addressesMax) {
@@ -83,14 +87,6 @@ function validateEndpoint(endpoint: Endpoint, addressType: string, path: string)
   }
   for (const [index, address] of addresses.entries()) {
     errors.push(...validateAddress(address, addressType, `${path}.addresses[${index}]`));
-  }
-  const names = Object.keys(topology);
-  const field = `${path}.deprecatedTopology`;
-  if (names.length > topologyLabelsMax) errors.push(tooMany(field, names.length, topologyLabelsMax));
-  errors.push(...validateLabels(topology, field));
-  if (Object.hasOwn(topology, "topology.kubernetes.io/zone")) {
-    const detail = "reserved, use the zone field instead";
-    errors.push(invalidValue(`${field}[topology.kubernetes.io/zone]`, "topology.kubernetes.io/zone", detail));
   }
   if (endpoint.nodeName !== undefined) {
     errors.push(...validateDns1123Subdomain(endpoint.nodeName, `${path}.nodeName`));

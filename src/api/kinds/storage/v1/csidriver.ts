@@ -28,6 +28,7 @@ export const csiDrivers = defineResource<CSIDriver>({
     if (!spec.volumeLifecycleModes?.length) spec.volumeLifecycleModes = ["Persistent"];
     spec.requiresRepublish ??= false;
     spec.seLinuxMount ??= false;
+    spec.preventPodSchedulingIfMissing ??= false;
   },
   validate: ({ spec }) => validateSpec(spec ?? {}, "spec"),
   validateUpdate: (next, old) => [

@@ -76,13 +76,19 @@ function defaultContainer(container: Container | EphemeralContainer): void {
   defaultHandler(container.lifecycle?.preStop);
 }
 
-/** Returns `Always` for images with the tag `latest` or without tag, unless they have a digest. */
+/** Returns `Always` for valid names with the tag `latest` or without tag, unless they have a digest. */
 export function defaultPullPolicy(image: string): "Always" | "IfNotPresent" {
-  const match = /^(?:[^/@]+\/)*[a-z0-9][a-z0-9._-]*(?::([\w][\w.-]{0,127}))?(@.+)?$/.exec(image);
-  if (!match) return "IfNotPresent";
-  const tag = match[1] ?? (match[2] === undefined ? "latest" : "");
+  const [, registry, path, written, digest] = imagePattern.exec(image) ?? [];
+  if (path === undefined || /^[a-f0-9]{64}$/.test(image)) return "IfNotPresent";
+  const repository = registry === undefined && !path.includes("/") ? `library/${path}` : path;
+  if (repository.length > 255 || !repositoryPattern.test(repository)) return "IfNotPresent";
+  const tag = written ?? (digest === undefined ? "latest" : "");
   return tag === "latest" ? "Always" : "IfNotPresent";
 }
+
+/** The first part is a registry if it could be no part of a repository on Docker Hub. */
+const imagePattern = /^(localhost\/|(?=[^/]*[.:A-Z])[\w[][^/@]*\/)?([^:@]+)(?::(\w[\w.-]{0,127}))?(@.+)?$/;
+const repositoryPattern = /^[a-z0-9]+(?:(?:[._/]|__|-+)[a-z0-9]+)*$/;
 
 function defaultProbe(probe: Probe): void {
   defaultHandler(probe);

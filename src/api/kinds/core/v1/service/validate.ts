@@ -186,9 +186,7 @@ function validateTrafficPolicies(service: Service, spec: ServiceSpec): FieldErro
   }
   const policies = ["Cluster", "Local"];
   errors.push(
-    ...(spec.type === "ExternalName"
-      ? validateOptionalOneOf("spec.internalTrafficPolicy", spec.internalTrafficPolicy, policies)
-      : validateOneOf("spec.internalTrafficPolicy", spec.internalTrafficPolicy, policies)),
+    ...validateOptionalOneOf("spec.internalTrafficPolicy", spec.internalTrafficPolicy, policies),
     ...validateOptionalOneOf("spec.trafficDistribution", spec.trafficDistribution, [
       "PreferClose",
       "PreferSameNode",
