@@ -78,6 +78,8 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly allowsUnconditionalUpdate?: boolean;
   /** `allowsCreateOnUpdate` says whether a PUT creates the object if it does not exist. The default is false. */
   readonly allowsCreateOnUpdate?: boolean;
+  /** `returnsDeleted` says whether a DELETE answers with the removed object. The default is a Status. */
+  readonly returnsDeleted?: boolean;
   /** `hasGeneration` says whether metadata.generation is incremented when anything but metadata and status changes. */
   readonly hasGeneration: boolean;
   /**

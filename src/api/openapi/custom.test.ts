@@ -16,3 +16,27 @@ test("version 2 has no array without items, which would make the whole document 
   expect(publish({ ...list, ...preserving }, true)).toEqual({ ...list, ...preserving });
   expect(publish(list, false)).toEqual(list);
 });
+
+const text = { type: "string" };
+const open = { "x-kubernetes-preserve-unknown-fields": true };
+
+test.each<[string, JSONSchemaProps, object]>([
+  ["defaults", { ...text, default: "a", example: "b" }, { ...text, example: "b" }],
+  ["the type of an object with unknown fields", { type: "object", ...open }, open],
+  [
+    "that a field which may be null is required",
+    { required: ["a", "b"], properties: { a: { ...text, nullable: true }, b: text } },
+    { required: ["b"], properties: { a: {}, b: text } },
+  ],
+  ["the same for a map", { required: ["a"], additionalProperties: { nullable: true } }, { additionalProperties: {} }],
+])("only version 2 leaves out %s", (_, schema, expected) => {
+  expect(publish(schema, false)).toEqual(expected);
+  expect(publish(schema, true)).toEqual(schema);
+});
+
+test("the alternatives of an integer or string are named once, beside those of the schema", () => {
+  const own = { "x-kubernetes-int-or-string": true, anyOf: [{ minimum: 1 }] };
+  const unfolded = { ...own, allOf: [{ anyOf: [{ type: "integer" }, text] }] };
+  expect(publish(own, true)).toEqual(unfolded);
+  expect(publish(unfolded, true)).toEqual(unfolded);
+});

@@ -3,6 +3,7 @@
  * OpenAPI v2 lacks some keywords. Schemas with them are published without details, so that clients do not refuse valid
  * objects.
  */
+import { equalJson } from "#lib/base/index.ts";
 import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { Dialect, Schema } from "./dialect.ts";
 
@@ -28,46 +29,53 @@ function withoutMeta(properties: unknown): Schema {
   return rest;
 }
 
-/** OpenAPI v2 does not have these keywords. */
-const junctors = ["allOf", "anyOf", "oneOf", "not"] as const;
-
-function publish(schema: JSONSchemaProps, dialect: Dialect, common: CommonParts): Schema {
-  const { items, properties, additionalProperties, externalDocs: _d, example: _e, ...rest } = schema;
-  const published: Schema = { ...rest };
-  let hasInside = true;
-  if (!dialect.hasAllKeywords) {
-    for (const junctor of junctors) delete published[junctor];
-    if (schema.nullable) {
-      delete published["nullable"];
-      delete published["type"];
-    }
-    hasInside = !schema.nullable && !preservesUnknown(schema);
-    // kubectl's parser refuses the whole document for one array without items.
-    if (schema.type === "array" && !(hasInside && items)) delete published["type"];
+function publish(own: JSONSchemaProps, dialect: Dialect, common: CommonParts): Schema {
+  const schema = dialect.hasAllKeywords ? withAlternatives(own) : forVersion2(own);
+  const { items, properties, additionalProperties } = schema;
+  const published: Schema = { ...schema };
+  if (items !== undefined) published["items"] = publish(items as JSONSchemaProps, dialect, common);
+  if (typeof additionalProperties === "object") {
+    published["additionalProperties"] = publish(additionalProperties, dialect, common);
   }
-  if (schema["x-kubernetes-int-or-string"]) {
-    delete published["type"];
-    if (dialect.hasAllKeywords && schema.anyOf === undefined) {
-      published["anyOf"] = [{ type: "integer" }, { type: "string" }];
-    }
-  }
-  if (items !== undefined && hasInside) published["items"] = publish(items as JSONSchemaProps, dialect, common);
-  if (additionalProperties !== undefined) {
-    published["additionalProperties"] =
-      typeof additionalProperties === "object" ? publish(additionalProperties, dialect, common) : additionalProperties;
-  }
-  if (properties !== undefined && hasInside) {
+  if (properties !== undefined) {
     const names = Object.keys(properties).sort();
     published["properties"] = Object.fromEntries(
       names.map((name) => [name, publish(properties[name]!, dialect, common)]),
     );
   }
-  return schema["x-kubernetes-embedded-resource"] && hasInside ? embedded(published, common) : published;
+  const mayNameFields = dialect.hasAllKeywords || !preservesUnknown(schema);
+  return schema["x-kubernetes-embedded-resource"] && mayNameFields ? embedded(published, common) : published;
+}
+
+/** Says with standard keywords what `x-kubernetes-int-or-string` means, unless the schema does so already. */
+function withAlternatives(schema: JSONSchemaProps): JSONSchemaProps {
+  if (!schema["x-kubernetes-int-or-string"]) return schema;
+  const anyOf = [{ type: "integer" }, { type: "string" }];
+  if (equalJson(schema.anyOf, anyOf) || equalJson(schema.allOf?.[0]?.anyOf, anyOf)) return schema;
+  return schema.anyOf ? { ...schema, allOf: [{ anyOf }, ...(schema.allOf ?? [])] } : { ...schema, anyOf };
+}
+
+/** Leaves out what version 2 cannot express, and all that would then make a client refuse a valid object. */
+function forVersion2(own: JSONSchemaProps): JSONSchemaProps {
+  const { allOf: _all, anyOf: _any, oneOf: _one, not: _not, default: _default, nullable, required = [], ...schema } = own;
+  if (nullable || preservesUnknown(own)) {
+    delete schema.items;
+    delete schema.properties;
+  }
+  // kubectl's parser refuses the whole document for one array without items.
+  const isBareArray = schema.type === "array" && schema.items === undefined;
+  // kubectl refuses null as a value in a map.
+  const isOpenObject = schema.type === "object" && preservesUnknown(own);
+  if (nullable || isBareArray || isOpenObject) delete schema.type;
+  // kubectl takes a field with null for a missing one.
+  const values = typeof schema.additionalProperties === "object" ? schema.additionalProperties : undefined;
+  const neverNull = required.filter((name) => !(schema.properties?.[name] ?? values)?.nullable);
+  return neverNull.length > 0 ? { ...schema, required: neverNull } : schema;
 }
 
 /** An embedded object has apiVersion, kind and metadata. */
 function embedded(schema: Schema, { typeMeta, metadata }: CommonParts): Schema {
-  const required = new Set([...((schema["required"] ?? []) as string[]), "apiVersion", "kind"]);
+  const required = new Set([...((schema["required"] ?? []) as string[]), "kind", "apiVersion"]);
   const properties = { ...(schema["properties"] as Schema), ...typeMeta, metadata: metadata() };
   return { ...schema, properties, required: [...required] };
 }

@@ -34,7 +34,7 @@ export interface PathItem {
   readonly operations: Readonly<Partial<Record<Method, Operation>>>;
 }
 
-export type Method = "get" | "put" | "post" | "delete" | "patch";
+export type Method = "get" | "put" | "post" | "delete" | "patch" | "head" | "options";
 
 export interface Operation {
   readonly id: string;
@@ -43,11 +43,15 @@ export interface Operation {
   readonly action?: string;
   readonly kind?: GroupVersionKind;
   readonly parameters: readonly Parameter[];
-  readonly body?: { readonly types: readonly string[]; readonly schema: Schema; readonly optional?: boolean };
+  /** Version 2 names these media types also for an operation without a body. */
+  readonly consumes: readonly string[];
+  readonly body?: { readonly schema: Schema; readonly optional?: boolean };
   readonly results: readonly string[];
   readonly result: Schema;
   /** `creates` says whether the operation can return 201 in addition to 200. */
   readonly creates?: boolean;
+  /** `accepts` says whether clients must also expect 202. */
+  readonly accepts?: boolean;
 }
 
 export interface Parameter {
@@ -58,10 +62,11 @@ export interface Parameter {
 }
 
 /** Returns the responses of an operation. `ok` describes a success. */
-export function responsesOf({ creates }: Operation, ok: Schema): Schema {
+export function responsesOf({ creates, accepts }: Operation, ok: Schema): Schema {
   return {
     "200": { description: "OK", ...ok },
     ...(creates ? { "201": { description: "Created", ...ok } } : {}),
+    ...(accepts ? { "202": { description: "Accepted", ...ok } } : {}),
     "401": { description: "Unauthorized" },
   };
 }

@@ -1,8 +1,7 @@
 /** Paths other than those of resources: discovery, the version, and the keys for ServiceAccount tokens. */
-import { shortGroup } from "../meta/object.ts";
 import type { ResourceDefinition } from "../kinds/resource-definition.ts";
 import type { Operation, PathItem, Schema } from "./dialect.ts";
-import { groupVersionPath, resultTypes, upperFirst } from "./paths.ts";
+import { builtInTypes, groupVersionPath, tagOf, upperFirst } from "./paths.ts";
 import type { SchemaCollector } from "./schemas.ts";
 
 export interface DiscoveryPath {
@@ -11,7 +10,9 @@ export interface DiscoveryPath {
   item(schemas: SchemaCollector): PathItem;
 }
 
-export function discoveryPaths(resources: readonly ResourceDefinition[]): readonly DiscoveryPath[] {
+/** As upstream, the documents do not describe the discovery of custom resources. */
+export function discoveryPaths(served: readonly ResourceDefinition[]): readonly DiscoveryPath[] {
+  const resources = served.filter(({ custom }) => custom === undefined);
   const groups = [...new Set(resources.map(({ group }) => group))];
   const byPath = new Map(resources.map((resource) => [groupVersionPath(resource), resource]));
   const api = (type: string) => (schemas: SchemaCollector) => schemas.ref(`meta/v1.${type}`);
@@ -22,23 +23,23 @@ export function discoveryPaths(resources: readonly ResourceDefinition[]): readon
     ...groups
       .filter((group) => group !== "")
       .map((group) => {
-        const tag = shortGroup(group);
+        const tag = tagOf(group);
         return discovery(`apis/${group}`, { id: `get${upperFirst(tag)}APIGroup`, tag }, api("APIGroup"));
       }),
     ...[...byPath].map(([path, { group, version }]) => {
-      const tag = shortGroup(group);
+      const tag = tagOf(group);
       const id = `get${upperFirst(tag)}${upperFirst(version)}APIResources`;
       return discovery(path, { id, tag: `${tag}_${version}` }, api("APIResourceList"));
     }),
     discovery("version", { id: "getCodeVersion", tag: "version", types: json }, (schemas) => schemas.versionInfo()),
     discovery(
       ".well-known/openid-configuration",
-      { id: "getServiceAccountIssuerOpenIDConfiguration", tag: "WellKnown", types: json },
+      { id: "getServiceAccountIssuerOpenIDConfiguration", tag: "WellKnown", types: json, consumes: [] },
       text,
     ),
     discovery(
       "openid/v1/jwks",
-      { id: "getServiceAccountIssuerOpenIDKeyset", tag: "openid", types: ["application/jwk-set+json"] },
+      { id: "getServiceAccountIssuerOpenIDKeyset", tag: "openid", types: ["application/jwk-set+json"], consumes: [] },
       text,
     ),
   ];
@@ -50,17 +51,19 @@ interface Labels {
   readonly id: string;
   readonly tag: string;
   readonly types?: readonly string[];
+  readonly consumes?: readonly string[];
 }
 
 function discovery(
   path: string,
-  { id, tag, types = resultTypes }: Labels,
+  { id, tag, types = builtInTypes, consumes = types }: Labels,
   result: (schemas: SchemaCollector) => Schema,
 ): DiscoveryPath {
   const get = (schemas: SchemaCollector): Operation => ({
     id,
     tag,
     parameters: [],
+    consumes,
     results: types,
     result: result(schemas),
   });

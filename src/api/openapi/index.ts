@@ -38,7 +38,7 @@ export interface OpenApiDocument {
 /**
  * The number must be incremented when the documents change without a change of the types: clients cache them by hash.
  */
-const FORMAT = 4;
+const FORMAT = 5;
 
 /**
  * `documents` are those of an earlier call, by path. Unchanged ones are used again, others are removed from the map.
@@ -123,9 +123,9 @@ interface GroupVersion {
 
 function contentsByPath(resources: readonly ResourceDefinition[]): ReadonlyMap<string, Contents> {
   const byPath = Map.groupBy(resources, groupVersionPath);
-  return new Map(
-    discoveryPaths(resources).map((each) => [each.path, { resources: byPath.get(each.path) ?? [], discovery: [each] }]),
-  );
+  const discovery = Map.groupBy(discoveryPaths(resources), ({ path }) => path);
+  const paths = [...discovery.keys(), ...byPath.keys()];
+  return new Map(paths.map((path) => [path, { resources: byPath.get(path) ?? [], discovery: discovery.get(path) ?? [] }]));
 }
 
 /**
@@ -144,8 +144,8 @@ function buildDocument(dialect: Dialect, contents: Contents, { groupVersions, ve
     ...contents.discovery.map(({ path, item }) => [`/${path}/`, item(schemas)] as const),
     ...contents.resources.flatMap((resource) => Object.entries(pathsOf(resource, schemas))),
   ];
-  if (contents.resources.length > 0) {
-    for (const shared of ["meta/v1.Status", "meta/v1.DeleteOptions", "meta/v1.WatchEvent"]) schemas.ref(shared);
+  if (contents.resources.some(({ custom, verbs }) => custom === undefined && verbs.includes("watch"))) {
+    schemas.ref("meta/v1.WatchEvent");
   }
   const paths = items.toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([path, item]) => [path, dialect.pathItem(item)]);
   return dialect.document({ version, paths: Object.fromEntries(paths), schemas: schemas.schemas() });
@@ -169,7 +169,8 @@ function factsOf(resource: ResourceDefinition): string {
   let facts = knownFacts.get(resource);
   if (facts === undefined) {
     const { plural, kind, namespaced, verbs, subresources, custom } = resource;
-    facts = canonicalJson({ plural, kind, namespaced, type: custom?.id ?? resource.type, verbs, subresources });
+    const path = groupVersionPath(resource);
+    facts = canonicalJson({ path, plural, kind, namespaced, type: custom?.id ?? resource.type, verbs, subresources });
     knownFacts.set(resource, facts);
   }
   return facts;

@@ -140,6 +140,11 @@ describe("paths", () => {
     );
   });
 
+  test("a stream has its options as parameters", () => {
+    const { parameters } = core.paths["/api/v1/namespaces/{namespace}/pods/{name}/exec"]!["get"]!;
+    expect(parameters.map(({ name }) => name)).toEqual(["stdin", "stdout", "stderr", "tty", "container", "command"]);
+  });
+
   test("operations have their kind, action and the same id as upstream", () => {
     const facts = (path: string, method: string, from = core): unknown[] => {
       const operation = from.paths[path]![method]!;
@@ -182,7 +187,7 @@ describe("schemas", () => {
   test("fields have the extensions that patches and explain need", () => {
     expect(schemas["io.k8s.api.core.v1.PodSpec"]!.properties["containers"]).toMatchObject({
       type: "array",
-      items: { allOf: [{ $ref: "#/components/schemas/io.k8s.api.core.v1.Container" }], default: {} },
+      items: { $ref: "#/components/schemas/io.k8s.api.core.v1.Container" },
       "x-kubernetes-list-map-keys": ["name"],
       "x-kubernetes-list-type": "map",
       "x-kubernetes-patch-merge-key": "name",
@@ -319,7 +324,8 @@ describe("version 2", () => {
     expect(after.hash).not.toBe(before.hash);
     const { paths, definitions } = parse(after.json()) as V2;
     for (const group of ["a", "b"]) {
-      expect(paths).toHaveProperty([`/apis/${group}.example.com/v1/namespaces/{namespace}/things/{name}`]);
+      const { get } = paths[`/apis/${group}.example.com/v1/namespaces/{namespace}/things/{name}`]!;
+      expect(get!.operationId).toBe(`read${group.toUpperCase()}ExampleComV1NamespacedThing`);
       expect(definitions).toHaveProperty([`com.example.${group}.v1.Thing`]);
     }
     expect(

@@ -1,8 +1,7 @@
 /** The paths and operations of a resource, derived from its definition. */
-import { shortGroup } from "../meta/object.ts";
 import type { ResourceDefinition, Subresource, Verb } from "../kinds/resource-definition.ts";
 import type { GroupVersionKind } from "../types/meta.v1.ts";
-import { typeOfKind } from "../schema/index.ts";
+import { type Scalar, typeOf, typeOfKind } from "../schema/index.ts";
 import type { Method, Operation, Parameter, PathItem, Schema } from "./dialect.ts";
 import type { SchemaCollector } from "./schemas.ts";
 
@@ -10,9 +9,11 @@ import type { SchemaCollector } from "./schemas.ts";
 export const groupVersionPath = ({ group, version }: { readonly group: string; readonly version: string }): string =>
   group === "" ? `api/${version}` : `apis/${group}/${version}`;
 
-const bodyTypes = ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
-export const resultTypes: readonly string[] = ["application/json", "application/yaml"];
-const watchTypes = [...resultTypes, "application/json;stream=watch"];
+const protobuf = "application/vnd.kubernetes.protobuf";
+const customTypes = ["application/json", "application/yaml"];
+export const builtInTypes: readonly string[] = [...customTypes, protobuf];
+const watchTypes = [...builtInTypes, "application/json;stream=watch", `${protobuf};stream=watch`];
+const anyType = ["*/*"];
 const patchTypes = [
   "application/json-patch+json",
   "application/merge-patch+json",
@@ -36,23 +37,26 @@ const fieldValidation = query(
   "string",
   "How unknown and duplicate fields are handled: 'Ignore', 'Warn' (the default) or 'Strict'.",
 );
+const resourceVersion = query("resourceVersion", "string", "Resource version that the response must have.");
 const listParameters = [
   query("labelSelector", "string", "Restricts the list by labels."),
   query("fieldSelector", "string", "Restricts the list by fields."),
   query("limit", "integer", "Maximum number of objects in the response. Continue returns the others."),
   query("continue", "string", "Token from the metadata of the previous response, to get the next objects."),
-  query("resourceVersion", "string", "Resource version that the response must have."),
+  resourceVersion,
   query("resourceVersionMatch", "string", "How resourceVersion is used: 'Exact' or 'NotOlderThan'."),
+  query("sendInitialEvents", "boolean", "Begin the stream with all existing objects."),
   query("timeoutSeconds", "integer", "Maximum duration of the request."),
 ];
 const watchParameters = [
   query("watch", "boolean", "Stream changes instead of returning a list."),
   query("allowWatchBookmarks", "boolean", "Also send bookmarks."),
-  query("sendInitialEvents", "boolean", "Begin the stream with all existing objects."),
 ];
 const deleteParameters = [
   dryRun,
   query("gracePeriodSeconds", "integer", "Time for a graceful termination; 0 deletes at once."),
+  query("ignoreStoreReadErrorWithClusterBreakingPotential", "boolean", "Also delete an object that cannot be read."),
+  query("orphanDependents", "boolean", "Deprecated form of the propagationPolicy 'Orphan'."),
   query("propagationPolicy", "string", "How dependents are deleted: 'Orphan', 'Background' or 'Foreground'."),
 ];
 const writeParameters = [dryRun, fieldManager, fieldValidation];
@@ -67,18 +71,23 @@ const nameParameter = (kind: string): Parameter => inPath("name", `Name of the $
 export function pathsOf(resource: ResourceDefinition, schemas: SchemaCollector): Record<string, PathItem> {
   const root = `/${groupVersionPath(resource)}`;
   const scope = resource.namespaced ? `${root}/namespaces/{namespace}` : root;
-  const parameters = [...(resource.namespaced ? [namespaceParameter] : []), pretty];
+  const parameters = resource.namespaced ? [namespaceParameter] : [];
+  const named = [nameParameter(resource.kind), ...parameters];
   const builder = new OperationBuilder(resource, schemas);
   const item = `${scope}/${resource.plural}/{name}`;
   const paths: Record<string, PathItem> = {};
   const add = (path: string, own: readonly Parameter[], operations: Operations): void => {
     if (Object.keys(operations).length > 0) paths[path] = { parameters: own, operations };
   };
-  add(`${scope}/${resource.plural}`, parameters, builder.collection());
-  add(item, [nameParameter(resource.kind), ...parameters], builder.item());
+  add(`${scope}/${resource.plural}`, [...parameters, pretty], builder.collection());
+  add(item, [...named, pretty], builder.item());
   for (const subresource of resource.subresources) {
-    const name = nameParameter(resource.kind);
-    add(`${item}/${subresource.name}`, [name, ...parameters], builder.subresource(subresource));
+    const path = `${item}/${subresource.name}`;
+    if (subresource.kind.endsWith("Options")) add(path, named, builder.connect(subresource));
+    else add(path, [...named, pretty], builder.subresource(subresource));
+    if (subresource.name === "proxy") {
+      add(`${path}/{path}`, [...named, inPath("path", "Path at the target.")], builder.connect(subresource, "WithPath"));
+    }
   }
   if (resource.namespaced && resource.verbs.includes("list")) {
     add(`${root}/${resource.plural}`, [pretty], { get: builder.list("ForAllNamespaces") });
@@ -88,11 +97,12 @@ export function pathsOf(resource: ResourceDefinition, schemas: SchemaCollector):
 
 type Operations = Partial<Record<Method, Operation>>;
 
-interface OperationParts extends Omit<Operation, "id" | "tag" | "kind" | "results" | "parameters"> {
+interface OperationParts extends Omit<Operation, "id" | "tag" | "kind" | "consumes" | "results" | "parameters"> {
   readonly verb: string;
   readonly suffix?: string;
   readonly kind?: GroupVersionKind;
   readonly parameters?: readonly Parameter[];
+  readonly consumes?: readonly string[];
   readonly results?: readonly string[];
 }
 
@@ -113,72 +123,85 @@ class OperationBuilder {
     const operations: Operations = {};
     if (this.#has("list")) operations.get = this.list("");
     if (this.#has("create")) operations.post = this.#create("", this.#kind, this.#object);
-    if (this.#has("deletecollection")) {
-      const parameters = [...listParameters, ...deleteParameters];
-      operations.delete = this.#delete("deleteCollection", "deletecollection", parameters);
-    }
+    if (this.#has("deletecollection")) operations.delete = this.#deleteCollection();
     return operations;
   }
 
   list(suffix: string): Operation {
-    const canWatch = this.#has("watch");
     return this.#operation({
       verb: "list",
       action: "list",
       suffix,
-      parameters: [...listParameters, ...(canWatch ? watchParameters : [])],
-      results: canWatch ? watchTypes : resultTypes,
+      parameters: [...listParameters, ...watchParameters],
+      results: this.#isCustom ? customTypes : watchTypes,
       result: this.#schemas.list(this.#resource),
     });
   }
 
   item(): Operations {
     const operations = this.#readAndWrite(this.#resource.verbs, "", this.#kind, this.#object);
-    if (this.#has("delete")) operations.delete = this.#delete("delete", "delete", deleteParameters);
+    if (this.#has("delete")) operations.delete = this.#delete();
     return operations;
   }
 
   subresource(subresource: Subresource): Operations {
+    if (subresource.name === "log") return { get: this.#log() };
     const group = subresource.group ?? this.#resource.group;
     const version = subresource.version ?? this.#resource.version;
     const kind = { group, kind: subresource.kind, version };
     const suffix = upperFirst(subresource.name);
-    const isParent = subresource.kind === this.#resource.kind && group === this.#resource.group;
-    const type = isParent ? undefined : typeOfKind(kind);
-    if ((!type && !isParent) || subresource.kind.endsWith("Options")) return this.#connect(subresource, suffix, kind);
+    const type = typeOfKind(kind);
     const object = type ? this.#schemas.ref(type) : this.#object;
-    const operations = this.#readAndWrite(subresource.verbs, suffix, kind, object);
+    const operations = this.#readAndWrite(subresource.verbs, suffix, this.#isCustom ? this.#kind : kind, object);
     if (subresource.verbs.includes("create")) operations.post = this.#create(suffix, kind, object);
     return operations;
   }
 
-  /** Streams (exec, log, port-forward, proxy) are strings in OpenAPI. */
-  #connect(subresource: Subresource, suffix: string, kind: GroupVersionKind): Operations {
-    const connect = (verb: string): Operation =>
-      this.#operation({ verb, action: "connect", suffix, kind, results: ["*/*"], result: { type: "string" } });
-    return {
-      ...(subresource.verbs.includes("get") ? { get: connect("connectGet") } : {}),
-      ...(subresource.verbs.includes("create") ? { post: connect("connectPost") } : {}),
+  /** Streams (exec, attach, port-forward, proxy) are strings in OpenAPI. */
+  connect({ name, kind }: Subresource, ending = ""): Operations {
+    const methods: readonly Method[] = name === "proxy" ? ["get", "put", "post", "delete", "options", "head", "patch"] : ["get", "post"];
+    const parts = {
+      action: "connect",
+      suffix: `${upperFirst(name)}${ending}`,
+      kind: { ...this.#kind, kind },
+      parameters: parametersOf(kind),
+      results: anyType,
+      result: { type: "string" },
     };
+    return Object.fromEntries(methods.map((method) => [method, this.#operation({ ...parts, verb: `connect${upperFirst(method)}` })]));
+  }
+
+  #log(): Operation {
+    return this.#operation({
+      verb: "read",
+      action: "get",
+      suffix: "Log",
+      parameters: parametersOf("PodLogOptions"),
+      results: ["text/plain", ...builtInTypes],
+      result: { type: "string" },
+    });
   }
 
   #readAndWrite(verbs: readonly Verb[], suffix: string, kind: GroupVersionKind, object: Schema): Operations {
     const operations: Operations = {};
     const common = { suffix, kind, result: object };
-    const write = { ...common, parameters: writeParameters, creates: true };
-    if (verbs.includes("get")) operations.get = this.#operation({ ...common, verb: "read", action: "get" });
+    if (verbs.includes("get")) {
+      const parameters = this.#isCustom ? [resourceVersion] : [];
+      operations.get = this.#operation({ ...common, verb: "read", action: "get", parameters });
+    }
     if (verbs.includes("update")) {
-      const body = { types: this.#bodyTypes, schema: object };
-      operations.put = this.#operation({ ...write, verb: "replace", action: "put", body });
+      const write = { parameters: writeParameters, body: { schema: object }, creates: true };
+      operations.put = this.#operation({ ...common, ...write, verb: "replace", action: "put" });
     }
     if (verbs.includes("patch")) {
-      const body = { types: this.#patchTypes, schema: this.#schemas.patch() };
       operations.patch = this.#operation({
-        ...write,
-        parameters: patchParameters,
+        ...common,
         verb: "patch",
         action: "patch",
-        body,
+        parameters: patchParameters,
+        consumes: this.#isCustom ? patchTypes.filter((type) => !type.includes("strategic")) : patchTypes,
+        body: { schema: this.#schemas.patch() },
+        creates: !this.#isCustom,
       });
     }
     return operations;
@@ -186,37 +209,45 @@ class OperationBuilder {
 
   #create(suffix: string, kind: GroupVersionKind, object: Schema): Operation {
     const parts = { verb: "create", action: "post", suffix, kind, parameters: writeParameters };
+    return this.#operation({ ...parts, body: { schema: object }, result: object, creates: true, accepts: true });
+  }
+
+  #delete(): Operation {
     return this.#operation({
-      ...parts,
-      body: { types: this.#bodyTypes, schema: object },
-      result: object,
-      creates: true,
+      verb: "delete",
+      action: "delete",
+      parameters: deleteParameters,
+      body: this.#deleteOptions(),
+      result: this.#resource.returnsDeleted ? this.#object : this.#schemas.ref("meta/v1.Status"),
+      accepts: true,
     });
   }
 
-  #delete(verb: string, action: string, parameters: readonly Parameter[]): Operation {
-    const body = { types: bodyTypes, schema: this.#schemas.ref("meta/v1.DeleteOptions"), optional: true };
-    return this.#operation({ verb, action, parameters, body, result: this.#schemas.ref("meta/v1.Status") });
+  #deleteCollection(): Operation {
+    const parts = { verb: "deleteCollection", action: "deletecollection", result: this.#schemas.ref("meta/v1.Status") };
+    if (this.#isCustom) return this.#operation({ ...parts, parameters: [...listParameters, ...watchParameters] });
+    return this.#operation({ ...parts, parameters: [...listParameters, ...deleteParameters], body: this.#deleteOptions() });
+  }
+
+  #deleteOptions(): Operation["body"] {
+    return { schema: this.#schemas.ref("meta/v1.DeleteOptions"), optional: true };
   }
 
   #operation({ verb, suffix = "", ...parts }: OperationParts): Operation {
     return {
       kind: this.#kind,
       parameters: [],
-      results: resultTypes,
+      consumes: this.#isCustom ? customTypes : anyType,
+      results: this.#isCustom ? customTypes : builtInTypes,
       ...parts,
       id: operationId(this.#resource, verb, suffix),
-      tag: `${shortGroup(this.#resource.group)}_${this.#resource.version}`,
+      tag: `${tagOf(this.#resource.group)}_${camelCase(this.#resource.version)}`,
     };
   }
 
-  /** Custom resources have no protobuf encoding and no strategic merge patch. */
-  get #bodyTypes(): readonly string[] {
-    return this.#resource.custom ? resultTypes : bodyTypes;
-  }
-
-  get #patchTypes(): readonly string[] {
-    return this.#resource.custom ? patchTypes.filter((type) => !type.includes("strategic")) : patchTypes;
+  /** Upstream describes custom resources with other code than built-in kinds. Generated clients depend on the details. */
+  get #isCustom(): boolean {
+    return this.#resource.custom !== undefined;
   }
 
   #has(verb: Verb): boolean {
@@ -224,15 +255,33 @@ class OperationBuilder {
   }
 }
 
+/** Returns the fields of a kind of options as parameters. As upstream, a time is left out. */
+function parametersOf(kind: string): readonly Parameter[] {
+  const fields = [...typeOf(`core/v1.${kind}`).fields.values()];
+  return fields.flatMap(({ name, type }) => {
+    const value = type.kind === "list" ? type.element : type;
+    const parameterType = value.kind === "scalar" ? parameterTypes[value.scalar] : undefined;
+    if (parameterType === undefined || name === "apiVersion" || name === "kind") return [];
+    return [query(name, parameterType, `The option '${name}' of the stream.`)];
+  });
+}
+
+const parameterTypes: Readonly<Partial<Record<Scalar, Parameter["type"]>>> = { string: "string", bool: "boolean", int32: "integer", int64: "integer" };
+
 /**
  * Returns an id such as `listCoreV1NamespacedPod`, `deleteAppsV1CollectionNamespacedDeployment` or
  * `connectCoreV1PostNamespacedPodExec`.
  */
 function operationId(resource: ResourceDefinition, verb: string, suffix: string): string {
   const [, main, rest] = /^([a-z]+)(.*)$/.exec(verb)!;
-  const home = `${upperFirst(shortGroup(resource.group))}${upperFirst(resource.version)}`;
+  const home = `${upperFirst(tagOf(resource.group))}${upperFirst(camelCase(resource.version))}`;
   const scope = resource.namespaced && suffix !== "ForAllNamespaces" ? "Namespaced" : "";
   return `${main}${home}${rest}${scope}${resource.kind}${suffix}`;
 }
+
+/** Turns `rbac.authorization.k8s.io` into `rbacAuthorization`, and `cert-manager.io` into `certManagerIo`. */
+export const tagOf = (group: string): string => camelCase(group.replace(/\.k8s\.io$/, "") || "core");
+
+const camelCase = (name: string): string => name.replaceAll(/(?:^\d|[.-])+(.)/g, (_, next: string) => next.toUpperCase());
 
 export const upperFirst = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());

@@ -103,6 +103,8 @@ const SCHEMA: Message = {
     type: [22, wrapped(1, text)],
     items: [23, wrapped(1, schema)],
     properties: [25, map(1, schema)],
+    externalDocs: [29, message({ fields: { description: [1, text], url: [2, text] } })],
+    example: [30, any],
   },
   extensions: 31,
 };
@@ -172,6 +174,8 @@ const PATH_ITEM: Message = {
     put: [3, operation],
     post: [4, operation],
     delete: [5, operation],
+    options: [6, operation],
+    head: [7, operation],
     patch: [8, operation],
     parameters: [9, list(parameterItem)],
   },

@@ -40,11 +40,10 @@ export class SchemaCollector {
     if (custom === undefined) return this.ref(resource.type);
     return this.#component(customName(resource), () => {
       const schema = customSchema(custom.schema(), this.#dialect, this.#common());
-      const fields = custom.selectableFields.map((fieldPath) => ({ fieldPath }));
       return {
         ...schema,
         "x-kubernetes-group-version-kind": [kindNameOf(resource)],
-        ...(fields.length > 0 ? { "x-kubernetes-selectable-fields": fields } : {}),
+        ...selectableFieldsOf(resource),
       };
     });
   }
@@ -66,6 +65,7 @@ export class SchemaCollector {
         metadata: this.#dialect.property(this.ref("meta/v1.ListMeta")),
       },
       "x-kubernetes-group-version-kind": [{ ...kindNameOf(resource), kind }],
+      ...selectableFieldsOf(resource),
     }));
   }
 
@@ -88,7 +88,9 @@ export class SchemaCollector {
   versionInfo(): Schema {
     const names = ["buildDate", "compiler", "gitCommit", "gitTreeState", "gitVersion", "goVersion", "major", "minor"];
     const required = [...names, "platform"];
-    const properties = Object.fromEntries(required.map((name) => [name, { type: "string" }]));
+    const optional = ["emulationMajor", "emulationMinor", "minCompatibilityMajor", "minCompatibilityMinor"];
+    const properties = Object.fromEntries([...required, ...optional].map((name) => [name, { type: "string" }]));
+    for (const name of required) this.#setDefault(properties[name]!, "");
     return this.#ref("version.Info", () => ({ type: "object", required, properties }));
   }
 
@@ -132,9 +134,9 @@ export class SchemaCollector {
   #kindsOf(type: StructType): readonly GroupVersionKind[] {
     const own = kindOf(type);
     if (own) return [own];
-    if (!type.isKind) return [];
     const kind = type.name.slice(type.name.indexOf(".") + 1);
-    if (kind === "Status") return [{ group: "", kind, version: "v1" }];
+    const isShared = kind === "DeleteOptions" || kind === "WatchEvent";
+    if (!isShared) return type.isKind ? [{ group: "", kind, version: "v1" }] : [];
     return this.#sharedKinds.map(({ group, version }) => ({ group, kind, version }));
   }
 
@@ -170,10 +172,10 @@ export class SchemaCollector {
     }
   }
 
+  /** An element has no keywords of its own, so a reference needs no wrapper. */
   #element(type: Type): Schema {
     const schema = this.#value(type);
-    this.#setDefault(schema, zeroOf(type));
-    return schema;
+    return (schema["allOf"] as readonly Schema[] | undefined)?.[0] ?? schema;
   }
 
   #setDefault(schema: Schema, value: unknown): void {
@@ -225,13 +227,17 @@ function defaultOf(field: Field): unknown {
   if (field.default !== undefined) return field.default;
   if (field.pointer) return undefined;
   if (field.type.kind === "struct") return {};
-  return field.optional || field.omitempty ? undefined : zeroOf(field.type);
+  return field.omitempty ? undefined : zeroOf(field.type);
 }
 
 function zeroOf(type: Type): unknown {
-  if (type.kind === "struct") return {};
   const isPlain = type.kind === "scalar" && PLAIN[type.scalar] !== undefined && type.scalar !== "bytes";
   return isPlain ? zeroScalar(type.scalar) : undefined;
+}
+
+function selectableFieldsOf({ custom }: ResourceDefinition): Schema {
+  const fields = custom?.selectableFields.map((fieldPath) => ({ fieldPath })) ?? [];
+  return fields.length > 0 ? { "x-kubernetes-selectable-fields": fields } : {};
 }
 
 const kindNameOf = ({ group, version, kind }: GroupVersionKind): GroupVersionKind => ({ group, version, kind });

@@ -13,8 +13,8 @@ import {
 export function createOpenApiV2(): Dialect {
   const shared: Record<string, Schema> = {};
   const refer = (parameter: Parameter): Schema => {
-    // The description of the parameter `name` contains the kind, so it cannot be shared.
-    if (parameter.name === "name") return writeParameter(parameter);
+    // The description of the parameter `name` contains the kind, and `path` is in a path or in a query.
+    if (parameter.name === "name" || parameter.name === "path") return writeParameter(parameter);
     shared[parameter.name] ??= writeParameter(parameter);
     return { $ref: `#/parameters/${parameter.name}` };
   };
@@ -42,14 +42,14 @@ export function createOpenApiV2(): Dialect {
 }
 
 function writeOperation(operation: Operation, refer: (parameter: Parameter) => Schema): Schema {
-  const { tag, id, body, results, result } = operation;
+  const { tag, id, consumes, body, results, result } = operation;
   const parameters = operation.parameters.map(refer);
   const required = body?.optional ? {} : { required: true };
   if (body) parameters.unshift({ name: "body", in: "body", ...required, schema: body.schema });
   return {
     tags: [tag],
     operationId: id,
-    consumes: body?.types ?? ["*/*"],
+    ...(consumes.length > 0 ? { consumes } : {}),
     produces: results,
     schemes: ["https"],
     ...(parameters.length > 0 ? { parameters } : {}),

@@ -35,13 +35,13 @@ export const openApiV3: Dialect = {
 };
 
 function writeOperation(operation: Operation): Schema {
-  const { tag, id, parameters, body, results, result } = operation;
+  const { tag, id, parameters, consumes, body, results, result } = operation;
   const required = body?.optional ? {} : { required: true };
   return {
     tags: [tag],
     operationId: id,
     ...writeParameters(parameters),
-    ...(body ? { requestBody: { content: content(body.types, body.schema), ...required } } : {}),
+    ...(body ? { requestBody: { content: content(consumes, body.schema), ...required } } : {}),
     responses: responsesOf(operation, { content: content(results, result) }),
     ...extensionsOf(operation),
   };

@@ -23,7 +23,7 @@ export async function deleteObject(request: ResourceRequest): Promise<Response> 
   }
   const deletion = deletionOf(definition, options);
   const stored = await parts.registry.delete(definition, info, deletion, writeRequest(request, dryRun, options));
-  if (!stored.isRemoved || returnsDeleted(definition))
+  if (!stored.isRemoved || definition.returnsDeleted)
     return objectResponse({ context, versions: parts.versions, definition }, stored, 200);
   const { uid } = parts.versions.read(definition, stored).metadata;
   return statusResponse(request, uid);
@@ -102,21 +102,6 @@ function propagationOf(
 
 /** These orphan their dependents by default, as upstream does for old clients. */
 const orphansByDefault: ReadonlySet<string> = new Set(["v1/replicationcontrollers", "batch/v1/jobs"]);
-
-/** For these the response to a deletion is the object, for others a Status. */
-const deletedReturned: ReadonlySet<string> = new Set([
-  "persistentvolumeclaims",
-  "persistentvolumes",
-  "pods",
-  "podtemplates",
-  "resourcequotas",
-  "serviceaccounts",
-  "services",
-]);
-
-function returnsDeleted(definition: ResourceDefinition): boolean {
-  return definition.group === "" && deletedReturned.has(definition.plural);
-}
 
 function isGone(error: unknown): boolean {
   return isReason(error, "NotFound");

@@ -38,6 +38,7 @@ export const persistentVolumes = defineResource<PersistentVolume>({
   plural: "persistentvolumes",
   shortNames: ["pv"],
   namespaced: false,
+  returnsDeleted: true,
   subresources: [statusSubresource("PersistentVolume")],
   defaults: (volume) => {
     const spec = (volume.spec ??= {});

@@ -17,6 +17,7 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
   plural: "persistentvolumeclaims",
   shortNames: ["pvc"],
   namespaced: true,
+  returnsDeleted: true,
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("PersistentVolumeClaim")],
   defaults: defaultClaim,

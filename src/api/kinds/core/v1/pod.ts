@@ -31,6 +31,7 @@ export const pods = defineResource<Pod>({
   shortNames: ["po"],
   categories: ["all"],
   namespaced: true,
+  returnsDeleted: true,
   roles: { read: "view", write: "edit" },
   subresources: [
     { name: "attach", kind: "PodAttachOptions", verbs: ["create", "get"] },

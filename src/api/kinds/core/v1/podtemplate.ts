@@ -13,6 +13,7 @@ export const podTemplates = defineResource<PodTemplate>({
   kind: "PodTemplate",
   plural: "podtemplates",
   namespaced: true,
+  returnsDeleted: true,
   hasGeneration: true,
   defaults: ({ template }) => defaultPodTemplate(template),
   validate: ({ template }) => validatePodTemplate(template ?? {}, "template"),

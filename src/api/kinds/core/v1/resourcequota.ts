@@ -15,6 +15,7 @@ export const resourceQuotas = defineResource<ResourceQuota>({
   plural: "resourcequotas",
   shortNames: ["quota"],
   namespaced: true,
+  returnsDeleted: true,
   roles: { read: "view" },
   subresources: [statusSubresource("ResourceQuota")],
   defaults: ({ spec, status }) => {

@@ -16,6 +16,7 @@ export const services = defineResource<Service>({
   shortNames: ["svc"],
   categories: ["all"],
   namespaced: true,
+  returnsDeleted: true,
   allowsCreateOnUpdate: true,
   roles: { read: "view", write: "edit" },
   subresources: [proxySubresource("ServiceProxyOptions"), statusSubresource("Service")],

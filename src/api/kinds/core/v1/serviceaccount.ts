@@ -9,6 +9,7 @@ export const serviceAccounts = defineResource<ServiceAccount>({
   plural: "serviceaccounts",
   shortNames: ["sa"],
   namespaced: true,
+  returnsDeleted: true,
   roles: { read: "view", write: "edit" },
   subresources: [
     { name: "token", kind: "TokenRequest", group: "authentication.k8s.io", version: "v1", verbs: ["create"] },

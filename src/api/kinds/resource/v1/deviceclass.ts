@@ -13,6 +13,7 @@ export const deviceClasses = defineResource<DeviceClass>({
   kind: "DeviceClass",
   plural: "deviceclasses",
   namespaced: false,
+  returnsDeleted: true,
   hasGeneration: true,
   validate: ({ spec = {} }) => [
     ...validateSelectors(spec.selectors, "spec.selectors"),

@@ -11,6 +11,7 @@ export const resourceClaims = defineResource<ResourceClaim>({
   kind: "ResourceClaim",
   plural: "resourceclaims",
   namespaced: true,
+  returnsDeleted: true,
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("ResourceClaim")],
   ...statusOnly,

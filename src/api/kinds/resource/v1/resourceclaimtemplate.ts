@@ -10,6 +10,7 @@ export const resourceClaimTemplates = defineResource<ResourceClaimTemplate>({
   kind: "ResourceClaimTemplate",
   plural: "resourceclaimtemplates",
   namespaced: true,
+  returnsDeleted: true,
   roles: { read: "view", write: "edit" },
   defaults: ({ spec }) => defaultClaimSpec(spec?.spec),
   validateCreate: ({ spec }) => [

@@ -22,6 +22,7 @@ export const resourceSlices = defineResource<ResourceSlice>({
   kind: "ResourceSlice",
   plural: "resourceslices",
   namespaced: false,
+  returnsDeleted: true,
   hasGeneration: true,
   prepareForCreate: (slice, { nowMs }) => datedTaints(slice, nowMs),
   prepareForUpdate: (next, _old, { nowMs }) => datedTaints(next, nowMs),

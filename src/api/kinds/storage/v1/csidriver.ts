@@ -18,6 +18,7 @@ export const csiDrivers = defineResource<CSIDriver>({
   kind: "CSIDriver",
   plural: "csidrivers",
   namespaced: false,
+  returnsDeleted: true,
   allowsUnconditionalUpdate: false,
   defaults: (driver) => {
     const spec = (driver.spec ??= {});

@@ -17,6 +17,7 @@ export const csiNodes = defineResource<CSINode>({
   kind: "CSINode",
   plural: "csinodes",
   namespaced: false,
+  returnsDeleted: true,
   allowsUnconditionalUpdate: false,
   validate: ({ spec }) => {
     const drivers = spec?.drivers ?? [];

@@ -24,6 +24,7 @@ export const storageClasses = defineResource<StorageClass>({
   plural: "storageclasses",
   shortNames: ["sc"],
   namespaced: false,
+  returnsDeleted: true,
   defaults: (storageClass) => {
     storageClass.reclaimPolicy ??= "Delete";
     storageClass.volumeBindingMode ??= "Immediate";

@@ -19,6 +19,7 @@ export const volumeAttachments = defineResource<VolumeAttachment>({
   kind: "VolumeAttachment",
   plural: "volumeattachments",
   namespaced: false,
+  returnsDeleted: true,
   allowsUnconditionalUpdate: false,
   subresources: [statusSubresource("VolumeAttachment")],
   defaults: ({ spec }) => {

@@ -12,6 +12,7 @@ export const volumeAttributesClasses = defineResource<VolumeAttributesClass>({
   plural: "volumeattributesclasses",
   shortNames: ["vac"],
   namespaced: false,
+  returnsDeleted: true,
   validate: ({ driverName, parameters }) => [
     ...validateProvisioner(driverName, "driverName"),
     ...validateParameters(parameters, "parameters"),

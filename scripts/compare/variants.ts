@@ -14,7 +14,7 @@ const oddScalars: Readonly<Partial<Record<Scalar, readonly unknown[]>>> = {
   string: ["", "x", "Bad_Value!", "a".repeat(254), "a/b", "../x", "10.0.0.1", "*"],
   bool: [true, false],
   int32: [-1, 0, 1, 70_000, 2 ** 31 - 1],
-  int64: [-1, 0, 1, 70_000, 2 ** 32],
+  int64: [-1, 0, 1, 70_000, 2 ** 32, 2n ** 63n - 1n],
   quantity: ["-1", "0", "1.5", "1.1Gi", "x"],
   intOrString: [-1, 0, 70_000, "", "80", "50%", "150%", "x"],
 };

@@ -1,0 +1,77 @@
+/** Compares OpenAPI documents, and groups their differences by kind. Pure. */
+import { canonicalJson } from "#api/index.ts";
+import { isJsonObject, type JsonObject, mapValues } from "#lib/base/index.ts";
+
+export interface Difference {
+  readonly path: readonly string[];
+  readonly theirs: unknown;
+  readonly ours: unknown;
+}
+
+/** The order of these lists has no meaning. */
+const sets = new Set(["required", "consumes", "produces", "x-kubernetes-group-version-kind"]);
+/** The keys of these members are names, and no keywords. */
+const maps = new Set(["paths", "schemas", "properties"]);
+const intended = [
+  // Only kubun serves these groups by default.
+  /^\w+ \S*(kubun|\/metrics\.k8s\.io|k8s\.metrics\.|scheduling(\.k8s\.io\/|\.)v1beta1)/,
+  // These paths are deprecated.
+  /^paths \S*\/watch\//,
+  // The feature is off.
+  /shardSelector in query$/,
+  // Upstream also lists the versions that it does not serve.
+  /\.(DeleteOptions|WatchEvent) x-kubernetes-group-version-kind$/,
+];
+
+export function differencesOf(theirs: JsonObject, ours: JsonObject): readonly Difference[] {
+  return [...walk(contentOf(theirs), contentOf(ours), [])].filter(({ path }) => !intended.some((pattern) => pattern.test(path.join(" "))));
+}
+
+/** Differences of one kind have the same text. It names the keyword, but no type, field or path. */
+export function kindOf({ path, theirs, ours }: Difference): string {
+  const steps = path.map((step, at) => (maps.has(path[at - 1] ?? "") ? "*" : step));
+  const verdict = theirs === undefined ? "only kubun has" : ours === undefined ? "only upstream has" : "unequal";
+  return `${verdict} ${steps[0]} … ${steps.slice(-2).join(".")}`;
+}
+
+/** Brings both versions into one form, in which each operation has all its parameters by name. */
+function contentOf(document: JsonObject): JsonObject {
+  const shared = (document["parameters"] ?? {}) as Record<string, JsonObject>;
+  const resolve = (parameter: JsonObject) => shared[String(parameter["$ref"]).split("/").at(-1)!] ?? parameter;
+  const operationsOf = ({ parameters: common = [], ...operations }: JsonObject): JsonObject =>
+    mapValues(operations as Record<string, JsonObject>, (operation) => {
+      const parameters = ([common, operation["parameters"] ?? []].flat() as JsonObject[]).map(resolve);
+      const named = parameters.map((each) => [`${each["name"]} in ${each["in"]}`, each]);
+      return { ...operation, parameters: Object.fromEntries(named) };
+    });
+  return {
+    schemas: document["definitions"] ?? (document["components"] as JsonObject | undefined)?.["schemas"] ?? {},
+    paths: mapValues((document["paths"] ?? {}) as Record<string, JsonObject>, operationsOf),
+  };
+}
+
+/** A reference means the same with and without `allOf` around it. */
+function unwrapped(schema: JsonObject): JsonObject {
+  const { allOf, ...rest } = schema;
+  return Array.isArray(allOf) && allOf.length === 1 && allOf[0].$ref ? { ...rest, ...allOf[0] } : schema;
+}
+
+function* walk(theirs: unknown, ours: unknown, path: readonly string[]): Generator<Difference> {
+  if (theirs === ours || isOwnText(path)) return;
+  if (isJsonObject(theirs) && isJsonObject(ours)) {
+    const [left, right] = [unwrapped(theirs), unwrapped(ours)];
+    for (const key of Object.keys({ ...left, ...right })) yield* walk(left[key], right[key], [...path, key]);
+    return;
+  }
+  const textOf = (value: unknown) =>
+    Array.isArray(value) && sets.has(path.at(-1)!) ? value.map(canonicalJson).sort().join() : canonicalJson(value);
+  if (textOf(theirs) !== textOf(ours)) yield { path, theirs, ours };
+}
+
+/** Each server has its own words for all that a definition does not describe. */
+function isOwnText(path: readonly string[]): boolean {
+  if (path.at(-1) !== "description" || path.at(-2) === "properties") return false;
+  const [section, name = ""] = path;
+  const isCommonField = ["apiVersion", "kind", "metadata"].includes(path.at(-2)!);
+  return section === "paths" || isCommonField || /^io\.k8s\.(api|kube-aggregator)|List$/.test(name);
+}
