@@ -110,7 +110,9 @@ function report(version: string, differences: readonly Difference[]): void {
     const { path, theirs, ours } = all[0]!;
     console.log(`${version}, ${kind} (${all.length})\n    ${path.join(" ")}: ${brief(theirs)}, ${brief(ours)}`);
   }
-  console.log(`${version} has ${differences.length} differences, ${differences.filter(isCustom).length} in custom resources`);
+  console.log(
+    `${version} has ${differences.length} differences, ${differences.filter(isCustom).length} in custom resources`,
+  );
 }
 
 function brief(value: unknown): string {

@@ -66,4 +66,3 @@ function differenceOf(theirs: Answer, ours: Answer): string | undefined {
     changes.map(({ path, before, after }) => `${path}: upstream ${before}, kubun ${after}`).join("; ") || undefined
   );
 }
-

@@ -24,7 +24,9 @@ const intended = [
 ];
 
 export function differencesOf(theirs: JsonObject, ours: JsonObject): readonly Difference[] {
-  return [...walk(contentOf(theirs), contentOf(ours), [])].filter(({ path }) => !intended.some((pattern) => pattern.test(path.join(" "))));
+  return [...walk(contentOf(theirs), contentOf(ours), [])].filter(
+    ({ path }) => !intended.some((pattern) => pattern.test(path.join(" "))),
+  );
 }
 
 /** Differences of one kind have the same text. It names the keyword, but no type, field or path. */

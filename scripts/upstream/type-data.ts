@@ -135,8 +135,7 @@ function fieldLine(field: GoField, from: GoPackage, gatesOff: readonly string[])
   if (field.protobufNumber !== undefined) line.number = field.protobufNumber;
   if (field.inline) line.inline = true;
   if (has(markers, "optional") || has(markers, "k8s:optional")) line.optional = true;
-  if (has(markers, "required") || has(markers, "k8s:required") || has(markers, "kubebuilder:validation:Required"))
-    line.required = true;
+  if (has(markers, "required") || has(markers, "k8s:required")) line.required = true;
   if (field.omitempty) line.omitempty = true;
   const mergeKey = /patchMergeKey:"([^"]*)"/.exec(tag)?.[1];
   const strategy = /patchStrategy:"([^"]*)"/.exec(tag)?.[1];

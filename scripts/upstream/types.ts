@@ -32,7 +32,13 @@ const SCALARS: Readonly<Record<ScalarType["scalar"], string>> = {
 };
 
 /** These fields of 64 bits never reach 2^53: the server counts them, or validation limits them to 32 bits. */
-const SMALL = [/^ObjectMeta\.generation$/, /^ListMeta\./, /SecurityContext\./, /^PodSpec\.activeDeadlineSeconds$/, /\.(user|defaultUser|expirationSeconds)$/];
+const SMALL = [
+  /^ObjectMeta\.generation$/,
+  /^ListMeta\./,
+  /SecurityContext\./,
+  /^PodSpec\.activeDeadlineSeconds$/,
+  /\.(user|defaultUser|expirationSeconds)$/,
+];
 
 /** File name → contents. */
 export function generateTypes(): ReadonlyMap<string, string> {

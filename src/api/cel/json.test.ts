@@ -56,7 +56,8 @@ describe("back to JSON", () => {
   });
 
   test("rejects values that JSON cannot represent", () => {
-    expect(() => ask("9007199254740993")).toThrow(EvaluationError);
+    expect(ask("9007199254740993")).toBe(9_007_199_254_740_993n);
+    expect(() => ask("9223372036854775808u")).toThrow(EvaluationError);
     expect(() => ask("optional.none()")).toThrow(EvaluationError);
   });
 });

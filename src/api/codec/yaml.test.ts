@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import { parseJson } from "#lib/base/index.ts";
 import { DecodeError } from "./errors.ts";
 import { dumpYaml, parseYaml, parseYamlDocuments } from "./yaml.ts";
 
@@ -133,7 +134,7 @@ describe("output", () => {
         const document = JSON.parse(JSON.stringify({ value, texts }), (key, each: unknown) =>
           key === "__proto__" ? undefined : Object.is(each, -0) ? 0 : each,
         ) as object;
-        expect(parseYaml(dumpYaml(document)).value).toEqual(document);
+        expect(parseYaml(dumpYaml(document)).value).toEqual(parseJson(JSON.stringify(document)));
       }),
       { numRuns: 500 },
     );

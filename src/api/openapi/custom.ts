@@ -57,7 +57,16 @@ function withAlternatives(schema: JSONSchemaProps): JSONSchemaProps {
 
 /** Leaves out what version 2 cannot express, and all that would then make a client refuse a valid object. */
 function forVersion2(own: JSONSchemaProps): JSONSchemaProps {
-  const { allOf: _all, anyOf: _any, oneOf: _one, not: _not, default: _default, nullable, required = [], ...schema } = own;
+  const {
+    allOf: _all,
+    anyOf: _any,
+    oneOf: _one,
+    not: _not,
+    default: _default,
+    nullable,
+    required = [],
+    ...schema
+  } = own;
   if (nullable || preservesUnknown(own)) {
     delete schema.items;
     delete schema.properties;

@@ -125,7 +125,9 @@ function contentsByPath(resources: readonly ResourceDefinition[]): ReadonlyMap<s
   const byPath = Map.groupBy(resources, groupVersionPath);
   const discovery = Map.groupBy(discoveryPaths(resources), ({ path }) => path);
   const paths = [...discovery.keys(), ...byPath.keys()];
-  return new Map(paths.map((path) => [path, { resources: byPath.get(path) ?? [], discovery: discovery.get(path) ?? [] }]));
+  return new Map(
+    paths.map((path) => [path, { resources: byPath.get(path) ?? [], discovery: discovery.get(path) ?? [] }]),
+  );
 }
 
 /**

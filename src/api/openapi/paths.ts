@@ -86,7 +86,11 @@ export function pathsOf(resource: ResourceDefinition, schemas: SchemaCollector):
     if (subresource.kind.endsWith("Options")) add(path, named, builder.connect(subresource));
     else add(path, [...named, pretty], builder.subresource(subresource));
     if (subresource.name === "proxy") {
-      add(`${path}/{path}`, [...named, inPath("path", "Path at the target.")], builder.connect(subresource, "WithPath"));
+      add(
+        `${path}/{path}`,
+        [...named, inPath("path", "Path at the target.")],
+        builder.connect(subresource, "WithPath"),
+      );
     }
   }
   if (resource.namespaced && resource.verbs.includes("list")) {
@@ -159,7 +163,8 @@ class OperationBuilder {
 
   /** Streams (exec, attach, port-forward, proxy) are strings in OpenAPI. */
   connect({ name, kind }: Subresource, ending = ""): Operations {
-    const methods: readonly Method[] = name === "proxy" ? ["get", "put", "post", "delete", "options", "head", "patch"] : ["get", "post"];
+    const methods: readonly Method[] =
+      name === "proxy" ? ["get", "put", "post", "delete", "options", "head", "patch"] : ["get", "post"];
     const parts = {
       action: "connect",
       suffix: `${upperFirst(name)}${ending}`,
@@ -168,7 +173,9 @@ class OperationBuilder {
       results: anyType,
       result: { type: "string" },
     };
-    return Object.fromEntries(methods.map((method) => [method, this.#operation({ ...parts, verb: `connect${upperFirst(method)}` })]));
+    return Object.fromEntries(
+      methods.map((method) => [method, this.#operation({ ...parts, verb: `connect${upperFirst(method)}` })]),
+    );
   }
 
   #log(): Operation {
@@ -226,7 +233,11 @@ class OperationBuilder {
   #deleteCollection(): Operation {
     const parts = { verb: "deleteCollection", action: "deletecollection", result: this.#schemas.ref("meta/v1.Status") };
     if (this.#isCustom) return this.#operation({ ...parts, parameters: [...listParameters, ...watchParameters] });
-    return this.#operation({ ...parts, parameters: [...listParameters, ...deleteParameters], body: this.#deleteOptions() });
+    return this.#operation({
+      ...parts,
+      parameters: [...listParameters, ...deleteParameters],
+      body: this.#deleteOptions(),
+    });
   }
 
   #deleteOptions(): Operation["body"] {
@@ -266,7 +277,12 @@ function parametersOf(kind: string): readonly Parameter[] {
   });
 }
 
-const parameterTypes: Readonly<Partial<Record<Scalar, Parameter["type"]>>> = { string: "string", bool: "boolean", int32: "integer", int64: "integer" };
+const parameterTypes: Readonly<Partial<Record<Scalar, Parameter["type"]>>> = {
+  string: "string",
+  bool: "boolean",
+  int32: "integer",
+  int64: "integer",
+};
 
 /**
  * Returns an id such as `listCoreV1NamespacedPod`, `deleteAppsV1CollectionNamespacedDeployment` or
@@ -282,6 +298,7 @@ function operationId(resource: ResourceDefinition, verb: string, suffix: string)
 /** Turns `rbac.authorization.k8s.io` into `rbacAuthorization`, and `cert-manager.io` into `certManagerIo`. */
 export const tagOf = (group: string): string => camelCase(group.replace(/\.k8s\.io$/, "") || "core");
 
-const camelCase = (name: string): string => name.replaceAll(/(?:^\d|[.-])+(.)/g, (_, next: string) => next.toUpperCase());
+const camelCase = (name: string): string =>
+  name.replaceAll(/(?:^\d|[.-])+(.)/g, (_, next: string) => next.toUpperCase());
 
 export const upperFirst = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());

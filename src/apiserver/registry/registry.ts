@@ -152,7 +152,11 @@ export class Registry extends ObjectStore {
   }
 
   /** The definition keeps its uid and its status, so its objects are served without a gap. */
-  #replacePlaceholder(definition: ResourceDefinition, object: KubeObject, request: WriteRequest): Promise<StoredObject> {
+  #replacePlaceholder(
+    definition: ResourceDefinition,
+    object: KubeObject,
+    request: WriteRequest,
+  ): Promise<StoredObject> {
     const name = object.metadata.name!;
     const change: Change = async (current) => {
       const old = current as KubeObject;

@@ -20,7 +20,10 @@ test.each([
   }
 });
 
-test.each([0.5, 1e18, 2 ** 62, 2 ** 63, -(2 ** 63), 1e300])("the double %d has the form that it is read in", (value) => {
-  expect<unknown>(jsonNumber(value)).toBe(parseJson(JSON.stringify(value)));
-  expect(Number(jsonNumber(value))).toBe(value);
-});
+test.each([0.5, 1e18, 2 ** 62, 2 ** 63, -(2 ** 63), 1e300])(
+  "the double %d has the form that it is read in",
+  (value) => {
+    expect<unknown>(jsonNumber(value)).toBe(parseJson(JSON.stringify(value)));
+    expect(Number(jsonNumber(value))).toBe(value);
+  },
+);

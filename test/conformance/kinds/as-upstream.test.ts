@@ -19,7 +19,11 @@ test.each<[string, string, (object: Loose) => void]>([
   ["StatefulSet", "a negative limit of revisions", ({ spec }) => (spec.revisionHistoryLimit = -1)],
   ["StatefulSet", "any hostname, which its pods do not get", ({ spec }) => (spec.template.spec.hostname = "A_")],
   ["LimitRange", "no name", ({ metadata }) => Object.assign(metadata, { name: "", uid: "uid-1" })],
-  ["HorizontalPodAutoscaler", "a target of the core group", ({ spec }) => (spec.scaleTargetRef = { kind: "ReplicationController", name: "web" })],
+  [
+    "HorizontalPodAutoscaler",
+    "a target of the core group",
+    ({ spec }) => (spec.scaleTargetRef = { kind: "ReplicationController", name: "web" }),
+  ],
   ["PersistentVolumeClaim", "an empty data source", ({ spec }) => (spec.dataSource = {})],
   [
     "ResourceClaim",
@@ -94,7 +98,9 @@ test("an autoscaler gets no default for an empty list of policies", () => {
   expect(errors).toEqual([expect.stringContaining("must specify at least one Policy")]);
 });
 
-const deletions = { resourceRules: [{ operations: ["DELETE"], apiGroups: [""], apiVersions: ["v1"], resources: ["pods"] }] };
+const deletions = {
+  resourceRules: [{ operations: ["DELETE"], apiGroups: [""], apiVersions: ["v1"], resources: ["pods"] }],
+};
 
 test.each<[string, string, (object: Loose) => void]>([
   ["HorizontalPodAutoscaler", "must specify API group", ({ spec }) => (spec.scaleTargetRef.apiVersion = "v1")],

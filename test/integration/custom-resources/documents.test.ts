@@ -70,7 +70,10 @@ describe("CustomResourcePublishOpenAPI", () => {
     });
     const old = own(await v2(nameOf(group)));
     expect(old.properties.spec.properties).toEqual({
-      bars: spec!.properties!["bars"],
+      bars: {
+        ...spec!.properties!["bars"],
+        items: { type: "object", required: ["name"], properties: { name: text, age: text } },
+      },
       port: { "x-kubernetes-int-or-string": true },
       mood: { enum: ["Great", "Down"] },
     });
@@ -93,7 +96,7 @@ describe("CustomResourcePublishOpenAPI", () => {
     const group = "nested.example.com";
     const open = { ...anything, description: "Anything", properties: { known: text } };
     await define(cluster, definition(group, [version("v1", { type: "object", properties: { spec: open } })]));
-    const { properties: _, ...shown } = open;
+    const { properties: _properties, type: _type, ...shown } = open;
     expect(own(await v2(nameOf(group))).properties.spec).toEqual(shown);
     expect(own(await v3(group, nameOf(group))).properties.spec).toEqual(open);
   });
@@ -176,4 +179,22 @@ describe("AggregatedDiscovery", () => {
     await undefine(cluster, `things.${group}`);
     expect((await groups()).some(({ metadata }) => metadata.name === group)).toBe(false);
   });
+});
+
+test.each([{ $schema: "x" }, { dependencies: {} }])(
+  "a schema with %j cannot be published, and is refused",
+  async (own) => {
+    const sent = definition("refused.example.com", [version("v1", specSchema({}, own))]);
+    expect((await cluster.api.call("POST", definitionsPath, sent)).body.message).toEndWith("is not supported");
+  },
+);
+
+test("the deletion of a StorageClass returns the object, as its document says", async () => {
+  const path = "/apis/storage.k8s.io/v1/storageclasses";
+  await cluster.api.call("POST", path, { metadata: { name: "gone" }, provisioner: "example.com/disk" });
+  expect((await cluster.api.call("DELETE", `${path}/gone`)).body.kind).toBe("StorageClass");
+  const { paths } = (await cluster.api.call("GET", "/openapi/v3/apis/storage.k8s.io/v1")).body;
+  expect(paths[`${path}/{name}`].delete.responses[200].content["application/json"].schema.$ref).toEndWith(
+    ".StorageClass",
+  );
 });

@@ -29,7 +29,10 @@ let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await startCustomCluster();
   const additionalPrinterColumns = [{ name: "Value", type: "integer", jsonPath: ".spec.value" }];
-  await define(cluster, definition(group, [version("v1", schema, { additionalPrinterColumns }), version("v2", schema)]));
+  await define(
+    cluster,
+    definition(group, [version("v1", schema, { additionalPrinterColumns }), version("v2", schema)]),
+  );
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
 
@@ -114,8 +117,13 @@ test.each(["Deployment", "StatefulSet"])("a %s in protobuf hands the digits to i
   const url = `/apis/apps/v1/namespaces/default/${name}s`;
   await cluster.api.call("POST", url, encodeBody(workload, protobufMediaType), sentAs(protobufMediaType));
   const { pods, client } = cluster;
-  const { metadata } = await cluster.until(() => [...pods.list()].find((each) => each.metadata.labels?.["name"] === name), pods);
-  expect(await client.get(resourceReferences.pods, { namespace: "default", name: metadata.name! })).toMatchObject({ spec });
+  const { metadata } = await cluster.until(
+    () => [...pods.list()].find((each) => each.metadata.labels?.["name"] === name),
+    pods,
+  );
+  expect(await client.get(resourceReferences.pods, { namespace: "default", name: metadata.name! })).toMatchObject({
+    spec,
+  });
   const bytes = await (await read(`${url}/${name}`, protobufMediaType)).bytes();
   expect(decodeBody({ bytes, contentType: protobufMediaType }).object).toMatchObject(workload);
   const deleted = await cluster.api.call("DELETE", `/api/v1/namespaces/default/pods/${metadata.name}`);

@@ -6,7 +6,16 @@ import { keepPlaceholders } from "#control/controllers/shared/placeholders.ts";
 import { until } from "#test/support/eventually.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
-import { anything, define, definition, definitionsPath, startCustomCluster, thing, things, version } from "./definitions.ts";
+import {
+  anything,
+  define,
+  definition,
+  definitionsPath,
+  startCustomCluster,
+  thing,
+  things,
+  version,
+} from "./definitions.ts";
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -19,12 +28,16 @@ function release(group: string, annotations: Record<string, string>, served = "v
   return { ...made, metadata: { ...made.metadata, annotations } };
 }
 
-const placeholder = (group: string, number = "1") => release(group, { channel: "standard", "kubun.dev/placeholder": number });
+const placeholder = (group: string, number = "1") =>
+  release(group, { channel: "standard", "kubun.dev/placeholder": number });
 const older = (group: string, channel = "standard") => release(group, { channel }, "v1alpha1");
 const pathOf = (group: string) => `${definitionsPath}/things.${group}`;
+const keep = (...bundled: CustomResourceDefinition[]) =>
+  keepPlaceholders(cluster.client, bundled, cluster.api.options.world.log);
 const stored = async (group: string) => (await cluster.api.call("GET", pathOf(group))).body;
 
-const create = (sent: CustomResourceDefinition) => cluster.api.call("POST", `${definitionsPath}?fieldManager=user`, sent);
+const create = (sent: CustomResourceDefinition) =>
+  cluster.api.call("POST", `${definitionsPath}?fieldManager=user`, sent);
 const patch = (sent: CustomResourceDefinition) =>
   cluster.api.call("PATCH", `${pathOf(sent.spec.group)}?fieldManager=user`, sent, mergePatch);
 const apply = (sent: CustomResourceDefinition, query = "") =>
@@ -36,18 +49,23 @@ test("all definitions of other projects are placeholders", () => {
   expect([...gatewayDefinitions(), ...snapshotDefinitions()].filter((each) => !isPlaceholder(each))).toEqual([]);
 });
 
-test.each(Object.entries({ create, patch, apply }))("%s installs an older release, which stays", async (way, install) => {
-  const group = `${way}.example.com`;
-  const { metadata } = await define(cluster, placeholder(group));
-  await cluster.api.call("POST", things(group), thing(group, "kept", { spec: { size: 1 } }));
-  const { body, headers } = await install(older(group));
-  expect(body).toMatchObject({ metadata: { uid: metadata.uid }, status: { storedVersions: ["v1alpha1"] } });
-  expect(headers.get("warning")).toContain("kubun ignores each Thing");
-  await keepPlaceholders(cluster.client, [placeholder(group, "2")]);
-  expect((await stored(group)).metadata.annotations).toEqual({ channel: "standard" });
-  expect((await cluster.api.call("GET", things(group, "v1alpha1"))).body.items).toMatchObject([{ spec: { size: 1 } }]);
-  expect((await create(older(group))).body.reason).toBe("AlreadyExists");
-});
+test.each(Object.entries({ create, patch, apply }))(
+  "%s installs an older release, which stays",
+  async (way, install) => {
+    const group = `${way}.example.com`;
+    const { metadata } = await define(cluster, placeholder(group));
+    await cluster.api.call("POST", things(group), thing(group, "kept", { spec: { size: 1 } }));
+    const { body, headers } = await install(older(group));
+    expect(body).toMatchObject({ metadata: { uid: metadata.uid }, status: { storedVersions: ["v1alpha1"] } });
+    expect(headers.get("warning")).toContain("kubun ignores each Thing");
+    await keep(placeholder(group, "2"));
+    expect((await stored(group)).metadata.annotations).toEqual({ channel: "standard" });
+    expect((await cluster.api.call("GET", things(group, "v1alpha1"))).body.items).toMatchObject([
+      { spec: { size: 1 } },
+    ]);
+    expect((await create(older(group))).body.reason).toBe("AlreadyExists");
+  },
+);
 
 test("after a client-side apply, the cluster owns no field", async () => {
   const group = "owners.example.com";
@@ -67,7 +85,7 @@ test("a placeholder outlasts a label, a dry run, and definitions that cannot rep
     await create(placeholder(group)),
   ];
   expect(answers.map(({ code }) => code)).toEqual([200, 201, 422, 409]);
-  await keepPlaceholders(cluster.client, [placeholder(group, "2")]);
+  await keep(placeholder(group, "2"));
   expect((await stored(group)).metadata).toMatchObject({ ...placeholder(group, "2").metadata, labels: { team: "a" } });
 });
 
@@ -101,6 +119,12 @@ test.each([
   const group = `${manager}.example.com`;
   await cluster.api.call("POST", `${definitionsPath}?fieldManager=${manager}`, release(group, {}));
   await until(async () => (await cluster.api.call("GET", things(group))).code === 200);
-  await keepPlaceholders(cluster.client, [placeholder(group)]);
+  await keep(placeholder(group));
   expect(isPlaceholder(await stored(group))).toBe(expected);
+});
+
+test("a placeholder that is refused does not hold up the others", async () => {
+  await keep(placeholder("unapproved.k8s.io"), placeholder("next.example.com"));
+  expect((await stored("unapproved.k8s.io")).reason).toBe("NotFound");
+  expect(isPlaceholder(await stored("next.example.com"))).toBe(true);
 });

@@ -18,7 +18,10 @@ export const definitionRules: Rules = {
   warnings(next, old) {
     const before = new Set(old ? unknownFormats(of(old)) : []);
     const added = unknownFormats(of(next)).filter((format) => !before.has(format));
-    return [...added.map((format) => `unrecognized format ${JSON.stringify(format)}`), ...(old ? placeholderWarnings(of(next), of(old)) : [])];
+    return [
+      ...added.map((format) => `unrecognized format ${JSON.stringify(format)}`),
+      ...(old ? placeholderWarnings(of(next), of(old)) : []),
+    ];
   },
 };
 

@@ -5,7 +5,16 @@
  * schema became stricter.
  */
 import { equalJson, isJsonObject, isNumeric } from "#lib/base/index.ts";
-import { type FieldError, invalidValue, isInt32, isInt64, notSupported, required, tooLong, tooMany } from "#api/index.ts";
+import {
+  type FieldError,
+  invalidValue,
+  isInt32,
+  isInt64,
+  notSupported,
+  required,
+  tooLong,
+  tooMany,
+} from "#api/index.ts";
 import { matchesFormat } from "./formats.ts";
 import { oldItems } from "./validate-lists.ts";
 import { matchesPattern } from "./pattern.ts";

@@ -47,7 +47,10 @@ export const deviceTaintController = defineController({
     /** Only the slices of the newest generation of the pool are valid. */
     function publishedTaintsOf({ driver, pool, device }: DeviceRequestAllocationResult): readonly DeviceTaint[] {
       const known = slices.byIndex(byPool, `${driver}/${pool}`).map(({ spec }) => spec);
-      const newest = known.map((each) => each.pool.generation).sort(compareNumbers).at(-1);
+      const newest = known
+        .map((each) => each.pool.generation)
+        .sort(compareNumbers)
+        .at(-1);
       const current = known.filter((each) => each.pool.generation === newest);
       return current.flatMap(({ devices = [] }) => devices.find(({ name }) => name === device)?.taints ?? []);
     }

@@ -98,7 +98,7 @@ export const gatewayController: ControllerDescriptor = {
       ],
       async reconcile() {
         if (ingress === undefined) return undefined;
-        if (!hasDefinitions) await keepPlaceholders(client, gatewayDefinitions());
+        if (!hasDefinitions) await keepPlaceholders(client, gatewayDefinitions(), world.log);
         hasDefinitions = true;
         if (!hasClass) {
           try {

@@ -34,10 +34,10 @@ export const snapshotDefinitionsController = withSnapshots({
     placeholderPermission,
     { apiGroups: [snapshotGroup], resources: ["volumesnapshotclasses"], verbs: ["create"] },
   ],
-  setUp: ({ client }) => ({
+  setUp: ({ client, world }) => ({
     watches: [{ synced: Promise.resolve(), start: (enqueue) => (enqueue("definitions"), () => undefined) }],
     async reconcile() {
-      await keepPlaceholders(client, snapshotDefinitions());
+      await keepPlaceholders(client, snapshotDefinitions(), world.log);
       try {
         await createIfAbsent(client, snapshotResources.classes, {
           metadata: { name: "local", annotations: { [defaultClassAnnotation]: "true" } },

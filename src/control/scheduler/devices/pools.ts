@@ -53,7 +53,10 @@ export class Pool {
 
   constructor(id: string, slices: readonly ResourceSlice[]) {
     this.id = id;
-    const generation = slices.map(({ spec }) => spec.pool.generation).sort(compareNumbers).at(-1);
+    const generation = slices
+      .map(({ spec }) => spec.pool.generation)
+      .sort(compareNumbers)
+      .at(-1);
     const newest = slices.filter(({ spec }) => spec.pool.generation === generation);
     this.devices = newest.flatMap((slice) => this.#devicesOf(slice)).map((each, index) => ({ ...each, index }));
     const sets = newest.flatMap(({ spec }) => spec.sharedCounters ?? []);

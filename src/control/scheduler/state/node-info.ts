@@ -61,7 +61,9 @@ export class NodeInfo {
     this.#node = node;
     this.#allocatable = parseResources(node?.status?.allocatable);
     const images = node?.status?.images ?? [];
-    this.#imageSizes = new Map(images.flatMap((each) => (each.names ?? []).map((name) => [name, Number(each.sizeBytes ?? 0)])));
+    this.#imageSizes = new Map(
+      images.flatMap((each) => (each.names ?? []).map((name) => [name, Number(each.sizeBytes ?? 0)])),
+    );
   }
 
   addPod(info: PodInfo): void {

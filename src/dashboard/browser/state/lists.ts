@@ -114,7 +114,8 @@ export function watch(
 ): Promise<void> {
   return runSocket(path, {
     signal: ended,
-    onMessage: (message) => onEvent(parseJson(typeof message === "string" ? message : decoder.decode(message)) as ListEvent<KubeObject>),
+    onMessage: (message) =>
+      onEvent(parseJson(typeof message === "string" ? message : decoder.decode(message)) as ListEvent<KubeObject>),
   });
 }
 

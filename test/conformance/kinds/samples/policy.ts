@@ -26,7 +26,11 @@ const badBounds: readonly InvalidCase[] = [
   [
     "no target",
     ({ spec }) => delete spec.scaleTargetRef,
-    ["spec.scaleTargetRef.kind: Required value", "spec.scaleTargetRef.name: Required value", 'spec.scaleTargetRef.apiVersion: Invalid value: "": apiVersion must specify API group'],
+    [
+      "spec.scaleTargetRef.kind: Required value",
+      "spec.scaleTargetRef.name: Required value",
+      'spec.scaleTargetRef.apiVersion: Invalid value: "": apiVersion must specify API group',
+    ],
   ],
 ];
 

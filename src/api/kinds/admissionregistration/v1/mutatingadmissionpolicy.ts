@@ -29,7 +29,8 @@ export const mutatingAdmissionPolicies = defineResource<MutatingAdmissionPolicy>
     ];
   },
   validateCreate: ({ spec }) => validateMutatedOperations("spec.matchConstraints", spec?.matchConstraints),
-  validateUpdate: (next, old) => validateMutatedOperations("spec.matchConstraints", next.spec?.matchConstraints, old.spec?.matchConstraints),
+  validateUpdate: (next, old) =>
+    validateMutatedOperations("spec.matchConstraints", next.spec?.matchConstraints, old.spec?.matchConstraints),
   columns: [
     nameColumn,
     numberColumn("Mutations", "Number of mutations", ({ spec }) => spec?.mutations?.length ?? 0),

@@ -1,6 +1,11 @@
 import { defineResource } from "../../resource-definition.ts";
 import type { MutatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";
-import { defaultPolicyBinding, policyBindingColumns, validateMutatedOperations, validatePolicyBinding } from "./policies.ts";
+import {
+  defaultPolicyBinding,
+  policyBindingColumns,
+  validateMutatedOperations,
+  validatePolicyBinding,
+} from "./policies.ts";
 
 export const mutatingAdmissionPolicyBindings = defineResource<MutatingAdmissionPolicyBinding>({
   group: "admissionregistration.k8s.io",
@@ -16,6 +21,7 @@ export const mutatingAdmissionPolicyBindings = defineResource<MutatingAdmissionP
   },
   validate: ({ spec }) => validatePolicyBinding(spec ?? {}, "spec"),
   validateCreate: ({ spec }) => validateMutatedOperations("spec.matchResources", spec?.matchResources),
-  validateUpdate: (next, old) => validateMutatedOperations("spec.matchResources", next.spec?.matchResources, old.spec?.matchResources),
+  validateUpdate: (next, old) =>
+    validateMutatedOperations("spec.matchResources", next.spec?.matchResources, old.spec?.matchResources),
   columns: policyBindingColumns,
 });

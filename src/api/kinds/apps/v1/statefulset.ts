@@ -76,11 +76,14 @@ export const statefulSets = defineResource<StatefulSet>({
     ageColumn,
     ...templateColumns.slice(0, 2),
   ],
-  warnings: (next, old) => [...templateWarnings(next.spec?.template, old?.spec?.template, "spec.template"),
- ...((next.spec?.revisionHistoryLimit ?? 0) < 0 ? [unlimitedHistory] : [])],
+  warnings: (next, old) => [
+    ...templateWarnings(next.spec?.template, old?.spec?.template, "spec.template"),
+    ...((next.spec?.revisionHistoryLimit ?? 0) < 0 ? [unlimitedHistory] : []),
+  ],
 });
 
-const unlimitedHistory = "spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended";
+const unlimitedHistory =
+  "spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended";
 
 function defaultSpec(spec: StatefulSetSpec): void {
   // Older Python clients cannot read a StatefulSet without it.

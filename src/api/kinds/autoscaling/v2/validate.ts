@@ -59,7 +59,9 @@ export function validateApiVersions({ spec }: HorizontalPodAutoscaler, old?: Hor
   const before = old?.spec?.scaleTargetRef;
   const isSameTarget = old !== undefined && target?.apiVersion === before?.apiVersion && target?.kind === before?.kind;
   return [
-    ...(isSameTarget ? [] : validateApiVersion(target, "spec.scaleTargetRef", target?.kind !== "ReplicationController")),
+    ...(isSameTarget
+      ? []
+      : validateApiVersion(target, "spec.scaleTargetRef", target?.kind !== "ReplicationController")),
     ...(validateDescribedObjects(old?.spec?.metrics).length > 0 ? [] : validateDescribedObjects(spec?.metrics)),
   ];
 }
@@ -69,7 +71,11 @@ const validateDescribedObjects = (metrics: readonly MetricSpec[] = []): FieldErr
     validateApiVersion(object?.describedObject, `spec.metrics[${index}].object.describedObject`, false),
   );
 
-function validateApiVersion(reference: CrossVersionObjectReference | undefined, path: string, needsGroup: boolean): FieldError[] {
+function validateApiVersion(
+  reference: CrossVersionObjectReference | undefined,
+  path: string,
+  needsGroup: boolean,
+): FieldError[] {
   const apiVersion = reference?.apiVersion ?? "";
   const refuse = (detail: string) => [invalidValue(`${path}.apiVersion`, apiVersion, detail)];
   if (apiVersion.split("/").length > 2) return refuse(`unexpected GroupVersion string: ${apiVersion}`);
