@@ -61,7 +61,8 @@ function unwrapped(schema: JsonObject): JsonObject {
 function* walk(theirs: unknown, ours: unknown, path: readonly string[]): Generator<Difference> {
   if (theirs === ours || isOwnText(path)) return;
   if (isJsonObject(theirs) && isJsonObject(ours)) {
-    const [left, right] = [unwrapped(theirs), unwrapped(ours)];
+    const left = unwrapped(theirs);
+    const right = unwrapped(ours);
     for (const key of Object.keys({ ...left, ...right })) yield* walk(left[key], right[key], [...path, key]);
     return;
   }

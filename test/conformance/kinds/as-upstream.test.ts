@@ -105,6 +105,7 @@ const deletions = {
 test.each<[string, string, (object: Loose) => void]>([
   ["HorizontalPodAutoscaler", "must specify API group", ({ spec }) => (spec.scaleTargetRef.apiVersion = "v1")],
   ["HorizontalPodAutoscaler", "unexpected GroupVersion", ({ spec }) => (spec.scaleTargetRef.apiVersion = "a/b/c")],
+  ["ResourceClaim", "distinctAttribute", ({ spec }) => (spec.devices.constraints[0].distinctAttribute = "x")],
   ["MutatingAdmissionPolicy", '"DELETE"', ({ spec }) => (spec.matchConstraints = deletions)],
   ["MutatingAdmissionPolicyBinding", '"DELETE"', ({ spec }) => (spec.matchResources = deletions)],
 ])("a %s is refused with %s, unless it was stored so", (kind, message, change) => {

@@ -150,13 +150,9 @@ function validateToleration({ key, operator, value = "", effect }: DeviceTolerat
 
 function validateConstraint(constraint: DeviceConstraint, names: ReadonlySet<string>, path: string): FieldError[] {
   const errors = validateRequestReferences(constraint.requests, names, `${path}.requests`);
-  const { matchAttribute, distinctAttribute } = constraint;
-  if (matchAttribute !== undefined) {
-    return [...errors, ...validateFullPropertyName(matchAttribute, `${path}.matchAttribute`)];
-  }
-  if (distinctAttribute !== undefined) {
-    return [...errors, ...validateFullPropertyName(distinctAttribute, `${path}.distinctAttribute`)];
-  }
+  const fields = (["matchAttribute", "distinctAttribute"] as const).filter((field) => constraint[field] !== undefined);
+  for (const field of fields) errors.push(...validateFullPropertyName(constraint[field]!, `${path}.${field}`));
+  if (fields.length > 0) return errors;
   const detail = 'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set';
   return [...errors, required(path, detail)];
 }
