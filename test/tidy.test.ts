@@ -8,12 +8,12 @@ import { imports as subpathImports } from "../package.json";
 /** All folders of src, and the folders that each may import besides itself. A row may only name rows above it. */
 const layers: Record<string, readonly string[]> = {
   "lib/base": [],
-  "lib/metrics": ["lib/base"],
+  "lib/protobuf": [],
+  "lib/metrics": ["lib/protobuf", "lib/base"],
   "lib/cache": ["lib/metrics", "lib/base"],
   "lib/pack": [],
   "lib/tar": [],
   "lib/sites": [],
-  "lib/protobuf": [],
   "lib/socket": ["lib/base"],
   "lib/websocket": ["lib/base"],
   "lib/router": [],
@@ -40,7 +40,7 @@ const layers: Record<string, readonly string[]> = {
   "api/cel": ["api", "lib/cache", "lib/base"],
   "api/crd": ["api/cel", "api", "lib/base"],
   "api/policies": ["api/cel", "api", "lib/base"],
-  "api/client": ["api", "lib/cache", "lib/base"],
+  "api/client": ["api", "lib/metrics", "lib/cache", "lib/base"],
   "api/compose": ["api/client", "api", "lib/base"],
   "api/routing": ["api/client", "api/cel", "api", "lib/base"],
 
@@ -76,7 +76,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/cache",
     "lib/base",
   ],
-  "control/scheduler": ["api/client", "api/cel", "api", "lib/cache", "lib/base"],
+  "control/scheduler": ["api/client", "api/cel", "api", "lib/cache", "lib/metrics", "lib/base"],
   "control/alerts": ["api/client", "api", "lib/base"],
   "control/autoscaler": ["control/scheduler", "api/client", "api", "lib/netlink", "lib/base"],
 
@@ -111,7 +111,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/metrics",
     "lib/base",
   ],
-  "node/proxy": ["api/client", "api", "lib/netlink", "lib/socket", "lib/base"],
+  "node/proxy": ["api/client", "api", "lib/metrics", "lib/netlink", "lib/socket", "lib/base"],
   "node/policy": ["api/client", "api", "lib/netlink", "lib/base"],
   "node/ingress": [
     "node/proxy",
@@ -125,7 +125,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/base",
   ],
   "node/announcer": ["api/client", "api", "lib/linux", "lib/netlink", "lib/base"],
-  "node/dns": ["api/client", "api", "lib/linux", "lib/netlink", "lib/socket", "lib/cache", "lib/base"],
+  "node/dns": ["api/client", "api", "lib/metrics", "lib/linux", "lib/netlink", "lib/socket", "lib/cache", "lib/base"],
 
   "cluster/certificates": ["api/client", "store/cluster", "store/mvcc", "lib/pki", "lib/base"],
   "cluster/membership": [

@@ -1,4 +1,6 @@
 export { LoopLag } from "./loop-lag.ts";
 export { formatProcessMetrics } from "./process-metrics.ts";
-export { Histogram, Registry } from "./registry.ts";
+export { NativeHistogram } from "./native-histogram.ts";
+export { encodeProtobuf, type FindNative, prefersProtobuf, protobufType } from "./protobuf-format.ts";
+export { exponentialBounds, Histogram, latencyBounds, Registry } from "./registry.ts";
 export * from "./text-format.ts";

@@ -21,6 +21,13 @@ export class Registry {
     return this.#register(name, new HistogramFamily<Data>({ name, type: "histogram", help }));
   }
 
+  /** Registers histograms with the same bounds. The returned function finds or makes the one with some labels. */
+  histograms(name: string, help: string, bounds: readonly number[]): (labels?: string) => Histogram {
+    const { series } = this.histogram(name, help);
+    const create = () => new Histogram(bounds);
+    return (labels = "") => series.getOrInsertComputed(labels, create);
+  }
+
   /** Prometheus' text format, in the order of registration. Families without series are left out. */
   format(): string {
     return Array.from(this.#families.values(), (family) => family.format()).join("");
@@ -96,3 +103,9 @@ export class Histogram implements HistogramData {
       this.buckets[index]!++;
   }
 }
+
+/** These bounds are seconds. Upstream's rules for alerts read those of 1, 5 and 30. */
+export const latencyBounds: readonly number[] = [0.005, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
+
+export const exponentialBounds = (of: { readonly first: number; readonly factor: number; readonly count: number }) =>
+  Array.from({ length: of.count }, (_, index) => Number((of.first * of.factor ** index).toPrecision(10)));

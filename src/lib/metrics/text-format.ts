@@ -64,3 +64,33 @@ export function formatHistograms(
   }
   return text;
 }
+
+export interface Series {
+  /** The value of a histogram is its sum. */
+  value: number;
+  count: number;
+  readonly buckets: { readonly bound: number; readonly count: number }[];
+}
+
+/** Reads what this file has written, if no sample has a time. The key of a series is its labels. */
+export function parseFamilies(text: string): (Family & { readonly series: ReadonlyMap<string, Series> })[] {
+  const blocks = text.split("\n# HELP ").filter((block) => block !== "");
+  return blocks.map((block) => {
+    const [helpLine = "", typeLine = "", ...samples] = block.trimEnd().split("\n");
+    const [, , name = "", type] = typeLine.split(" ");
+    const help = helpLine.slice(helpLine.indexOf(name) + name.length + 1);
+    const series = new Map<string, Series>();
+    for (const sample of samples) addSample(series, sample.slice(name.length));
+    return { name, help, type: type as Family["type"], series };
+  });
+}
+
+/** `sample` is a line without the name of its family. */
+function addSample(all: Map<string, Series>, sample: string): void {
+  const [, suffix, labels = "", value] = /^(\w*)(?:\{(.*)\})? (\S+)$/s.exec(sample)!;
+  const bucket = suffix === "_bucket" ? /,?le="([^"]*)"$/.exec(labels) : null;
+  const series = all.getOrInsertComputed(labels.slice(0, bucket?.index), () => ({ value: 0, count: 0, buckets: [] }));
+  if (suffix === "_count") series.count = Number(value);
+  else if (bucket === null) series.value = Number(value);
+  else if (bucket[1] !== "+Inf") series.buckets.push({ bound: Number(bucket[1]), count: Number(value) });
+}

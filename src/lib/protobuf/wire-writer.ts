@@ -46,6 +46,11 @@ export class WireWriter {
     this.lengthOf(number, this.length - start);
   }
 
+  /** Puts their length, without a tag, before the bytes written since `length` was `start`. Streams of messages have that form. */
+  endDelimited(start: number): void {
+    this.#base128(this.length - start);
+  }
+
   /** Writes the tag and the length of a length-delimited field. */
   lengthOf(number: number, length: number): void {
     this.#base128(length);
