@@ -10,7 +10,7 @@ import { denial, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, Decision } from "./authz/authorizer.ts";
 import { gzip, gzipStream } from "./gzip.ts";
 import { anonymous, type Handler, type RequestContext } from "./context.ts";
-import type { FlowControl } from "./flow-control/flow-control.ts";
+import type { FlowControl, Seat } from "./flow-control/flow-control.ts";
 import { batchSize, isBatch } from "./handlers/write/batch.ts";
 import { statusResponse } from "./handlers/response/responses.ts";
 import type { Logger, World } from "#lib/base/index.ts";
@@ -56,7 +56,7 @@ export function chain(options: ChainOptions): readonly Middleware[] {
     options.audit.auditResponse,
     refuseWhenClosing(options.isOpen),
     readRequestInfo,
-    limitTime(timeLimit(options.world.clock, options.limits)),
+    limitTime(timeLimit(options.world.clock, options.limits), options.metrics),
     authenticateRequest(options),
     options.audit.auditRequest,
     impersonateUser(options.authorizer),
@@ -191,11 +191,15 @@ const refuseWhenClosing =
 const isProbe = (path: string): boolean => /^\/(healthz|livez|readyz)/.test(path);
 
 const limitTime =
-  (limit: TimeLimit): Middleware =>
+  (limit: TimeLimit, metrics: Metrics): Middleware =>
   async (context, next) => {
     if (isLongRunning(context.info)) return next(context);
     const { promise, reject } = Promise.withResolvers<never>();
-    const cancel = limit(reject, wishedTimeoutMs(context.url));
+    const onTimeout = (error: ApiError): void => {
+      metrics.terminated(504);
+      reject(error);
+    };
+    const cancel = limit(onTimeout, wishedTimeoutMs(context.url));
     // A middleware can throw synchronously, so `next` must be called inside of `try`.
     try {
       return await Promise.race([next(context), promise]);
@@ -210,7 +214,7 @@ const limitTime =
  * since writing the response also blocks the thread.
  */
 const takeSeat =
-  ({ flowControl, countOf, world: { clock } }: ChainOptions): Middleware =>
+  ({ flowControl, countOf, metrics, world: { clock } }: ChainOptions): Middleware =>
   async (context, next) => {
     const { info, user } = context;
     const resource = info.type === "resource" ? info : undefined;
@@ -225,8 +229,14 @@ const takeSeat =
       path: info.path,
       resource: resource && flowOf(resource),
     };
-    const entering = flowControl.enter(flowRequest, width);
-    const seat = entering instanceof Promise ? await entering : entering;
+    let seat: Seat;
+    try {
+      const entering = flowControl.enter(flowRequest, width);
+      seat = entering instanceof Promise ? await entering : entering;
+    } catch (error) {
+      metrics.terminated(429);
+      throw error;
+    }
     context.seat = seat;
     if (isLongRunning(info) && resource?.verb !== "watch") seat.leave();
     try {
@@ -267,12 +277,14 @@ const readRequestInfo: Middleware = (context, next) => {
 };
 
 const authenticateRequest =
-  ({ credentials, isAccepted }: ChainOptions): Middleware =>
+  ({ world, metrics, credentials, isAccepted }: ChainOptions): Middleware =>
   async (context, next) => {
     const user = authenticate(credentials, context);
     context.user = user instanceof Promise ? await user : user;
     const accepting = context.connectionUser && isAccepted(context.connectionUser);
     if (accepting !== undefined && !(await accepting)) throw unauthorized("the client certificate was revoked");
+    const notAfterMs = context.connectionUser?.notAfterMs;
+    if (notAfterMs !== undefined) metrics.certificateSeconds.add((notAfterMs - world.clock.now()) / 1000);
     if (context.user !== anonymous) setAuthenticated(context.request);
     return next(context);
   };

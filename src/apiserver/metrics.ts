@@ -1,6 +1,13 @@
 /** The metrics of the API server as Prometheus text. Where upstream has the same metric, the name is the same. */
 import type { ResourceDefinition } from "#api/index.ts";
-import { formatLabels, Histogram, Registry } from "#lib/metrics/index.ts";
+import {
+  type FindNative,
+  formatLabels,
+  Histogram,
+  latencyBounds,
+  NativeHistogram,
+  Registry,
+} from "#lib/metrics/index.ts";
 import type { RequestInfo, ResourceRequestInfo } from "./request-info.ts";
 
 /** `failed open` means that the call has failed, and the webhook has `failurePolicy: Ignore`. */
@@ -12,15 +19,16 @@ export interface WebhookCallResult {
   readonly durationMs: number;
 }
 
-/** Upstream's rules for alerts read those of 1, 5 and 30 seconds. */
-const bucketBoundsSeconds = [0.005, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
+/** Upstream's alerts compare with a day and with a week. */
+const lifetimeBounds = [0, 1, 6, 24, 48, 96, 168, 720, 2160, 4320, 8640].map((hours) => hours * 3600);
+const durationsName = "apiserver_request_duration_seconds";
 const seriesMax = 2_000;
 
 export class Metrics {
   readonly #isServed: (info: ResourceRequestInfo) => boolean;
   readonly #registry = new Registry();
   readonly #requests = this.#registry.counter("apiserver_request_total", "Requests by their response");
-  readonly #durations = this.#registry.histogram("apiserver_request_duration_seconds", "Time until the response");
+  readonly #durations = this.#registry.histogram<NativeHistogram>(durationsName, "Time until the response");
   /** Rules and dashboards read this family. Here it has the same series; upstream leaves out webhooks and queues. */
   readonly #sliDurations = this.#registry.histogram(
     "apiserver_request_sli_duration_seconds",
@@ -47,6 +55,15 @@ export class Metrics {
     "apiserver_terminated_watchers_total",
     "Watches that have ended, by the reason",
   );
+  readonly #terminations = this.#registry.counter(
+    "apiserver_request_terminations_total",
+    "Requests that the server has ended to protect itself",
+  );
+  readonly certificateSeconds = this.#registry.histograms(
+    "apiserver_client_certificate_expiration_seconds",
+    "Remaining lifetime of the client certificate of a request",
+    lifetimeBounds,
+  )();
   #inFlight = 0;
   #onIdle: (() => void) | undefined;
 
@@ -54,6 +71,7 @@ export class Metrics {
   constructor(isServed: (info: ResourceRequestInfo) => boolean) {
     this.#isServed = isServed;
     this.#panics.set(0);
+    for (const code of [429, 504]) this.#terminations.set(0, `code="${code}"`);
   }
 
   get inFlight(): number {
@@ -76,7 +94,7 @@ export class Metrics {
       const own = requestLabels(info, isResource);
       const { series } = this.#durations;
       const labels = series.has(own) || series.size < seriesMax ? own : requestLabels(info, false);
-      series.getOrInsertComputed(labels, newHistogram).add(durationMs / 1000);
+      series.getOrInsertComputed(labels, newNativeHistogram).add(durationMs / 1000);
       this.#requests.add(1, `${labels},code="${code}"`);
     };
   }
@@ -101,6 +119,14 @@ export class Metrics {
     if (result === "failed open") this.#failedOpen.add(1, formatLabels({ name, type }));
   }
 
+  /** With 429, the request has found no seat. With 504, its time is over. */
+  terminated(code: 429 | 504): void {
+    this.#terminations.add(1, `code="${code}"`);
+  }
+
+  readonly findNative: FindNative = (family, labels) =>
+    family === durationsName ? this.#durations.series.get(labels) : undefined;
+
   panicked(): void {
     this.#panics.add(1);
   }
@@ -113,7 +139,8 @@ export class Metrics {
   }
 }
 
-const newHistogram = (): Histogram => new Histogram(bucketBoundsSeconds);
+const newHistogram = (): Histogram => new Histogram(latencyBounds);
+const newNativeHistogram = (): NativeHistogram => new NativeHistogram(latencyBounds);
 
 const verbs: Readonly<Record<string, string>> = {
   create: "POST",

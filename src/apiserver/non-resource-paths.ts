@@ -25,8 +25,8 @@ export interface NonResourcePathsOptions {
   readonly remoteResources: () => Promise<RemoteResources>;
   readonly version: VersionInfo;
   readonly checks: readonly HealthCheck[];
-  /** Prometheus text. */
-  readonly metrics: () => Promise<string>;
+  /** Answers `/metrics` in the format that the header `Accept` asks for. */
+  readonly metrics: (accept: string | null) => Promise<Response>;
   readonly tokens: ServiceAccountTokens;
   readonly openApi: OpenApiHandlers;
   readonly extension: ((request: ExtensionRequest) => Promise<Response>) | undefined;
@@ -43,7 +43,7 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): Handle
 
   get("/", (context) => jsonResponse(context, { paths: listedPaths(app.routes, discovery) }));
   get("/version", (context) => jsonResponse(context, version));
-  get("/metrics", async () => new Response(await metrics(), { headers: { "content-type": prometheusType } }));
+  get("/metrics", ({ request }) => metrics(request.headers.get("accept")));
   get(
     "/metrics/slis",
     async () => new Response(await health.metrics(), { headers: { "content-type": prometheusType } }),

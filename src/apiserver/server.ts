@@ -2,7 +2,7 @@
 import { unauthorized } from "#api/index.ts";
 import { addressAt, cidrsOf, joinHostPort } from "#lib/base/index.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
-import { Registry } from "#lib/metrics/index.ts";
+import { encodeProtobuf, prefersProtobuf, prometheusType, protobufType, Registry } from "#lib/metrics/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { type Aggregation, createAggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";
@@ -16,7 +16,7 @@ import { chain, compose, itemChain, refusalChain } from "./chain.ts";
 import { createContext, type Handler } from "./context.ts";
 import { createParts } from "./create-parts.ts";
 import { followDefinitions } from "./custom-resources/follow-definitions.ts";
-import { serverChecks } from "./discovery/health.ts";
+import { serverChecks, type StartStep } from "./discovery/health.ts";
 import { createOpenApi } from "./discovery/openapi.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 import { createFlowControl } from "./flow-control/follow-flows.ts";
@@ -35,12 +35,11 @@ import type { ApiServer } from "./types.ts";
 interface ServerState {
   /** `isOpen` is false once the server is closing. */
   isOpen: boolean;
-  /** `isBootstrapped` is true when the objects that every cluster has exist. */
-  isBootstrapped: boolean;
+  readonly completed: Set<StartStep>;
 }
 
 export async function createApiServer(options: ApiServerOptions): Promise<ApiServer> {
-  const state: ServerState = { isOpen: true, isBootstrapped: false };
+  const state: ServerState = { isOpen: true, completed: new Set() };
   const parts = createParts(options);
   await parts.admission.configure(options.admission ?? { enable: [], disable: [] }).catch((error: unknown) => {
     parts.access.close();
@@ -107,7 +106,7 @@ interface JoinedParts {
 function createHandlers(
   options: ApiServerOptions,
   state: ServerState,
-  { parts, flowControl, aggregation: { aggregator }, extension }: JoinedParts,
+  { parts, flowControl, aggregation: { aggregator, apiServices }, extension }: JoinedParts,
 ): { readonly serve: Handler; readonly refuse: Handler } {
   const { world, limits, cache, objects, versions, metrics, authorizer, tokens, access } = parts;
   const { advertise, version, moreMetrics, audit } = options;
@@ -122,13 +121,17 @@ function createHandlers(
     remoteResources: () => aggregator.resources(),
     openApi: aggregatedOpenApi(createOpenApi(versions, version), aggregator),
     checks: [...serverChecks(parts, state), ...(options.checks ?? [])],
-    async metrics() {
+    async metrics(accept) {
+      const more = (await moreMetrics?.()) ?? "";
       const registry = new Registry();
       collectWatchCache(registry, cache);
       collectFlowControl(registry, flowControl);
-      aggregator.collectMetrics(registry);
+      apiServices.collectMetrics(registry);
       audit?.collectMetrics(registry);
-      return metrics.format() + registry.format() + formatCacheMetrics() + ((await moreMetrics?.()) ?? "");
+      const text = metrics.format() + registry.format() + formatCacheMetrics() + more;
+      return prefersProtobuf(accept)
+        ? new Response(encodeProtobuf(text, metrics.findNative), { headers: { "content-type": protobufType } })
+        : new Response(text, { headers: { "content-type": prometheusType } });
     },
     clock: world.clock,
     version,
@@ -193,6 +196,7 @@ function startCluster(
   let stopConfig = () => {};
   const run = async (): Promise<void> => {
     await cache.ready;
+    state.completed.add("cache");
     const own = bootstrapOptions(options, parts, { addresses: options.advertise.addresses, leaderKey: undefined });
     await bootstrap({
       ...own,
@@ -200,13 +204,17 @@ function startCluster(
       isPlain: options.isPlain ?? false,
       policy: bootstrapPolicy(options.controllerRules ?? new Map()),
     });
+    state.completed.add("objects");
     await adoptServiceAddresses(parts);
-    if (options.isOneOfSeveral !== true) {
+    state.completed.add("serviceAddresses");
+    if (options.isOneOfSeveral === true) {
+      await aggregation.apiServices.register();
+    } else {
       await publishEndpoints(own);
       await aggregation.apiServices.start(undefined);
     }
     stopConfig = aggregation.publishAuthenticationConfig();
-    state.isBootstrapped = true;
+    state.completed.add("aggregation");
   };
   const ready = run();
   ready.catch((error: unknown) => {

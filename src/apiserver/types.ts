@@ -59,6 +59,8 @@ export interface UserInfo {
 export interface CertificateUser extends UserInfo {
   /** The key is SPKI in PEM. */
   readonly publicKey?: string;
+  /** The certificate ends at this time. */
+  readonly notAfterMs?: number;
 }
 
 export interface ApiServer {

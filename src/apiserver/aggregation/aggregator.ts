@@ -2,7 +2,6 @@
 import { decodeParsed, isConditionTrue } from "#api/index.ts";
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { APIResource, APIResourceList } from "#api/types/meta.v1.ts";
-import { formatLabels, type Registry } from "#lib/metrics/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import type { RemoteResources, RemoteVersion } from "../discovery/documents.ts";
@@ -79,13 +78,6 @@ export class Aggregator {
       return new Response(answer.body, { status: answer.status, headers: responseHeaders(answer.headers) });
     } catch (error) {
       return unavailable(`error trying to reach service: ${errorMessage(error)}`);
-    }
-  }
-
-  collectMetrics(registry: Registry): void {
-    const gauge = registry.gauge("aggregator_unavailable_apiservice", "1 if the APIService is not available");
-    for (const { service, isAvailable } of this.remotes) {
-      gauge.set(Number(!isAvailable), formatLabels({ name: service.metadata.name! }));
     }
   }
 

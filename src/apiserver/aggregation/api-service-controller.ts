@@ -5,10 +5,11 @@
  *
  *     waiting ──a change or a timeout──► reconciling ──► waiting
  */
-import { formatTime, setCondition, type ResourceDefinition } from "#api/index.ts";
+import { formatTime, isConditionTrue, setCondition, type ResourceDefinition } from "#api/index.ts";
 import type { APIService, APIServiceCondition, ServiceReference } from "#api/types/apiregistration.v1.ts";
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
+import { formatLabels, type Registry as MetricRegistry } from "#lib/metrics/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { serviceNameLabel } from "../outbound/backends.ts";
@@ -43,6 +44,8 @@ export class ApiServiceController {
   readonly #options: ApiServiceControllerOptions;
   /** `#running` is undefined while another API server runs the controller. */
   #running: { readonly leaderKey: LeaderKey | undefined } | undefined;
+  /** `#outages` says how often this server has found an available APIService unavailable, by its name. */
+  readonly #outages = new Map<string, number>();
   #isReconciling = false;
   #hasChanged = false;
   #retryMs = retryMinMs;
@@ -75,6 +78,23 @@ export class ApiServiceController {
     if (this.#isReconciling) return;
     this.#cancelTimer();
     await this.#run();
+  }
+
+  /** Creates the missing APIServices of this server's groups. Never rejects, because each pass does that, too. */
+  async register(): Promise<void> {
+    const { versions, services, world, registry, definition } = this.#options;
+    const { create } = planRegistrations(versions.all, services());
+    await Promise.allSettled(create.map((each) => registry.create(definition, each, ownWrite(world.clock.now()))));
+  }
+
+  collectMetrics(registry: MetricRegistry): void {
+    const states = registry.gauge("aggregator_unavailable_apiservice", "1 if the APIService is not available");
+    const outages = registry.counter("aggregator_unavailable_apiservice_total", "How often it became unavailable");
+    for (const service of this.#options.services()) {
+      const name = service.metadata.name!;
+      states.set(Number(!isAvailable(service)), formatLabels({ name }));
+      outages.set(this.#outages.get(name) ?? 0, formatLabels({ name }));
+    }
   }
 
   stop(): void {
@@ -123,6 +143,9 @@ export class ApiServiceController {
     const { versions, services, world, registry, definition } = this.#options;
     const request = ownWrite(world.clock.now(), leaderKey);
     const plan = planRegistrations(versions.all, services());
+    for (const name of this.#outages.keys()) {
+      if (!services().some(({ metadata }) => metadata.name === name)) this.#outages.delete(name);
+    }
     const remove = { propagation: "Background" } as const;
     const done = await Promise.allSettled([
       ...plan.create.map((each) => registry.create(definition, each, request)),
@@ -141,13 +164,16 @@ export class ApiServiceController {
   async #writeAvailability(service: APIService, reference: ServiceReference, request: WriteRequest): Promise<boolean> {
     const { backends, registry, definition } = this.#options;
     const availability = endpointProblem(reference, backends) ?? (await this.#probe(service));
+    const name = service.metadata.name!;
     await registry.update(
       definition,
-      { namespace: "", name: service.metadata.name! },
+      { namespace: "", name },
       onCopy((current) => withAvailability(current as APIService, availability, request.nowMs)),
       { ...request, subresource: "status", strategy: statusStrategy, preconditions: { uid: service.metadata.uid! } },
     );
-    return availability.status === "True";
+    if (availability.status === "True") return true;
+    if (isAvailable(service)) this.#outages.set(name, (this.#outages.get(name) ?? 0) + 1);
+    return false;
   }
 
   /** Requests the discovery document of the group version, which every extension server has. */
@@ -164,6 +190,8 @@ export class ApiServiceController {
     }
   }
 }
+
+const isAvailable = ({ status }: APIService): boolean => isConditionTrue(status?.conditions, "Available");
 
 function withAvailability(service: APIService, availability: Availability, nowMs: number): APIService {
   const condition: APIServiceCondition = { type: "Available", ...availability };

@@ -38,7 +38,7 @@ export function authenticate(credentials: Credentials, context: RequestContext):
 function connected(connectionUser: NonNullable<RequestContext["connectionUser"]>): UserInfo {
   let user = authenticated.get(connectionUser);
   if (user === undefined) {
-    const { publicKey: _, ...rest } = connectionUser;
+    const { publicKey: _, notAfterMs: __, ...rest } = connectionUser;
     user = { ...rest, groups: withAuthenticated(rest.groups) };
     authenticated.set(connectionUser, user);
   }

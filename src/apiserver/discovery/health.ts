@@ -9,31 +9,85 @@ export interface HealthCheck {
   /** `livez` says whether `/livez` has the check, too. */
   readonly livez: boolean;
   /** Returns undefined when healthy, else why not. */
-  check(): string | undefined | Promise<string | undefined>;
+  check(endpoint?: Endpoint): string | undefined | Promise<string | undefined>;
 }
+
+/**
+ * The start of a server has these steps. Each has the names of those start hooks of kube-apiserver whose work it does, because
+ * clients ask for them. Admission, custom resources and aggregation have no informers here: they read the watch cache.
+ */
+const startSteps = {
+  cache: {
+    problem: "the watch cache has not been filled yet",
+    hooks: [
+      "generic-apiserver-start-informers",
+      "storage-readiness",
+      "start-apiserver-admission-initializer",
+      "start-apiextensions-informers",
+      "start-apiextensions-controllers",
+      "crd-informer-synced",
+      "start-kube-aggregator-informers",
+      "apiservice-registration-controller",
+      "apiservice-openapi-controller",
+    ],
+  },
+  objects: {
+    problem: "not all objects that every cluster has exist",
+    hooks: [
+      "bootstrap",
+      "bootstrap-controller",
+      "start-system-namespaces-controller",
+      "rbac/bootstrap-roles",
+      "scheduling/bootstrap-system-priority-classes",
+      "priority-and-fairness-config-producer",
+    ],
+  },
+  serviceAddresses: {
+    problem: "the addresses of Services have not been checked yet",
+    hooks: ["start-service-ip-repair-controllers"],
+  },
+  aggregation: {
+    problem: "the aggregation layer has not started yet",
+    hooks: [
+      "kube-apiserver-autoregistration",
+      "apiservice-status-local-available-controller",
+      "apiservice-status-remote-available-controller",
+      "start-cluster-authentication-info-controller",
+    ],
+  },
+} as const;
+
+export type StartStep = keyof typeof startSteps;
 
 export function serverChecks(
   { storage, cache }: { readonly storage: Storage; readonly cache: WatchCache },
-  state: { readonly isOpen: boolean; readonly isBootstrapped: boolean },
+  state: { readonly isOpen: boolean; readonly completed: ReadonlySet<StartStep> },
 ): readonly HealthCheck[] {
+  const stepCheck = (name: string, step: StartStep): HealthCheck => ({
+    name,
+    livez: true,
+    check: () => (state.completed.has(step) ? undefined : startSteps[step].problem),
+  });
   return [
     { name: "ping", livez: true, check: () => undefined },
     { name: "log", livez: true, check: () => undefined },
     // Clients ask for `/readyz/etcd` and `?exclude=etcd`, whatever the store is.
-    { name: "etcd", livez: false, check: storeCheck(storage) },
+    { name: "etcd", livez: true, check: storeCheck(storage) },
     { name: "informer-sync", livez: false, check: () => (cache.isReady ? undefined : "the watch cache is not filled") },
-    {
-      name: "poststarthook/bootstrap",
-      livez: false,
-      check: () => (state.isBootstrapped ? undefined : "not all objects that every cluster has exist"),
-    },
+    ...(Object.keys(startSteps) as StartStep[]).flatMap((step) =>
+      startSteps[step].hooks.map((hook) => stepCheck(`poststarthook/${hook}`, step)),
+    ),
+    stepCheck("autoregister-completion", "aggregation"),
     { name: "shutdown", livez: false, check: () => (state.isOpen ? undefined : "process is shutting down") },
   ];
 }
 
-export const storeCheck = (storage: Storage) => async (): Promise<undefined> => {
-  await storage.range({ key: "/registry/health", countOnly: true });
-};
+/** A restart brings no quorum back, so `/livez` reads only the server's own replica. */
+export const storeCheck =
+  (storage: Storage) =>
+  async (endpoint?: Endpoint): Promise<undefined> => {
+    await storage.range({ key: "/registry/health", countOnly: true, serializable: endpoint === "livez" });
+  };
 
 type Endpoint = "healthz" | "livez" | "readyz";
 
@@ -81,7 +135,7 @@ export class HealthChecks {
   }
 
   async #run(type: Endpoint, check: HealthCheck): Promise<string | undefined> {
-    const problem = await problemOf(check);
+    const problem = await problemOf(check, type);
     const { name } = check;
     const status = problem === undefined ? "success" : "error";
     this.#counts.add(1, formatLabels({ name, status, type }));
@@ -90,9 +144,9 @@ export class HealthChecks {
   }
 }
 
-export async function problemOf(check: Pick<HealthCheck, "check">): Promise<string | undefined> {
+export async function problemOf(check: Pick<HealthCheck, "check">, endpoint?: Endpoint): Promise<string | undefined> {
   try {
-    return await check.check();
+    return await check.check(endpoint);
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }

@@ -56,6 +56,6 @@ export async function listen(server: ApiServer, options: ListenOptions): Promise
 /** The user name is the subject's CN, and the groups are its O values. The result is undefined without a certificate. */
 function userOf({ certificate }: RequestClient): CertificateUser | "rejected" | undefined {
   if (typeof certificate !== "object") return certificate;
-  const { commonName, organizations, publicKey } = certificate;
-  return commonName ? { username: commonName, groups: organizations, publicKey } : "rejected";
+  const { commonName, organizations, publicKey, notAfterMs } = certificate;
+  return commonName ? { username: commonName, groups: organizations, publicKey, notAfterMs } : "rejected";
 }

@@ -1,5 +1,5 @@
 export { GzipEncoder } from "./gzip.ts";
 export { ConnectionPool } from "./sockets/connection-pool.ts";
 export { createClientLimits, type HttpServer, type HttpServerOptions, listenHttp } from "./sockets/listen.ts";
-export { type RequestClient, serveRequests } from "./sockets/serve-requests.ts";
+export { type RequestClient, type RequestServer, serveRequests } from "./sockets/serve-requests.ts";
 export { loadTlsContext } from "./sockets/tls-context.ts";

@@ -53,10 +53,14 @@ describe("the store", () => {
     expect((await late.next())?.object.reason).toBe("Expired");
   });
 
-  test("that is not available fails /readyz, not /livez", async () => {
+  test("without a quorum fails /readyz, and only one that cannot be read at all fails /livez", async () => {
     const { storage, faults } = faulty();
     await using api = await startServer({ storage });
-    faults.range = () => Promise.reject(new StorageError("NotLeader", "planted"));
+    const refuse = () => Promise.reject(new StorageError("NotLeader", "planted"));
+    const own = await storage.range({ key: "/registry/health" });
+    faults.range = refuse;
+    expect((await api.call("GET", "/livez")).code).toBe(500);
+    faults.range = ({ serializable }) => (serializable ? Promise.resolve(own) : refuse());
     expect((await api.call("GET", "/livez")).code).toBe(200);
     const ready = await api.call("GET", "/readyz");
     expect(ready.code).toBe(500);
@@ -84,6 +88,7 @@ describe("load", () => {
       user: { username: "x", groups: [] },
     });
     expect([code, body.reason, headers.get("retry-after")]).toEqual([429, "TooManyRequests", "1"]);
+    expect((await api.call("GET", "/metrics")).text).toContain('apiserver_request_terminations_total{code="429"} 1\n');
     expect((await api.call("GET", "/livez", undefined, { user: null })).code).toBe(200);
   });
 });

@@ -1,5 +1,5 @@
 /**
- * A port with TLS whose handler takes a `Request` and returns a `Response`: that of the API server, and that of the kubelet
+ * A port whose handler takes a `Request` and returns a `Response`: that of the API server, and those of the kubelet
  * (decision 0002). It counts all memory that a connection holds. Clients without credentials have limits of their own.
  */
 import { X509Certificate } from "node:crypto";
@@ -26,6 +26,7 @@ export interface VerifiedCertificate {
   readonly organizations: readonly string[];
   /** The key is SPKI in PEM. */
   readonly publicKey: string;
+  readonly notAfterMs: number;
   isSignedBy(authorityPem: string): boolean;
 }
 
@@ -33,8 +34,8 @@ export interface RequestServerOptions {
   readonly hostname: string;
   /** With 0, the kernel chooses a free port. */
   readonly port: number;
-  /** `ca` has the authorities of client certificates. */
-  readonly tls: TlsMaterial;
+  /** `ca` has the authorities of client certificates. Without `tls`, the port speaks plain HTTP. */
+  readonly tls: TlsMaterial | undefined;
   readonly clock: Clock;
   readonly log: Logger;
   /** Only the bytes of a head are limited, because impersonation needs one header for each group. */
@@ -61,7 +62,7 @@ const timeouts = { requestHeadMs: 30_000, idleMs: 15 * 60_000, sendMs: 30 * 60_0
 /** Throws if the port is taken. */
 export function serveRequests(options: RequestServerOptions): RequestServer {
   const { hostname, port, log, headBytesMax } = options;
-  let context = loadTlsContext(options.tls);
+  let context = options.tls && loadTlsContext(options.tls);
   const limits = new PortLimits(options);
 
   function onRequest(client: HttpClient, connection: LimitedConnection): OnRequest {
@@ -76,7 +77,7 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
 
   const http = listenHttp({
     at: { hostname, port },
-    chooseTls: () => ({ type: "terminate", context, authority: "clients" }),
+    chooseTls: context && (() => ({ type: "terminate", context: context!, authority: "clients" })),
     onRequest,
     limits,
     timeouts,
@@ -99,6 +100,7 @@ function certificateOf({ certificate }: HttpClient): RequestClient["certificate"
     commonName: [CN].flat()[0],
     organizations: [O].flat(),
     publicKey: parsed.publicKey.export({ type: "spki", format: "pem" }).toString(),
+    notAfterMs: Date.parse(parsed.validTo),
     isSignedBy: (pem) => parsed.verify(new X509Certificate(pem).publicKey),
   };
 }

@@ -1,0 +1,12 @@
+import { expect, test } from "bun:test";
+import { HealthChecks, serverChecks, type StartStep } from "./health.ts";
+
+test("a start hook fails until the step that does its work is complete", async () => {
+  const completed = new Set<StartStep>(["cache"]);
+  const health = new HealthChecks(serverChecks({} as never, { isOpen: true, completed }));
+  const codeOf = async (hook: string) =>
+    (await health.respond("livez", new URL("https://server/"), `poststarthook/${hook}`)).status;
+  expect([await codeOf("crd-informer-synced"), await codeOf("rbac/bootstrap-roles")]).toEqual([200, 500]);
+  completed.add("objects");
+  expect([await codeOf("rbac/bootstrap-roles"), await codeOf("kube-apiserver-autoregistration")]).toEqual([200, 500]);
+});
