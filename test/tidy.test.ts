@@ -272,7 +272,7 @@ const filesWithIo: readonly string[] = [
   "node/images/registry/{content,manifests,registry,uploads}.ts",
   "node/ingress/{io,listener,password-hashes}.ts",
   "node/kubelet/linux/**",
-  "node/kubelet/server/{https-server,sockets}.ts",
+  "node/kubelet/server/{https-server,metrics-ports,sockets}.ts",
   "node/kubelet/shutdown/logind.ts",
   "node/network/{network,pool,probe,router-settings,wiring}.ts",
   "node/network/firewall/{firewall,host-firewalls}.ts",

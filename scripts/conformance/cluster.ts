@@ -75,7 +75,8 @@ interface Site {
 async function startOnSegment(segment: Segment, site: Site, options: ClusterOptions): Promise<Cluster["crashed"]> {
   const { stack, folder, binary, authorityFile, kubeconfig } = site;
   const { families, results } = options;
-  const agentFlags = ["--external-ips", externalIps, ...options.agentFlags];
+  // A spec asks for the ports of kube-proxy, which are closed by default.
+  const agentFlags = ["--external-ips", externalIps, "--proxy-health-address", "127.0.0.1", ...options.agentFlags];
   const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
   const world = createSystemWorld({ level: "error" });
   const command = ["env", `NODE_EXTRA_CA_CERTS=${authorityFile}`, binary];

@@ -18,6 +18,7 @@ import { apiSocket } from "./server/api-socket.ts";
 import { auditLog } from "./server/audit.ts";
 import { certificateRenewal } from "./server/certificate-renewal.ts";
 import { certificates, firstAddresses } from "./server/certificates.ts";
+import { componentMetrics } from "./server/component-metrics.ts";
 import { disk } from "./server/disk.ts";
 import { encryption } from "./server/encryption.ts";
 import { etcdApi } from "./server/etcd-api.ts";
@@ -44,6 +45,7 @@ export const serverComponents: ComponentList = [
   auditLog,
   accessSettings,
   loopLag,
+  componentMetrics,
   imageRegistry,
   apiServer,
   accessFiles,

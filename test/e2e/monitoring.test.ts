@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
-import { parseMetrics } from "../support/prometheus.ts";
+import { parseMetrics, type Scrape } from "../support/prometheus.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
@@ -14,9 +14,21 @@ const linkName =
   /^(?<pod>[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)_(?<namespace>[^_]+)_(?<container>.+)-(?<id>[a-z0-9]{64})\.log$/;
 const criLine = /^(?<time>[^ ]+) (?<stream>stdout|stderr) (?<tag>[^ ]*) (?<message>.*)$/;
 
+const sumOf = (scrape: Scrape, name: string) => (scrape.get(name) ?? []).reduce((sum, { value }) => sum + value, 0);
+
+/** kube-prometheus-stack makes Services with these selectors and ports, and its dashboards read these series. */
+const targets = [
+  { label: "component", name: "kube-scheduler", port: 10259, series: "scheduler_schedule_attempts_total" },
+  { label: "component", name: "kube-controller-manager", port: 10257, series: "workqueue_adds_total" },
+  { label: "component", name: "etcd", port: 2381, series: "etcd_server_leader_changes_seen_total" },
+  { label: "k8s-app", name: "kube-proxy", port: 10249, series: "kubeproxy_sync_proxy_rules_duration_seconds_count" },
+  { label: "k8s-app", name: "kube-dns", port: 9153, series: "coredns_dns_responses_total" },
+];
+
 describe.skipIf(cannotRun(obstacle))("monitoring", () => {
   let cluster: Cluster;
   const logs = mkdtempSync(join(tmpdir(), "kubun-logs-"));
+  const scrape = async (path: string) => parseMetrics(`${(await cluster.must(["get", "--raw", path])).trim()}\n`);
 
   beforeAll(async () => {
     cluster = new Cluster(["--pod-logs", join(logs, "pods"), "--node-name", "n1"]);
@@ -71,15 +83,13 @@ describe.skipIf(cannotRun(obstacle))("monitoring", () => {
   });
 
   test("every family of the server and of the node has a help text, and a type that fits its name", async () => {
-    const scrape = async (path: string) => parseMetrics(`${(await cluster.must(["get", "--raw", path])).trim()}\n`);
     const ofServer = await scrape("/metrics");
     expect(ofServer.get("etcd_server_proposals_committed_total")).toMatchObject([{ type: "counter" }]);
     expect(ofServer.get("kubun_event_loop_lag_seconds_count")).toHaveLength(2);
     const ofNode = await scrape("/api/v1/nodes/n1/proxy/metrics");
     for (const name of ["kubun_cache_bytes", "kubun_memory_bytes"]) expect(ofNode.has(name)).toBe(true);
-    const sum = (name: string) => ofServer.get(name)!.reduce((total, { value }) => total + value, 0);
     for (const name of ["subprocess_memory", "watch_cache", "store_value"]) {
-      expect(sum(`kubun_${name}_bytes`)).toBeGreaterThan(100_000);
+      expect(sumOf(ofServer, `kubun_${name}_bytes`)).toBeGreaterThan(100_000);
     }
   });
 
@@ -113,6 +123,96 @@ describe.skipIf(cannotRun(obstacle))("monitoring", () => {
     expect(await cluster.must(["top", "nodes", "--no-headers"])).toMatch(/^n1 +[1-9]\d*m +\d+% +[1-9]\d*Mi +\d+%/);
     expect(await cluster.must(["top", "pods", "--no-headers"])).toMatch(/^busy +[1-9]\d*m +\d+Mi/m);
     await cluster.must(["delete", "pod", "busy", "--now"]);
+  });
+
+  test("the series of upstream's alerts and dashboards have measured something", async () => {
+    const expected = {
+      "/metrics": [
+        "apiserver_client_certificate_expiration_seconds_sum",
+        "rest_client_requests_total",
+        "workqueue_adds_total",
+      ],
+      "/api/v1/nodes/n1/proxy/metrics": [
+        "kubelet_certificate_manager_client_ttl_seconds",
+        "kubelet_certificate_manager_server_ttl_seconds",
+        "kubelet_pleg_relist_duration_seconds_sum",
+        "kubelet_pod_start_duration_seconds_sum",
+        "kubelet_pod_worker_duration_seconds_sum",
+        "rest_client_requests_total",
+        "storage_operation_duration_seconds_sum",
+      ],
+    };
+    for (const [path, names] of Object.entries(expected)) {
+      const found = await scrape(path);
+      expect(names.filter((name) => sumOf(found, name) <= 0)).toEqual([]);
+    }
+  });
+
+  test("a Service in kube-system opens a component's port to readers of /metrics, beside programs and host ports", async () => {
+    using _program = Bun.listen({ hostname: "0.0.0.0", port: 2381, socket: { data() {} } });
+    const ports = [{ containerPort: 80, hostPort: 9153 }];
+    const containers = [{ name: "app", image: busyboxImage, command: ["sleep", "1000"], ports }];
+    const create = (items: readonly object[]) =>
+      cluster.must(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+    await create([{ apiVersion: "v1", kind: "Pod", metadata: { name: "tenant" }, spec: { containers } }]);
+    await cluster.must(["wait", "pod/tenant", "--for=condition=Ready", "--timeout=60s"]);
+    await cluster.must(["create", "serviceaccount", "reader"]);
+    await cluster.must([
+      "create",
+      "clusterrolebinding",
+      "reader",
+      "--clusterrole=system:monitoring",
+      "--serviceaccount=default:reader",
+    ]);
+    const reader = await cluster.must(["create", "token", "reader"]);
+    const tenant = await cluster.must(["create", "token", "default"]);
+    const get = (url: string, token: string) =>
+      fetch(url, {
+        headers: { authorization: `Bearer ${token}` },
+        tls: { rejectUnauthorized: false },
+        keepalive: false,
+      });
+    const isClosed = () =>
+      get("http://10.42.0.1:10249/metrics", reader).then(
+        () => undefined,
+        () => true,
+      );
+    expect(await isClosed()).toBe(true);
+
+    await create(
+      targets.map(({ label, name, port }) => ({
+        apiVersion: "v1",
+        kind: "Service",
+        metadata: { name: `of-${name}`, namespace: "kube-system", labels: { job: name } },
+        spec: { clusterIP: "None", selector: { [label]: name }, ports: [{ name: "http-metrics", port }] },
+      })),
+    );
+    for (const { name, port, series } of targets) {
+      const [target, ofSlice] = await eventually(`${name} has an endpoint of both kinds`, async () => {
+        const output = "jsonpath={..ip}:{..subsets..port} {..endpoints[*].addresses[*]}:{.items[*].ports[*].port}";
+        const text = await cluster.must([
+          "get",
+          "endpoints,endpointslices",
+          "-n",
+          "kube-system",
+          "-l",
+          `job=${name}`,
+          "-o",
+          output,
+        ]);
+        return /^(\S+:\d+) (\S+:\d+)/.exec(text)?.slice(1);
+      });
+      expect([ofSlice, target === `10.42.0.1:${port}`]).toEqual([target, port !== 2381 && port !== 9153]);
+      const url = `${port > 10250 ? "https" : "http"}://${target}/metrics`;
+      const answers = await Promise.all(["", tenant, reader].map((token) => get(url, token)));
+      expect(answers.map(({ status }) => status)).toEqual([401, 403, 200]);
+      if (name === "kube-dns")
+        await cluster.must(["exec", "tenant", "--", "nslookup", "kubernetes.default.svc.cluster.local"]);
+      expect([series, sumOf(parseMetrics(await (await get(url, reader)).text()), series) > 0]).toEqual([series, true]);
+    }
+
+    await cluster.must(["delete", "services", "-n", "kube-system", "-l", "job"]);
+    await eventually("the port is closed", isClosed);
   });
 
   test("kubectl get --raw reads metrics and logs of a node", async () => {

@@ -16,6 +16,9 @@ const irregularNames: ReadonlySet<string> = new Set([
   "container_fs_inodes_total",
   "container_memory_failcnt",
   "etcd_debugging_mvcc_keys_total",
+  "kubelet_certificate_manager_client_expiration_renew_errors",
+  "kubelet_evictions",
+  "kubelet_server_expiration_renew_errors",
 ]);
 
 /**

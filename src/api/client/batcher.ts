@@ -6,6 +6,7 @@
  */
 import { ApiError } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
+import type { RequestMetrics } from "./metrics.ts";
 
 /** Resolves with the body of the answer. Rejects with an ApiError if the answer is a Status. */
 export type SendJson = <R>(method: string, path: string, body: unknown, contentType?: string) => Promise<R>;
@@ -37,7 +38,7 @@ const path = "/apis/kubun.dev/v1alpha1/batch";
 /** Calls back once, at the end of this turn of the event loop. */
 export type AfterTurn = (callback: () => void) => void;
 
-export function batched(send: SendBatch, afterTurn: AfterTurn): SendJson {
+export function batched(send: SendBatch, afterTurn: AfterTurn, metrics?: RequestMetrics): SendJson {
   let waiting: Waiting[] = [];
 
   function flush(): void {
@@ -47,17 +48,22 @@ export function batched(send: SendBatch, afterTurn: AfterTurn): SendJson {
   }
 
   async function deliver(batch: readonly Waiting[]): Promise<void> {
+    const count = metrics?.begin();
     try {
       const { items } = await send(path, { items: batch.map(({ item }) => item) });
-      for (const [index, { resolve, reject }] of batch.entries()) {
+      for (const [index, { item, resolve, reject }] of batch.entries()) {
         items[index]!.then(({ code, body }) => {
+          count?.(item.method, code);
           if (body === null) reject(new Error("the write has succeeded, but the answers of its batch were too large"));
           else if (code < 400) resolve(body as never);
           else reject(new ApiError({ ...(body as Status), code }));
         }, reject);
       }
     } catch (error) {
-      for (const { reject } of batch) reject(error);
+      for (const { item, reject } of batch) {
+        count?.(item.method, error instanceof ApiError ? error.code : 0);
+        reject(error);
+      }
     }
   }
 

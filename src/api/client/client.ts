@@ -25,6 +25,7 @@ import type {
   WriteOptions,
 } from "./types.ts";
 import { createWatchDecoder } from "./watch-stream.ts";
+import type { RequestMetrics } from "./metrics.ts";
 
 export interface ClientOptions {
   readonly transport: Transport;
@@ -36,6 +37,8 @@ export interface ClientOptions {
    * works only for an API server in the same process.
    */
   readonly batches?: AfterTurn;
+  /** Each write of a batch counts as a request, and the batch itself does not. */
+  readonly metrics?: RequestMetrics | undefined;
 }
 
 /** Client and server are in the same process and may exchange objects instead of JSON. */
@@ -63,7 +66,13 @@ export function createClient(options: ClientOptions): Client {
     const request = new Request(baseUrl + path, { ...init, headers });
     if (local !== undefined) acceptLocalObjects(request);
     if (local?.body !== undefined) sendLocalObject(request, local.body);
-    const response = await options.transport(request);
+    const count = local?.body === undefined ? options.metrics?.begin() : undefined;
+    let response: Response | undefined;
+    try {
+      response = await options.transport(request);
+    } finally {
+      count?.(request.method, response?.status ?? 0);
+    }
     if (!response.ok && response.status !== 101) throw await errorFrom(response);
     return response;
   }
@@ -75,7 +84,7 @@ export function createClient(options: ClientOptions): Client {
   };
   const sendBatch: SendBatch = async (path, body) =>
     localDocument(await send(path, { method: "POST" }, { body })) as BatchAnswer;
-  const sendJson = options.batches ? batched(sendBatch, options.batches) : sendOne;
+  const sendJson = options.batches ? batched(sendBatch, options.batches, options.metrics) : sendOne;
 
   return {
     async get<T extends KubeObject>(resource: ResourceReference<T>, name: ObjectName) {

@@ -25,3 +25,4 @@ export {
   type WorkQueueOptions,
   type WorkQueueStats,
 } from "./work-queue.ts";
+export { QueueMetrics, RequestMetrics } from "./metrics.ts";

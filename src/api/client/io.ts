@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { proxyOptionFor } from "#lib/base/io.ts";
-import { createClient } from "./client.ts";
+import { type ClientOptions, createClient } from "./client.ts";
 import { KubeconfigError, parseKubeconfig, type KubeconfigConnection, type PemSource } from "./kubeconfig.ts";
 import type { Client, Transport } from "./types.ts";
 
@@ -51,7 +51,7 @@ export function createSocketTransport({ path, token }: { readonly path: string; 
 }
 
 /** Creates a client for an API server in this process. */
-export function createLocalClient(options: { readonly transport: Transport; readonly userAgent: string }): Client {
+export function createLocalClient(options: Pick<ClientOptions, "transport" | "userAgent" | "metrics">): Client {
   return createClient({ ...options, batches: (callback) => void setImmediate(callback) });
 }
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { modifiedConflict, tooManyRequests } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { QueueMetrics } from "./metrics.ts";
 import { createWorkQueue, type ReconcileResult } from "./work-queue.ts";
 
 function setUp(reconcile: (key: string, run: number) => Promise<ReconcileResult> | ReconcileResult, concurrency = 2) {
@@ -141,4 +142,17 @@ describe("createWorkQueue", () => {
       { numRuns: 50 },
     );
   });
+});
+
+test("metrics tell how many keys wait, and for how long", async () => {
+  const world = createFakeWorld();
+  const metrics = new QueueMetrics();
+  const gate = Promise.withResolvers<void>();
+  const queue = createWorkQueue({ world, name: "test", concurrency: 1, metrics, reconcile: () => gate.promise });
+  for (const key of ["a", "b", "b", "c"]) queue.add(key);
+  expect(metrics.format()).toContain('workqueue_depth{name="test"} 2\n');
+  await world.advance(3000);
+  gate.resolve();
+  await queue.idle();
+  expect(metrics.of("test")).toMatchObject({ adds: 3, depth: 0, waitSeconds: { sum: 6 }, workSeconds: { sum: 3 } });
 });

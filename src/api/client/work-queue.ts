@@ -14,6 +14,7 @@ import { isReason } from "#api/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import { retryAfterMs } from "./informer/reflector.ts";
 import { backoffMs } from "./informer/reflector-state.ts";
+import type { QueueMetrics } from "./metrics.ts";
 
 /** The key is processed again after `requeueAfterMs`, if no event does so earlier. */
 export type ReconcileResult = void | { readonly requeueAfterMs?: number };
@@ -26,6 +27,7 @@ export interface WorkQueueOptions {
   readonly concurrency?: number;
   readonly backoffBaseMs?: number;
   readonly backoffMaxMs?: number;
+  readonly metrics?: QueueMetrics | undefined;
 }
 
 export interface WorkQueue {
@@ -51,7 +53,9 @@ export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
   const { world, reconcile, concurrency = 4 } = options;
   const bounds = { baseMs: options.backoffBaseMs ?? 5, maxMs: options.backoffMaxMs ?? 60_000 };
   const log = world.log.with({ queue: options.name });
-  const queued = new Set<string>();
+  const measures = options.metrics?.of(options.name);
+  /** `queued` has the time since which each key waits. */
+  const queued = new Map<string, number>();
   const processing = new Set<string>();
   const dirty = new Set<string>();
   const delayed = new Map<string, { readonly dueMs: number; readonly cancel: Cancel }>();
@@ -67,8 +71,14 @@ export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
       dirty.add(key);
       return;
     }
-    queued.add(key);
+    enqueue(key);
     dispatch();
+  }
+
+  function enqueue(key: string): void {
+    if (queued.has(key)) return;
+    queued.set(key, world.clock.monotonicMs());
+    if (measures) measures.adds += 1;
   }
 
   function addAfter(key: string, delayMs: number): void {
@@ -86,18 +96,21 @@ export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
   }
 
   function dispatch(): void {
-    for (const key of queued) {
-      if (stopped || processing.size >= concurrency) return;
+    for (const [key, queuedAtMs] of queued) {
+      if (stopped || processing.size >= concurrency) break;
       queued.delete(key);
       processing.add(key);
       delayed.get(key)?.cancel();
       delayed.delete(key);
-      void work(key);
+      void work(key, queuedAtMs);
     }
+    if (measures) measures.depth = queued.size;
   }
 
-  async function work(key: string): Promise<void> {
+  async function work(key: string, queuedAtMs: number): Promise<void> {
     runs += 1;
+    const startMs = world.clock.monotonicMs();
+    measures?.waitSeconds.add((startMs - queuedAtMs) / 1000);
     try {
       const outcome = await reconcile(key);
       failures.delete(key);
@@ -105,8 +118,9 @@ export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
     } catch (error) {
       retry(key, error);
     } finally {
+      measures?.workSeconds.add((world.clock.monotonicMs() - startMs) / 1000);
       processing.delete(key);
-      if (dirty.delete(key)) queued.add(key);
+      if (dirty.delete(key)) enqueue(key);
       dispatch();
       if (queued.size === 0 && processing.size === 0) wakeIdle();
     }
@@ -114,6 +128,7 @@ export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
 
   function retry(key: string, error: unknown): void {
     errors += 1;
+    if (measures) measures.retries += 1;
     const count = failures.get(key) ?? 0;
     failures.set(key, count + 1);
     // An object may change or disappear during a reconciliation. A NotFound that repeats has another cause.

@@ -20,7 +20,12 @@ test("a kubelet that does not take renewed certificates counts as failed, and so
       return () => renewals.removeEventListener("renewed", listener);
     },
   };
-  const context = { subprocesses: { open: () => subprocess }, identity: { cluster: {} }, network: {}, access };
+  const context = {
+    subprocesses: { open: () => subprocess, metricsSources: new Map() },
+    identity: { cluster: {} },
+    network: {},
+    access,
+  };
   const failure = Promise.withResolvers<unknown>();
   const lifecycle = { signal: new AbortController().signal, fail: failure.resolve, restart() {}, waitsFor() {} };
   await using _ = await kubeletProcess.descriptor.start(context as never, lifecycle);

@@ -4,6 +4,7 @@ import type { ImageCommands } from "#node/images/index.ts";
 import { defineComponent, type Live, started, stoppedBy } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { formatCertificateMetrics } from "./certificate-metrics.ts";
 import { nodeAccess, nodeIdentity, podNetwork } from "./node.ts";
 import { startSubprocess, subprocesses, type Subprocesses, subprocessHealth } from "./subprocesses.ts";
 
@@ -13,8 +14,9 @@ export const kubeletProcess = defineComponent({
   isEnabled: hasKubelet,
   needs: { subprocesses, identity: nodeIdentity, network: podNetwork, access: nodeAccess },
   onError: "restart",
-  async start({ print, subprocesses, identity, network, access }, lifecycle) {
+  async start({ world, print, subprocesses, identity, network, access }, lifecycle) {
     const subprocess = subprocesses.open("kubelet");
+    subprocesses.metricsSources.set("certificates", () => formatCertificateMetrics(access, world.clock.now()));
     const tls = access.kubeletTls();
     await using stack = new AsyncDisposableStack();
     const running = await startSubprocess(subprocess, lifecycle, async () => {

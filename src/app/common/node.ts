@@ -40,6 +40,8 @@ export interface NodeAccess {
   readonly kubeletTls: () => NodeTls;
   /** Calls `onChange` when `kubeletTls` has changed. */
   readonly followKubeletTls: (onChange: () => void) => Cancel;
+  /** Returns how often the node has failed to renew its certificates since its start. */
+  readonly failedRenewals: () => number;
   /** Returns the present certificate and authority with which this node calls other servers. All are PEM. */
   readonly clientTls: () => { readonly ca: string; readonly cert: string; readonly key: string };
 }

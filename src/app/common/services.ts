@@ -12,6 +12,9 @@ export const servicesProcess = defineComponent({
   onError: "restart",
   start({ print, subprocesses, access }, lifecycle) {
     const subprocess = subprocesses.open("services");
+    for (const source of ["kube-proxy", "kube-dns"] as const) {
+      subprocesses.metricsSources.set(source, () => subprocess.call("readMetrics", source));
+    }
     return startSubprocess(subprocess, lifecycle, async () => {
       const { proxy, dns } = access.credentials;
       await subprocess.call("start", { proxy, dns });

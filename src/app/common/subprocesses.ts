@@ -11,7 +11,7 @@ import {
 } from "../components/component.ts";
 import { type ComponentRunner, type ComponentStatus, ownRunner } from "../components/runner.ts";
 import { hasDns, hasIngress, hasKubelet, hasServices } from "../config/features.ts";
-import type { SubprocessMethods, SubprocessName } from "../subprocesses/protocol.ts";
+import type { MetricsSource, SubprocessMethods, SubprocessName } from "../subprocesses/protocol.ts";
 import type { LastingName } from "../config/sockets-file.ts";
 import { ServerSockets } from "../subprocesses/server-sockets.ts";
 import { Subprocess, type SubprocessOptions } from "../subprocesses/subprocess.ts";
@@ -37,6 +37,8 @@ const statusMsMax = 2_000;
 
 export class Subprocesses {
   readonly sockets: Readonly<Record<LastingName, ServerSockets>>;
+  /** Components put here how to read their metrics, which the kubelet's process serves. */
+  readonly metricsSources = new Map<MetricsSource, () => string | Promise<string>>();
   readonly #environment: Omit<Environment, "print">;
   readonly #restarts: ReadonlyMap<string, number>;
   readonly #latest = new Map<SubprocessName, AnySubprocess>();
@@ -55,9 +57,10 @@ export class Subprocesses {
     options: Partial<SubprocessOptions> = {},
   ): Subprocess<SubprocessMethods[Name]> {
     const { world, config } = this.#environment;
-    const sockets = name === "kubelet" ? undefined : this.sockets[name as LastingName];
+    const own =
+      name === "kubelet" ? { readMetrics: this.#readMetrics } : { sockets: this.sockets[name as LastingName] };
     const subprocess =
-      this.find(name) ?? new Subprocess<SubprocessMethods[Name]>(name, world.clock, { config, sockets, ...options });
+      this.find(name) ?? new Subprocess<SubprocessMethods[Name]>(name, world.clock, { config, ...own, ...options });
     this.#latest.set(name, subprocess);
     return subprocess;
   }
@@ -87,6 +90,12 @@ export class Subprocesses {
     await Promise.all([...this.#latest.values()].map((subprocess) => subprocess.stop()));
     for (const each of Object.values(this.sockets)) each[Symbol.dispose]();
   }
+
+  readonly #readMetrics = async (source: MetricsSource): Promise<string> => {
+    const read = this.metricsSources.get(source);
+    if (read === undefined) throw new Error(`${source} has not started yet`);
+    return read();
+  };
 }
 
 type AnySubprocess = Subprocess<object>;

@@ -142,6 +142,11 @@ const node = {
     default: "auto",
     ...read.choice("auto", "nftables", "iptables", "userspace"),
   },
+  proxyHealthAddress: {
+    flag: "--proxy-health-address <address>",
+    description: "where load balancers ask port 10256 for the health of the Service proxy (default: nowhere)",
+    read: read.ip,
+  },
   runtime: {
     flag: "--runtime <name>",
     description: "embedded, cri, docker or simulated",

@@ -21,6 +21,7 @@ import { clusterPorts, portUser } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { apiServer } from "../server/api-server.ts";
 import { certificates } from "../server/certificates.ts";
+import { componentMetrics } from "../server/component-metrics.ts";
 import { administrator, controllerUser, localClient, systemUser } from "../server/identities.ts";
 import { store } from "../server/store.ts";
 import { createBackupEngine } from "./backup-engine.ts";
@@ -41,6 +42,7 @@ export const controllers = defineComponent({
     apiServer,
     leaderKey,
     onSettled,
+    metrics: componentMetrics,
   },
   onError: "restart",
   start(
@@ -57,6 +59,7 @@ export const controllers = defineComponent({
       apiServer,
       leaderKey,
       onSettled,
+      metrics,
     },
     { restart },
   ) {
@@ -72,9 +75,15 @@ export const controllers = defineComponent({
     const running = startControllers({
       world,
       keepRunning: runner.keepRunning,
+      metrics: metrics.controllers.queues,
       names: config.disabled.has("controllers") ? alwaysOnControllers : undefined,
       clientFor: (name) =>
-        localClient(apiServer, { user: controllerUser(name), userAgent: "kube-controller-manager", leaderKey }),
+        localClient(apiServer, {
+          user: controllerUser(name),
+          userAgent: "kube-controller-manager",
+          leaderKey,
+          metrics: metrics.controllers.requests,
+        }),
       options: {
         // With this list, pods also reach kubelets. kubelet-names.ts tells why that is safe.
         rootCa: pki.ca.trusted + pki.kubeletCa.trusted,

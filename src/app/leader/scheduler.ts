@@ -1,6 +1,7 @@
 import { startScheduler } from "#control/scheduler/index.ts";
 import { defineComponent, stoppedBy } from "../components/component.ts";
 import { apiServer } from "../server/api-server.ts";
+import { componentMetrics } from "../server/component-metrics.ts";
 import { localClient, systemUser } from "../server/identities.ts";
 import { callExtender } from "./extender-call.ts";
 import { leaderKey } from "./term.ts";
@@ -9,12 +10,13 @@ export const scheduler = defineComponent({
   name: "scheduler",
   runsIn: "leader",
   isEnabled: ({ disabled }) => !disabled.has("scheduler"),
-  needs: { apiServer, leaderKey },
+  needs: { apiServer, leaderKey, metrics: componentMetrics },
   onError: "restart",
-  start({ world, config, apiServer, leaderKey }) {
+  start({ world, config, apiServer, leaderKey, metrics }) {
+    const { attempts, requests } = metrics.scheduler;
     const user = systemUser("system:kube-scheduler");
-    const client = localClient(apiServer, { user, userAgent: "kube-scheduler", leaderKey });
-    const running = startScheduler({ world, client, options: config.scheduler, callExtender });
+    const client = localClient(apiServer, { user, userAgent: "kube-scheduler", leaderKey, metrics: requests });
+    const running = startScheduler({ world, client, options: config.scheduler, callExtender, metrics: attempts });
     return stoppedBy(() => running.stop());
   },
 });

@@ -1,6 +1,5 @@
 /** The API server of a server. Only clients in this process reach it until `apiListeners` has started. */
 import { readFileSync } from "node:fs";
-import { totalmem } from "node:os";
 import { resources } from "#api/index.ts";
 import { createApiServer, createKubeletConnector, createWorkerThread } from "#apiserver/index.ts";
 import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
@@ -18,6 +17,7 @@ import { admissionSettings } from "./admission.ts";
 import { auditLog } from "./audit.ts";
 import { backupMetrics } from "./backup-metrics.ts";
 import { certificates, firstAddresses } from "./certificates.ts";
+import { componentMetrics } from "./component-metrics.ts";
 import { componentStatuses } from "./component-statuses.ts";
 import { encryption } from "./encryption.ts";
 import { history } from "./history.ts";
@@ -27,7 +27,7 @@ import { nodeMetrics } from "./metrics.ts";
 import { problemMetrics } from "./problem-metrics.ts";
 import { builtSites } from "./sites.ts";
 import { readScheduleStatus, scheduleMetrics } from "./snapshot-schedule.ts";
-import { store } from "./store.ts";
+import { store, storeBytesMax } from "./store.ts";
 import { frontProxyTls, kubeletClientTls, serviceAccountKeys } from "./tls-options.ts";
 
 export const loopLag = defineComponent({
@@ -54,6 +54,7 @@ export const apiServer = defineComponent({
     audit: auditLog,
     access: accessSettings,
     loopLag,
+    componentMetrics,
     imageRegistry,
   },
   async start({
@@ -70,6 +71,7 @@ export const apiServer = defineComponent({
     audit,
     access,
     loopLag,
+    componentMetrics,
     imageRegistry,
   }) {
     const { pki } = certificates;
@@ -85,7 +87,7 @@ export const apiServer = defineComponent({
       history: history && encryption.history(history),
       resources,
       serviceAccounts: serviceAccountKeys(certificates, serviceAccountIssuer(config)),
-      limits: { storeBytesMax: (config.storeMebibytes ?? storeMebibytesDefault()) * 2 ** 20 },
+      limits: { storeBytesMax: storeBytesMax(config) },
       serviceCidr: config.serviceCidr,
       nodePortRange: config.nodePorts,
       externalIpRanges: config.externalIpRanges,
@@ -129,7 +131,11 @@ export const apiServer = defineComponent({
         const own = await nodeMetrics(store, loopLag.histogram(), runner.restarts, nodes);
         const schedule = scheduleMetrics(await readScheduleStatus(world, storage));
         const client = localClient(server, { user: administrator, userAgent: "agent" });
-        const listed = await Promise.all([backupMetrics(world, client), problemMetrics(world, { client, store })]);
+        const listed = await Promise.all([
+          componentMetrics.format(),
+          backupMetrics(world, client),
+          problemMetrics(world, { client, store }),
+        ]);
         return own + encryption.metrics() + schedule + listed.join("");
       },
     });
@@ -140,9 +146,6 @@ export const apiServer = defineComponent({
   },
   health: (server) => server.storeProblem(),
 });
-
-/** With its copies in caches and controllers, an object needs about four times its size. */
-const storeMebibytesDefault = (): number => Math.round(totalmem() / 2 ** 20 / 8);
 
 /** `accessFiles` applies changes of the files of authentication and authorization. */
 export const accessFiles = defineComponent({

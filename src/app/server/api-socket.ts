@@ -30,6 +30,7 @@ export const apiSocket = defineComponent({
       kubeletTls: () => kubeletTls(pki),
       followKubeletTls: (onChange) =>
         certificates.follow(["kubeletServer", "kubeletClient", "kubeletCa", "ca"], onChange),
+      failedRenewals: () => certificates.failedRenewals,
       clientTls: () => ({ ca: pki.ca.trusted, cert: pki.admin.certificate, key: pki.admin.key }),
     };
     return started(access, () => socket.close());

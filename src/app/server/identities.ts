@@ -1,5 +1,5 @@
 /** The users as which the components of a server call its API server. ARCHITECTURE.md lists all identities. */
-import type { Client } from "#api/client/index.ts";
+import type { Client, RequestMetrics } from "#api/client/index.ts";
 import { createLocalClient } from "#api/client/io.ts";
 import { awaitedAs } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
@@ -35,11 +35,17 @@ export function controllerUser(name: string): UserInfo {
  */
 export function localClient(
   apiServer: Pick<ApiServer, "handle">,
-  as: { readonly user: UserInfo; readonly userAgent: string; readonly leaderKey?: LeaderKey },
+  as: {
+    readonly user: UserInfo;
+    readonly userAgent: string;
+    readonly leaderKey?: LeaderKey;
+    readonly metrics?: RequestMetrics;
+  },
 ): Client {
   return createLocalClient({
     transport: (request) => apiServer.handle(request, as.user, as.leaderKey),
     userAgent: userAgentOf(as.userAgent),
+    metrics: as.metrics,
   });
 }
 

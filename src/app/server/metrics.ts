@@ -1,16 +1,15 @@
 /** Metrics of the store, of the event loops and of the process, added to those of the API server. */
-import { readFileSync } from "node:fs";
 import { earliestEnd } from "#cluster/certificates/index.ts";
-import { parseBootTimeMs, parseProcessUsage } from "#lib/base/index.ts";
-import { formatLabels, formatProcessMetrics, type HistogramData, Registry } from "#lib/metrics/index.ts";
+import { formatLabels, type HistogramData, Registry } from "#lib/metrics/index.ts";
 import type { NodeCertificates } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { formatMemoryMetrics } from "../subprocesses/memory-metrics.ts";
-import type { NodeStore } from "./store.ts";
+import { processMetrics } from "../subprocesses/process-metrics.ts";
+import { type NodeStore, storeBytesMax } from "./store.ts";
 
-/** Metrics that etcd has, too, have the same names. */
 export async function nodeMetrics(
-  { member, syncTimes }: NodeStore,
+  { member }: NodeStore,
   apiLag: HistogramData,
   restarts: ReadonlyMap<string, number>,
   certificates: readonly NodeCertificates[],
@@ -23,18 +22,24 @@ export async function nodeMetrics(
   const restarted = registry.counter("kubun_part_restarts_total", "How often a part of the node was started again");
   for (const [part, count] of restarts) restarted.set(count, formatLabels({ part }));
   collectCertificates(registry, certificates);
-  if (member !== undefined) collectMember(registry, member);
-  const syncs = registry.histogram<HistogramData>(
-    "etcd_disk_wal_fsync_duration_seconds",
-    "Time of the syncs of the log",
-  );
-  if (syncTimes !== undefined) syncs.series.set("", syncTimes.histogram());
   return registry.format() + processMetrics() + formatMemoryMetrics();
 }
 
-function processMetrics(): string {
-  const bootedAtMs = parseBootTimeMs(readFileSync("/proc/stat", "utf8"));
-  return formatProcessMetrics(parseProcessUsage(readFileSync("/proc/self/stat", "utf8"), bootedAtMs));
+/** Metrics that etcd has, too, have the same names. An external etcd has its own, so the result is empty then. */
+export async function storeMetrics({ member, syncTimes, peerTraffic }: NodeStore, config: NodeConfig): Promise<string> {
+  if (member === undefined || syncTimes === undefined) return "";
+  const registry = new Registry();
+  collectMember(registry, member);
+  registry.gauge("etcd_server_quota_backend_bytes", "Limit of --store-size").set(storeBytesMax(config));
+  registry
+    .histogram<HistogramData>("etcd_disk_wal_fsync_duration_seconds", "Time of the syncs of the log")
+    .series.set("", syncTimes.histogram());
+  const traffic = await peerTraffic?.();
+  if (traffic !== undefined) {
+    registry.counter("etcd_network_peer_sent_bytes_total", "Messages to other members").set(traffic.sentBytes);
+    registry.counter("etcd_network_peer_received_bytes_total", "Messages of other members").set(traffic.receivedBytes);
+  }
+  return registry.format();
 }
 
 function collectCertificates(registry: Registry, nodes: readonly NodeCertificates[]): void {
@@ -56,6 +61,8 @@ function collectMember(registry: Registry, member: Member): void {
   const counter = (name: string, help: string, value: number) => registry.counter(name, help).set(value);
   gauge("etcd_server_has_leader", "1 if this member knows a leader", Number(status.leader !== 0));
   gauge("etcd_server_is_leader", "1 if this member is the leader", Number(status.role === "leader"));
+  counter("etcd_server_leader_changes_seen_total", "Leaders that this member has seen", status.leaderChanges);
+  gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the newest values, which the quota limits", status.valueBytes);
   counter("etcd_server_proposals_committed_total", "Committed entries of the log", status.committedIndex);
   counter("etcd_server_proposals_applied_total", "Applied entries of the log", status.appliedIndex);
   gauge("etcd_server_proposals_pending", "Proposals that wait for their result", status.pendingProposals);

@@ -2,6 +2,7 @@
  * The store of a server: its own Raft member, or an external etcd cluster. Both have a way to elect the server that
  * runs the components of the leader.
  */
+import { totalmem } from "node:os";
 import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { errorMessage, joinHostPort, splitHostPort, type World } from "#lib/base/index.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
@@ -14,7 +15,14 @@ import {
   TermElection,
 } from "#store/cluster/index.ts";
 import { createEtcdStorage } from "#store/etcd/index.ts";
-import { createFileDisk, type Member, openMember, startConsensusThread, SyncTimes } from "#store/member/index.ts";
+import {
+  createFileDisk,
+  type Member,
+  openMember,
+  type PeerTraffic,
+  startConsensusThread,
+  SyncTimes,
+} from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../common/node.ts";
 import { defineComponent, started } from "../components/component.ts";
@@ -32,6 +40,8 @@ export interface NodeStore {
   readonly member?: Member;
   /** `syncTimes` is absent when `member` is. */
   readonly syncTimes?: SyncTimes;
+  /** `peerTraffic` is absent when `member` is. */
+  readonly peerTraffic?: () => Promise<PeerTraffic | undefined>;
   /** The member also looks for the other servers at these addresses, if they differ from those that the log has. */
   useServers(servers: readonly ServerAddress[]): Promise<void>;
   /**
@@ -63,6 +73,10 @@ export const store = defineComponent({
       ? "its disk is full, so writes are refused; make room in the data directory"
       : undefined,
 });
+
+/** With its copies in caches and controllers, an object needs about four times its size. */
+export const storeBytesMax = ({ storeMebibytes }: NodeConfig): number =>
+  (storeMebibytes ?? Math.round(totalmem() / 2 ** 20 / 8)) * 2 ** 20;
 
 interface EmbeddedStoreOptions {
   readonly world: World;
@@ -122,6 +136,7 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
     storage: member.storage,
     member,
     syncTimes,
+    peerTraffic: () => consensus.traffic(),
     async useServers(servers) {
       const moved = (await readNodes(member.storage, true)).flatMap(({ name, memberId: id, peerAddress }) => {
         const address = servers.find((each) => each.name === name)?.address;

@@ -2,7 +2,7 @@
  * How the processes of a node reach the API. On a server they use a socket in the data directory, without TLS; on a
  * worker the node's own API port, with a client certificate.
  */
-import { type Client, createClient } from "#api/client/index.ts";
+import { type Client, createClient, type RequestMetrics } from "#api/client/index.ts";
 import { createHttpsTransport, createSocketTransport } from "#api/client/io.ts";
 import { userAgentOf } from "../config/version.ts";
 
@@ -26,10 +26,10 @@ export interface NodeCredentials {
 }
 
 /** `program` is the name in the User-Agent. */
-export function connectToApi(access: ApiAccess, program: string): Client {
+export function connectToApi(access: ApiAccess, program: string, metrics?: RequestMetrics): Client {
   const userAgent = userAgentOf(program);
   if (access.type === "socket") {
-    return createClient({ transport: createSocketTransport(access), baseUrl: "http://kubernetes", userAgent });
+    return createClient({ transport: createSocketTransport(access), baseUrl: "http://kubernetes", userAgent, metrics });
   }
-  return createClient({ transport: createHttpsTransport(access), baseUrl: access.server, userAgent });
+  return createClient({ transport: createHttpsTransport(access), baseUrl: access.server, userAgent, metrics });
 }

@@ -2,6 +2,7 @@
  * What the agent and its subprocesses say to each other. A subprocess sends `loaded`, and the agent answers with the
  * node's configuration. All later messages are calls, in both directions. Arguments and results are structured clones.
  */
+import type { MeasuredComponent } from "#api/index.ts";
 import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
@@ -15,7 +16,9 @@ export const loadedMessage = "loaded";
 /** A subprocess that serves ports gets their sockets through this descriptor. */
 export const fileChannelFd = 3;
 
-/** The subprocesses that serve ports call these methods of the agent. */
+export type MetricsSource = MeasuredComponent | "certificates";
+
+/** The subprocesses call these methods of the agent. Each has only those that it needs. */
 export interface AgentMethods {
   /** Sends the socket through `fileChannelFd`. Returns whether an earlier process may still serve it. */
   readonly openSocket: (address: SocketAddress) => boolean;
@@ -23,12 +26,17 @@ export interface AgentMethods {
   /** The subprocess serves all its sockets, so earlier processes can finish. */
   readonly completeHandover: () => void;
   readonly writeAccessLog: (lines: readonly string[]) => Promise<void>;
+  /** Resolves with Prometheus' text format. Rejects while the source does not run. */
+  readonly readMetrics: (source: MetricsSource) => Promise<string>;
 }
 
 /** `SubprocessMethods` has the methods of each subprocess, by the name in `agent part <name>`. */
 export interface SubprocessMethods {
   readonly kubelet: KubeletMethods;
-  readonly services: { readonly start: (setup: ServicesSetup) => Promise<void> };
+  readonly services: {
+    readonly start: (setup: ServicesSetup) => Promise<void>;
+    readonly readMetrics: (source: "kube-proxy" | "kube-dns") => string;
+  };
   readonly ingress: { readonly start: (setup: IngressSetup) => Promise<void> };
 }
 

@@ -29,11 +29,12 @@ export interface SubprocessOptions {
   readonly sockets?: ServerSockets | undefined;
   /** These methods replace the usual ones of the agent. */
   readonly methods?: (usual: SocketMethods) => Partial<AgentMethods>;
+  readonly readMetrics?: AgentMethods["readMetrics"];
   /** The process gets only these variables. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
 }
 
-type SocketMethods = Omit<AgentMethods, "writeAccessLog">;
+type SocketMethods = Omit<AgentMethods, "writeAccessLog" | "readMetrics">;
 
 /** `Methods` are those that the subprocess has besides the common ones. */
 export class Subprocess<Methods> {
@@ -51,7 +52,11 @@ export class Subprocess<Methods> {
   #stopped: Promise<void> | undefined;
 
   /** Starts the process. Calls may be made at once: they wait until it has loaded its code. */
-  constructor(name: SubprocessName, clock: Clock, { config, sockets, methods, environment }: SubprocessOptions) {
+  constructor(
+    name: SubprocessName,
+    clock: Clock,
+    { config, sockets, methods, readMetrics, environment }: SubprocessOptions,
+  ) {
     this.#clock = clock;
     this.#isLasting = sockets !== undefined;
     const ends = sockets ? [...socketPair()] : [];
@@ -65,7 +70,7 @@ export class Subprocess<Methods> {
     };
     this.#channel = new Channel({
       post: (message) => this.#send(message),
-      functions: { ...usual, ...(usual && methods?.(usual)) },
+      functions: { ...usual, ...(usual && methods?.(usual)), ...(readMetrics && { readMetrics }) },
     });
     this.#process = Bun.spawn([...agentCommand(), "part", name], {
       // Installers such as Longhorn's take the usual directory if they find a process of this name without --root-dir.

@@ -24,7 +24,8 @@ export const workerAccess = defineComponent({
   runsIn: "agent",
   needs: { certificates },
   provides: nodeAccess,
-  start({ config, certificates: { folder } }): Started<NodeAccess> {
+  start({ config, certificates }): Started<NodeAccess> {
+    const { folder } = certificates;
     const ca = folder.read("ca.crt");
     const client = readWorkerPair(folder, "kubelet");
     const credentials = {
@@ -45,6 +46,7 @@ export const workerAccess = defineComponent({
       kubeletTls: () => kubeletTls,
       // A worker starts again when its certificates change.
       followKubeletTls: () => () => undefined,
+      failedRenewals: () => certificates.failedRenewals,
       clientTls: () => ({ ca, cert: client.certificate, key: client.key }),
     });
   },

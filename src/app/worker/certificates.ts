@@ -24,7 +24,7 @@ export const certificates = defineComponent({
       source: certificateSource(localServer(config)),
     };
     await renewWorkerCertificates(worker);
-    return started(worker);
+    return started({ ...worker, failedRenewals: 0 });
   },
 });
 

@@ -9,6 +9,8 @@ export class LiveCertificates {
   readonly pki: ClusterPki;
   /** `replaced` has the authorities that are no longer trusted, in PEM. It changes, too. */
   readonly replaced = new Set<string>();
+  /** `failedRenewals` counts since the start of the node. */
+  failedRenewals = 0;
   readonly #followers = new Set<{ readonly fields: readonly Field[]; readonly onChange: () => void }>();
 
   #last: Promise<unknown> = Promise.resolve();

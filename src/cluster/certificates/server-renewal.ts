@@ -45,6 +45,7 @@ async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Prom
     for (const authority of replaced) certificates.replaced.add(authority);
     certificates.replace(await server.load(nodes));
   });
+  if (problem !== undefined) certificates.failedRenewals++;
   // The components use the certificates now, so the cluster may rely on the report.
   const report = { ...describeNode(folder, nodeName), ...(problem === undefined ? {} : { problem }) };
   const { kvs } = await storage.range({ key: certificatesKey(report.node), serializable: true });

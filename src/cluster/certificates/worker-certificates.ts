@@ -108,13 +108,14 @@ export async function renewWorkerCertificates(
 
 /** Renews the certificates of a running worker, and reports them to the cluster. The returned function ends it. */
 export function keepWorkerCertificates(
-  worker: WorkerCertificates,
+  worker: WorkerCertificates & { failedRenewals: number },
   { client, onRenewed }: { readonly client: Client; readonly onRenewed: () => void },
 ): Cancel {
   let reported = "";
   const check = async (): Promise<void> => {
     const outcome = await renewWorkerCertificates(worker);
     if (outcome === true) return onRenewed();
+    if (outcome !== false) worker.failedRenewals++;
     const problem = outcome === false ? {} : outcome;
     const text = JSON.stringify({ ...describeNode(worker.folder, worker.nodeName), ...problem });
     if (text === reported) return;

@@ -5,6 +5,7 @@ import {
   createInformerSet,
   createWorkQueue,
   type Client,
+  type QueueMetrics,
   type WorkQueueStats,
 } from "#api/client/index.ts";
 import type { ControllerDescriptor, ControllerOptions } from "./controller.ts";
@@ -21,6 +22,7 @@ export interface StartControllersOptions {
   readonly controllers: readonly ControllerDescriptor[];
   /** By default, an error that escapes from a controller is left to the runtime. */
   readonly keepRunning?: KeepRunning;
+  readonly metrics?: QueueMetrics;
 }
 
 export interface Controllers {
@@ -34,7 +36,7 @@ export interface Controllers {
 }
 
 export function runControllers(start: StartControllersOptions): Controllers {
-  const { world, options, keepRunning = (_name, begin) => begin() } = start;
+  const { world, options, metrics, keepRunning = (_name, begin) => begin() } = start;
   const informers = createInformerSet({ client: start.clientFor(informerIdentity), world });
   const kinds = createServedKinds({ client: start.clientFor(informerIdentity), world, informers });
   let lastTurn = Promise.resolve();
@@ -63,7 +65,7 @@ export function runControllers(start: StartControllersOptions): Controllers {
     const client = start.clientFor(identity);
     const recorder = createEventRecorder({ client, world: own, component: identity });
     const parts = descriptor.setUp({ world: own, client, informers, kinds, recorder, options });
-    const queue = createWorkQueue({ world: own, name, concurrency, reconcile: (key) => parts.reconcile(key) });
+    const queue = createWorkQueue({ world: own, name, concurrency, metrics, reconcile: (key) => parts.reconcile(key) });
     let unsubscribe: (() => void)[] = [];
     let stopped = false;
 

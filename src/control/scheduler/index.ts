@@ -17,3 +17,4 @@ export { followSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
 export { planVolumeMove } from "./explain/volume-move.ts";
 export { WhatIf } from "./explain/what-if.ts";
 export { withStorage } from "./explain/planned-storage.ts";
+export { SchedulerMetrics } from "./metrics.ts";

@@ -26,6 +26,7 @@ import { SchedulingQueue, type Backoff } from "./queue/scheduling-queue.ts";
 import { ClusterState } from "./state/cluster-state.ts";
 import { followListers } from "./state/listers.ts";
 import { VolumeBinder } from "./storage/volume-binder.ts";
+import { SchedulerMetrics } from "./metrics.ts";
 
 export interface SchedulerOptions {
   /** Pods choose one by `spec.schedulerName`. Pods that name no profile of this list are ignored. */
@@ -57,8 +58,9 @@ export function startScheduler(start: {
   readonly options?: SchedulerOptions;
   /** `callExtender` is required if there are extenders. */
   readonly callExtender?: CallExtender;
+  readonly metrics?: SchedulerMetrics;
 }): Scheduler {
-  const { client, callExtender } = start;
+  const { client, callExtender, metrics = new SchedulerMetrics() } = start;
   const { profiles = [defaultProfile], extenders = [], backoff, writesMax = 2_000 } = start.options ?? {};
   assert(extenders.length === 0 || callExtender !== undefined, "extenders need callExtender");
   const world: World = { ...start.world, log: start.world.log.with({ component: profiles[0]!.schedulerName }) };
@@ -68,6 +70,7 @@ export function startScheduler(start: {
   const index = new ClusterIndex();
   cluster.observe(index);
   const queue = new SchedulingQueue(plugins, backoff);
+  metrics.queue = queue;
   const loop = new SchedulingLoop({ clock, queue, writesMax });
   const onEvents: SchedulerContext["onEvents"] = (events) => {
     for (const event of events) {
@@ -113,7 +116,7 @@ export function startScheduler(start: {
     return pod?.metadata.uid === uid ? pod : undefined;
   };
   const common = { client, world, cluster, queue, loop, engines, groups, volumes, devices, reporter, counts };
-  const context: SchedulerContext = { ...common, currentPod, onEvents };
+  const context: SchedulerContext = { ...common, metrics, currentPod, onEvents };
   const extenderClients = new ExtenderClients(extenders, callExtender!);
   const failures = new FailureHandler(context);
   const binding = new BindingCycle({ ...context, extenders: extenderClients });
@@ -133,6 +136,7 @@ export function startScheduler(start: {
     started,
     async stop() {
       const written = loop.stop();
+      metrics.queue = undefined;
       informers.stop();
       volumes.stop();
       devices.stop();

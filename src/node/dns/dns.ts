@@ -84,6 +84,8 @@ export interface Dns {
   /** The port is known once the server has started. */
   readonly port: number;
   readonly stats: DnsServerStats;
+  /** Returns Prometheus' text format. Questions are counted from the first call on. */
+  formatMetrics(): string;
 }
 
 /** The file is read whole, because its time of change misses a rename and a new target of a link. */
@@ -196,6 +198,10 @@ class NodeDns implements Dns {
 
   get stats(): DnsServerStats {
     return this.#server.stats;
+  }
+
+  formatMetrics(): string {
+    return this.#server.formatMetrics();
   }
 
   async start(): Promise<void> {

@@ -31,6 +31,7 @@ import {
   type Query,
 } from "./wire.ts";
 import type { LiveZone } from "./zone.ts";
+import { DnsMetrics } from "./metrics.ts";
 
 export type Transport = "udp" | "tcp";
 
@@ -83,6 +84,7 @@ export class DnsServer {
   readonly #perSource = new Map<string, number>();
   #forwards = 0;
   #turn = 0;
+  #metrics: DnsMetrics | undefined;
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
@@ -95,8 +97,16 @@ export class DnsServer {
     this.#asked.clear();
   }
 
+  /** To measure a question costs more than to repeat its answer, so measuring begins with the first call. */
+  formatMetrics(): string {
+    const { world, zone } = this.#options;
+    this.#metrics ??= new DnsMetrics(world.clock, zone.domain);
+    return this.#metrics.format({ entries: this.#cache.size, hits: this.stats.cached, misses: this.stats.forwarded });
+  }
+
   /** `message` may be reused by the caller after this returns. `source` is the client's address. */
-  handle(message: Uint8Array, source: string, transport: Transport, reply: Reply): void {
+  handle(message: Uint8Array, source: string, transport: Transport, send: Reply): void {
+    const reply = this.#metrics?.measure(message, transport, send) ?? send;
     const key = transport === "udp" ? this.#repeats.keyOf(message, this.#options.zone) : undefined;
     const repeated = key === undefined ? undefined : this.#repeats.get(key);
     if (repeated !== undefined) {

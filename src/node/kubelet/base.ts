@@ -4,6 +4,7 @@ import type { World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "./events.ts";
 import type { KubeletHost } from "./host.ts";
+import type { WorkMetrics } from "./stats/work-metrics.ts";
 
 export interface KubeletBase {
   readonly world: World;
@@ -11,6 +12,7 @@ export interface KubeletBase {
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
+  readonly metrics: WorkMetrics;
   readonly nodeName: string;
   /** `directory` holds the directories and volumes of pods. */
   readonly directory: string;

@@ -2,8 +2,8 @@
  * The kubelet runs the containers of this node's pods as the API demands, and reports their status to the API. This
  * file joins the parts. What to do about a pod is decided in pod/plan.ts.
  */
-import { createEventRecorder, createInformer, resourceReferences } from "#api/client/index.ts";
-import type { Node } from "#api/types/core.v1.ts";
+import { createEventRecorder, createInformer, type Informer, resourceReferences } from "#api/client/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
 import { KeptRepositories } from "./backup/kept-repositories.ts";
 import { VolumeBackups } from "./backup/volume-backups.ts";
 import type { KubeletBase } from "./base.ts";
@@ -23,6 +23,7 @@ import { NodeShutdown } from "./shutdown/node-shutdown.ts";
 import { measureRuntime } from "./stats/measured-runtime.ts";
 import { createReports } from "./stats/reports.ts";
 import { createVolumesPart } from "./volumes/volumes-part.ts";
+import { WorkMetrics } from "./stats/work-metrics.ts";
 
 export interface Kubelet {
   /** Resolves when the node is registered and every accepted pod has a worker. */
@@ -37,6 +38,8 @@ export interface Kubelet {
   problems(): readonly string[];
   /** `node` is the Node as last read or written. */
   readonly node: Node | undefined;
+  /** `services` has synced before the first pod of the API starts. */
+  readonly services: Informer<Service>;
 }
 
 /** Starts the runtime and reads the machine. The kubelet calls the API only after `start`. */
@@ -50,7 +53,8 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   const recorder = createEventRecorder({ world, client, component: "kubelet", host: nodeName });
   const events = createKubeletEvents(recorder, nodeName);
   const driverDirectory = options.driverDirectory ?? directory;
-  const base: KubeletBase = { world, client, runtime, host, events, nodeName, directory, driverDirectory };
+  const metrics = new WorkMetrics(world.clock);
+  const base: KubeletBase = { world, client, runtime, host, events, metrics, nodeName, directory, driverDirectory };
   const fieldSelector = `spec.nodeName=${nodeName}`;
   const boundPods = createInformer({ world, client, resource: resourceReferences.pods, fieldSelector });
   const callPlugin = options.callPlugin ?? createPluginCall(world);
@@ -93,6 +97,8 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     version: options.version,
     host,
     measured,
+    work: metrics,
+    volumeCounts: () => pods.workers.counted.map((worker) => worker.volumeCounts),
     probes: pods.probeCounts,
     terminations: pods.terminations,
     machine: () => hostInfo.machine,
@@ -167,6 +173,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       devicePlugins: volumes.devicePlugins.methods,
     },
     problems: () => [...pods.workers.problems, ...volumes.problems()],
+    services: containers.services,
     get node() {
       return node.object;
     },

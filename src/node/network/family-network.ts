@@ -101,6 +101,12 @@ export class FamilyNetwork {
     if (peers.join() !== this.#traffic.peers.join()) this.#traffic = { ...this.#traffic, peers };
   }
 
+  /** The next `repairHost` admits the pods of all nodes to these ports. */
+  setGatewayPorts(gatewayPorts: readonly number[]): void {
+    const present = this.#traffic.gatewayPorts ?? [];
+    if (gatewayPorts.join() !== present.join()) this.#traffic = { ...this.#traffic, gatewayPorts };
+  }
+
   #makeRouter(route: RouteSocket, loopback: number, present = route.addresses(this.family)): void {
     enableForwarding(this.family, this.#options.directory);
     const address = hostCidr(this.gateway);

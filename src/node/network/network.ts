@@ -67,6 +67,10 @@ export interface NodePodNetwork extends PodNetwork {
   setPeers(peers: readonly PeerNode[]): void;
   /** Says whether the way to the node with this address is a tunnel. */
   isTunnelled(address: string): boolean;
+  /** Says whether a pod has this TCP port of the node, on any address. */
+  hasHostPort(port: number): boolean;
+  /** The next `repairHost` admits the pods of all nodes to these TCP ports of the first of `gateways`, in place of the former ones. */
+  admitToGateway(ports: readonly number[]): void;
   /**
    * Restores the kernel's settings, and admits pod traffic through each firewall. Resolves with one sentence for each
    * fault of the machine that it cannot repair.
@@ -297,6 +301,15 @@ class RoutedPodNetwork implements NodePodNetwork {
       wirePod(this.#started(), netnsPath, { device: `${this.#devicePrefix}-${role}`, addresses, mtu: this.#mtu });
     };
     return new PodProbe({ clock: world.clock, wire, mtu: () => this.#mtu, echoAddresses: this.echoAddresses });
+  }
+
+  hasHostPort(port: number): boolean {
+    const mappings = [...this.#pool.list()].flatMap(({ portMappings }) => portMappings);
+    return mappings.some(({ protocol, hostPort }) => protocol === "TCP" && hostPort === port);
+  }
+
+  admitToGateway(ports: readonly number[]): void {
+    this.#families[0]!.setGatewayPorts(ports);
   }
 
   isTunnelled(address: string): boolean {

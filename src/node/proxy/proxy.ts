@@ -18,6 +18,7 @@ import { HostPrograms, type ListenersOf } from "./host-programs.ts";
 import { planService, serviceNameLabel } from "./plan.ts";
 import { RuleTable } from "./rule-table.ts";
 import { StaleAttempts } from "./stale-attempts.ts";
+import { ProxyMetrics } from "./metrics.ts";
 
 export interface ProxyOptions {
   readonly world: World;
@@ -65,6 +66,9 @@ export interface Proxy {
   /** Stops and removes every rule. */
   destroy(): Promise<void>;
   readonly stats: ProxyStats;
+  readonly metrics: Pick<ProxyMetrics, "format">;
+  /** `updatedAtMs` is the wall time at which the rules were last applied. It is undefined before that, and while they cannot be. */
+  readonly updatedAtMs: number | undefined;
   /** `problems` has one sentence for each thing that does not work. */
   readonly problems: readonly string[];
 }
@@ -90,6 +94,7 @@ export function createProxy(options: ProxyOptions): Proxy {
 
 class ServiceProxy implements Proxy {
   readonly stats: ProxyStats = { applied: 0, failed: 0, lastApplyMs: 0 };
+  readonly metrics = new ProxyMetrics();
   readonly #options: ProxyOptions;
   readonly #log: Logger;
   readonly #servedAddresses: ReadonlySet<string>;
@@ -102,6 +107,9 @@ class ServiceProxy implements Proxy {
   readonly #programs: HostPrograms;
   readonly #loop: ApplyLoop;
   #unsubscribe: (() => void)[] = [];
+  /** The oldest change that is not in force has arrived at this time. */
+  #changedAtMs: number | undefined;
+  #updatedAtMs: number | undefined;
   #isStarted = false;
   #isStopped = false;
 
@@ -128,6 +136,10 @@ class ServiceProxy implements Proxy {
 
   get synced(): Promise<void> {
     return this.#synced.promise;
+  }
+
+  get updatedAtMs(): number | undefined {
+    return this.#loop.problem === undefined ? this.#updatedAtMs : undefined;
   }
 
   get problems(): readonly string[] {
@@ -203,7 +215,9 @@ class ServiceProxy implements Proxy {
 
   #markDirty(services: readonly string[]): void {
     for (const key of services) this.#dirty.add(key);
-    if (services.length > 0) this.#schedule();
+    if (services.length === 0) return;
+    this.#changedAtMs ??= this.#options.world.clock.monotonicMs();
+    this.#schedule();
   }
 
   #schedule(): void {
@@ -214,6 +228,8 @@ class ServiceProxy implements Proxy {
   async #apply(everything: boolean): Promise<void> {
     const { world, healthChecks } = this.#options;
     const startedMs = world.clock.monotonicMs();
+    const changedAtMs = this.#changedAtMs;
+    this.#changedAtMs = undefined;
     try {
       this.#planDirty();
       for (const [dataplane, table] of this.#tables) {
@@ -223,14 +239,25 @@ class ServiceProxy implements Proxy {
         this.#attempts.add(dataplane, changes);
       }
       healthChecks?.setProxyHealthy(true);
-      this.stats.applied++;
-      this.stats.lastApplyMs = world.clock.monotonicMs() - startedMs;
+      this.#countApplied({ startedMs, changedAtMs });
       this.#synced.resolve();
     } catch (error) {
       healthChecks?.setProxyHealthy(false);
       this.stats.failed++;
+      this.#changedAtMs = changedAtMs ?? this.#changedAtMs;
       throw error;
     }
+  }
+
+  #countApplied({ startedMs, changedAtMs }: { startedMs: number; changedAtMs: number | undefined }): void {
+    const { clock } = this.#options.world;
+    const nowMs = clock.monotonicMs();
+    this.stats.applied++;
+    this.stats.lastApplyMs = nowMs - startedMs;
+    this.#updatedAtMs = clock.now();
+    this.metrics.lastSync.set(this.#updatedAtMs / 1000);
+    this.metrics.syncSeconds.add(this.stats.lastApplyMs / 1000);
+    if (changedAtMs !== undefined) this.metrics.programmingSeconds.add((nowMs - changedAtMs) / 1000);
   }
 
   #planDirty(): void {

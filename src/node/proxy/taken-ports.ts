@@ -9,9 +9,12 @@ interface Attempt {
 
 export class TakenPorts {
   readonly #log: Logger;
+  readonly #alternative: string;
   readonly #failed = new Map<string, Attempt & { readonly problem: string }>();
 
-  constructor(log: Logger) {
+  /** `alternative` says what to do if the other program must keep the port. */
+  constructor(log: Logger, alternative = "give the Service another port") {
+    this.#alternative = alternative;
     this.#log = log;
   }
 
@@ -26,7 +29,7 @@ export class TakenPorts {
       const opening = open();
       if (opening !== undefined) await opening;
     } catch (error) {
-      const problem = `${port} cannot be opened: ${errorMessage(error)}. Stop the program that has it, or give the Service another port`;
+      const problem = `${port} cannot be opened: ${errorMessage(error)}. Stop the program that has it, or ${this.#alternative}`;
       this.#failed.set(key, { port, open, problem });
       this.#log.warn(`cannot open ${port}`, { error });
     }

@@ -66,6 +66,7 @@ export class EmbeddedMember implements Member {
   #changes: PendingChange[] = [];
   /** Each change of the members or of the leader begins an epoch. */
   #epoch = 0;
+  #leaderChanges = 0;
   #confirmedAloneIn: number | undefined;
   #applied: { readonly index: number; readonly term: number };
   /** `#configuration` is the configuration in force after the last applied entry. */
@@ -175,6 +176,7 @@ export class EmbeddedMember implements Member {
       role,
       term,
       leader,
+      leaderChanges: this.#leaderChanges,
       isRecovering,
       lostEntries: this.#lostEntries,
       configuration,
@@ -326,6 +328,7 @@ export class EmbeddedMember implements Member {
 
   #follow(isLeader: boolean, term: number): void {
     this.#epoch++;
+    if (this.#consensus.status().leader !== 0) this.#leaderChanges++;
     this.#replica.setPrimary(isLeader);
     this.#options.onLeadership?.(isLeader ? term : undefined);
     if (!isLeader) this.#rejectChanges(outcomeUnknown("leadership was lost"));

@@ -25,3 +25,4 @@ export { readMember } from "./read-member.ts";
 export { restoreMember } from "./restore-member.ts";
 export { createPeerTransport } from "./peers/tls-peers.ts";
 export type { TlsPeers, TlsPeersOptions } from "./peers/tls-peers.ts";
+export type { PeerTraffic } from "./peers/tls-peers.ts";

@@ -102,6 +102,8 @@ export interface MemberStatus extends Identity {
   readonly term: number;
   /** `leader` is 0 while no leader is known. */
   readonly leader: MemberId;
+  /** `leaderChanges` counts the leaders that this member has seen since its start. */
+  readonly leaderChanges: number;
   /** The disk may have lost confirmed writes. The member does not vote before it knows what it had promised. */
   readonly isRecovering: boolean;
   /**

@@ -41,6 +41,8 @@ describe("eviction", () => {
       "The node was low on resource: ephemeral-storage. Threshold quantity: 10Gi, available: 5Gi. " +
       "Container app was using 90Gi, request is 0, has larger consumption of ephemeral-storage. ";
     expect(status).toMatchObject({ reason: "Evicted", message });
+    const metrics = await node.kubelet.api.handle(new Request("https://kubelet/metrics"), { type: "apiServer" });
+    expect(await metrics.text()).toContain('kubelet_evictions{eviction_signal="nodefs.available"} 1\n');
     expect(status?.conditions).toContainEqual(
       expect.objectContaining({ type: "DisruptionTarget", status: "True", reason: "TerminationByKubelet", message }),
     );

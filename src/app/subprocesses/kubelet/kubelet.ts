@@ -1,17 +1,20 @@
 /** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
 import { join } from "node:path";
 import { nodeAgentsComponent, serverLabel } from "#api/index.ts";
+import { RequestMetrics } from "#api/client/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { createRestic, serveRepository } from "#lib/restic/io.ts";
 import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
-import { createLinuxHost, createLogind, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
+import { createLinuxHost, createLogind, MetricsPorts, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { agentCommand } from "../../config/agent-command.ts";
 import { kubernetesVersion } from "../../config/version.ts";
+import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
 import { readIngressMetrics } from "../ingress-socket.ts";
 import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
+import { measuredComponentsOf, readCertificateMetrics, readFromAgent } from "./metrics.ts";
 import { allNodes, networkPolicies } from "./network.ts";
 import { podNetworkProbe } from "./pod-network-health.ts";
 import { containerRuntime } from "./runtime.ts";
@@ -23,13 +26,14 @@ export const kubelet = defineComponent({
   runsIn: "kubelet",
   needs: {
     setup: kubeletSetup,
+    agent: agentLink,
     runtime: containerRuntime,
     nodes: allNodes,
     images: sharedImages,
     policies: whileRunning(networkPolicies),
     probe: whileRunning(podNetworkProbe),
   },
-  async start({ world, config, paths, print, setup, runtime, nodes, images, policies, probe }, { signal }) {
+  async start({ world, config, paths, print, setup, agent, runtime, nodes, images, policies, probe }, { signal }) {
     const { role, addresses, api } = setup;
     let { tls } = setup;
     const isSimulated = config.runtime === "simulated";
@@ -39,9 +43,11 @@ export const kubelet = defineComponent({
       return current === undefined ? "NetworkPolicies start again" : current.admit(pod, podAddresses);
     };
     const host = createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand() });
+    const requests = new RequestMetrics(world.clock);
+    const client = connectToApi(api.kubelet, "kubelet", requests);
     const instance = await createKubelet({
       world,
-      client: connectToApi(api.kubelet, "kubelet"),
+      client,
       runtime: runtime.runtime,
       host: isSimulated ? hostForSimulation(host, paths.kubelet) : host,
       nodeName: config.nodeName,
@@ -63,7 +69,13 @@ export const kubelet = defineComponent({
       version: kubernetesVersion,
       port: config.kubeletPort,
       leaseDurationSeconds: config.nodeLeaseDurationSeconds,
-      moreMetrics: async () => formatMemoryMetrics() + (await readIngressMetrics(paths.ingressSocket)),
+      async moreMetrics() {
+        const others = await Promise.all([
+          readCertificateMetrics(world, agent),
+          readIngressMetrics(paths.ingressSocket),
+        ]);
+        return requests.format() + formatMemoryMetrics() + others.join("");
+      },
       sharedImages: images?.shared,
       peerTls: () => ({ ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
       backups: {
@@ -99,14 +111,33 @@ export const kubelet = defineComponent({
     });
     stack.defer(() => server.close());
     const sockets = stack.use(serveSockets(config.driverDir, instance.sockets, world.log));
+    // These ports open before the pods start, so none of them can take over a port that monitoring knows.
+    const { network } = runtime;
+    const metricsPorts =
+      network &&
+      nodes &&
+      new MetricsPorts({
+        world,
+        client,
+        nodeName: config.nodeName,
+        services: instance.services,
+        nodes,
+        components: measuredComponentsOf(config, role),
+        read: (component) => readFromAgent(world.clock, agent, component),
+        address: network.gateways[0]!,
+        tls,
+        network,
+      });
+    stack.defer(() => metricsPorts?.stop());
     stack.defer(() => instance.stop());
     await untilAborted(instance.start(), signal);
     print("runtime", runtime.runtime.name);
     const useCertificates = (next: NodeTls): void => {
       tls = next;
       server.reload(next);
+      metricsPorts?.reload(next);
     };
-    const problems = () => [...sockets.problems, ...instance.problems()];
+    const problems = () => [...sockets.problems, ...instance.problems(), ...(metricsPorts?.problems ?? [])];
     return started({ useCertificates, problems }, stack.move());
   },
 });
@@ -114,7 +145,7 @@ export const kubelet = defineComponent({
 /** One cause, such as a full disk, can give every pod a problem. */
 const problemsMax = 5;
 
-/** What drivers, device plugins and log collectors lack does not keep the node from running other pods. */
+/** What drivers, device plugins, monitoring and log collectors lack does not keep the node from running other pods. */
 export const nodeAgents = defineComponent({
   name: nodeAgentsComponent,
   runsIn: "kubelet",

@@ -1,16 +1,25 @@
 /** The subprocess of the Service proxy and of DNS. */
-import type { ComponentList } from "../../components/component.ts";
+import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
+import { processMetrics } from "../process-metrics.ts";
 import type { SubprocessMethods } from "../protocol.ts";
 import { clusterDns, dnsAccess } from "./dns.ts";
 import { proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";
+import { proxyStatus } from "./proxy-status.ts";
 
-export const servicesComponents: ComponentList = [sharedNodes, [serviceProxy, clusterDns]];
+export const servicesComponents: ComponentList = [sharedNodes, [serviceProxy, clusterDns], proxyStatus];
 
 export const servicesMethods = (runner: ComponentRunner): SubprocessMethods["services"] => ({
   async start({ proxy, dns }) {
     runner.provide(proxyAccess, proxy);
     runner.provide(dnsAccess, dns);
     await runner.start(servicesComponents);
+  },
+  readMetrics(source) {
+    const live =
+      source === "kube-proxy" ? runner.get(whileRunning(serviceProxy)) : runner.get(whileRunning(clusterDns));
+    const component = live.current();
+    if (component === undefined) throw new Error(`${source} does not run; "agent status" says why`);
+    return component.formatMetrics() + processMetrics();
   },
 });

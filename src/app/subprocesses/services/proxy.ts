@@ -1,6 +1,6 @@
 /** The Service proxy, and the announcer of the addresses of load balancers. */
 import { serviceTraffic } from "#api/index.ts";
-import { createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { createInformerSet, RequestMetrics, resourceReferences } from "#api/client/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
 import { listenersOf } from "#node/network/io.ts";
@@ -42,7 +42,8 @@ export const serviceProxy = defineComponent({
     const mode = dataplanes[0]!.name;
 
     await using stack = new AsyncDisposableStack();
-    const client = connectToApi(api, "kube-proxy");
+    const requests = new RequestMetrics(world.clock);
+    const client = connectToApi(api, "kube-proxy", requests);
     const informers = createInformerSet({ client, world });
     stack.defer(() => informers.stop());
     const services = informers.informer(resourceReferences.services);
@@ -84,7 +85,8 @@ export const serviceProxy = defineComponent({
     });
     stack.defer(() => announcer.stop());
     print("services", mode);
-    return started({ proxy, announcer }, stack.move());
+    const formatMetrics = () => proxy.metrics.format() + requests.format();
+    return started({ proxy, announcer, mode, formatMetrics }, stack.move());
   },
   health: ({ proxy, announcer }) => [...proxy.problems, ...announcer.problems].join("\n") || undefined,
 });

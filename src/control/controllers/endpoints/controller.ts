@@ -15,6 +15,7 @@ import { createPodSelections } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
 import { deleteObject } from "../shared/writes.ts";
 import { endpointsManagedByLabel, planEndpoints } from "./plan.ts";
+import { metricsEndpointsOf, watchMetricsPorts } from "../shared/metrics-endpoints.ts";
 
 const resources = resourceReferences;
 
@@ -33,6 +34,7 @@ export const endpointsController: ControllerDescriptor = {
 function setUp({ client, world, informers }: ControllerContext): ControllerParts {
   const services = informers.informer(resources.services);
   const pods = indexPods(informers.informer(resources.pods));
+  const nodes = informers.informer(resources.nodes);
   const endpoints = informers.informer(resources.endpoints);
   const selections = createPodSelections(services, pods, endpointsSelector);
   const throttle = new Throttle(world.clock, podsPerMsListed);
@@ -53,7 +55,7 @@ function setUp({ client, world, informers }: ControllerContext): ControllerParts
     if (waitMs > 0) return { requeueAfterMs: waitMs };
     const selected = selections.podsOf(key);
     throttle.ran(key, selected.length);
-    const plan = planEndpoints({ service, pods: selected, present });
+    const plan = planEndpoints({ service, pods: selected, metrics: metricsEndpointsOf(service, nodes), present });
     try {
       if (plan.type === "create") await client.create(resources.endpoints, plan.endpoints);
       else if (plan.type === "update") await client.update(resources.endpoints, plan.endpoints);
@@ -65,7 +67,12 @@ function setUp({ client, world, informers }: ControllerContext): ControllerParts
 
   const keysOf = (object: Service | Endpoints) => [keyOf(object)];
   return {
-    watches: [watch(services, keysOf), watch(pods, selections.keysFor), watch(endpoints, keysOf)],
+    watches: [
+      watch(services, keysOf),
+      watch(pods, selections.keysFor),
+      watch(endpoints, keysOf),
+      watchMetricsPorts(nodes, services),
+    ],
     reconcile,
   };
 }

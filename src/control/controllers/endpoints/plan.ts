@@ -1,8 +1,10 @@
 /** The Endpoints object of a Service, for clients that do not use EndpointSlices. It has the first IP family only. Pure. */
 import { familiesOf, semanticallyEqual } from "#api/index.ts";
 import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset, Pod, Service } from "#api/types/core.v1.ts";
+import { familyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
+import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
 
 const overCapacityAnnotation = "endpoints.kubernetes.io/over-capacity";
 export const endpointsManagedByLabel = "endpoints.kubernetes.io/managed-by";
@@ -13,14 +15,15 @@ export const addressesMax = 1000;
 export interface EndpointsFacts {
   readonly service: Service;
   readonly pods: readonly Pod[];
+  readonly metrics?: readonly MetricsEndpoint[];
   readonly present: Endpoints | undefined;
 }
 
 export type EndpointsPlan =
   { readonly type: "none" } | { readonly type: "create" | "update"; readonly endpoints: Endpoints };
 
-export function planEndpoints({ service, pods, present }: EndpointsFacts): EndpointsPlan {
-  const { subsets, truncated } = subsetsOf(service, pods);
+export function planEndpoints({ service, pods, metrics = [], present }: EndpointsFacts): EndpointsPlan {
+  const { subsets, truncated } = subsetsOf(service, pods, metrics);
   const { [headlessLabel]: _, ...labels } = service.metadata.labels ?? {};
   const { [overCapacityAnnotation]: __, ...annotations } = present?.metadata.annotations ?? {};
   const wanted = {
@@ -47,15 +50,17 @@ export function planEndpoints({ service, pods, present }: EndpointsFacts): Endpo
   return isSame ? { type: "none" } : { type: "update", endpoints };
 }
 
-interface PodEndpoint {
+interface Backend {
   readonly address: EndpointAddress;
   readonly ready: boolean;
   readonly ports: readonly EndpointPort[];
 }
 
-function subsetsOf(service: Service, pods: readonly Pod[]) {
+function subsetsOf(service: Service, pods: readonly Pod[], metrics: readonly MetricsEndpoint[]) {
   const publishNotReady = service.spec?.publishNotReadyAddresses === true;
-  const podEndpoints: PodEndpoint[] = [];
+  const backends: Backend[] = metrics
+    .filter(({ ip }) => familyOf(ip) === familiesOf(service)[0])
+    .map(({ port, ...address }) => ({ address, ready: true, ports: [port] }));
   for (const pod of pods) {
     if (!mayBeEndpoint(pod, familiesOf(service)[0]!, { terminating: publishNotReady })) continue;
     const ports = portsOf(service, pod)?.map(({ name, port, ...rest }) => ({
@@ -63,19 +68,18 @@ function subsetsOf(service: Service, pods: readonly Pod[]) {
       ...rest,
       port: port!,
     }));
-    if (ports)
-      podEndpoints.push({ address: addressOf(service, pod), ready: publishNotReady || isPodReady(pod), ports });
+    if (ports) backends.push({ address: addressOf(service, pod), ready: publishNotReady || isPodReady(pod), ports });
   }
   // Ready addresses come first, because only the first `addressesMax` fit. The rest of the order is by address, so that
   // equal pods give an equal object.
-  podEndpoints.sort((a, b) => Number(b.ready) - Number(a.ready) || compare(a.address.ip, b.address.ip));
-  const fitting = podEndpoints.slice(0, addressesMax);
+  backends.sort((a, b) => Number(b.ready) - Number(a.ready) || compare(a.address.ip, b.address.ip));
+  const fitting = backends.slice(0, addressesMax);
   const byPorts = Map.groupBy(fitting, (each) => JSON.stringify(each.ports));
   const subsets = [...byPorts].sort(([a], [b]) => compare(a, b)).map(([, group]) => subsetOf(group));
-  return { subsets, truncated: podEndpoints.length > fitting.length };
+  return { subsets, truncated: backends.length > fitting.length };
 }
 
-function subsetOf(group: readonly PodEndpoint[]): EndpointSubset {
+function subsetOf(group: readonly Backend[]): EndpointSubset {
   const addresses = group.filter((each) => each.ready).map((each) => each.address);
   const notReadyAddresses = group.filter((each) => !each.ready).map((each) => each.address);
   const ports = group[0]?.ports ?? [];

@@ -12,6 +12,7 @@ import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoi
 import { managedBy, managedByLabel, planSlices, serviceNameLabel } from "./plan.ts";
 import { wantsTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
 import { writeSlices } from "./write-slices.ts";
+import { metricsEndpointsOf, watchMetricsPorts } from "../shared/metrics-endpoints.ts";
 
 const resources = resourceReferences;
 const byService = "managedFor";
@@ -73,7 +74,13 @@ export const endpointSliceController = defineController({
     }
 
     return {
-      watches: [watch(pods, selections.keysFor), watch(slices, keysForSlice), zoneChanges, sizeChanges],
+      watches: [
+        watch(pods, selections.keysFor),
+        watch(slices, keysForSlice),
+        zoneChanges,
+        sizeChanges,
+        watchMetricsPorts(nodes, services),
+      ],
       // The slices of a deleted Service are deleted through their owner reference.
       memories: [written, throttle, { forget: (key) => void hintsMessages.delete(key) }],
       async reconcile(service, key) {
@@ -85,6 +92,7 @@ export const endpointSliceController = defineController({
         const plan = planSlices({
           service,
           pods: selected,
+          metrics: metricsEndpointsOf(service, nodes),
           slices: slices.byIndex(byService, key),
           nodeLabels: (name) => nodes.get(name)?.metadata.labels,
           zoneSizes: wantsTopologyHints(service) ? zoneSizesOf(nodes.list()) : undefined,

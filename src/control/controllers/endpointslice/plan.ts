@@ -2,11 +2,13 @@
 import { familiesOf, newControllerRef } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
+import { familyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
 import { hintsFor } from "./hints.ts";
 import { distribute, type Group, groupKey, type SlicePlan } from "./slices.ts";
 import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from "./topology-hints.ts";
+import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
 
 export type { SlicePlan } from "./slices.ts";
 export const serviceNameLabel = "kubernetes.io/service-name";
@@ -17,6 +19,7 @@ export interface SliceFacts {
   readonly service: Service;
   /** `pods` holds all pods that the selector matches. */
   readonly pods: readonly Pod[];
+  readonly metrics?: readonly MetricsEndpoint[];
   /** `slices` holds all slices of the Service that this controller manages. */
   readonly slices: readonly EndpointSlice[];
   readonly nodeLabels: (nodeName: string) => Readonly<Record<string, string>> | undefined;
@@ -39,18 +42,22 @@ export function planSlices(facts: SliceFacts): SlicePlan & { readonly hintsProbl
   return { ...plan, hintsProblem };
 }
 
-function groupsOf({ service, pods, nodeLabels }: SliceFacts): Map<string, Group> {
+function groupsOf({ service, pods, metrics = [], nodeLabels }: SliceFacts): Map<string, Group> {
   const groups = new Map<string, Group>();
+  const groupFor = (addressType: Group["addressType"], ports: Group["ports"]): Group =>
+    groups.getOrInsertComputed(groupKey(addressType, ports), () => ({ addressType, ports, endpoints: new Map() }));
+  for (const { ip, port, nodeName, targetRef } of metrics) {
+    if (!familiesOf(service).includes(familyOf(ip))) continue;
+    const conditions = { ready: true, serving: true, terminating: false };
+    groupFor(familyOf(ip), [port]).endpoints.set(targetRef.uid!, { addresses: [ip], conditions, nodeName, targetRef });
+  }
   for (const pod of [...pods].sort(byName)) {
     const ports = portsOf(service, pod);
     if (!ports) continue;
     for (const addressType of familiesOf(service)) {
       if (!mayBeEndpoint(pod, addressType, { terminating: true })) continue;
-      const key = groupKey(addressType, ports);
-      let group = groups.get(key);
-      if (!group) groups.set(key, (group = { addressType, ports, endpoints: new Map() }));
       const endpoint = { addresses: [podIpOf(pod, addressType)!], ...endpointOf(service, pod, nodeLabels) };
-      group.endpoints.set(pod.metadata.uid ?? pod.metadata.name!, endpoint);
+      groupFor(addressType, ports).endpoints.set(pod.metadata.uid ?? pod.metadata.name!, endpoint);
     }
   }
   return groups;

@@ -50,9 +50,11 @@ export class BindingCycle {
   }
 
   async #bindWithVolumes(next: QueuedPod, node: NodeInfo, plan: VolumePlan): Promise<void> {
-    const { loop, volumes } = this.#context;
+    const { world, loop, volumes, metrics } = this.#context;
+    const startMs = world.clock.monotonicMs();
     try {
       await volumes.bind(next.info, node, plan);
+      metrics.volumeSeconds.add((world.clock.monotonicMs() - startMs) / 1000);
     } catch (error) {
       return this.#onFailure(next, error);
     } finally {
@@ -62,10 +64,11 @@ export class BindingCycle {
   }
 
   async #bindWithDevices(next: QueuedPod, node: NodeInfo): Promise<void> {
-    const { devices } = this.#context;
+    const { world, devices, metrics } = this.#context;
     try {
       if (hasResourceClaims(next.info.pod)) await devices.bind(next.info.pod);
       await this.#bind(next.info, node.name);
+      metrics.attemptEnded("scheduled", next, world.clock.monotonicMs());
     } catch (error) {
       this.#onFailure(next, error);
     }
@@ -87,7 +90,7 @@ export class BindingCycle {
   }
 
   #onFailure(next: QueuedPod, error: unknown): void {
-    const { world, cluster, queue, loop, devices, counts, currentPod, onEvents } = this.#context;
+    const { world, cluster, queue, loop, devices, counts, metrics, currentPod, onEvents } = this.#context;
     const { pod, uid } = next.info;
     const current = currentPod(next.info);
     onEvents(cluster.forget(uid));
@@ -97,6 +100,7 @@ export class BindingCycle {
     // The informer shows, now or soon, that the pod is gone or that another client has bound it.
     if (!current || isBound || isReason(error, "NotFound") || isNamespaceTerminating(error)) return;
     counts.errors += 1;
+    metrics.attemptEnded("error", next, world.clock.monotonicMs());
     world.log.warn("binding failed, trying again", { pod: podName(pod), error });
     if (!queue.has(uid)) queue.putFailed({ ...next, info: cluster.podInfo(current) }, world.clock.monotonicMs());
   }

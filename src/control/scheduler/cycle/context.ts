@@ -11,6 +11,7 @@ import type { PodInfo } from "../state/pod-template.ts";
 import type { VolumeBinder } from "../storage/volume-binder.ts";
 import type { SchedulingLoop } from "./scheduling-loop.ts";
 import type { StatusReporter } from "./status-reporter.ts";
+import type { SchedulerMetrics } from "../metrics.ts";
 
 export interface SchedulerContext {
   readonly client: Client;
@@ -24,6 +25,7 @@ export interface SchedulerContext {
   readonly devices: DeviceBinder;
   readonly reporter: StatusReporter;
   readonly counts: SchedulerCounts;
+  readonly metrics: SchedulerMetrics;
   /** Returns the pod as the API shows it now, or undefined if it is gone. */
   readonly currentPod: (pod: PodInfo) => Pod | undefined;
   /** Wakes the pods that may fit after these events. */

@@ -21,8 +21,11 @@ export class FailureHandler {
   }
 
   handle(next: QueuedPod, refused: RefusedPod): void {
-    const { world, queue, loop, counts } = this.#context;
-    if (refused.type === "unschedulable") counts.unschedulable += 1;
+    const { world, queue, loop, counts, metrics } = this.#context;
+    if (refused.type === "unschedulable") {
+      counts.unschedulable += 1;
+      metrics.attemptEnded("unschedulable", next, world.clock.monotonicMs());
+    }
     queue.putUnschedulable(next, refused.refusedBy, world.clock.monotonicMs());
     loop.track(this.#write(next.info, refused));
   }

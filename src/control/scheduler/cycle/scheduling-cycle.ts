@@ -10,7 +10,10 @@ import type { BindingCycle } from "./binding-cycle.ts";
 import { podName, type SchedulerContext } from "./context.ts";
 import type { FailureHandler } from "./failure-handler.ts";
 
-type Context = Pick<SchedulerContext, "world" | "cluster" | "queue" | "engines" | "groups" | "devices" | "counts"> & {
+type Context = Pick<
+  SchedulerContext,
+  "world" | "cluster" | "queue" | "engines" | "groups" | "devices" | "counts" | "metrics"
+> & {
   readonly binding: BindingCycle;
   readonly failures: FailureHandler;
   readonly gangs: GangCycle;
@@ -45,13 +48,16 @@ export class SchedulingCycle {
 
   /** Returns undefined after an error: a pod that cannot be understood must not hold up the others. */
   decide(info: PodInfo): Decision | undefined {
-    const { world, engines, counts } = this.#context;
+    const { world, engines, counts, metrics } = this.#context;
+    const startMs = world.clock.monotonicMs();
     try {
       return engines.decide(info, { seed: Math.floor(world.random.float() * 2 ** 32) });
     } catch (error) {
       counts.errors += 1;
       world.log.error("deciding failed", { pod: podName(info.pod), error });
       return undefined;
+    } finally {
+      metrics.decisionSeconds.add((world.clock.monotonicMs() - startMs) / 1000);
     }
   }
 }

@@ -67,7 +67,10 @@ test("a pod that backs off is scheduled when its time has come", async () => {
   const { loop, queue, cluster, scheduled, start, settle, advance } = loopOver(0, 4);
   start();
   await settle();
-  queue.putFailed({ info: cluster.podInfo(testPod("late")), attempts: 1, sequence: 0 }, 0);
+  queue.putFailed(
+    { info: cluster.podInfo(testPod("late")), attempts: 1, sequence: 0, attemptAtMs: 0, firstAttemptAtMs: 0 },
+    0,
+  );
   loop.wake();
   await settle();
   expect(scheduled).toEqual([]);

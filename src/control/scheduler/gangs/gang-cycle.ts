@@ -26,7 +26,9 @@ export class GangCycle {
   /** `first` has been taken from the queue; the other waiting members are taken here. */
   run(first: QueuedPod, { waiting, placed, minCount }: Gang, decide: Decide): void {
     const { world, cluster, queue, binding, failures } = this.#context;
-    const others = waiting.flatMap(({ metadata: { uid } }) => (uid === first.info.uid ? [] : (queue.take(uid!) ?? [])));
+    const others = waiting.flatMap(({ metadata: { uid } }) =>
+      uid === first.info.uid ? [] : (queue.take(uid!, first.attemptAtMs) ?? []),
+    );
     const reserved: { readonly next: QueuedPod; readonly reservation: Reservation; readonly nominated?: string }[] = [];
     const refused: { readonly next: QueuedPod; readonly decision: RefusedPod }[] = [];
     for (const next of [first, ...others]) {

@@ -29,6 +29,7 @@ interface QueueEntry {
   /** Orders pods of the same priority by arrival. */
   readonly sequence: number;
   readonly attempts: number;
+  readonly firstAttemptAtMs: number | undefined;
 }
 
 interface UnschedulableEntry extends QueueEntry {
@@ -76,6 +77,10 @@ export class SchedulingQueue {
     return this.#activeByUid.size + this.#backoff.size + this.#unschedulable.size;
   }
 
+  get sizes(): Readonly<Record<"active" | "backoff" | "unschedulable", number>> {
+    return { active: this.#activeByUid.size, backoff: this.#backoff.size, unschedulable: this.#unschedulable.size };
+  }
+
   /** Makes a pod active, because it is new or may fit after a change of its own. */
   add(info: PodInfo): void {
     const known = this.#take(info.uid);
@@ -84,6 +89,7 @@ export class SchedulingQueue {
       priority: info.template.priority,
       sequence: known?.sequence ?? this.#sequence++,
       attempts: known?.attempts ?? 0,
+      firstAttemptAtMs: known?.firstAttemptAtMs,
     });
   }
 
@@ -107,16 +113,15 @@ export class SchedulingQueue {
   }
 
   /** Removes a pod in any state, to try it together with others. */
-  take(uid: string): QueuedPod | undefined {
+  take(uid: string, nowMs: number): QueuedPod | undefined {
     const entry = this.#take(uid);
-    return entry && { info: entry.info, attempts: entry.attempts + 1, sequence: entry.sequence };
+    return entry && nextAttempt(entry, nowMs);
   }
 
   pop(nowMs: number): QueuedPod | undefined {
     this.#releaseDue(nowMs);
     const entry = this.#popActive() ?? this.#popEarly();
-    if (!entry) return undefined;
-    return { info: entry.info, attempts: entry.attempts + 1, sequence: entry.sequence };
+    return entry && nextAttempt(entry, nowMs);
   }
 
   /**
@@ -157,8 +162,8 @@ export class SchedulingQueue {
     return Math.min(waitingMs, this.#dueBackoff()?.untilMs ?? Number.POSITIVE_INFINITY);
   }
 
-  #entryOf({ info, attempts, sequence }: QueuedPod): QueueEntry {
-    return { info, attempts, sequence, priority: info.template.priority };
+  #entryOf({ info, attempts, sequence, firstAttemptAtMs }: QueuedPod): QueueEntry {
+    return { info, attempts, sequence, firstAttemptAtMs, priority: info.template.priority };
   }
 
   #putWaiting(entry: Omit<UnschedulableEntry, "group">, refusedBy: ReadonlySet<PluginName>): void {
@@ -232,8 +237,8 @@ export class SchedulingQueue {
     return entry;
   }
 
-  #activate({ info, priority, sequence, attempts }: QueueEntry): void {
-    const entry = { info, priority, sequence, attempts };
+  #activate({ info, priority, sequence, attempts, firstAttemptAtMs }: QueueEntry): void {
+    const entry = { info, priority, sequence, attempts, firstAttemptAtMs };
     this.#activeByUid.set(info.uid, entry);
     this.#active.push(entry);
   }
@@ -271,6 +276,13 @@ export interface QueuedPod {
   /** The count includes the current attempt. */
   readonly attempts: number;
   readonly sequence: number;
+  /** The current attempt and the first one began at these times. */
+  readonly attemptAtMs: number;
+  readonly firstAttemptAtMs: number;
+}
+
+function nextAttempt({ info, attempts, sequence, firstAttemptAtMs }: QueueEntry, nowMs: number): QueuedPod {
+  return { info, attempts: attempts + 1, sequence, attemptAtMs: nowMs, firstAttemptAtMs: firstAttemptAtMs ?? nowMs };
 }
 
 function isBefore(a: QueueEntry, b: QueueEntry): boolean {

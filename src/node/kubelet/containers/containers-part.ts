@@ -1,5 +1,6 @@
 /** The part of the kubelet that starts single containers: their images, their configuration and their logs. */
-import { createInformer, resourceReferences } from "#api/client/index.ts";
+import { createInformer, type Informer, resourceReferences } from "#api/client/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import { type KubeletBase, podDirectoriesOf } from "../base.ts";
 import type { HostInfo } from "../node/host-info.ts";
 import type { NodePart } from "../node/node-part.ts";
@@ -18,6 +19,7 @@ export interface ContainersPart extends Disposable {
   /** `logRoot` is the folder of `logs`. */
   readonly logRoot: string;
   readonly names: ClusterNames;
+  readonly services: Informer<Service>;
   /** Resolves when the Services are known, which the environment of a container names. */
   loadServices(): Promise<void>;
 }
@@ -74,6 +76,7 @@ export function createContainersPart(
     logs,
     logRoot,
     names,
+    services,
     async loadServices() {
       services.start();
       await services.synced;

@@ -43,6 +43,7 @@ export interface EvictionManagerOptions {
   /** Removes containers that have ended, and images that no container needs. */
   readonly reclaimDisk: () => Promise<void>;
   readonly onConditionsChanged: () => void;
+  readonly onEviction?: (signal: Threshold["signal"]) => void;
 }
 
 /** Reading the supplies takes less than 0.1 ms. */
@@ -148,6 +149,7 @@ export class EvictionManager {
     const graceSeconds = threshold.gracePeriodMs === 0 ? graceSecondsAtOnce : policy.podGraceSecondsMax;
     const { name, namespace } = first.pod.metadata;
     world.log.warn("evicting a pod", { pod: name, namespace, message });
+    this.#options.onEviction?.(threshold.signal);
     const ended = first.evict({ message, graceSeconds, isDisruption: true });
     await Promise.race([ended, sleep(world.clock, evictionTimeoutMs + graceSeconds * 1000)]);
     return isMemory ? afterKillMs : 0;

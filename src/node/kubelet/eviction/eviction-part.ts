@@ -25,7 +25,7 @@ export interface EvictionPartOptions {
 }
 
 export function createEvictionPart(
-  { world, runtime, host, events, directory }: KubeletBase,
+  { world, runtime, host, events, metrics, directory }: KubeletBase,
   { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionPartOptions,
 ): EvictionPart {
   const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes });
@@ -41,6 +41,8 @@ export function createEvictionPart(
     isNeeded: async (image) => (await settings.sharedImages?.isNeeded(image)) ?? false,
     onRemoved: node.refresh,
   });
+  const policy = settings.eviction ?? defaultEviction;
+  for (const { signal } of policy.thresholds) metrics.countEvictions(signal, 0);
   const eviction = new EvictionManager({
     world,
     runtime,
@@ -48,12 +50,13 @@ export function createEvictionPart(
     directory,
     measurePod,
     pods: evictable,
-    policy: settings.eviction ?? defaultEviction,
+    policy,
     async reclaimDisk() {
       await workers.removeEndedContainers();
       await imageCollector.removeUnused();
     },
     onConditionsChanged: node.refresh,
+    onEviction: (signal) => metrics.countEvictions(signal, 1),
   });
   node.follow({ pressure: () => eviction.conditions });
   return {

@@ -46,6 +46,7 @@ import { currentRound } from "./rounds.ts";
 import type { RuntimeCache, RuntimePod } from "./runtime-cache.ts";
 import { StartHistory } from "./start-history.ts";
 import { versionOf } from "./status-writer.ts";
+import type { WorkMetrics } from "../stats/work-metrics.ts";
 
 export interface PodWorkerOptions {
   readonly world: World;
@@ -54,6 +55,7 @@ export interface PodWorkerOptions {
   readonly runtimeCache: RuntimeCache;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
+  readonly metrics: WorkMetrics;
   readonly probes: ProbeManager;
   readonly volumes: VolumeManager;
   readonly devices: PodDevices;
@@ -181,6 +183,12 @@ export class PodWorker {
     return this.#hasObject && !this.#failure && !isTerminalPhase(this.#pod.status?.phase);
   }
 
+  /** Returns how many volumes the pod needs, and how many it has. They count as set up when all of them are. */
+  get volumeCounts(): { readonly desired: number; readonly actual: number } {
+    const desired = usedVolumesOf(this.#pod).length;
+    return { desired, actual: this.#volumes.state.type === "mounted" ? desired : 0 };
+  }
+
   /** The API object changed. */
   update(next: Pod): void {
     // The watch may be behind the answer to the worker's own write.
@@ -274,6 +282,7 @@ export class PodWorker {
   async #run(): Promise<void> {
     while (this.#passes === "again" && !this.#isOver) {
       this.#passes = "running";
+      const endStep = this.#options.metrics.beginStep("sync");
       try {
         await this.#pass();
       } catch (error) {
@@ -281,6 +290,7 @@ export class PodWorker {
         this.#options.world.log.error("pod pass failed", { pod: name, namespace, error });
         this.#wakeIn(retryMs);
       }
+      endStep();
     }
     this.#passes = "idle";
   }
@@ -430,14 +440,14 @@ export class PodWorker {
   }
 
   async #perform(action: Exclude<PodAction, { type: "stopContainer" }>, found: RuntimePod): Promise<void> {
-    const { runtime } = this.#options;
+    const { runtime, metrics } = this.#options;
     switch (action.type) {
       case "setUpVolumes":
         return this.#volumes.setUp(this.#pod, this.#factsOf(found), this.#starting.signal);
       case "tearDownVolumes":
         return this.#volumes.tearDown(this.#pod);
       case "runSandbox":
-        return this.#runSandbox(action.attempt, found);
+        return this.#runSandbox(action.attempt, found).finally(metrics.beginStep("create"));
       case "stopSandbox":
         return runtime.stopSandbox(action.sandboxId);
       case "removeSandbox":

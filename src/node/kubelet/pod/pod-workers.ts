@@ -146,9 +146,10 @@ export class PodWorkers {
   }
 
   #add(pod: Pod, sizes?: SavedSizes): PodWorker {
-    const { statuses, staticPods, podsApi, terminations } = this.#options;
+    const { statuses, staticPods, podsApi, terminations, metrics } = this.#options;
     const isStatic = isStaticPod(pod);
     const countTerminations = terminations.follow(pod.status);
+    const measureStart = metrics.followStart(pod);
     podsApi.set(pod, pod.status ?? { phase: "Pending" });
     const worker = new PodWorker(
       {
@@ -156,6 +157,7 @@ export class PodWorkers {
         runtimeHandlerOf: (each) => this.#runtimeHandlerOf(each),
         report(reported, status) {
           countTerminations(status);
+          measureStart(status);
           podsApi.set(reported, status);
           if (isStatic) staticPods.report(reported, status);
           else statuses.set(reported, status);

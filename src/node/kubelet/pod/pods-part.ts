@@ -50,10 +50,10 @@ export interface PodsPartOptions {
 
 /** Probes, statuses, fences and static pods each serve the workers and call them back, so they are built together. */
 export function createPodsPart(base: KubeletBase, options: PodsPartOptions): PodsPart {
-  const { world, client, runtime, host, events, nodeName, directory, driverDirectory } = base;
+  const { world, client, runtime, host, events, metrics, nodeName, directory, driverDirectory } = base;
   const { hostInfo, node, volumes, containers, boundPods, settings } = options;
   const isShuttingDown = () => node.state.isShuttingDown();
-  const runtimeCache = createRuntimeCache(runtime);
+  const runtimeCache = createRuntimeCache(runtime, metrics);
   const podsApi = new PodsApi();
   const terminations = new TerminationCounts();
   const probeCounts = new ProbeCounts();
@@ -117,6 +117,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     statuses,
     podsApi,
     terminations,
+    metrics,
     extendFence: (pod, sandboxId) => fences.extend(pod, sandboxId),
     staticPods: {
       report: (pod, status) => staticPods?.report(pod, status),

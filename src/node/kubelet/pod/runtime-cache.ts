@@ -3,6 +3,7 @@
  * share the list, so a burst of changes costs one listing.
  */
 import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/index.ts";
+import type { WorkMetrics } from "../stats/work-metrics.ts";
 
 export interface RuntimePod {
   /** The newest attempt is first. */
@@ -23,13 +24,15 @@ export interface RuntimeCache {
 
 const unknownPod: RuntimePod = { sandboxes: [], containers: [] };
 
-export function createRuntimeCache(runtime: Runtime): RuntimeCache {
+export function createRuntimeCache(runtime: Runtime, metrics: WorkMetrics): RuntimeCache {
   let version = 0;
   let listing: { readonly version: number; readonly result: Promise<ReadonlyMap<string, RuntimePod>> } | undefined;
   let uidBySandbox: ReadonlyMap<string, string> = new Map();
 
   async function list(): Promise<ReadonlyMap<string, RuntimePod>> {
+    const endListing = metrics.beginListing();
     const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);
+    endListing();
     const byUid = new Map<string, { sandboxes: SandboxStatus[]; containers: ContainerStatus[] }>();
     const uids = new Map<string, string>();
     for (const sandbox of sandboxes) {

@@ -1,7 +1,8 @@
 /** `/metrics`: the kubelet about itself, under upstream's names. */
+import type { Pod } from "#api/types/core.v1.ts";
 import { type Family, formatFamily, formatLabels, formatProcessMetrics, type Value } from "#lib/metrics/index.ts";
 import type { FileSystemUsage } from "./machine-usage.ts";
-import type { NodeSample } from "./sampler.ts";
+import type { ClaimSample, NodeSample } from "./sampler.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 
 export interface KubeletFacts {
@@ -10,15 +11,23 @@ export interface KubeletFacts {
   readonly sandboxes: readonly SandboxStatus[];
   readonly containers: readonly ContainerStatus[];
   readonly sample: NodeSample;
+  readonly podClaims: readonly { readonly pod: Pod; readonly claims: readonly ClaimSample[] }[];
+  /** The list has one entry for each pod. */
+  readonly volumeCounts: readonly Readonly<Record<"desired" | "actual", number>>[];
 }
 
 const gauge = (name: string, help: string): Family => ({ name, type: "gauge", help });
 
-export function formatKubeletMetrics({ nodeName, version, sandboxes, containers, sample }: KubeletFacts): string {
+export function formatKubeletMetrics(facts: KubeletFacts): string {
+  const { nodeName, version, sandboxes, containers, sample, volumeCounts } = facts;
   const states = Map.groupBy(containers, ({ state }) => state);
   const ofStates = [...states].map(([state, { length }]) => ({
     labels: formatLabels({ container_state: state }),
     value: length,
+  }));
+  const ofVolumes = (["desired", "actual"] as const).map((state) => ({
+    labels: formatLabels({ state: `${state}_state_of_world` }),
+    value: volumeCounts.reduce((sum, counts) => sum + counts[state], 0),
   }));
   const running = sandboxes.filter(({ state }) => state === "ready").length;
   const build = formatLabels({ git_version: version, platform: `linux/${sample.machine.architecture}` });
@@ -29,7 +38,8 @@ export function formatKubeletMetrics({ nodeName, version, sandboxes, containers,
     ]),
     one(gauge("kubelet_running_pods", "Pods with a running sandbox"), running),
     formatFamily(gauge("kubelet_running_containers", "Containers by their state"), ofStates),
-    formatVolumes(sample),
+    formatFamily(gauge("volume_manager_total_volumes", "Volumes that pods need, and that they have"), ofVolumes),
+    formatVolumes(facts),
     formatFamily(gauge("kubernetes_build_info", "Version of this program"), [{ labels: build, value: 1 }]),
     formatProcessMetrics(sample.usage.process),
   ].join("");
@@ -37,17 +47,17 @@ export function formatKubeletMetrics({ nodeName, version, sandboxes, containers,
 
 const volumeFamilies: readonly (Family & { readonly of: (usage: FileSystemUsage) => number })[] = [
   { ...gauge("available_bytes", "Bytes that are left"), of: ({ availableBytes }) => availableBytes },
-  { ...gauge("capacity_bytes", "Size of the file system"), of: ({ totalBytes }) => totalBytes },
-  { ...gauge("used_bytes", "Used bytes of the file system"), of: ({ usedBytes }) => usedBytes },
-  { ...gauge("inodes", "Inodes of the file system"), of: ({ inodes }) => inodes },
+  { ...gauge("capacity_bytes", "Size of the volume"), of: ({ totalBytes }) => totalBytes },
+  { ...gauge("used_bytes", "Used bytes of the volume"), of: ({ usedBytes }) => usedBytes },
+  { ...gauge("inodes", "Inodes of the volume"), of: ({ inodes }) => inodes },
   { ...gauge("inodes_free", "Free inodes"), of: ({ inodesFree }) => inodesFree },
   { ...gauge("inodes_used", "Used inodes"), of: ({ inodes, inodesFree }) => inodes - inodesFree },
 ];
 
 /** Pods may share a claim, but a series may appear only once. */
-function formatVolumes({ pods }: NodeSample): string {
+function formatVolumes({ podClaims }: KubeletFacts): string {
   const byLabels = new Map(
-    pods.flatMap(({ pod, claims }) =>
+    podClaims.flatMap(({ pod, claims }) =>
       claims.map(({ claim, usage }) => {
         const labels = { namespace: pod.metadata.namespace ?? "", persistentvolumeclaim: claim };
         return [formatLabels(labels), usage] as const;

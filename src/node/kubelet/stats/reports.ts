@@ -3,14 +3,15 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { repeat } from "#lib/base/index.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { formatCadvisorMetrics } from "./cadvisor-metrics.ts";
-import { formatKubeletMetrics } from "./kubelet-metrics.ts";
+import { formatKubeletMetrics, type KubeletFacts } from "./kubelet-metrics.ts";
 import type { MeasuredRuntime } from "./measured-runtime.ts";
 import type { ProbeCounts } from "./probe-metrics.ts";
 import { formatResourceMetrics, scrapeErrors } from "./resource-metrics.ts";
-import { createSampler, type SamplerOptions } from "./sampler.ts";
+import { type ClaimSample, createSampler, type SamplerOptions } from "./sampler.ts";
 import { summaryOf } from "./summary.ts";
 import type { TerminationCounts } from "./termination-metrics.ts";
 import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
+import type { WorkMetrics } from "./work-metrics.ts";
 
 export interface Reports {
   /** Each report is in Prometheus' text format. */
@@ -23,6 +24,10 @@ export interface Reports {
 export interface ReportsOptions extends Omit<SamplerOptions, "runtime"> {
   readonly version: string;
   readonly measured: MeasuredRuntime;
+  readonly work: WorkMetrics;
+  readonly volumeCounts: () => KubeletFacts["volumeCounts"];
+  /** Never rejects, and waits for no volume that hangs. */
+  readonly claimsOf: (pod: Pod) => Promise<readonly ClaimSample[]>;
   readonly probes: ProbeCounts;
   readonly terminations: TerminationCounts;
   readonly pods: () => Iterable<Pod>;
@@ -46,9 +51,16 @@ export function createReports(options: ReportsOptions): Reports {
       async kubelet() {
         const sample = await sampler.current();
         const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);
-        const own = formatKubeletMetrics({ nodeName, version, sandboxes, containers, sample });
+        // Only this report has the claims, because to measure one can mean to count its files.
+        const podClaims = await Promise.all(
+          sample.pods.map(async ({ pod }) => ({ pod, claims: await options.claimsOf(pod) })),
+        );
+        const volumeCounts = options.volumeCounts();
+        const own = formatKubeletMetrics({ nodeName, version, sandboxes, containers, sample, podClaims, volumeCounts });
         const more = (await options.moreMetrics?.()) ?? "";
-        return own + terminations.format() + measured.formatMetrics() + formatCacheMetrics() + more;
+        return (
+          own + options.work.format() + terminations.format() + measured.formatMetrics() + formatCacheMetrics() + more
+        );
       },
       cadvisor: async () => formatCadvisorMetrics(await sampler.current()),
       probes: async () => probes.format(options.pods()),

@@ -22,7 +22,6 @@ export interface PodSample {
   readonly cpuNs: number;
   readonly network: NetworkUsage | undefined;
   readonly containers: readonly ContainerSample[];
-  readonly claims: readonly ClaimSample[];
 }
 
 /** `ClaimSample` is a persistent volume of the pod. */
@@ -45,8 +44,6 @@ export interface SamplerOptions {
   /** Returns undefined until the kubelet has started. */
   readonly machine: () => Machine | undefined;
   readonly runtime: Runtime;
-  /** Never rejects, and waits for no volume that hangs. */
-  readonly claimsOf: (pod: Pod) => Promise<readonly ClaimSample[]>;
   readonly pods: () => Iterable<Pod>;
 }
 
@@ -84,14 +81,7 @@ export function createSampler(options: SamplerOptions): Sampler {
   };
 }
 
-async function takeSample({
-  nodeName,
-  host,
-  runtime,
-  pods,
-  claimsOf,
-  ...options
-}: SamplerOptions): Promise<NodeSample> {
+async function takeSample({ nodeName, host, runtime, pods, ...options }: SamplerOptions): Promise<NodeSample> {
   const machine = options.machine();
   if (machine === undefined) throw new Error("the kubelet is starting");
   const [usage, used] = await Promise.all([host.usage(), runtime.usage()]);
@@ -99,7 +89,7 @@ async function takeSample({
   const podByUid = new Map([...pods()].map((pod) => [pod.metadata.uid, pod]));
   const sandboxById = new Map(sandboxes.map((sandbox) => [sandbox.id, sandbox]));
   const statusById = new Map(containers.map((container) => [container.id, container]));
-  const samples = used.map(async (each): Promise<PodSample[]> => {
+  const samples = used.flatMap((each): PodSample[] => {
     const sandbox = sandboxById.get(each.sandboxId);
     const pod = podByUid.get(sandbox?.podUid);
     if (sandbox === undefined || pod === undefined) return [];
@@ -108,7 +98,7 @@ async function takeSample({
       return status ? [{ status, usage: ofContainer }] : [];
     });
     const cpuNs = each.cpuNs ?? own.reduce((sum, container) => sum + container.usage.cpu.totalNs, 0);
-    return [{ pod, sandbox, cpuNs, network: each.network, containers: own, claims: await claimsOf(pod) }];
+    return [{ pod, sandbox, cpuNs, network: each.network, containers: own }];
   });
-  return { nodeName, machine, usage, pods: (await Promise.all(samples)).flat() };
+  return { nodeName, machine, usage, pods: samples };
 }

@@ -15,10 +15,11 @@ import {
   storageBytes,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { parseDuration, type World } from "#lib/base/index.ts";
+import { parseDuration, Semaphore, type World } from "#lib/base/index.ts";
 import { backupViewsDirectoryOf, podsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
+import { FolderUsage } from "./folder-usage.ts";
 import type { Freezes } from "./freezes.ts";
 import type { Inventory } from "./inventory.ts";
 import { LocalCopies } from "./local-copies.ts";
@@ -66,6 +67,7 @@ const readerMs = 60_000;
 export class LocalVolumes implements VolumePlugin {
   readonly #options: LocalVolumesOptions;
   readonly #copies: LocalCopies;
+  readonly #countingTurn = new Semaphore(1);
   /** `#readers` maps a folder to the one node that may fetch it. */
   readonly #readers = new Map<string, { readonly nodeName: string; readonly untilMs: number }>();
   #recovered: Promise<void> = Promise.resolve();
@@ -254,7 +256,7 @@ export class LocalVolumes implements VolumePlugin {
   }
 
   async #setUp({ pod, persistent, readOnly }: VolumeRequest): Promise<ReadyVolume> {
-    const { host, events, nodeName, inventory } = this.#options;
+    const { world, host, events, nodeName, inventory } = this.#options;
     const volume = persistent!;
     const name = JSON.stringify(volume.metadata.name);
     if (volume.spec!.volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
@@ -262,8 +264,9 @@ export class LocalVolumes implements VolumePlugin {
     const owner = localNodeOf(volume);
     if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} lies on node ${owner}`);
     const path = this.#pathOf("localVolumes", localFolderOf(volume));
+    let sizeBytes = 0;
     const prepare = async (latest: PersistentVolume) => {
-      const sizeBytes = storageBytes(latest.spec!.capacity);
+      sizeBytes = storageBytes(latest.spec!.capacity);
       const state = await host.storage.prepareLocal(path, { sizeBytes, mayCreate: !isLocalVolumeUsed(latest) });
       if (state === undefined) {
         void inventory.refresh();
@@ -280,7 +283,8 @@ export class LocalVolumes implements VolumePlugin {
       events.pod(pod, "Normal", "VolumeSizeNotEnforced", `The size of volume ${name} is not enforced: ${unlimited}`);
     }
     const expand = async (latest: PersistentVolume) => void (await prepare(latest));
-    return { path, readOnly, takesGroup: true, isInDataDirectory: true, usage: () => host.fileSystem(path), expand };
+    const folder = new FolderUsage({ world, host, path, turn: this.#countingTurn });
+    return { path, readOnly, takesGroup: true, isInDataDirectory: true, usage: () => folder.read(sizeBytes), expand };
   }
 
   /** The pod starts also without the label, for example on a full disk. */

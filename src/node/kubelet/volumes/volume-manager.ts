@@ -9,6 +9,7 @@ import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
 import { pageBytesOf } from "../node/huge-pages.ts";
 import { specOf, units, usedVolumesOf } from "../pod/pod-spec.ts";
+import type { WorkMetrics } from "../stats/work-metrics.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
 import { podCgroupOf } from "../resize/sizes.ts";
@@ -45,6 +46,7 @@ export interface VolumeManagerOptions {
   readonly world: World;
   readonly client: Client;
   readonly host: KubeletHost;
+  readonly metrics: WorkMetrics;
   readonly references: ReferenceCache;
   readonly certificates: CertificateSources;
   readonly storage: PodStorage;
@@ -99,10 +101,13 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       await references.synced(pod.metadata.uid!);
       const times = [await tokens.renew(pod), await certificates.renew(pod)];
       for (const volume of usedVolumesOf(pod)) {
+        const endMount = options.metrics.beginMount(volume);
         try {
           if (isPluginVolume(volume)) times.push(await storage.setUp(pod, volume, signal));
           else await setUpVolume(pod, volume, facts);
+          endMount("success");
         } catch (error) {
+          endMount("fail-unknown");
           throw new VolumeError(volume.name!, error);
         }
       }

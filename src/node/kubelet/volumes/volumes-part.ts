@@ -92,6 +92,7 @@ export function createVolumesPart(
   const views = new VolumeViews(base);
   const volumes = createVolumeManager({
     world,
+    metrics: base.metrics,
     client,
     host,
     references,

@@ -12,11 +12,12 @@ export const firewalldTable = "firewalld";
 
 export class Firewalld implements Firewall {
   readonly name = "firewalld";
-  /** Each call of firewall-cmd starts Python, so it is called only after the rules have changed from these. */
+  /** Each call of firewall-cmd starts Python, so it is called only after the rules or the ports have changed from these. */
   #admittedIn: string | undefined;
 
   async admit(traffic: PodTraffic): Promise<boolean> {
-    if (this.#admittedIn === fingerprintOfRules()) return false;
+    const fingerprint = () => `${fingerprintOfRules()} ${traffic.gatewayPorts?.join() ?? ""}`;
+    if (this.#admittedIn === fingerprint()) return false;
     const source = formatCidr(traffic.clusterCidr);
     const isMissing = !(await hasSource(source, [])) && !(await hasSource(source, ["--permanent"]));
     const present = await listOwnRules(source);
@@ -31,7 +32,7 @@ export class Firewalld implements Firewall {
       present.filter((rule) => !wanted.includes(rule)),
     );
     if (isMissing) await inTrustedZone([`--add-source=${source}`]);
-    this.#admittedIn = fingerprintOfRules();
+    this.#admittedIn = fingerprint();
     return isMissing;
   }
 
@@ -65,11 +66,15 @@ async function changeRules(verb: "add" | "remove", rules: readonly string[]): Pr
 }
 
 /** The priorities are high, so that the rules of an administrator come first. */
-function richRulesOf({ clusterCidr, ports }: PodTraffic): readonly string[] {
+function richRulesOf({ clusterCidr, podCidr, ports, gatewayPorts = [] }: PodTraffic): readonly string[] {
   const from = `family="${ofFamily(clusterCidr.family, "ipv4", "ipv6")}" source address="${formatCidr(clusterCidr)}"`;
+  const toNode = `destination address="${formatCidr(podCidr)}"`;
   return [
     ...ports.map(
       ({ protocol, number }) => `rule priority="31000" ${from} port port="${number}" protocol="${protocol}" accept`,
+    ),
+    ...gatewayPorts.map(
+      (number) => `rule priority="31000" ${from} ${toNode} port port="${number}" protocol="tcp" accept`,
     ),
     `rule priority="31001" ${from} reject`,
   ];

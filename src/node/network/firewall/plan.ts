@@ -15,8 +15,10 @@ export interface PodTraffic {
   readonly devicePrefix: string;
   readonly podCidr: Cidr;
   readonly clusterCidr: Cidr;
-  /** Pods may reach these ports of the node, and no other one. */
+  /** Pods may reach these ports of the node, on any of its addresses. */
   readonly ports: readonly OwnPort[];
+  /** The pods of all nodes may reach these TCP ports at the address that the node has in `podCidr`. */
+  readonly gatewayPorts?: readonly number[];
   /** `peers` has the addresses of the nodes whose packets arrive without a tunnel. */
   readonly peers: readonly string[];
 }
@@ -32,9 +34,16 @@ export interface Admission {
 }
 
 export function admissionsOf(traffic: PodTraffic): Readonly<Record<Hook, readonly Admission[]>> {
-  const { devicePrefix, podCidr, clusterCidr, ports, peers } = traffic;
+  const { devicePrefix, podCidr, clusterCidr, ports, gatewayPorts = [], peers } = traffic;
   return {
-    input: ports.map((port) => ({ devicePrefix, port })),
+    input: [
+      ...ports.map((port) => ({ devicePrefix, port })),
+      ...gatewayPorts.map((number): Admission => ({
+        source: clusterCidr,
+        destination: podCidr,
+        port: { protocol: "tcp", number },
+      })),
+    ],
     forward: [
       { devicePrefix },
       { source: clusterCidr, destination: podCidr },

@@ -27,7 +27,14 @@ export interface TlsPeersOptions {
   readonly tls: PeerTls;
 }
 
+/** These are the bytes of the messages between this member and all others, without snapshots. */
+export interface PeerTraffic {
+  sentBytes: number;
+  receivedBytes: number;
+}
+
 export interface TlsPeers extends PeerTransport {
+  readonly traffic: Readonly<PeerTraffic>;
   readonly port: number;
   /** The new settings are used for new connections; existing ones are not checked again. */
   reload(tls: PeerTls): void;
@@ -70,6 +77,7 @@ interface Peer {
 }
 
 class Transport implements TlsPeers {
+  readonly traffic: PeerTraffic = { sentBytes: 0, receivedBytes: 0 };
   readonly port: number;
   readonly #options: TlsPeersOptions;
   #tls: PeerTls;
@@ -123,6 +131,7 @@ class Transport implements TlsPeers {
   send(to: MemberId, message: Uint8Array): void {
     const connection = this.#connectionTo(to);
     if (connection === undefined || connection.queuedBytes >= queueMaxBytes) return;
+    this.traffic.sentBytes += message.length;
     connection.send("message", message);
   }
 
@@ -266,6 +275,7 @@ class Transport implements TlsPeers {
       this.#outgoingSnapshots.get(connection)?.take(kind, payload);
       this.#incomingSnapshots.get(connection)?.take(kind, payload);
     } else if (kind === "message") {
+      this.traffic.receivedBytes += payload.length;
       this.#handler!.onMessage(connection.member, payload);
     }
   }

@@ -9,7 +9,7 @@ import type { PeerTls } from "../peers/peer-connection.ts";
 import { ThreadClient } from "./thread-client.ts";
 import { fromPort } from "./thread-messages.ts";
 import type { Port, PortError, ThreadMessage } from "./thread-messages.ts";
-import type { TlsPeersOptions } from "../peers/tls-peers.ts";
+import type { PeerTraffic, TlsPeersOptions } from "../peers/tls-peers.ts";
 import { SlicedDelivery } from "./sliced-delivery.ts";
 
 export interface ThreadSetup {
@@ -29,6 +29,8 @@ export type ThreadSetupAnswer =
 
 export interface ConsensusThread extends ConsensusHost {
   readonly peerPort: number;
+  /** Resolves with undefined for a member without peers. */
+  traffic(): Promise<PeerTraffic | undefined>;
   /** See TlsPeers. */
   reload(tls: PeerTls): void;
   /** See TlsPeers. */

@@ -27,6 +27,7 @@ import { ThreadCalls } from "./thread-calls.ts";
 import { decodeCommitted, writeProposal } from "./thread-codec.ts";
 import { fromPort } from "./thread-messages.ts";
 import type { Port, ThreadCall, ThreadEvent, ThreadMessage, ThreadStatus } from "./thread-messages.ts";
+import type { PeerTraffic } from "../peers/tls-peers.ts";
 
 const unknownStatus: ThreadStatus = {
   role: "follower",
@@ -147,6 +148,10 @@ export class ThreadClient implements ConsensusHost {
 
   setAlternatives(addresses: ReadonlyMap<MemberId, string>): void {
     this.#post({ type: "setAlternatives", addresses });
+  }
+
+  async traffic(): Promise<PeerTraffic | undefined> {
+    return (await this.#calls.call({ type: "traffic" })) as PeerTraffic | undefined;
   }
 
   async loopLag(): Promise<HistogramData | undefined> {

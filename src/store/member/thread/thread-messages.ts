@@ -23,6 +23,7 @@ export type ThreadCall =
   | { readonly type: "close" }
   | { readonly type: "abandon" }
   | { readonly type: "lag" }
+  | { readonly type: "traffic" }
   // These calls go to the member.
   | { readonly type: "ping" }
   | { readonly type: "install"; readonly meta: SnapshotMeta }

@@ -20,7 +20,7 @@ export interface ThreadServerOptions {
   readonly host: ConsensusHost;
   readonly clock: Clock;
   readonly lag: LoopLag;
-  readonly peers: Pick<TlsPeers, "reload" | "setAlternatives"> | undefined;
+  readonly peers: Pick<TlsPeers, "reload" | "setAlternatives" | "traffic"> | undefined;
   /** `onHang` is called while the thread of the member does not answer. With `abort`, it must end the process. */
   readonly onHang?: (action: Extract<WatchdogAction, "handOver" | "abort">) => void;
 }
@@ -91,7 +91,7 @@ export class ThreadServer {
   }
 
   async #answer(call: ThreadCall): Promise<unknown> {
-    const { host, lag } = this.#options;
+    const { host, lag, peers } = this.#options;
     switch (call.type) {
       case "open":
         return host.open();
@@ -117,6 +117,8 @@ export class ThreadServer {
         return host.abandon();
       case "lag":
         return lag.histogram();
+      case "traffic":
+        return peers?.traffic;
       default:
         throw new Error(`member: ${call.type} is not for this thread`);
     }

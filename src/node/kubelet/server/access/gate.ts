@@ -1,8 +1,8 @@
-/** Decides which requests to port 10250 are served. API servers may do everything, without a question to the API. */
+/** Decides which requests to the kubelet's ports are served. API servers may do everything, without a question to the API. */
 import { certificateKeyExtra } from "#api/index.ts";
 import type { Logger } from "#lib/base/index.ts";
 import { RequestError } from "../request-error.ts";
-import type { Reviews, User } from "./reviews.ts";
+import type { Reviews, Target, User } from "./reviews.ts";
 
 /**
  * A `Peer` is the identity that the client certificate of a connection names. It is undefined without a certificate.
@@ -33,25 +33,37 @@ const verbs: Readonly<Record<string, string>> = {
 export interface Gate {
   /** Rejects with a RequestError unless the client may use one of the subresources. */
   check(request: Request, peer: Peer, subresources: readonly Subresource[], verb?: string): Promise<void>;
+  /** Rejects with a RequestError unless the owner of the token may get this path of the API server. */
+  checkPath(request: Request, path: string): Promise<void>;
 }
 
 export function createGate(reviews: Reviews, log: Logger): Gate {
   return {
     async check(request, peer, subresources, verb = verbs[request.method] ?? "") {
       if (peer?.type === "apiServer") return;
-      const user = await authenticate(request, peer).catch((error: unknown) => {
-        if (error instanceof RequestError) throw error;
-        log.warn("a client of the kubelet cannot be authenticated", { error });
-        return null;
-      });
-      if (user === null) throw new RequestError(401, "Unauthorized");
+      const user = await userOf(request, peer);
       for (const subresource of subresources) {
-        if (await isAllowed(user, verb, subresource)) return;
+        if (await isAllowed(user, verb, { subresource })) return;
       }
       const what = `resource=nodes, subresource(s)=[${subresources.join(" ")}]`;
       throw new RequestError(403, `Forbidden (user=${user.username}, verb=${verb}, ${what})`);
     },
+    async checkPath(request, path) {
+      const user = await userOf(request, undefined);
+      if (await isAllowed(user, "get", { path })) return;
+      throw new RequestError(403, `Forbidden (user=${user.username}, verb=get, path=${path})`);
+    },
   };
+
+  async function userOf(request: Request, peer: Peer): Promise<User> {
+    const user = await authenticate(request, peer).catch((error: unknown) => {
+      if (error instanceof RequestError) throw error;
+      log.warn("a client of the kubelet cannot be authenticated", { error });
+      return null;
+    });
+    if (user === null) throw new RequestError(401, "Unauthorized");
+    return user;
+  }
 
   async function authenticate(request: Request, peer: Peer): Promise<User | null> {
     if (peer?.type === "user") {
@@ -64,13 +76,13 @@ export function createGate(reviews: Reviews, log: Logger): Gate {
     return token === undefined ? null : reviews.userOf(token);
   }
 
-  async function isAllowed(user: User, verb: string, subresource: Subresource): Promise<boolean> {
+  async function isAllowed(user: User, verb: string, target: Target): Promise<boolean> {
     try {
-      return await reviews.isAllowed(user, verb, subresource);
+      return await reviews.isAllowed(user, verb, target);
     } catch (error) {
       log.warn("a client of the kubelet cannot be authorized", { user: user.username, error });
-      const what = `user=${user.username}, verb=${verb}, resource=nodes, subresource=${subresource}`;
-      throw new RequestError(500, `Authorization error (${what})`);
+      const what = "path" in target ? `path=${target.path}` : `resource=nodes, subresource=${target.subresource}`;
+      throw new RequestError(500, `Authorization error (user=${user.username}, verb=${verb}, ${what})`);
     }
   }
 }

@@ -12,6 +12,9 @@ export interface User {
   readonly extra?: Readonly<Record<string, readonly string[]>>;
 }
 
+/** A request needs the right to a subresource of this Node, or to a path that is no resource. */
+export type Target = { readonly subresource: string } | { readonly path: string };
+
 export interface ReviewsOptions {
   readonly world: World;
   readonly client: Client;
@@ -55,10 +58,10 @@ export class Reviews {
     );
   }
 
-  isAllowed(user: User, verb: string, subresource: string): boolean | Promise<boolean> {
+  isAllowed(user: User, verb: string, target: Target): boolean | Promise<boolean> {
     return this.#decisions.get(
-      JSON.stringify([user, verb, subresource]),
-      () => this.#reviewAccess(user, verb, subresource),
+      JSON.stringify([user, verb, target]),
+      () => this.#reviewAccess(user, verb, target),
       (isAllowed) => (isAllowed ? allowedMs : refusedMs),
     );
   }
@@ -71,9 +74,13 @@ export class Reviews {
     return { username, groups, ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) };
   }
 
-  async #reviewAccess({ username, ...rest }: User, verb: string, subresource: string): Promise<boolean> {
-    const of = { version: "v1", resource: "nodes", subresource, name: this.#options.nodeName };
-    const spec = { ...rest, user: username, resourceAttributes: { verb, ...of } };
+  async #reviewAccess({ username, ...rest }: User, verb: string, target: Target): Promise<boolean> {
+    const of = { version: "v1", resource: "nodes", name: this.#options.nodeName };
+    const attributes =
+      "path" in target
+        ? { nonResourceAttributes: { verb, ...target } }
+        : { resourceAttributes: { verb, ...of, ...target } };
+    const spec = { ...rest, user: username, ...attributes };
     const { status } = await this.#ask<SubjectAccessReview>("authorization.k8s.io", "subjectaccessreviews", spec);
     return status?.allowed === true && status.denied !== true;
   }

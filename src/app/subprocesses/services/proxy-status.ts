@@ -1,0 +1,40 @@
+/** kube-proxy's ports for its health and its mode. They ask for no credentials, so only `--proxy-health-address` opens them. */
+import { joinHostPort, repeat } from "#lib/base/index.ts";
+import { respondWithStatus, TakenPorts } from "#node/proxy/index.ts";
+import { defineComponent, started, whileRunning } from "../../components/component.ts";
+import { serviceProxy, sharedNodes } from "./proxy.ts";
+
+const retryMs = 10_000;
+
+export const proxyStatus = defineComponent({
+  name: "health port of the proxy",
+  runsIn: "services",
+  isEnabled: ({ disabled, proxyHealthAddress }) => !disabled.has("proxy") && proxyHealthAddress !== undefined,
+  needs: { running: whileRunning(serviceProxy), nodes: sharedNodes },
+  onError: "log",
+  async start({ world, config, running, nodes }) {
+    const respond = ({ url }: Request): Response =>
+      respondWithStatus(URL.parse(url, "http://proxy")?.pathname ?? "", {
+        nowMs: world.clock.now(),
+        updatedAtMs: running.current()?.proxy.updatedAtMs,
+        mode: running.current()?.mode,
+        node: nodes.get(config.nodeName),
+      });
+    const stack = new AsyncDisposableStack();
+    const taken = new TakenPorts(world.log, "correct --proxy-health-address");
+    for (const at of [
+      { hostname: config.proxyHealthAddress!, port: 10256 },
+      { hostname: "127.0.0.1", port: 10249 },
+    ]) {
+      const port = joinHostPort(at.hostname, at.port);
+      const open = (): void => {
+        const server = Bun.serve({ ...at, reusePort: false, idleTimeout: 10, fetch: respond });
+        stack.defer(() => server.stop(true));
+      };
+      await taken.attempt(port, { port, open });
+    }
+    stack.defer(repeat(world.clock, retryMs, () => taken.tryAgain()));
+    return started(taken, stack);
+  },
+  health: ({ problems }) => problems.join("\n") || undefined,
+});

@@ -1,0 +1,183 @@
+/**
+ * The ports at which the other components of the node have their metrics. A port is open only while a Service asks for it, and
+ * every request needs a token (decision 0122).
+ */
+import { type Client, createWorkQueue, type Informer, resourceReferences, type WorkQueue } from "#api/client/index.ts";
+import {
+  formatMetricsPorts,
+  type MeasuredComponent,
+  measuredComponents,
+  metricsPortsAnnotation,
+  metricsRequestOf,
+} from "#api/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
+import { type RequestServer, serveRequests } from "#lib/http/io.ts";
+import { prometheusType } from "#lib/metrics/index.ts";
+import type { KeyPair } from "#lib/pki/index.ts";
+import { createGate, type Gate } from "./access/gate.ts";
+import { Reviews } from "./access/reviews.ts";
+import { RequestError } from "./request-error.ts";
+
+export interface MetricsPortsOptions {
+  readonly world: World;
+  /** The client acts as the node. */
+  readonly client: Client;
+  readonly nodeName: string;
+  readonly services: Informer<Service>;
+  readonly nodes: Informer<Node>;
+  /** The node runs these components. */
+  readonly components: readonly MeasuredComponent[];
+  /** Resolves with Prometheus' text format. */
+  readonly read: (component: MeasuredComponent) => Promise<string>;
+  /** `address` is that of the node in the pod network. */
+  readonly address: string;
+  readonly tls: KeyPair;
+  readonly network: {
+    hasHostPort(port: number): boolean;
+    admitToGateway(ports: readonly number[]): void;
+  };
+}
+
+const headBytesMax = 32 * 1024;
+const heldBytesMax = { strangers: 2 * 1024 * 1024, users: 16 * 1024 * 1024 };
+
+export class MetricsPorts {
+  readonly #options: MetricsPortsOptions;
+  readonly #gate: Gate;
+  readonly #queue: WorkQueue;
+  readonly #subscriptions = new DisposableStack();
+  readonly #servers = new Map<MeasuredComponent, RequestServer>();
+  #tls: KeyPair;
+  #problems: readonly string[] = [];
+
+  constructor(options: MetricsPortsOptions) {
+    const { world, nodeName, services, nodes } = options;
+    this.#options = options;
+    this.#tls = options.tls;
+    this.#gate = createGate(new Reviews(options), world.log);
+    this.#queue = createWorkQueue({ world, name: "metrics-ports", reconcile: () => this.#reconcile() });
+    const wake = () => this.#queue.add(nodeName);
+    void services.synced.then(wake);
+    this.#subscriptions.defer(
+      services.subscribe(({ object }) => {
+        if (object.metadata.namespace === "kube-system") wake();
+      }),
+    );
+    this.#subscriptions.defer(
+      nodes.subscribe(({ object }) => {
+        if (object.metadata.name === nodeName && annotationOf(object) !== this.#describePorts()) wake();
+      }),
+    );
+  }
+
+  /** `problems` says why monitoring does not find the ports that it has asked for. */
+  get problems(): readonly string[] {
+    return this.#problems;
+  }
+
+  /** New connections use this certificate. */
+  reload(tls: KeyPair): void {
+    this.#tls = tls;
+    for (const [component, server] of this.#servers) {
+      if (measuredComponents[component].hasTls) server.reload(materialOf(tls));
+    }
+  }
+
+  /** The annotation stays, so monitoring reports the components as down. A write that is under way is not awaited. */
+  async stop(): Promise<void> {
+    this.#subscriptions.dispose();
+    void this.#queue.stop();
+    await Promise.all(Array.from(this.#servers.values(), (server) => server.close()));
+  }
+
+  async #reconcile(): Promise<void> {
+    if (!this.#options.services.hasSynced) return;
+    try {
+      this.#followServices();
+      await this.#publish();
+      this.#problems = [];
+    } catch (error) {
+      const remedy = "Remove that cause; the node tries again within a minute.";
+      this.#problems = [
+        `Monitoring does not find the metrics of this node's components: ${errorMessage(error)}. ${remedy}`,
+      ];
+      throw error;
+    }
+  }
+
+  #followServices(): void {
+    const { services, components, network } = this.#options;
+    const wanted = new Set(Array.from(services.list(), (service) => metricsRequestOf(service)?.component));
+    for (const component of components) {
+      if (wanted.has(component)) {
+        this.#servers.getOrInsertComputed(component, () => this.#open(component));
+      } else {
+        void this.#servers.get(component)?.close();
+        this.#servers.delete(component);
+      }
+    }
+    network.admitToGateway(Array.from(this.#servers.values(), ({ port }) => port));
+  }
+
+  async #publish(): Promise<void> {
+    const { client, nodeName: name, nodes } = this.#options;
+    const node = nodes.get(name);
+    const ports = this.#describePorts();
+    if (node === undefined || annotationOf(node) === ports) return;
+    const patch = { metadata: { annotations: { [metricsPortsAnnotation]: ports || null } } };
+    await client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" });
+  }
+
+  #describePorts(): string {
+    const { address } = this.#options;
+    return formatMetricsPorts(Array.from(this.#servers, ([component, { port }]) => ({ component, address, port })));
+  }
+
+  /** Takes any free port if the usual one is taken. A pod with the same host port would get the requests, with their tokens. */
+  #open(component: MeasuredComponent): RequestServer {
+    const { network } = this.#options;
+    const usual = measuredComponents[component].port;
+    try {
+      if (!network.hasHostPort(usual)) return this.#listen(component, usual);
+    } catch (error) {
+      if ((error as { code?: string }).code !== "EADDRINUSE") throw error;
+    }
+    const server = this.#listen(component, 0);
+    if (!network.hasHostPort(server.port)) return server;
+    void server.close();
+    throw new Error(`a pod has the host port ${server.port}`);
+  }
+
+  #listen(component: MeasuredComponent, port: number): RequestServer {
+    const { world, address } = this.#options;
+    return serveRequests({
+      hostname: address,
+      port,
+      tls: measuredComponents[component].hasTls ? materialOf(this.#tls) : undefined,
+      clock: world.clock,
+      log: world.log,
+      headBytesMax,
+      heldBytesMax,
+      onClient: (client) => async (request) => {
+        const response = await this.#respond(component, request);
+        if (response.ok) client.trust();
+        return response;
+      },
+    });
+  }
+
+  async #respond(component: MeasuredComponent, request: Request): Promise<Response> {
+    try {
+      await this.#gate.checkPath(request, "/metrics");
+      if (new URL(request.url).pathname !== "/metrics") throw new RequestError(404, "404 page not found");
+      return new Response(await this.#options.read(component), { headers: { "Content-Type": prometheusType } });
+    } catch (error) {
+      return new Response(`${errorMessage(error)}\n`, { status: error instanceof RequestError ? error.status : 503 });
+    }
+  }
+}
+
+const annotationOf = ({ metadata }: Node): string => metadata.annotations?.[metricsPortsAnnotation] ?? "";
+
+const materialOf = ({ certificate, key }: KeyPair) => ({ cert: certificate, key });

@@ -1,0 +1,43 @@
+import { expect, test } from "bun:test";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { Semaphore } from "#lib/base/index.ts";
+import { FolderUsage } from "./folder-usage.ts";
+
+const disk = { device: "vda", totalBytes: 9000, usedBytes: 8000, availableBytes: 1000, inodes: 900, inodesFree: 100 };
+
+function setUp(ofFolder = disk) {
+  const world = createFakeWorld();
+  const files = { bytes: 30, counts: 0 };
+  const host = {
+    fileSystem: async (path: string) => (path === "/volumes" ? disk : ofFolder),
+    async diskUsage() {
+      files.counts++;
+      return { bytes: files.bytes, inodes: 3 };
+    },
+  };
+  return { world, files, folder: new FolderUsage({ world, host, path: "/volumes/a", turn: new Semaphore(1) }) };
+}
+
+test("a folder uses what its files take, and has left what its size and the disk allow", async () => {
+  const { folder } = setUp();
+  expect(await folder.read(100)).toMatchObject({ usedBytes: 30, availableBytes: 70, totalBytes: 100, inodes: 103 });
+  expect(await folder.read(5000)).toMatchObject({ usedBytes: 30, availableBytes: 1000, totalBytes: 1030 });
+  expect(await folder.read(10)).toMatchObject({ usedBytes: 30, availableBytes: 0, totalBytes: 30 });
+});
+
+test("files are counted at most once a minute, and only the first count is awaited", async () => {
+  const { world, files, folder } = setUp();
+  await folder.read(100);
+  files.bytes = 50;
+  await folder.read(100);
+  await world.advance(60_000);
+  expect([files.counts, (await folder.read(100)).usedBytes]).toEqual([1, 30]);
+  await world.settle();
+  expect([files.counts, (await folder.read(100)).usedBytes]).toEqual([2, 50]);
+});
+
+test("a folder with a quota is not counted", async () => {
+  const quota = { ...disk, totalBytes: 100, usedBytes: 40, availableBytes: 60 };
+  const { files, folder } = setUp(quota);
+  expect([await folder.read(100), files.counts]).toEqual([quota, 0]);
+});
