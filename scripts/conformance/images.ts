@@ -19,6 +19,8 @@ const webServer = (pages: LayerName): Image => ({
 
 /** By repository. Every tag of a repository has the same files. */
 export const images: Readonly<Record<string, Image>> = {
+  // The specs of devices that involve no kubelet only run a shell in this image. It does not contain the CSI driver.
+  "sig-storage/hostpathplugin": { layers: ["busybox"], config: {} },
   "e2e-test-images/agnhost": { layers: ["debian", "agnhost"], config: { Entrypoint: ["/agnhost"], Cmd: ["pause"] } },
   "e2e-test-images/busybox": { layers: ["busybox"], config: { Cmd: ["sh"] } },
   "e2e-test-images/glibc-dns-testing": { layers: ["debian"], config: { Cmd: ["bash"] } },
