@@ -339,3 +339,8 @@ describe("version 2", () => {
     expect(buildOpenApiV2(resources.slice(1)).hash).not.toBe(v2.hash);
   });
 });
+
+test("a kind in lower case begins a new word in the id of an operation", () => {
+  const { paths } = document("api/v1", buildOpenApiV3([{ ...resources[0]!, kind: "postgresql" }]));
+  expect(paths["/api/v1/pods"]!["get"]!.operationId).toBe("listCoreV1PostgresqlForAllNamespaces");
+});

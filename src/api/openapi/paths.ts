@@ -292,7 +292,7 @@ function operationId(resource: ResourceDefinition, verb: string, suffix: string)
   const [, main, rest] = /^([a-z]+)(.*)$/.exec(verb)!;
   const home = `${upperFirst(tagOf(resource.group))}${upperFirst(camelCase(resource.version))}`;
   const scope = resource.namespaced && suffix !== "ForAllNamespaces" ? "Namespaced" : "";
-  return `${main}${home}${rest}${scope}${resource.kind}${suffix}`;
+  return `${main}${home}${upperFirst(camelCase(`${rest}${scope}${resource.kind}${suffix}`))}`;
 }
 
 /** Turns `rbac.authorization.k8s.io` into `rbacAuthorization`, and `cert-manager.io` into `certManagerIo`. */
