@@ -11,7 +11,15 @@ const serverRules: Readonly<Record<string, Partial<ResourceDefinition>>> = {
   apiservices: registrationRules,
 };
 
-export const withServerRules = (definition: ResourceDefinition): ResourceDefinition => ({
-  ...definition,
-  ...serverRules[definition.plural],
-});
+/** The kind's own rules for creations and updates stay in force. */
+export function withServerRules(definition: ResourceDefinition): ResourceDefinition {
+  const rules = serverRules[definition.plural];
+  if (rules === undefined) return { ...definition };
+  const both = [definition, rules];
+  return {
+    ...definition,
+    ...rules,
+    validateCreate: (object) => both.flatMap((each) => each.validateCreate?.(object) ?? []),
+    validateUpdate: (next, old) => both.flatMap((each) => each.validateUpdate?.(next, old) ?? []),
+  };
+}

@@ -224,3 +224,14 @@ test("an expression that does not compile or has another type is refused when it
     ],
   ]);
 });
+
+test("a policy is refused by the rules of its kind and by those of the compiler", async () => {
+  await using api = await startServer();
+  const matchConstraints = { resourceRules: [{ ...rule("configmaps"), operations: ["DELETE"] }] };
+  const spec = { matchConstraints, mutations: [jsonPatch("[")], reinvocationPolicy: "Never" };
+  const { body } = await api.call("POST", policies, { metadata: { name: "p" }, spec });
+  expect(body.details.causes).toMatchObject([
+    { field: "spec.matchConstraints.resourceRules.operations" },
+    { field: "spec.mutations[0].jsonPatch.expression" },
+  ]);
+});

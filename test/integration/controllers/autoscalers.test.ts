@@ -67,8 +67,8 @@ test("the range holds without any metric, and what is wrong is in the conditions
   await cluster.hasReason("web", "ScalingActive", "FailedGetObjectMetric");
   await autoscale(cluster, "rival", {});
   await cluster.hasReason("rival", "ScalingActive", "AmbiguousSelector");
-  await autoscale(cluster, "node", { scaleTargetRef: { apiVersion: "v1", kind: "Node", name: "n1" } });
-  await cluster.hasReason("node", "AbleToScale", "FailedGetScale");
+  await autoscale(cluster, "job", { scaleTargetRef: { apiVersion: "batch/v1", kind: "Job", name: "once" } });
+  await cluster.hasReason("job", "AbleToScale", "FailedGetScale");
   await expect(autoscale(cluster, "cpu", { minReplicas: 0, metrics: [] })).rejects.toThrow(
     "at least one Object or External metric",
   );
