@@ -86,3 +86,12 @@ test("an ephemeral claim is created and deleted with its pod", async () => {
   await client.delete(pods, { name: "user", namespace: "default" }, { gracePeriodSeconds: 0 });
   await cluster.until(() => !claims.get("default/user-scratch"), claims);
 });
+
+test("a claim of a volume whose file system has not grown yet has the former size", async () => {
+  await using cluster = await startCluster({ controllers: true });
+  const claims = cluster.informers.informer(persistentVolumeClaims);
+  const annotations = { "volume.alpha.kubernetes.io/pre-resize-capacity": "512Mi" };
+  await cluster.client.create(persistentVolumes, { ...newVolume("disk"), metadata: { name: "disk", annotations } });
+  await cluster.client.create(persistentVolumeClaims, newClaim("data", ""));
+  expect(await cluster.until(() => claims.get("default/data")?.status?.capacity, claims)).toEqual({ storage: "512Mi" });
+});

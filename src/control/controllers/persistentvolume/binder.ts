@@ -23,6 +23,7 @@ import {
   provisionerAnnotations,
   referenceToClaim,
   selectedNodeAnnotation,
+  usableCapacityOf,
 } from "./match.ts";
 
 const {
@@ -60,9 +61,9 @@ export const claimBinder = defineController({
       const taken = volume.spec?.claimRef?.uid ? volume : await take(claim, volume);
       const isComplete = claim.spec?.volumeName && claim.metadata.annotations?.[bindCompletedAnnotation];
       const bound = isComplete ? claim : await complete(claim, taken);
-      const { accessModes, capacity, volumeAttributesClassName } = taken.spec!;
+      const { accessModes, volumeAttributesClassName } = taken.spec!;
       // Later changes are reported by the resizer and the kubelet, when they have taken effect.
-      const first = { capacity, currentVolumeAttributesClassName: volumeAttributesClassName };
+      const first = { capacity: usableCapacityOf(taken), currentVolumeAttributesClassName: volumeAttributesClassName };
       await setStatus(bound, { phase: "Bound", accessModes, ...(bound.status?.phase === "Bound" ? {} : first) });
     }
 

@@ -80,3 +80,12 @@ const sizeOf = ({ spec }: PersistentVolume) => tryParseQuantity(spec?.capacity?.
 function compareSizes(a: PersistentVolume, b: PersistentVolume): number {
   return compareQuantities(sizeOf(a), sizeOf(b)) || (a.metadata.name! < b.metadata.name! ? -1 : 1);
 }
+
+/** The resizer of a driver sets this annotation on a volume that has grown, until its file system has followed. */
+const preResizeAnnotation = "volume.alpha.kubernetes.io/pre-resize-capacity";
+
+/** Returns the first capacity of a claim of this volume. One below the claim's request makes the resizer finish its work. */
+export function usableCapacityOf({ metadata, spec }: PersistentVolume): Record<string, string> | undefined {
+  const storage = metadata.annotations?.[preResizeAnnotation];
+  return storage !== undefined && tryParseQuantity(storage) !== undefined ? { storage } : spec?.capacity;
+}
