@@ -175,6 +175,26 @@ test.each([
   expect(s.driver.order.filter((each) => each !== "stage")).toEqual([...undone]);
 });
 
+test("an unstage that fails holds up no pod, is a problem, and is tried again also after a restart", async () => {
+  await using s = await start();
+  const { t, driver } = s;
+  driver.onCall.unstage = () => Promise.reject(new RpcError("Internal", "the device is busy"));
+  await s.bind();
+  for (const name of ["first", "second"]) {
+    await t.createPod(name, user);
+    await t.untilPhase(name, "Running");
+    expect(t.kubelet.problems()).toEqual([]);
+    await s.remove(name);
+    await s.pass(() => t.kubelet.problems().join().includes("the device is busy"));
+  }
+  expect(driver.requests("stage")).toHaveLength(2);
+
+  await t.restart();
+  expect(driver.staged.size).toBe(1);
+  delete driver.onCall.unstage;
+  await s.pass(() => driver.staged.size === 0 && t.kubelet.problems().length === 0);
+});
+
 test("an inline volume gets tokens and its Secret, and is published again and again", async () => {
   const tokenRequests = [{ audience: "vault" }];
   await using s = await start({ volumeLifecycleModes: ["Ephemeral"], tokenRequests, requiresRepublish: true });

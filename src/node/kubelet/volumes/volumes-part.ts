@@ -32,7 +32,7 @@ export interface VolumesPart extends Disposable {
   readonly measureClaims: PodStorage["measure"];
   /** Returns the uids of the pods for which drivers have prepared or mounted something. */
   readonly podsOfDrivers: () => readonly string[];
-  /** Says what keeps backup agents from volumes, and pods from devices. */
+  /** Says what is wrong with the views of volumes, with CSI drivers, and with the devices of pods. */
   readonly problems: () => readonly string[];
   /** Tells `listener` the uid of a pod whose sources have changed. Undefined means all pods: a driver has registered. */
   onChange(listener: (podUid: string | undefined) => void): void;
@@ -142,7 +142,7 @@ export function createVolumesPart(
     wasFrozen: (podUid, sinceMs) => storage.freezes.wasFrozen(podUid, sinceMs),
     measureClaims: (pod) => storage.pods.measure(pod),
     podsOfDrivers: () => [...devices.podUids(), ...storage.csi.podUids()],
-    problems: () => [...views.problems, ...allocations.problems([...boundPods()])],
+    problems: () => [...views.problems, ...storage.csi.problems, ...allocations.problems([...boundPods()])],
     onChange: (listener) => void listeners.push(listener),
     async load() {
       storage.local.recover();
@@ -159,6 +159,7 @@ export function createVolumesPart(
       for (const each of [
         certificates,
         plugins,
+        storage.csi,
         storage.drivers,
         storage.inventory,
         drivers,

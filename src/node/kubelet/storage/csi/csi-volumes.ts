@@ -6,13 +6,15 @@
  *
  * The controller detaches only volumes that are not in `volumesInUse`. So the node reports a volume before it looks at
  * the attachment, and no volume is detached while it is mounted.
+ *
+ * A pod waits for its unpublish, but not for an unstage that fails, as upstream. Its record then passes to `noPod`.
  */
 import { dirname } from "node:path/posix";
 import { attachmentName, csiDigest, isReason, storageBytes, uniqueVolumeName } from "#api/index.ts";
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";
-import { KeyedLock, sleep, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, KeyedLock, sleep, type World } from "#lib/base/index.ts";
 import { type Code, type Init, RpcError } from "#lib/grpc/index.ts";
 import type { KubeletHost } from "../../host.ts";
 import type { PluginCall, PluginMethod } from "../../plugins/plugin-call.ts";
@@ -22,7 +24,7 @@ import { readSecret, requestTokens } from "./credentials.ts";
 import type { CsiDrivers } from "./csi-drivers.ts";
 import { entriesOf, nodeCapabilities, nodeService, usageUnits } from "./node-api.ts";
 import { type CsiPlan, digestInputOf, planCsiVolume } from "./plan.ts";
-import { type VolumeRecord, VolumeRecords } from "./volume-records.ts";
+import { noPod, type VolumeRecord, VolumeRecords } from "./volume-records.ts";
 
 export interface CsiVolumesOptions {
   readonly world: World;
@@ -40,6 +42,7 @@ export interface CsiVolumesOptions {
 }
 
 const republishMs = 60_000;
+const unstageRetry = { firstMs: 500, maxMs: 120_000 } as const;
 /** A node may not watch VolumeAttachments, so it asks: often at first, then once a second. */
 const attachmentPoll = { firstMs: 20, maxMs: 1_000, timeoutMs: 120_000 } as const;
 /** After these the driver may still be at work, or may have finished unseen. After others it has mounted nothing. */
@@ -56,6 +59,10 @@ export class CsiVolumes implements VolumePlugin {
    * have restarted.
    */
   readonly #staged = new Set<string>();
+  /** `#unstageFailures` has the last error for each record of `noPod`, by its staging path. */
+  readonly #unstageFailures = new Map<string, string>();
+  #cancelUnstage: Cancel | undefined;
+  #isStopped = false;
 
   constructor(options: CsiVolumesOptions) {
     this.#options = options;
@@ -72,6 +79,20 @@ export class CsiVolumes implements VolumePlugin {
         .catch((error: unknown) => world.log.info("no folder for drivers", { directory, error }));
     }
     await this.#records.load();
+    this.#unstageLater();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelUnstage?.();
+  }
+
+  get problems(): readonly string[] {
+    return this.#recordsOf(noPod).flatMap(({ driverName, specVolID, stagedAt }) => {
+      const failure = this.#unstageFailures.get(stagedAt);
+      if (failure === undefined) return [];
+      return `The driver ${driverName} does not unstage the volume ${specVolID}, so it stays on this node: ${failure}. Repair the driver; the node tries again.`;
+    });
   }
 
   /** Returns the names for `volumesInUse` of the Node. */
@@ -80,7 +101,7 @@ export class CsiVolumes implements VolumePlugin {
   }
 
   podUids(): readonly string[] {
-    return this.#records.all.map(({ podUid }) => podUid);
+    return this.#records.all.map(({ podUid }) => podUid).filter((uid) => uid !== noPod);
   }
 
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined {
@@ -90,12 +111,28 @@ export class CsiVolumes implements VolumePlugin {
 
   async tearDown(podUid: string): Promise<void> {
     const failures: unknown[] = [];
-    for (const record of this.#records.all.filter((each) => each.podUid === podUid)) {
+    for (const record of this.#recordsOf(podUid)) {
       await this.#locks
         .run(uniqueNameOf(record), () => this.#release(record))
         .catch((error: unknown) => failures.push(error));
     }
     if (failures.length > 0) throw failures[0];
+  }
+
+  #recordsOf(podUid: string): readonly VolumeRecord[] {
+    return this.#records.all.filter((each) => each.podUid === podUid);
+  }
+
+  #unstageLater(pauseMs: number = unstageRetry.firstMs): void {
+    const { clock, log } = this.#options.world;
+    this.#cancelUnstage?.();
+    if (this.#isStopped || this.#recordsOf(noPod).length === 0) return;
+    this.#cancelUnstage = clock.after(pauseMs, () => {
+      this.tearDown(noPod).catch((error: unknown) => {
+        log.debug("a volume is still staged", { error });
+        this.#unstageLater(Math.min(pauseMs * 2, unstageRetry.maxMs));
+      });
+    });
   }
 
   async #setUp(driver: string, request: VolumeRequest): Promise<ReadyVolume> {
@@ -188,6 +225,8 @@ export class CsiVolumes implements VolumePlugin {
       });
     });
     this.#staged.add(stagingPath);
+    const left = this.#recordsOf(noPod).find(({ stagedAt }) => stagedAt === stagingPath);
+    if (left) await this.#release(left);
   }
 
   async #publish(plan: CsiPlan, record: VolumeRecord, { publishContext, object, pod }: PublishFacts): Promise<void> {
@@ -245,13 +284,26 @@ export class CsiVolumes implements VolumePlugin {
       await this.#records.save({ ...record, publishedAt: "" });
     }
     const isLast = this.#records.all.filter(({ stagedAt }) => stagedAt === stagingPath).length === 1;
-    if (stagingPath && isLast) {
-      this.#staged.delete(stagingPath);
+    if (stagingPath && isLast) await this.#unstageOrPassOn(record);
+    await this.#records.remove(record);
+    if (record.podUid === noPod) this.#unstageFailures.delete(stagingPath);
+    if (record.attachmentID) this.#options.onInUseChanged();
+  }
+
+  /** Rejects if the volume stays staged, and `noPod` has a record of its name already. */
+  async #unstageOrPassOn(record: VolumeRecord): Promise<void> {
+    const { driverName, volumeHandle: volumeId, stagedAt: stagingPath } = record;
+    this.#staged.delete(stagingPath);
+    try {
       await this.#call(driverName, nodeService.unstage, { volumeId, stagingPath }).catch(unlessVolumeIsGone);
       await this.#removeMountPoint(stagingPath);
+    } catch (error) {
+      if (record.podUid === noPod) this.#unstageFailures.set(stagingPath, errorMessage(error));
+      const left = { ...record, podUid: noPod, publishedAt: "" };
+      if (this.#records.get(left)) throw error;
+      await this.#records.save(left);
+      this.#unstageLater();
     }
-    await this.#records.remove(record);
-    if (record.attachmentID) this.#options.onInUseChanged();
   }
 
   /** The directory of the volume goes with it. Those above stay, because drivers may have them mounted. */

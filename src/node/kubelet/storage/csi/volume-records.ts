@@ -15,11 +15,14 @@ export interface VolumeRecord {
   /** `attachmentID` is the name of the VolumeAttachment. It is empty if the volume needs none. */
   readonly attachmentID: string;
   readonly volumeLifecycleMode: "Persistent" | "Ephemeral";
+  /** `podUid` is `noPod` for a volume that its last pod has left, and that the driver has not unstaged yet. */
   readonly podUid: string;
   /** `stagedAt` is empty if the driver has certainly mounted nothing. */
   readonly stagedAt: string;
   readonly publishedAt: string;
 }
+
+export const noPod = "";
 
 export interface VolumeRecordsOptions {
   readonly host: KubeletHost;
@@ -57,15 +60,15 @@ export class VolumeRecords {
 
   async remove(name: RecordName): Promise<void> {
     const { host, root } = this.#options;
-    await host.storage.removeMountPoint(this.#fileOf(name), `${root}/pods`);
+    await host.storage.removeMountPoint(this.#fileOf(name), `${root}/${name.podUid === noPod ? "plugins" : "pods"}`);
     this.#records.delete(this.#fileOf(name));
   }
 
   /** Reads the records of the last run. Those of another kubelet with the same root are left alone. */
   async load(): Promise<void> {
     const { host, root, log, nodeName } = this.#options;
-    for (const podUid of await host.list(`${root}/pods`)) {
-      for (const specVolID of await host.list(csiDirectoryOf(root, podUid))) {
+    for (const podUid of [noPod, ...(await host.list(`${root}/pods`))]) {
+      for (const specVolID of await host.list(this.#directoryOf(podUid))) {
         const file = this.#fileOf({ podUid, specVolID });
         try {
           const content = await host.readFile(file);
@@ -80,6 +83,11 @@ export class VolumeRecords {
   }
 
   #fileOf({ podUid, specVolID }: RecordName): string {
-    return `${csiDirectoryOf(this.#options.root, podUid)}/${specVolID}/vol_data.json`;
+    return `${this.#directoryOf(podUid)}/${specVolID}/vol_data.json`;
+  }
+
+  #directoryOf(podUid: string): string {
+    const { root } = this.#options;
+    return podUid === noPod ? `${root}/plugins/kubun.dev/unstaging` : csiDirectoryOf(root, podUid);
   }
 }
