@@ -61,10 +61,14 @@ export function commandFor({ namespace }: ProblemObject, words: string): string 
   return `agent ${words}${namespace && namespace !== "default" ? ` -n ${namespace}` : ""}`;
 }
 
-/** Returns the fields `object` and `command` of a finding about which `agent describe` tells more. */
-export function described(kind: string, metadata: ObjectMeta): Pick<Finding, "object" | "command"> {
+/**
+ * Returns the fields `object` and `command` of a finding about which `agent describe` tells more. The kinds of kubun need
+ * their `group`, because installed software may have a kind of the same name.
+ */
+export function described(kind: string, metadata: ObjectMeta, group?: string): Pick<Finding, "object" | "command"> {
   const object = objectOf(kind, metadata);
-  return { object, command: commandFor(object, `describe ${kind.toLowerCase()}/${object.name}`) };
+  const type = group === undefined ? kind : `${kind}.${group}`;
+  return { object, command: commandFor(object, `describe ${type.toLowerCase()}/${object.name}`) };
 }
 
 export const lastSeen = (event: Event): string | undefined =>

@@ -170,7 +170,7 @@ export const problemTexts = {
   BackupNotDeleted: {
     what: "The data of the old backup {name} cannot be deleted.",
     remedy:
-      'Remove the cause, and the cluster tries again within a minute. "agent delete backup {name}" leaves the data where it is.',
+      'Remove the cause, and the cluster tries again within a minute. "agent delete backup.kubun.dev {name}" leaves the data where it is.',
   },
   BackupScheduleInvalid: {
     what: "The schedule {name} makes no backups, because its times cannot be read.",
@@ -182,11 +182,11 @@ export const problemTexts = {
   },
   RestoreFailing: {
     what: "A restore from the backup {backup} does not get on.",
-    remedy: 'Remove the cause, and it goes on by itself. "agent delete restore {name}" gives it up.',
+    remedy: 'Remove the cause, and it goes on by itself. "agent delete restore.kubun.dev {name}" gives it up.',
   },
   RestoreFailed: {
     what: "A restore from the backup {backup} has failed. No files were replaced.",
-    remedy: 'Remove the cause and restore again. "agent delete restore {name}" ends this problem.',
+    remedy: 'Remove the cause and restore again. "agent delete restore.kubun.dev {name}" ends this problem.',
   },
   VolumeRestoring: {
     what: "The files of the volume are being restored from a backup.",

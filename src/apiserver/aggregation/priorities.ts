@@ -42,9 +42,12 @@ const versions: Readonly<Record<string, number>> = {
 const versionDefault = 15;
 /** Custom resources have this priority. */
 const custom: Priority = { group: 1000, version: 100 };
+/** The kinds of kubun come after all that a user installs, so that `kubectl get backups` means those of Velero. */
+const ownGroupPriority = 1;
 
 export const isBuiltInGroup = (group: string): boolean => Object.hasOwn(groups, group);
-export const groupPriority = (group: string): number => groups[group] ?? custom.group;
+export const groupPriority = (group: string): number =>
+  groups[group] ?? (group === "kubun.dev" ? ownGroupPriority : custom.group);
 
 export function versionPriority(group: string, version: string): number {
   return isBuiltInGroup(group) ? (versions[`${group}/${version}`] ?? versionDefault) : custom.version;

@@ -114,7 +114,7 @@ async function writeDataDirectory(
   else {
     io.out(
       `restored ${saved.metadata.name}, as of ${saved.status!.startTime}, into ${dataDirectory}: a new cluster with one server.\n` +
-        `Each pod starts when its files are back. "agent get restores" shows the progress.\n${describeNodes(outcome.nodes)}`,
+        `Each pod starts when its files are back. "agent get restores.kubun.dev" shows the progress.\n${describeNodes(outcome.nodes)}`,
     );
   }
   return true;

@@ -186,7 +186,7 @@ async function follow(io: Io, client: Client, restore: Restore): Promise<Restore
     warningOf: ({ metadata, status }) =>
       status?.error &&
       `${oneLine(status.error)}\nThe cluster tries again, also if this command ends. ` +
-        `To cancel that: agent delete restore ${metadata.name}`,
+        `To cancel that: agent delete restore.kubun.dev ${metadata.name}`,
   });
   if (ended === undefined) throw new UsageError("the restore was cancelled");
   return ended;

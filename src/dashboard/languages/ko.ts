@@ -169,7 +169,8 @@ const problemTexts: ProblemTexts = {
   },
   BackupNotDeleted: {
     what: "오래된 {name} 백업의 데이터를 삭제할 수 없습니다.",
-    remedy: '원인을 없애면 클러스터가 1분 안에 다시 시도합니다. "agent delete backup {name}"은 데이터를 그대로 둡니다.',
+    remedy:
+      '원인을 없애면 클러스터가 1분 안에 다시 시도합니다. "agent delete backup.kubun.dev {name}"은 데이터를 그대로 둡니다.',
   },
   BackupScheduleInvalid: {
     what: "{name} 일정의 시각을 읽을 수 없어 백업이 만들어지지 않습니다.",
@@ -181,11 +182,11 @@ const problemTexts: ProblemTexts = {
   },
   RestoreFailing: {
     what: "{backup} 백업의 복원이 진행되지 않습니다.",
-    remedy: '원인을 없애면 자동으로 계속됩니다. "agent delete restore {name}"을 실행하면 복원을 포기합니다.',
+    remedy: '원인을 없애면 자동으로 계속됩니다. "agent delete restore.kubun.dev {name}"을 실행하면 복원을 포기합니다.',
   },
   RestoreFailed: {
     what: "{backup} 백업의 복원이 실패했습니다. 교체된 파일은 없습니다.",
-    remedy: '원인을 없애고 다시 복원하세요. "agent delete restore {name}"을 실행하면 이 문제가 사라집니다.',
+    remedy: '원인을 없애고 다시 복원하세요. "agent delete restore.kubun.dev {name}"을 실행하면 이 문제가 사라집니다.',
   },
   VolumeRestoring: {
     what: "백업에서 볼륨의 파일을 복원하고 있습니다.",

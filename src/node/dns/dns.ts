@@ -151,7 +151,8 @@ class NodeDns implements Dns {
     this.#followResolvConf();
     const [error] = this.#config.errors;
     const ignored =
-      error && `An entry of the DNSConfig is ignored: ${formatFieldError(error)}. Run "agent edit dnsconfig default".`;
+      error &&
+      `An entry of the DNSConfig is ignored: ${formatFieldError(error)}. Run "agent edit dnsconfig.kubun.dev default".`;
     return (
       [...(ignored ? [ignored] : []), ...this.#forwarders.problems(), ...this.#wildcards.problems()].join("\n") ||
       undefined

@@ -141,7 +141,7 @@ class Forwarder {
     const repair = this.#fault === "looping" ? "Let them ask another server" : "Repair them or the way to them";
     return zone === undefined
       ? `${subject} ${fault}, so pods cannot look up outside names. ${repair}, or name others in that file or for the zone "." of a DNSConfig.`
-      : `${subject} ${fault}. ${repair}, or name others with "agent edit dnsconfig default".`;
+      : `${subject} ${fault}. ${repair}, or name others with "agent edit dnsconfig.kubun.dev default".`;
   }
 
   close(): void {

@@ -1,6 +1,7 @@
 /** Discovery and OpenAPI documents for custom resources. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
+import { eventually } from "../../support/eventually.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
@@ -197,4 +198,14 @@ test("the deletion of a StorageClass returns the object, as its document says", 
   expect(paths[`${path}/{name}`].delete.responses[200].content["application/json"].schema.$ref).toEndWith(
     ".StorageClass",
   );
+});
+
+test("an installed group comes before that of kubun, so kubectl takes its kind for a name that both have", async () => {
+  await define(
+    cluster,
+    definition("velero.io", [version("v1", anything)], { names: { plural: "backups", kind: "Backup" } }),
+  );
+  const names = async () => (await cluster.api.call("GET", "/apis")).body.groups.map(({ name }: Schema) => name);
+  await eventually("the kinds of kubun", async () => (await names()).includes("kubun.dev"));
+  expect((await names()).slice(-2)).toEqual(["velero.io", "kubun.dev"]);
 });

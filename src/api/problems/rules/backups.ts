@@ -22,7 +22,7 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
       yield {
         code,
         severity: "critical",
-        ...described("Backup", failed.metadata),
+        ...described("Backup", failed.metadata, "kubun.dev"),
         since,
         parameters,
         detail: errors[0],
@@ -32,7 +32,7 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
       yield {
         code: "BackupLate",
         severity: "critical",
-        ...described("BackupSchedule", metadata),
+        ...described("BackupSchedule", metadata, "kubun.dev"),
         since: status!.lateTime,
         parameters,
       };
@@ -43,13 +43,13 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
       yield {
         code: "BackupVerificationFailed",
         severity: "critical",
-        ...described("Backup", damaged.metadata),
+        ...described("Backup", damaged.metadata, "kubun.dev"),
         since,
         parameters,
         detail,
       };
     } else if (newest && lastVerificationTime === undefined && !isVerifying) {
-      const { object } = described("Backup", newest.metadata);
+      const { object } = described("Backup", newest.metadata, "kubun.dev");
       yield {
         code: "BackupNotVerified",
         severity: "warning",
@@ -64,12 +64,12 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
     yield {
       code: "BackupNotDeleted",
       severity: "warning",
-      ...described("Backup", undeleted.metadata),
+      ...described("Backup", undeleted.metadata, "kubun.dev"),
       detail: undeleted.status!.discardError,
     };
   }
   for (const { metadata, spec, status } of backupSchedules) {
-    const common = { severity: "critical", ...described("BackupSchedule", metadata) } as const;
+    const common = { severity: "critical", ...described("BackupSchedule", metadata, "kubun.dev") } as const;
     if (status?.message) yield { code: "BackupScheduleInvalid", ...common, detail: status.message };
     if (spec.suspend && metadata.annotations?.[suspendedByRestoreAnnotation])
       yield { code: "BackupScheduleSuspended", ...common, severity: "warning" };
@@ -80,7 +80,7 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
     yield {
       code,
       severity: "critical",
-      ...described("Restore", metadata),
+      ...described("Restore", metadata, "kubun.dev"),
       parameters: { backup: spec.backupName },
       detail: status.error,
     };

@@ -121,7 +121,13 @@ export function* nodePoolProblems({ nodePools = [] }: ClusterState, context: Rul
       const condition = findCondition(status?.conditions, type);
       const since = condition?.lastTransitionTime;
       if (condition?.status !== "True" || !context.isOverdue(since)) continue;
-      yield { code, severity: "warning", ...described("NodePool", metadata), since, detail: condition.message };
+      yield {
+        code,
+        severity: "warning",
+        ...described("NodePool", metadata, "kubun.dev"),
+        since,
+        detail: condition.message,
+      };
     }
   }
 }

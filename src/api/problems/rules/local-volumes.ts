@@ -14,7 +14,7 @@ export function* localVolumeProblems(state: ClusterState, context: RuleContext):
     const claim = object.namespace === "default" ? object.name : `${object.name} -n ${object.namespace}`;
     const common = { severity: "critical", object, command } as const;
     if (each.state === "Restoring") {
-      yield { code: "VolumeRestoring", severity: "warning", object, command: "agent get restores" };
+      yield { code: "VolumeRestoring", severity: "warning", object, command: "agent get restores.kubun.dev" };
     } else if (each.backupTime !== undefined) {
       const code = each.state === "NodeLost" ? "VolumeNodeLostWithBackup" : "VolumeMissingWithBackup";
       const parameters = { node, claim, age: formatAge(each.backupTime, context.nowMs) };
@@ -42,7 +42,7 @@ export function* localVolumeProblems(state: ClusterState, context: RuleContext):
     yield {
       code: "VolumeMoveFailed",
       severity: "warning",
-      ...described("VolumeMove", metadata),
+      ...described("VolumeMove", metadata, "kubun.dev"),
       since: status.since,
       parameters: { volume: spec.volumeName, node: spec.from },
       detail: status.message,

@@ -184,7 +184,9 @@ export class BackupRun {
     if (lost.length === 0) return;
     const error = `${labelOf(name)} is gone`;
     if (this.#backup.spec.target.location !== otherNodes) {
-      throw new Error(`${error}; bring it back, or give up its ${lost.length} backups with "agent delete backup NAME"`);
+      throw new Error(
+        `${error}; bring it back, or give up its ${lost.length} backups with "agent delete backup.kubun.dev NAME"`,
+      );
     }
     const time = formatTime(world.clock.now());
     for (const backup of lost) {
