@@ -132,6 +132,18 @@ test("a volume is reported, attached, staged once and published for each pod, an
   await s.pass(async () => (await s.inUse()).length === 0);
 });
 
+test("a pod stops waiting for its attachment when the CSIDriver no longer asks for one", async () => {
+  await using s = await start({ attachRequired: true });
+  await s.bind();
+  await s.t.createPod("user", user);
+  await s.pass(async () => (await s.inUse()).length > 0);
+  await s.client.delete(csiDrivers, { name: driverName });
+  await s.client.create(csiDrivers, { metadata: { name: driverName }, spec: { attachRequired: false } });
+  await s.t.untilPhase("user", "Running");
+  expect(await s.hasEvent("user", "FailedMount")).toBe(false);
+  await s.pass(async () => (await s.inUse()).length === 0);
+});
+
 test("a pod stays until its driver has unmounted, also over a restart of the kubelet", async () => {
   await using s = await start();
   const { t, client, driver } = s;

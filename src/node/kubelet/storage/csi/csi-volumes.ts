@@ -10,7 +10,7 @@
  * A pod waits for its unpublish, but not for an unstage that fails, as upstream. Its record then passes to `noPod`.
  */
 import { dirname } from "node:path/posix";
-import { attachmentName, csiDigest, isReason, storageBytes, uniqueVolumeName } from "#api/index.ts";
+import { attachmentName, csiDigest, isReason, needsAttachment, storageBytes, uniqueVolumeName } from "#api/index.ts";
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";
@@ -136,14 +136,15 @@ export class CsiVolumes implements VolumePlugin {
   }
 
   async #setUp(driver: string, request: VolumeRequest): Promise<ReadyVolume> {
-    const { world, client, root } = this.#options;
+    const { world, root } = this.#options;
     const answer = await this.#call(driver, nodeService.getCapabilities, {});
     const capabilities = new Set(answer.capabilities.flatMap(({ rpc }) => rpc?.type ?? []));
-    const object = await ifFound(client.get(resourceReferences.csiDrivers, { name: driver }));
+    const object = await this.#objectOf(driver);
     const digest = await csiDigest(digestInputOf(request));
     const plan = planCsiVolume({ ...request, object, capabilities, root, digest });
     const record = await this.#record(plan, request);
     const publishContext = plan.needsAttachment ? await this.#awaitAttachment(record, request.signal) : {};
+    if (publishContext === undefined) return this.#setUp(driver, request);
     await this.#locks.run(uniqueNameOf(record), async () => {
       if (plan.stagingPath && !this.#staged.has(plan.stagingPath)) await this.#stage(plan, record, publishContext);
       await this.#publish(plan, record, { publishContext, object, pod: request.pod });
@@ -181,12 +182,19 @@ export class CsiVolumes implements VolumePlugin {
       attachmentID: plan.needsAttachment ? await attachmentName(plan, nodeName) : "",
       volumeLifecycleMode: persistent ? "Persistent" : "Ephemeral",
     });
-    if (plan.needsAttachment) onInUseChanged();
+    if (plan.needsAttachment || known?.attachmentID) onInUseChanged();
     return record;
   }
 
-  /** Resolves with what the driver has said about the attachment. */
-  async #awaitAttachment(record: VolumeRecord, signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
+  #objectOf(driver: string): Promise<CSIDriver | undefined> {
+    return ifFound(this.#options.client.get(resourceReferences.csiDrivers, { name: driver }));
+  }
+
+  /** Resolves with what the driver has said about the attachment, or with undefined if its CSIDriver no longer asks for one. */
+  async #awaitAttachment(
+    record: VolumeRecord,
+    signal: AbortSignal,
+  ): Promise<Readonly<Record<string, string>> | undefined> {
     const { world, client, node } = this.#options;
     const endMs = world.clock.monotonicMs() + attachmentPoll.timeoutMs;
     for (let pauseMs: number = attachmentPoll.firstMs; ; pauseMs = Math.min(pauseMs * 2, attachmentPoll.maxMs)) {
@@ -198,6 +206,7 @@ export class CsiVolumes implements VolumePlugin {
           // A node is not told that an attachment does not exist.
           if (!isReason(error, "NotFound", "Forbidden")) throw error;
         });
+      if (!needsAttachment(record.driverName, await this.#objectOf(record.driverName))) return undefined;
       const { attached, attachmentMetadata = {}, attachError } = attachment?.status ?? {};
       if (isReported && attached && !attachment?.metadata.deletionTimestamp) return attachmentMetadata;
       if (world.clock.monotonicMs() >= endMs) {
