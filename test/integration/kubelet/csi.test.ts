@@ -144,6 +144,19 @@ test("a pod stops waiting for its attachment when the CSIDriver no longer asks f
   await s.pass(async () => (await s.inUse()).length === 0);
 });
 
+test("a pod fails if the node can attach no further volume, and its driver reports changing limits", async () => {
+  await using s = await start({ nodeAllocatableUpdatePeriodSeconds: 600 });
+  await s.bind();
+  const name = await attachmentName(csi, nodeName);
+  const spec = { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } };
+  await s.client.create(volumeAttachments, { metadata: { name }, spec });
+  const attachError = { errorCode: 8, message: "no free slot" };
+  await s.client.patch(volumeAttachments, { name }, { status: { attached: false, attachError } }, status);
+  await s.t.createPod("user", user);
+  expect((await s.t.untilPhase("user", "Failed")).status!.reason).toBe("VolumeAttachmentLimitExceeded");
+  await s.pass(async () => (await s.inUse()).length === 0);
+});
+
 test("a pod stays until its driver has unmounted, also over a restart of the kubelet", async () => {
   await using s = await start();
   const { t, client, driver } = s;

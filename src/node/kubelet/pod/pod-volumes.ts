@@ -7,9 +7,11 @@ import { DevicesError } from "../devices/devices-error.ts";
 import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import { isPluginVolume } from "../storage/pod-storage.ts";
+import { AttachLimitError } from "../storage/volume-plugin.ts";
 import { VolumeError } from "../volumes/volume-error.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import type { VolumesState } from "./plan.ts";
+import type { Refusal } from "./supported-fields.ts";
 
 export interface PodVolumesOptions {
   readonly world: World;
@@ -45,8 +47,8 @@ export class PodVolumes {
     return this.#state;
   }
 
-  /** Never rejects: a failure becomes an event and a time for the next try. */
-  async setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<void> {
+  /** Never rejects: a failure becomes an event and a time for the next try. A result means that the pod must fail. */
+  async setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<Refusal | undefined> {
     const { world, volumes, devices } = this.#options;
     const wasMounted = this.#state.type === "mounted";
     this.#isChanged = false;
@@ -67,8 +69,11 @@ export class PodVolumes {
       this.#state = wasMounted
         ? { type: "mounted", isStale: false, refreshAtMs: retryAtMs }
         : { type: "failed", retryAtMs };
+      if (error instanceof VolumeError && error.cause instanceof AttachLimitError && pod.status?.phase !== "Running")
+        return { reason: "VolumeAttachmentLimitExceeded", message: `Pod was rejected: ${error.cause.message}` };
     }
     if (this.#isIncomplete) this.moreAreUsed();
+    return undefined;
   }
 
   /** No container starts until the volumes are set up again. */

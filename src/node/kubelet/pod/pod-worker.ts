@@ -443,7 +443,9 @@ export class PodWorker {
     const { runtime, metrics } = this.#options;
     switch (action.type) {
       case "setUpVolumes":
-        return this.#volumes.setUp(this.#pod, this.#factsOf(found), this.#starting.signal);
+        return this.#volumes
+          .setUp(this.#pod, this.#factsOf(found), this.#starting.signal)
+          .then((refusal) => refusal && this.fail(refusal));
       case "tearDownVolumes":
         return this.#volumes.tearDown(this.#pod);
       case "runSandbox":

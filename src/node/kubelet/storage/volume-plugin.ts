@@ -45,3 +45,8 @@ export interface ReadyVolume {
 export class InfeasibleError extends Error {
   override readonly name = "InfeasibleError";
 }
+
+/** The node can attach no further volume. The pod fails, so that its controller makes one for another node (KEP-4876). */
+export class AttachLimitError extends Error {
+  override readonly name = "AttachLimitError";
+}

@@ -55,6 +55,12 @@ export class CsiDrivers {
     return driver;
   }
 
+  /** Asks the driver for its limit now, and writes it into the CSINode. */
+  async renewLimit(name: string): Promise<void> {
+    const { endpoint } = await this.find(name);
+    await this.#announce(name, await this.#options.call(endpoint, nodeService.getInfo, {}));
+  }
+
   start(): void {
     // Drivers may have gone away while the kubelet was down.
     this.#after("", pluginAbsenceMs, async () => {

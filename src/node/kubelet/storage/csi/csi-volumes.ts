@@ -19,7 +19,13 @@ import { type Code, type Init, RpcError } from "#lib/grpc/index.ts";
 import type { KubeletHost } from "../../host.ts";
 import type { PluginCall, PluginMethod } from "../../plugins/plugin-call.ts";
 import type { FileSystemUsage } from "../../stats/machine-usage.ts";
-import { InfeasibleError, type ReadyVolume, type VolumePlugin, type VolumeRequest } from "../volume-plugin.ts";
+import {
+  AttachLimitError,
+  InfeasibleError,
+  type ReadyVolume,
+  type VolumePlugin,
+  type VolumeRequest,
+} from "../volume-plugin.ts";
 import { readSecret, requestTokens } from "./credentials.ts";
 import type { CsiDrivers } from "./csi-drivers.ts";
 import { entriesOf, nodeCapabilities, nodeService, usageUnits } from "./node-api.ts";
@@ -47,6 +53,8 @@ const unstageRetry = { firstMs: 500, maxMs: 120_000 } as const;
 const attachmentPoll = { firstMs: 20, maxMs: 1_000, timeoutMs: 120_000 } as const;
 /** After these the driver may still be at work, or may have finished unseen. After others it has mounted nothing. */
 const uncertainCodes: readonly Code[] = ["Canceled", "DeadlineExceeded", "Unavailable", "ResourceExhausted", "Aborted"];
+/** A VolumeAttachment has the number of gRPC's code. */
+const resourceExhausted = 8;
 const infeasibleCodes: readonly Code[] = ["InvalidArgument", "OutOfRange", "NotFound"];
 
 export class CsiVolumes implements VolumePlugin {
@@ -195,7 +203,7 @@ export class CsiVolumes implements VolumePlugin {
     record: VolumeRecord,
     signal: AbortSignal,
   ): Promise<Readonly<Record<string, string>> | undefined> {
-    const { world, client, node } = this.#options;
+    const { world, client, node, drivers } = this.#options;
     const endMs = world.clock.monotonicMs() + attachmentPoll.timeoutMs;
     for (let pauseMs: number = attachmentPoll.firstMs; ; pauseMs = Math.min(pauseMs * 2, attachmentPoll.maxMs)) {
       signal.throwIfAborted();
@@ -206,9 +214,18 @@ export class CsiVolumes implements VolumePlugin {
           // A node is not told that an attachment does not exist.
           if (!isReason(error, "NotFound", "Forbidden")) throw error;
         });
-      if (!needsAttachment(record.driverName, await this.#objectOf(record.driverName))) return undefined;
+      const object = await this.#objectOf(record.driverName);
+      if (!needsAttachment(record.driverName, object)) return undefined;
       const { attached, attachmentMetadata = {}, attachError } = attachment?.status ?? {};
       if (isReported && attached && !attachment?.metadata.deletionTimestamp) return attachmentMetadata;
+      if (
+        !attached &&
+        attachError?.errorCode === resourceExhausted &&
+        object?.spec.nodeAllocatableUpdatePeriodSeconds
+      ) {
+        await drivers.renewLimit(record.driverName);
+        throw new AttachLimitError(`the node has reached its limit of attached volumes: ${attachError.message}`);
+      }
       if (world.clock.monotonicMs() >= endMs) {
         throw new Error(
           `timed out waiting for VolumeAttachment ${record.attachmentID}: ${attachError?.message ?? "not attached"}`,
