@@ -140,7 +140,7 @@ describe("a token of an OpenID Connect issuer", () => {
     const groups = Array.from({ length: 20_000 }, (_, index) => `group-${index}`);
     const token = await issuer.sign({ groups });
     const processorMs = measureProcessorTime();
-    expect(await problemOf(api, token)).toContain("take too long");
+    expect(await problemOf(api, token)).toContain("cost limit exceeded");
     expect(processorMs()).toBeLessThan(5_000);
   });
 });
