@@ -31,5 +31,6 @@ export { Table } from "./table.ts";
 export { TokenBucket, type Rate } from "./token-bucket.ts";
 export { tlsCiphers } from "./tls-ciphers.ts";
 export { randomId } from "./random-id.ts";
+export { timerMsMax } from "./world.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
 export { isWithin } from "./paths.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { IdleCollections, lookIntervalMs } from "./idle-collections.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
-import type { Clock, Random, World } from "./world.ts";
+import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
 export { writePrivate } from "./private-file.ts";
 export { createTextLogger, type LogLevel };
@@ -19,7 +19,7 @@ export const systemClock: Clock = {
       const immediate = setImmediate(callback);
       return () => clearImmediate(immediate);
     }
-    const timer = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1));
+    const timer = setTimeout(callback, Math.min(delayMs, timerMsMax));
     return () => clearTimeout(timer);
   },
 };

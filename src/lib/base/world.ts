@@ -37,3 +37,6 @@ export interface Logger {
 }
 
 export type LogFields = Readonly<Record<string, unknown>>;
+
+/** This is about 25 days. A timer of JavaScript with a longer delay fires at once. */
+export const timerMsMax = 2 ** 31 - 1;

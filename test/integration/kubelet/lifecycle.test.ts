@@ -141,3 +141,20 @@ test("the node registers, is ready and keeps its lease", async () => {
   await t.world.advance(3000);
   await t.eventually(async () => (await leaseOf()) !== before);
 });
+
+test("the longest grace period reaches the runtime as weeks, which overflow no timer", async () => {
+  await using t = await startKubelet();
+  const graces: number[] = [];
+  const stop = t.runtime.stopContainer.bind(t.runtime);
+  t.runtime.stopContainer = (id, graceSeconds) => {
+    graces.push(graceSeconds);
+    return stop(id, graceSeconds);
+  };
+  // A kubelet takes the methods of its runtime when it starts.
+  await t.restart();
+  await t.createPod("patient", { terminationGracePeriodSeconds: 2n ** 63n - 1n });
+  await t.untilPhase("patient", "Running");
+  await t.api.call("DELETE", "/api/v1/namespaces/default/pods/patient");
+  await t.eventually(() => graces.length > 0);
+  expect(Math.ceil(graces[0]!) * 1000).toBeWithin(24 * 86_400_000, 2 ** 31);
+});

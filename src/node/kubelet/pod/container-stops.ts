@@ -3,6 +3,7 @@
  * both signals; this keeps the deadlines, because a later request may bring a deadline forward.
  */
 import type { Container, Pod } from "#api/types/core.v1.ts";
+import { timerMsMax } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { type HandlerDependencies, runHandler } from "../probes/handlers.ts";
 import { graceSecondsMin, type PodAction, type StopReason } from "./plan.ts";
@@ -27,6 +28,9 @@ const killingMessage: Readonly<Record<Exclude<StopReason, "SandboxGone">, (name:
   RoundEnded: (name) => `Stopping container ${name}, because all containers of the pod are restarted`,
   PodTerminating: (name) => `Stopping container ${name}`,
 };
+
+/** A longer grace would overflow the timers of the runtimes, which round it up to seconds. */
+const graceMsMax = timerMsMax - 1000;
 
 export class ContainerStops {
   readonly #options: ContainerStopsOptions;
@@ -68,7 +72,7 @@ export class ContainerStops {
   async #runPreStop(pod: Pod, container: Container, containerId: string): Promise<void> {
     const { world, events } = this.#options;
     const preStop = container.lifecycle?.preStop;
-    const timeoutMs = this.#deadlines.get(containerId)! - world.clock.now();
+    const timeoutMs = this.#remainingMs(containerId);
     if (!preStop || timeoutMs <= 0) return;
     const target = { container, containerId, podIp: await this.#options.podIp(), timeoutMs };
     const { ok, output } = await runHandler(this.#options, preStop, target);
@@ -78,8 +82,11 @@ export class ContainerStops {
   }
 
   #stopNow(containerId: string): Promise<void> {
-    const { world, runtime } = this.#options;
-    const remainingSeconds = (this.#deadlines.get(containerId)! - world.clock.now()) / 1000;
-    return runtime.stopContainer(containerId, Math.max(graceSecondsMin, remainingSeconds));
+    const remainingSeconds = this.#remainingMs(containerId) / 1000;
+    return this.#options.runtime.stopContainer(containerId, Math.max(graceSecondsMin, remainingSeconds));
+  }
+
+  #remainingMs(containerId: string): number {
+    return Math.min(this.#deadlines.get(containerId)! - this.#options.world.clock.now(), graceMsMax);
   }
 }

@@ -1,5 +1,6 @@
 /** One probe of one container instance: the result that follows from its outcomes and thresholds. */
 import type { Probe } from "#api/types/core.v1.ts";
+import { timerMsMax } from "#lib/base/index.ts";
 
 export type ProbeKind = "startup" | "liveness" | "readiness";
 
@@ -28,5 +29,5 @@ export function stepProbe(state: ProbeState, ok: boolean, probe: Probe): ProbeSt
 }
 
 export const periodMsOf = (probe: Probe): number => (probe.periodSeconds ?? 10) * 1000;
-export const timeoutMsOf = (probe: Probe): number => (probe.timeoutSeconds ?? 1) * 1000;
+export const timeoutMsOf = (probe: Probe): number => Math.min((probe.timeoutSeconds ?? 1) * 1000, timerMsMax);
 export const initialDelayMsOf = (probe: Probe): number => (probe.initialDelaySeconds ?? 0) * 1000;

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { type Cancel, KeyedLock, repeat, sleep, within, type World } from "#lib/base/index.ts";
+import { type Cancel, KeyedLock, repeat, sleep, timerMsMax, within, type World } from "#lib/base/index.ts";
 import { kill } from "#lib/linux/io.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
@@ -505,8 +505,6 @@ async function unpinAll(directory: string, isWanted: (name: string) => boolean):
   for (const name of readdirSync(mounts).filter(isWanted)) await unpinMounts(join(mounts, name));
 }
 
-/** Longer delays overflow timers. */
-const timerMsMax = 2 ** 31 - 1;
 const sigterm = 15;
 const exitReportMsMax = 3_000;
 
