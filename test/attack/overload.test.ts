@@ -226,7 +226,7 @@ const queries: readonly Attack[] = [
   ["accepts 2,000 formats", "editor", get(`${core}/pods`, { accept: many(2_000, (i) => `a/b${i}`).join() }), 406],
   ["passes 5,000 parameters", "editor", get(`${core}/pods?${many(5_000, (i) => `p${i}=1`).join("&")}`), 200],
   ["asks for -1 objects", "editor", get(`${core}/pods?limit=-1`), 200],
-  ["deletes with a grace period of ages", "editor", remove(`${core}/pods/none?gracePeriodSeconds=1e300`), 404],
+  ["deletes with a grace period of ages", "editor", remove(`${core}/pods/none?gracePeriodSeconds=1e300`), 400],
   ["names 5,000 folders", "editor", get(`${core}/pods/p/log${"/a".repeat(5_000)}`), 404],
 ];
 
