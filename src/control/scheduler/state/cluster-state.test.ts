@@ -70,3 +70,12 @@ test("looking at another state of the cluster leaves no trace", () => {
   expect(cluster.withoutNomination(waiting, () => cluster.nominatedBefore(0, info!))).toEqual([]);
   expect([cpu(), cluster.nominatedBefore(0, info!)]).toEqual([1000, [waiting]]);
 });
+
+test.each(["1e16", "1e400"])("a pod that has requested %s processors leaves the sums of its node exact", (cpu) => {
+  const { cluster } = testState([node("a")]);
+  cluster.putPod(pod("usual", { requests: { cpu: "1200m" }, on: "a" }));
+  cluster.putPod(pod("hostile", { requests: { cpu }, on: "a" }));
+  cluster.deletePod("pod-hostile");
+  expect(cluster.nodes[0]!.requested.get("cpu")).toBe(1200);
+  expect(cluster.nodes[0]!.scored.get("cpu")).toBe(1200);
+});

@@ -1,7 +1,7 @@
 /** A node with the pods on it, and the sums of what these pods request. */
 import type { Node } from "#api/types/core.v1.ts";
 import type { HostPort, PodInfo } from "./pod-template.ts";
-import { add, isExtended, parseResources, type Resources } from "./resources.ts";
+import { add, isExtended, parseResources, type PodRequests, type Resources } from "./resources.ts";
 
 export class NodeInfo {
   readonly name: string;
@@ -15,6 +15,8 @@ export class NodeInfo {
   readonly #scored = new Map<string, number>();
   #podsWithPorts = 0;
   #claimCount = 0;
+  /** A pod that names its node can request any amount, and so round the sums. */
+  #isRounded = false;
 
   constructor(name: string) {
     this.name = name;
@@ -76,6 +78,7 @@ export class NodeInfo {
     const last = this.#pods.pop()!;
     if (last !== info) this.#pods[this.#pods.indexOf(info)] = last;
     this.#count(info, -1);
+    if (this.#isRounded) this.#sumAgain();
   }
 
   hasConflict(wanted: HostPort): boolean {
@@ -84,9 +87,19 @@ export class NodeInfo {
 
   #count({ template, claims }: PodInfo, sign: 1 | -1): void {
     this.#claimCount += sign * claims.length;
-    add(this.#requested, template.requests, sign);
-    add(this.#scored, template.scored, sign);
+    this.#sum(template, sign);
     if (template.hostPorts.length > 0) this.#podsWithPorts += sign;
+  }
+
+  #sum({ requests, scored }: PodRequests, sign: 1 | -1): void {
+    if (!add(this.#requested, requests, sign)) this.#isRounded = true;
+    if (!add(this.#scored, scored, sign)) this.#isRounded = true;
+  }
+
+  #sumAgain(): void {
+    for (const sums of [this.#requested, this.#scored]) for (const name of sums.keys()) sums.set(name, 0);
+    this.#isRounded = false;
+    for (const { template } of this.#pods) this.#sum(template, 1);
   }
 }
 

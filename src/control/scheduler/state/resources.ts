@@ -69,8 +69,15 @@ function withAllocated(pod: Pod): PodSpec {
   return withHeldResources(pod, { isWantedIgnored: pending?.status === "True" && pending.reason === "Infeasible" });
 }
 
-export function add(to: Map<string, number>, amounts: Resources, sign: 1 | -1 = 1): void {
-  for (const [name, amount] of amounts) to.set(name, (to.get(name) ?? 0) + sign * amount);
+/** Returns false if a sum is so large that it may be rounded. A subtraction cannot undo that. */
+export function add(to: Map<string, number>, amounts: Resources, sign: 1 | -1 = 1): boolean {
+  let isExact = true;
+  for (const [name, amount] of amounts) {
+    const sum = (to.get(name) ?? 0) + sign * amount;
+    to.set(name, sum);
+    if (sum > Number.MAX_SAFE_INTEGER) isExact = false;
+  }
+  return isExact;
 }
 
 /** Extended resources have a name with a domain other than kubernetes.io, such as `nvidia.com/gpu`. */
