@@ -13,6 +13,7 @@ export * from "./meta/keys.ts";
 export * from "./meta/labels.ts";
 export * from "./meta/local-objects.ts";
 export * from "./meta/names.ts";
+export * from "./meta/measured-components.ts";
 export * from "./meta/metrics-ports.ts";
 export * from "./meta/node-selector.ts";
 export * from "./meta/owners.ts";

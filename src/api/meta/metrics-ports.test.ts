@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { metricsAddressOf, metricsPortsAnnotation, metricsRequestOf } from "./metrics-ports.ts";
+import { metricsRequestOf } from "./measured-components.ts";
+import { metricsAddressOf, metricsPortsAnnotation } from "./metrics-ports.ts";
 import { serverLabel } from "./node-selector.ts";
 
 test.each([

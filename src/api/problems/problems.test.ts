@@ -376,6 +376,12 @@ test("a bundle for browsers is small", async () => {
   expect(outputs[0]!.size).toBeLessThan(55_000);
 });
 
+test("a Service for the metrics of a component needs no pods", () => {
+  const spec = { selector: { component: "etcd" }, ports: [{ port: 2381, targetPort: 2381, protocol: "TCP" as const }] };
+  const services = ["kube-system", "shop"].map((namespace) => ({ ...meta("etcd", { namespace }), spec }));
+  expect(findProblems({ services, pods: [] }, { nowMs }).map(({ object }) => object.namespace)).toEqual(["shop"]);
+});
+
 test("each list is read from a path that the API serves", () => {
   const custom = [...bundledDefinitions, ...snapshotDefinitions()].map(({ spec }) => ({
     group: spec.group,

@@ -1,4 +1,5 @@
 /** Problems of Services and Ingresses. A Service whose pods are unready has none: the problem of the pods explains it. */
+import { metricsRequestOf } from "../../meta/measured-components.ts";
 import type { Event, Pod, Service } from "../../types/core.v1.ts";
 import type { ObjectMeta } from "../../types/meta.v1.ts";
 import type { Ingress } from "../../types/networking.v1.ts";
@@ -15,7 +16,8 @@ export function* serviceProblems(state: ClusterState, context: RuleContext): Ite
   const selectPods = labelIndex(live, ({ metadata }) => metadata.labels);
   // A workload without pods is scaled to zero, or has a problem of its own.
   const selectWorkloads = labelIndex([...deployments, ...statefulSets], ({ spec }) => spec?.template?.metadata?.labels);
-  for (const { metadata, spec = {}, status } of services) {
+  for (const service of services) {
+    const { metadata, spec = {}, status } = service;
     const since = metadata.creationTimestamp;
     if (metadata.deletionTimestamp || spec.type === "ExternalName" || !context.isOverdue(since)) continue;
     const common = { severity: "warning", ...described("Service", metadata) } as const;
@@ -23,7 +25,8 @@ export function* serviceProblems(state: ClusterState, context: RuleContext): Ite
       yield { code: "ServiceWithoutAddress", ...common, since, detail: context.warningOf(metadata)?.message };
     }
     const pairs = Object.entries(spec.selector ?? {});
-    if (pods === undefined || pairs.length === 0) continue;
+    // The endpoints of a Service for the metrics of a component are nodes.
+    if (pods === undefined || pairs.length === 0 || metricsRequestOf(service)) continue;
     const selected = selectPods(metadata.namespace, pairs);
     if (selected.length === 0 && selectWorkloads(metadata.namespace, pairs).length === 0) {
       const selector = pairs.map((pair) => pair.join("=")).join(",");

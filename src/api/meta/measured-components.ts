@@ -1,0 +1,37 @@
+/** The components that monitoring looks for, and the Services with which it asks for their metrics (decision 0122). */
+import type { Service, ServicePort } from "../types/core.v1.ts";
+
+export type MeasuredComponent = "kube-scheduler" | "kube-controller-manager" | "etcd" | "kube-proxy" | "kube-dns";
+
+interface ComponentFacts {
+  /** kubeadm gives the pods of the component these labels and this port for metrics. */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly port: number;
+  readonly hasTls: boolean;
+}
+
+const tier = "control-plane";
+
+export const measuredComponents: Readonly<Record<MeasuredComponent, ComponentFacts>> = {
+  "kube-scheduler": { labels: { tier, component: "kube-scheduler" }, port: 10259, hasTls: true },
+  "kube-controller-manager": { labels: { tier, component: "kube-controller-manager" }, port: 10257, hasTls: true },
+  etcd: { labels: { tier, component: "etcd" }, port: 2381, hasTls: false },
+  "kube-proxy": { labels: { "k8s-app": "kube-proxy" }, port: 10249, hasTls: false },
+  "kube-dns": { labels: { "k8s-app": "kube-dns" }, port: 9153, hasTls: false },
+};
+
+/** Returns the component whose metrics a Service asks for, with the port of the Service that stands for them. */
+export function metricsRequestOf({
+  metadata,
+  spec,
+}: Service): { readonly component: MeasuredComponent; readonly servicePort: ServicePort } | undefined {
+  if (metadata.namespace !== "kube-system" || spec?.type === "ExternalName") return undefined;
+  const selector = Object.entries(spec?.selector ?? {});
+  if (selector.length === 0) return undefined;
+  for (const component of Object.keys(measuredComponents) as MeasuredComponent[]) {
+    const { labels, port } = measuredComponents[component];
+    const servicePort = spec?.ports?.find((each) => each.targetPort === port && each.protocol === "TCP");
+    if (servicePort && selector.every(([key, value]) => labels[key] === value)) return { component, servicePort };
+  }
+  return undefined;
+}
