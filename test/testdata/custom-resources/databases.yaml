@@ -50,7 +50,7 @@ spec:
                   message: a backup needs a bucket
                   fieldPath: .backup.bucket
                 - rule: "self.replicas % 2 == 1"
-                  messageExpression: "'an even number of replicas (' + string(self.replicas) + ') has no majority'"
+                  messageExpression: "'an even number of replicas (%d) has no majority'.format([self.replicas])"
               properties:
                 engine:
                   description: The program that keeps the data.
