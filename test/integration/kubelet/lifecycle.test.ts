@@ -157,4 +157,5 @@ test("the longest grace period reaches the runtime as weeks, which overflow no t
   await t.api.call("DELETE", "/api/v1/namespaces/default/pods/patient");
   await t.eventually(() => graces.length > 0);
   expect(Math.ceil(graces[0]!) * 1000).toBeWithin(24 * 86_400_000, 2 ** 31);
+  await t.eventually(async () => (await t.events("patient")).join().includes("waits less than 25 days"));
 });

@@ -30,7 +30,7 @@ const killingMessage: Readonly<Record<Exclude<StopReason, "SandboxGone">, (name:
 };
 
 /** A longer grace would overflow the timers of the runtimes, which round it up to seconds. */
-const graceMsMax = timerMsMax - 1000;
+export const graceMsMax = timerMsMax - 1000;
 
 export class ContainerStops {
   readonly #options: ContainerStopsOptions;

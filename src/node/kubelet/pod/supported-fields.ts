@@ -2,6 +2,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";
+import { graceMsMax } from "./container-stops.ts";
 import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
 
 export interface Refusal {
@@ -35,7 +36,7 @@ export function unsupportedField(pod: Pod, features: RuntimeVersion): Refusal | 
 
 /** Messages about the fields that have no effect on this node. */
 export function ignoredFields(pod: Pod): readonly string[] {
-  const { nodeSelector, affinity, hostNetwork } = specOf(pod);
+  const { nodeSelector, affinity, hostNetwork, terminationGracePeriodSeconds = 0 } = specOf(pod);
   const hasSctpHostPort = containersOf(pod).some(({ container: { ports } }) =>
     ports?.some(({ hostPort, protocol }) => hostPort && protocol === "SCTP"),
   );
@@ -46,6 +47,9 @@ export function ignoredFields(pod: Pod): readonly string[] {
       : []),
     ...(isStaticPod(pod) && (nodeSelector ?? affinity)
       ? ["nodeSelector, affinity: a static pod runs where its file is"]
+      : []),
+    ...(terminationGracePeriodSeconds > graceMsMax / 1000
+      ? ["terminationGracePeriodSeconds: this node waits less than 25 days"]
       : []),
     ...(hasSeLinux ? ["seLinuxOptions: this node sets no SELinux labels"] : []),
     ...(hasSctpHostPort && !hostNetwork ? ["hostPort: this node forwards no SCTP ports"] : []),
