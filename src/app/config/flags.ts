@@ -108,8 +108,8 @@ const node = {
   // The kubelet sends a heartbeat every second. The pods of a dead machine tolerate 5 s more, and so move within 10 s.
   nodeLeaseDurationSeconds: {
     flag: "--node-lease-duration-seconds <number>",
-    description: "how long the node may be silent before it is not ready",
-    default: "4",
+    description: "how long the node may be silent before it is not ready (default: 4, and 60 with --remote)",
+    default: (textOf) => (textOf("--remote") === "true" ? "60" : "4"),
     read: read.integer(4, 300),
   },
   restartDelayMsMax: {
@@ -192,6 +192,16 @@ const addresses = {
     flag: "--advertise <address>",
     description: "address at which others reach the node; one of each IP family with a comma",
     readList: read.ipOfEachFamily,
+  },
+  externalAddresses: {
+    flag: "--node-external-ip <address>",
+    description: "public address that leads to the node, as behind a cloud's NAT; one of each IP family with a comma",
+    readList: read.externalIps,
+  },
+  tlsNames: {
+    flag: "--tls-san <name>",
+    description: "further name or address in the certificate of the API; repeatable",
+    readList: read.certificateNames,
   },
   apiPort: { flag: "--api-port <port>", description: "of the API server", default: "6443", read: read.port },
   peerPort: {
@@ -340,6 +350,12 @@ const joining = {
     description: "auto, voter or worker",
     default: "auto",
     ...read.choice("auto", "voter", "worker"),
+  },
+  isRemote: {
+    flag: "--remote",
+    description: "the link of this worker is slow or metered, so it sends little",
+    default: "false",
+    read: read.boolean,
   },
 } as const satisfies Readonly<Record<string, NodeFlag>>;
 

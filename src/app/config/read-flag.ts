@@ -5,7 +5,17 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Taint } from "#api/types/core.v1.ts";
-import { canonicalIp, type Cidr, familyOf, isIp, parseCidr, parseDuration, splitHostPort } from "#lib/base/index.ts";
+import {
+  anyAddress,
+  canonicalIp,
+  type Cidr,
+  familyOf,
+  isIp,
+  isLoopbackIp,
+  parseCidr,
+  parseDuration,
+  splitHostPort,
+} from "#lib/base/index.ts";
 import { ConfigError } from "./config-error.ts";
 
 type Read<T> = (text: string, flag: string) => T;
@@ -60,6 +70,20 @@ export const ipOfEachFamily: ReadList<readonly string[]> = (texts, flag) =>
     texts.map((text) => ip(text, flag)),
     flag,
   );
+
+export const externalIps: ReadList<readonly string[]> = (texts, flag) => {
+  const addresses = ipOfEachFamily(texts, flag);
+  const unfit = addresses.find((address) => isLoopbackIp(address) || address === anyAddress[familyOf(address)]);
+  if (unfit === undefined) return addresses;
+  throw new ConfigError(`${flag} ${unfit}: no other machine reaches this one at that address`);
+};
+
+/** Reads IP addresses and DNS names. A name may begin with `*.`. */
+export const certificateNames: ReadList<readonly string[]> = (texts, flag) =>
+  texts.map((text) => {
+    if (isIp(text)) return ip(text, flag);
+    return text.startsWith("*.") ? `*.${dnsName(text.slice(2), flag)}` : dnsName(text, flag);
+  });
 
 function oneOfEachFamily(texts: readonly string[], flag: string): readonly string[] {
   if (new Set(texts.map(familyOf)).size === texts.length) return texts;

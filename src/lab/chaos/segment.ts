@@ -46,6 +46,8 @@ const deviceOf = (number: number): string => `chaos${number}`;
 
 interface SegmentOptions {
   readonly behindRouter?: number;
+  /** The segment lies behind a machine of another one. It has the addresses 192.168.`network`.x, and `name` begins its names. */
+  readonly site?: { readonly router: SegmentMachine; readonly name: string; readonly network: number };
   /** The default is IPv4. */
   readonly families?: readonly IpFamily[];
 }
@@ -53,6 +55,7 @@ interface SegmentOptions {
 export class Segment implements Disposable {
   readonly machines: readonly SegmentMachine[];
   readonly #families: readonly IpFamily[];
+  readonly #site: SegmentOptions["site"];
   /** The key is the number of the machine. */
   readonly #namespaces = new Map<number, number>();
 
@@ -60,14 +63,15 @@ export class Segment implements Disposable {
    * Needs root, and a network namespace that no other program uses. The machine with the number `behindRouter` has a network of its
    * own, and this namespace is its router.
    */
-  constructor(count: number, { behindRouter, families = ["IPv4"] }: SegmentOptions = {}) {
+  constructor(count: number, { behindRouter, site, families = ["IPv4"] }: SegmentOptions = {}) {
     this.#families = families;
-    using route = new RouteSocket();
+    this.#site = site;
+    using route = this.#routeAtBridge();
     route.setUp(route.link("lo")!.index);
     route.addDevice({ name: bridge, kind: "bridge" });
     const { index } = route.link(bridge)!;
     route.setUp(index);
-    this.#addGateways(route, index, networks.near);
+    this.#addGateways(route, index, site?.network ?? networks.near);
     // A bridge would take the lowest address of its ports, which changes when a machine is reset.
     route.setLink(index, { mac: Uint8Array.of(2, 0x78, 0, 0, 0, gatewayNumber) });
     this.machines = Array.from({ length: count }, (_, i) =>
@@ -78,6 +82,10 @@ export class Segment implements Disposable {
     if (families.includes("IPv6")) writeFileSync("/proc/sys/net/ipv6/conf/all/forwarding", "1");
   }
 
+  #routeAtBridge(): RouteSocket {
+    return this.#site?.router.run(() => new RouteSocket()) ?? new RouteSocket();
+  }
+
   #addGateways(route: RouteSocket, interfaceIndex: number, network: number): void {
     for (const family of this.#families) {
       route.addAddress({ interfaceIndex, address: withPrefix(addressOf(family, network, gatewayNumber)) });
@@ -85,7 +93,7 @@ export class Segment implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    using route = new RouteSocket();
+    using route = this.#routeAtBridge();
     // The kernel would remove the devices with their namespaces, but later, when a new segment may need their names.
     for (const name of [bridge, ...this.machines.map(({ number }) => deviceOf(number))]) {
       const link = route.link(name);
@@ -96,7 +104,7 @@ export class Segment implements Disposable {
 
   /** Without a `bridgeIndex`, the machine is behind the router. */
   #add(bridgeIndex: number | undefined, number: number): SegmentMachine {
-    const network = bridgeIndex === undefined ? networks.far : networks.near;
+    const network = bridgeIndex === undefined ? networks.far : (this.#site?.network ?? networks.near);
     const families = this.#families;
     const device = deviceOf(number);
     let host = number;
@@ -118,7 +126,7 @@ export class Segment implements Disposable {
     };
     const machine: SegmentMachine = {
       number,
-      name: `m${number}`,
+      name: `${this.#site?.name ?? "m"}${number}`,
       get address() {
         return addresses()[0]!;
       },
@@ -127,8 +135,8 @@ export class Segment implements Disposable {
       },
       inside: (command) => ["nsenter", `--net=/proc/${process.pid}/fd/${namespace()}`, "--", ...command],
       run: (body) => inNetworkNamespace(namespace(), body),
-      setConnected(isConnected) {
-        using route = new RouteSocket();
+      setConnected: (isConnected) => {
+        using route = this.#routeAtBridge();
         const { index } = route.link(device)!;
         if (isConnected) route.setUp(index);
         else route.setDown(index);
@@ -158,7 +166,7 @@ export class Segment implements Disposable {
 
   /** Replaces the namespace of a machine and its wire. */
   #wire(bridgeIndex: number | undefined, number: number): void {
-    using route = new RouteSocket();
+    using route = this.#routeAtBridge();
     const device = deviceOf(number);
     const former = this.#namespaces.get(number);
     if (former !== undefined) {

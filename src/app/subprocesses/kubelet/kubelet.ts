@@ -56,6 +56,7 @@ export const kubelet = defineComponent({
       logDirectory: config.podLogs,
       addresses: [
         ...addresses.internal.map((address) => ({ type: "InternalIP" as const, address })),
+        ...config.externalAddresses.map((address) => ({ type: "ExternalIP" as const, address })),
         { type: "Hostname", address: config.nodeName },
       ],
       maxPods: config.maxPods,

@@ -1,0 +1,44 @@
+/** What a Node says about its way to the servers, when the cluster has several sites. */
+import { canonicalIp } from "#lib/base/index.ts";
+import type { Node } from "../types/core.v1.ts";
+
+/** `--remote` gives a Node this label, with the value `true`. Such a node sends little, and other nodes send little to it. */
+export const remoteLabel = "kubun.dev/remote";
+
+export const isRemote = ({ metadata }: Pick<Node, "metadata">): boolean => metadata.labels?.[remoteLabel] === "true";
+
+/** Each node writes what it has measured into this annotation of its Node, as a list of `ServerPath` in JSON. */
+export const serverPathsAnnotation = "kubun.dev/server-paths";
+
+/** A ServerPath is the last known way between a node and one server. A server that the node has never reached has none. */
+export interface ServerPath {
+  /** `server` is the name of the server's Node. */
+  readonly server: string;
+  /** The node reaches the API of the server at this IP address and port. Behind NAT, it is not the server's InternalIP. */
+  readonly address: string;
+  readonly port: number;
+  /** The server sees the connections of the node come from this address. Behind NAT, it is not the node's InternalIP. */
+  readonly seenAs: string;
+  /** The server can open connections to the node's kubelet. Otherwise it uses those that the node opens. */
+  readonly isDirect: boolean;
+  /** Each of the two machines reaches the peer port of the other, so they can be members of one Raft group. */
+  readonly canPeer: boolean;
+}
+
+/** Nodes write the annotation themselves, so entries that are not well-formed are left out. */
+export function serverPathsOf({ metadata }: Pick<Node, "metadata">): readonly ServerPath[] {
+  const text = metadata.annotations?.[serverPathsAnnotation];
+  if (text === undefined) return [];
+  try {
+    return (JSON.parse(text) as readonly ServerPath[]).filter(isWellFormed);
+  } catch {
+    return [];
+  }
+}
+
+const isWellFormed = ({ server, address, port, seenAs }: ServerPath): boolean =>
+  typeof server === "string" &&
+  [address, seenAs].every((each) => typeof each === "string" && canonicalIp(each) === each) &&
+  Number.isInteger(port) &&
+  port > 0 &&
+  port <= 0xffff;

@@ -1,0 +1,56 @@
+/** An internet with sites. Its addresses are 192.168.78.x, and every site has 192.168.1.x behind its router, as homes do. */
+import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { mustRun } from "#scripts/run.ts";
+
+export interface Site {
+  /** The address of the router is the public address of the site. `setConnected` of the router cuts the site off. */
+  readonly router: SegmentMachine;
+  readonly machines: readonly SegmentMachine[];
+  /** Runs a script on the router, and resolves with its output. */
+  sh(script: string): Promise<string>;
+  /** Passes what comes from outside on to a machine: everything, or what matches, such as `tcp dport 6443`. */
+  forward(to: SegmentMachine, match?: string): Promise<void>;
+}
+
+const publicAddressesMax = 5;
+
+/** The router gives each connection a random port, and drops in silence what belongs to none. */
+const routerRules = `
+  table ip router {
+    chain forwarded { type nat hook prerouting priority dstnat; }
+    chain out { type nat hook postrouting priority srcnat; oifname eth0 masquerade fully-random; }
+    chain in { type filter hook input priority filter; iifname eth0 drop; }
+    chain through { type filter hook forward priority filter; ct state invalid drop; }
+  }`;
+
+export class Internet implements Disposable {
+  readonly #stack = new DisposableStack();
+  readonly #unused = [...this.#stack.use(new Segment(publicAddressesMax)).machines];
+
+  [Symbol.dispose](): void {
+    this.#stack.dispose();
+  }
+
+  /** Returns a machine with a public address. The first one is called m1. */
+  machine(): SegmentMachine {
+    return this.#unused.shift()!;
+  }
+
+  /** The machines of the site `home` are called home1, home2 and so on. They have the addresses 192.168.`network`.x. */
+  async site(name: string, { count = 1, network = 1 } = {}): Promise<Site> {
+    const router = this.machine();
+    const { machines } = this.#stack.use(new Segment(count, { site: { router, name, network } }));
+    const sh = (script: string) => mustRun(router.inside(["sh", "-ec", script]));
+    await sh(`
+      echo '${routerRules}' | nft -f -
+      echo 1 > /proc/sys/net/ipv4/ip_forward
+      echo 0 > /proc/sys/net/netfilter/nf_conntrack_tcp_loose`);
+    const forward = async ({ address }: SegmentMachine, match?: string): Promise<void> => {
+      await sh(`nft add rule ip router forwarded iifname eth0 '${match ?? ""}' dnat to ${address}`);
+      // One-to-one NAT keeps the ports in both directions.
+      if (match === undefined)
+        await sh(`nft insert rule ip router out oifname eth0 ip saddr ${address} snat to ${router.address}`);
+    };
+    return { router, machines, sh, forward };
+  }
+}
