@@ -23,6 +23,7 @@ interface Options extends SelectionOptions {
   readonly record?: boolean;
   readonly keep?: boolean;
   readonly inDocker?: boolean;
+  readonly behindNat?: boolean;
   readonly specs: boolean;
   /** The script calls itself for these steps. */
   readonly step?: "prepare" | "run";
@@ -77,6 +78,13 @@ const program = new Command("npm run conformance --")
   )
   .addOption(
     new Option("--in-docker", 'make the nodes with "agent local", in a Docker of their own').conflicts([
+      "ipFamilies",
+      "record",
+    ]),
+  )
+  .addOption(
+    new Option("--behind-nat", "add a worker behind a masquerading router").conflicts([
+      "inDocker",
       "ipFamilies",
       "record",
     ]),
@@ -140,7 +148,8 @@ async function runInNamespaces(): Promise<number> {
   const runSuite = suite.select(options);
   const results = resolve(options.results);
   mkdirSync(results, { recursive: true });
-  for (const file of new Bun.Glob("{e2e.log,junit_01.xml,m[0-9]*.log}").scanSync(results)) rmSync(join(results, file));
+  for (const file of new Bun.Glob("{e2e.log,junit_01.xml,m[0-9]*.log,home1.log}").scanSync(results))
+    rmSync(join(results, file));
 
   const record = options.record ? await beginRecording() : undefined;
   console.log(`starting ${options.nodes} nodes; the logs are in ${results}`);
@@ -151,6 +160,7 @@ async function runInNamespaces(): Promise<number> {
     agentFlags: program.args,
     results,
     isInDocker: options.inDocker === true,
+    hasNatWorker: options.behindNat === true,
   });
   console.log("the cluster is ready");
   const run = { ...options, kubeconfig: cluster.kubeconfig, results, signal: stop.signal };

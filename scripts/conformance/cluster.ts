@@ -8,6 +8,7 @@ import { type IpFamily, joinHostPort } from "#lib/base/index.ts";
 import { Agent, gatewayAddress, Segment, startAll } from "#lab/chaos/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { selfTar } from "#node/runtime/docker/io.ts";
+import { siteBehind } from "#test/hosts/internet.ts";
 import { startDocker, writeRunc } from "#test/support/docker.ts";
 import { mustRun, run } from "../run.ts";
 import { startNameServer } from "./name-server.ts";
@@ -22,6 +23,8 @@ export interface ClusterOptions {
   readonly results: string;
   /** The nodes are containers of `agent local`. */
   readonly isInDocker: boolean;
+  /** The cluster has one more node, which is a worker behind a masquerading router. */
+  readonly hasNatWorker?: boolean;
 }
 
 export interface Cluster extends AsyncDisposable {
@@ -43,7 +46,9 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   stack.defer(() => rmSync(folder, { recursive: true, force: true }));
   // The registry and the name server have IPv4 only.
   const segment = stack.use(
-    new Segment(isInDocker ? 0 : nodes, { families: [...new Set([...families, "IPv4" as const])] }),
+    new Segment(isInDocker ? 0 : nodes + (options.hasNatWorker ? 1 : 0), {
+      families: [...new Set([...families, "IPv4" as const])],
+    }),
   );
   const authorityFile = join(folder, "registry-ca.crt");
   stack.use(await startRegistry({ address: gatewayAddress, authorityFile }));
@@ -80,11 +85,14 @@ async function startOnSegment(segment: Segment, site: Site, options: ClusterOpti
   const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
   const world = createSystemWorld({ level: "error" });
   const command = ["env", `NODE_EXTRA_CA_CERTS=${authorityFile}`, binary];
-  const agents = segment.machines.map((machine) => {
+  const agentOn = (machine: Segment["machines"][number]) => {
     const logFile = join(results, `${machine.name}.log`);
-    const flags = machine.number === 1 ? [...clusterFlags, ...agentFlags] : agentFlags;
+    const flags = machine === segment.machines[0] ? [...clusterFlags, ...agentFlags] : agentFlags;
     return new Agent({ world, machine, command, directory: folder, flags, logFile });
-  });
+  };
+  const router = segment.machines[options.nodes];
+  const home = router && stack.use(await siteBehind(router, { name: "home" }));
+  const agents = [...segment.machines.slice(0, options.nodes), ...(home?.machines ?? [])].map(agentOn);
   stack.defer(async () => void (await Promise.all(agents.map((agent) => remove(agent, binary)))));
   await startAll(agents);
 

@@ -32,6 +32,7 @@ export const table: readonly Row[] = [
   ["test/vm/*", "full", "binary", "virtual machine"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/nft-listing", "full", "root", "programs of hosts"],
+  ["test/hosts/reverse-tunnel", "full", "binary", "programs of hosts", "restic"],
   ["test/{hosts/*,e2e/simulated}", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],

@@ -1,4 +1,5 @@
 /** Builds the parts of an API server that its handlers use. */
+import type { Node } from "#api/types/core.v1.ts";
 import { cidrsOf } from "#lib/base/index.ts";
 import { type ResourceDefinition } from "#api/index.ts";
 import { Access } from "./access.ts";
@@ -45,18 +46,26 @@ import { serviceRanges } from "./registry/lifecycle/service-ranges.ts";
 import { Registry } from "./registry/registry.ts";
 import { withServerRules } from "./registry/server-rules.ts";
 import { TemplateCache } from "./registry/shortcuts/template-cache.ts";
+import { viaNodes } from "./outbound/via-nodes.ts";
 import { Versions } from "./registry/versions.ts";
 import { kubeletReader } from "./resource-metrics/kubelet-reader.ts";
 import { UsageReader } from "./resource-metrics/usage-reader.ts";
 import { EventLoop } from "./event-loop.ts";
 
 export function createParts(options: ApiServerOptions): ServerParts {
-  const { storage, history, kubelet, transport = httpTransport } = options;
+  const { storage, history, dialer } = options;
   const world = { ...options.world, log: options.world.log.with({ component: "apiserver" }) };
   const limits = { ...defaultLimits, ...options.limits };
   const versions = new Versions([...options.resources.map(withServerRules), ...unstoredResources.map(definitionOf)]);
   const cache = new WatchCache(world, storage, versions.all, limits);
   const objects = new CachedObjects(cache, versions);
+  const backends = createBackends(cache, versions);
+  const findNode = (name: string) =>
+    objects.get({ group: "", resource: "nodes" }, { namespace: "", name }) as Node | undefined;
+  const { kubelet, transport } = viaNodes(
+    { kubelet: options.kubelet, transport: options.transport ?? httpTransport },
+    { dialer, backends, findNode },
+  );
   const roles = followRbac(cache, versions);
   const { issuer } = options.serviceAccounts;
   const tokens = new ServiceAccountTokens({
@@ -80,7 +89,6 @@ export function createParts(options: ApiServerOptions): ServerParts {
     options.access ?? defaultAccess,
   );
   const { authorizer } = access;
-  const backends = createBackends(cache, versions);
   const webhooks = new WebhookClient(world, backends, transport);
   const metrics = new Metrics((info) => {
     const found = versions.find(info);

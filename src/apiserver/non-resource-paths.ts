@@ -1,7 +1,7 @@
 /** The paths that are not resources, one line each. Hono routes them; the chain has authorized the request. */
 import { Hono } from "hono";
 import { unknownPath } from "#api/index.ts";
-import type { Clock } from "#lib/base/index.ts";
+import type { ByteStream, Clock } from "#lib/base/index.ts";
 import { prometheusType } from "#lib/metrics/index.ts";
 import type { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { type Handler, readBody, type RequestContext } from "./context.ts";
@@ -17,6 +17,7 @@ import { type HealthCheck, HealthChecks } from "./discovery/health.ts";
 import { type OpenApiHandlers, respondV2 } from "./discovery/openapi.ts";
 import { jsonResponse } from "./handlers/response/responses.ts";
 import { mapStorageErrors } from "./registry/errors.ts";
+import { connectionOf } from "./remote-address.ts";
 import type { ExtensionRequest, VersionInfo } from "./types.ts";
 
 export interface NonResourcePathsOptions {
@@ -75,8 +76,8 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): Handle
 
   if (extension) {
     app.all("/kubun/*", ({ env: { context } }) => {
-      const { request, url, user } = context;
-      const answering = extension({ method: request.method, url, user, body: () => readBody(context) });
+      const { request, url } = context;
+      const answering = extension(extensionRequestOf(context));
       return mapStorageErrors({ group: "", resource: url.pathname }, request.method, answering);
     });
   }
@@ -93,6 +94,19 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): Handle
     url.pathname = url.pathname.replace(/\/+$/, "") || "/";
     const { method, headers } = context.request;
     return app.fetch(new Request(url.href, { method, headers }), { context });
+  };
+}
+
+function extensionRequestOf(context: RequestContext): ExtensionRequest {
+  const { request, url, user, isUpgradable } = context;
+  const accept = (stream: ByteStream): void => void (context.tunnel = { headers: new Headers(), stream });
+  return {
+    method: request.method,
+    url,
+    user,
+    body: () => readBody(context),
+    connection: connectionOf(request),
+    upgrade: isUpgradable ? { protocol: request.headers.get("upgrade") ?? "", accept } : undefined,
   };
 }
 

@@ -18,6 +18,7 @@ import type {
   ExtensionRequest,
   FrontProxy,
   KubeletConnector,
+  NodeDialer,
   ServiceAccountKeys,
   VersionInfo,
 } from "./types.ts";
@@ -59,6 +60,8 @@ export interface ApiServerOptions {
   readonly access?: AccessSettings;
   readonly version: VersionInfo;
   readonly kubelet: KubeletConnector;
+  /** Without `dialer`, kubelets and pods are reached at their own addresses. */
+  readonly dialer?: NodeDialer;
   /**
    * Resolves with whether a client certificate is still accepted. Undefined, or a promise of it, means that this option
    * does not know, and the keys of kubelets decide. It is asked at each request, since a certificate can be revoked

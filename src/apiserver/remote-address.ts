@@ -1,8 +1,16 @@
-/** The addresses from which requests come. Only the listener knows them; requests of this process have none. */
-const addresses = new WeakMap<Request, string>();
-
-export function setRemoteAddress(request: Request, address: string): void {
-  addresses.set(request, address);
+/** The connections on which requests come. Only the listener knows them; requests of this process have none. */
+export interface ClientConnection {
+  readonly address: string;
+  /** Returns the descriptor of the socket, while that is open. */
+  readonly fd: () => number | undefined;
 }
 
-export const remoteAddressOf = (request: Request): string | undefined => addresses.get(request);
+const connections = new WeakMap<Request, ClientConnection>();
+
+export function setConnection(request: Request, connection: ClientConnection): void {
+  connections.set(request, connection);
+}
+
+export const connectionOf = (request: Request): ClientConnection | undefined => connections.get(request);
+
+export const remoteAddressOf = (request: Request): string | undefined => connectionOf(request)?.address;

@@ -1,7 +1,10 @@
 /** The API server as other parts see it, and what it shares with them. `options.ts` has what it is built from. */
+import type { Node } from "#api/types/core.v1.ts";
+import type { ByteStream } from "#lib/base/index.ts";
 import type { Tunnel } from "#lib/http/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
+import type { ClientConnection } from "./remote-address.ts";
 
 export interface ExtensionRequest {
   readonly method: string;
@@ -9,6 +12,10 @@ export interface ExtensionRequest {
   readonly user: UserInfo;
   /** Rejects with RequestEntityTooLarge. */
   readonly body: () => Promise<Uint8Array>;
+  /** A request of this process has no connection. */
+  readonly connection: ClientConnection | undefined;
+  /** The client asks for an upgrade. After `accept`, it is joined with the stream, and the handler's response is not sent. */
+  readonly upgrade: { readonly protocol: string; readonly accept: (stream: ByteStream) => void } | undefined;
 }
 
 /** All certificates and keys are in PEM. The fields change when certificates are renewed. */
@@ -112,4 +119,13 @@ export interface KubeletConnector {
   ): Promise<Response>;
   /** Forwards the client's handshake headers. When the kubelet refuses, the result is its response. */
   upgrade(target: KubeletTarget, path: string, headers: Headers): Promise<Response | Tunnel>;
+}
+
+type Endpoint = Omit<KubeletTarget, "nodeName">;
+
+/** Says where to connect to, in order to reach a node that may be on another site. Both reject if no way leads there. */
+export interface NodeDialer {
+  toKubelet(node: Node): Promise<Endpoint>;
+  /** `target` is a port of the node or of one of its pods. */
+  toPort(node: Node, target: Endpoint): Promise<Endpoint>;
 }

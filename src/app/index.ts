@@ -92,6 +92,7 @@ export async function issueKubeconfig(options: {
   readonly dataDirectory: string;
   readonly user: string;
   readonly groups: readonly string[];
+  readonly server?: string | undefined;
 }): Promise<string> {
   return (await import("./offline/user-kubeconfig.ts")).issueKubeconfig(options);
 }

@@ -1,8 +1,10 @@
 /** Makes the `node.json` of a node that founds or joins a cluster. */
+import { lookup } from "node:dns/promises";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
 import { joinCluster, UnansweredJoin } from "#cluster/membership/index.ts";
+import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { formats, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
 import { systemRandom, writePrivate } from "#lib/base/io.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
@@ -47,9 +49,9 @@ export async function joinAsNewNode(
 ): Promise<{ readonly file: NodeFile; readonly answer: JoinAnswer }> {
   const { config, paths } = joining;
   const answer = await askToJoin(joining);
-  const { role, clusterId, memberId, settings, servers, files } = answer;
+  const { role, clusterId, memberId, settings, files } = answer;
   if (role === "server") checkStore(config, memberId);
-  checkServerAddresses(config, servers);
+  checkServerAddresses(config, answer);
   checkRanges({ ...config, ...settings });
   // Keys that were there before may be the only ones for the Secrets of a backup.
   const { encryptionKeys } = paths;
@@ -57,8 +59,38 @@ export async function joinAsNewNode(
     renameSync(encryptionKeys, freeName(`${encryptionKeys}.kept`));
   }
   for (const [path, text] of Object.entries(files)) writePrivate(join(paths.root, path), text);
-  const cluster: NodeFileCluster = { clusterId, role, memberId, isFounder: false, settings, servers, ...thisMachine() };
+  if (answer.awaitsPeering) {
+    joining.world.log.warn(
+      `this node begins as a worker. It becomes a server when it and all servers can open connections to each other at port ${config.peerPort}/tcp. ` +
+        "Behind NAT, that needs a forwarded port and --node-external-ip",
+    );
+  }
+  const located = await locateServers(joining, answer.servers);
+  const cluster: NodeFileCluster = {
+    clusterId,
+    role,
+    memberId,
+    isFounder: false,
+    settings,
+    ...located,
+    ...thisMachine(),
+  };
   return { file: fileOf({ ...config, ...settings }, cluster), answer };
+}
+
+/** Finds the addresses at which this machine reaches the servers. The peer of `agent join` may be the only one that works. */
+export async function locateServers(
+  { world: { clock }, config, paths }: Joining,
+  listed: JoinAnswer["servers"],
+): Promise<Pick<NodeFileCluster, "servers" | "entry">> {
+  const { peer } = config.join!;
+  const isPeer = ({ address, port }: typeof peer): boolean => address === peer.address && port === peer.port;
+  const options = { clock, ca: openPkiFolder(paths.pki).read("ca.crt"), entry: listed.some(isPeer) ? undefined : peer };
+  const servers = await Promise.all(
+    listed.map((each) => (each.name === config.nodeName ? each : locateServer(each, options))),
+  );
+  const isNeeded = !isIp(peer.address) || servers.some((each) => each.advertised && isPeer(each));
+  return { servers, entry: isNeeded ? peer : undefined };
 }
 
 function thisMachine(): Pick<NodeFileCluster, "machineId"> {
@@ -67,11 +99,13 @@ function thisMachine(): Pick<NodeFileCluster, "machineId"> {
 }
 
 /** With Vagrant and VirtualBox, the first card of every machine has the same address. */
-function checkServerAddresses(config: NodeConfig, servers: JoinAnswer["servers"]): void {
+function checkServerAddresses(config: NodeConfig, { servers, seenAs }: JoinAnswer): void {
   const own = addressesOfMachine();
   const { address: peer } = config.join!.peer;
   // Several nodes can run on one machine.
   if (!isIp(peer) || isLoopbackIp(peer) || own.includes(peer)) return;
+  // Behind NAT, another site may well use the same addresses.
+  if (seenAs !== undefined && !own.includes(seenAs)) return;
   const twin = servers.find(({ name, address }) => name !== config.nodeName && own.includes(address));
   if (twin === undefined) return;
   throw new ConfigError(
@@ -91,19 +125,21 @@ function checkRanges(config: NodeConfig): void {
 }
 
 async function askToJoin({ world, config: given, paths, proveFormerKeys }: Joining): Promise<JoinAnswer> {
-  const config = await withAddressTowardsPeer(given);
-  const { peer, token = "" } = config.join!;
+  const { peer, token = "" } = given.join!;
+  const dialled = (await lookup(peer.address).catch(() => undefined))?.address;
+  const config = withAddressTowardsPeer(given, dialled);
   const folder = openPkiFolder(paths.pki);
   const keys = joiningKeys(folder);
   const describeNode = (families: readonly IpFamily[]): JoinRequest["node"] => {
     const address = nodeAddress(config, families);
     return {
       name: config.nodeName,
-      wants: config.role,
+      wants: config.isRemote ? "worker" : config.role,
       address,
       apiPort: config.apiPort,
       zone: config.labels["topology.kubernetes.io/zone"] ?? "",
       peerAddress: joinHostPort(address, config.peerPort),
+      dialled,
     };
   };
   try {

@@ -11,6 +11,7 @@ import { endNode, type EndReason, nodeIdentity } from "./common/node.ts";
 import type { Environment } from "./components/component.ts";
 import { handleUncaughtErrors } from "./components/escaped-errors.ts";
 import { ComponentRunner } from "./components/runner.ts";
+import { publicHosts } from "./config/addresses.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/node-file.ts";
 import { NodeIdentity } from "./config/node-identity.ts";
@@ -67,7 +68,8 @@ export async function startNode(given: NodeConfig, { print, stopped }: StartOpti
     const config = withPreferredAddresses({ ...given, ...settings }, file.cluster.servers);
     const runner = new ComponentRunner({ place: "agent", environment: { world, config, paths, print }, onFatal });
     stack.defer(() => runner.stop());
-    runner.provide(nodeIdentity, new NodeIdentity(paths.node, { ...file, ...fileOf(config, file.cluster) }, checked));
+    const present = { ...file, ...fileOf(config, file.cluster), publicHosts: publicHosts(config) };
+    runner.provide(nodeIdentity, new NodeIdentity(paths.node, present, checked));
     runner.provide(endNode, over.resolve);
     const components = await componentsOf[role]();
     const outcome = await Promise.race([

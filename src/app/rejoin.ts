@@ -4,12 +4,13 @@ import { proveIdentity } from "#cluster/certificates/index.ts";
 import { equalJson, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
+import { keepReachedAddresses } from "#store/cluster/index.ts";
 import { createFileDisk } from "#store/member/index.ts";
 import { askAsNode } from "./common/membership.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/node-file.ts";
 import { type DataPaths, dataPaths } from "./config/paths.ts";
-import { joinAsNewNode } from "./new-node.ts";
+import { joinAsNewNode, locateServers } from "./new-node.ts";
 import { planRejoin } from "./offline/rejoin-plan.ts";
 import { checkRoomToSetAside, commitRejoin, finishRejoin } from "./offline/set-aside.ts";
 import { preflight } from "./preflight/preflight.ts";
@@ -31,8 +32,12 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
     await joinAgain({ world, config, paths }, old);
     await finish(paths, print);
   } else if (plan.type === "follow") {
-    const servers = plan.servers.filter(({ name }) => name !== old.nodeName);
-    writeNodeFile(paths.node, { ...old, cluster: { ...old.cluster, clusterId: plan.clusterId, servers } });
+    const listed = plan.servers.filter(({ name }) => name !== old.nodeName);
+    const located = await locateServers(
+      { world, config, paths },
+      keepReachedAddresses({ known: old.cluster.servers, listed }),
+    );
+    writeNodeFile(paths.node, { ...old, cluster: { ...old.cluster, clusterId: plan.clusterId, ...located } });
   } else if (plan.why !== undefined) {
     print(`This node starts as it was, without the peer ${config.join.peer.address}: ${plan.why}.\n`);
   }

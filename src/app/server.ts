@@ -4,6 +4,9 @@ import { disabledFeatures } from "./common/disabled-features.ts";
 import { healthReport } from "./common/health-report.ts";
 import { ingressProcess } from "./common/ingress.ts";
 import { kubeletClock, kubeletProcess } from "./common/kubelet.ts";
+import { nodeConnections } from "./common/node-connections.ts";
+import { reverseTunnels } from "./common/reverse-tunnels.ts";
+import { serverPaths } from "./common/server-paths.ts";
 import { servicesProcess } from "./common/services.ts";
 import { subprocesses } from "./common/subprocesses.ts";
 import { upgradeFollower } from "./common/upgrade-follower.ts";
@@ -37,6 +40,7 @@ export const serverComponents: ComponentList = [
   subprocesses,
   [earlyPodNetwork, certificates],
   firstAddresses,
+  nodeConnections,
   store,
   disk,
   quorum,
@@ -64,11 +68,13 @@ export const serverComponents: ComponentList = [
   leadership,
   etcdApi,
   apiSocket,
+  reverseTunnels,
   [kubeletProcess, servicesProcess],
   kubeletClock,
   ingressProcess,
   disabledFeatures,
   addressWatch,
+  serverPaths,
   healthReport,
   upgradeFollower,
   upgradeWatch,

@@ -7,6 +7,9 @@ import { disabledFeatures } from "./common/disabled-features.ts";
 import { healthReport } from "./common/health-report.ts";
 import { ingressProcess } from "./common/ingress.ts";
 import { kubeletClock, kubeletProcess } from "./common/kubelet.ts";
+import { nodeConnections } from "./common/node-connections.ts";
+import { reverseTunnels } from "./common/reverse-tunnels.ts";
+import { serverPaths } from "./common/server-paths.ts";
 import { servicesProcess } from "./common/services.ts";
 import { subprocesses } from "./common/subprocesses.ts";
 import { upgradeFollower } from "./common/upgrade-follower.ts";
@@ -29,12 +32,15 @@ export const workerComponents: ComponentList = [
   workerAccess,
   nodeFiles,
   certificateRenewal,
+  nodeConnections,
+  reverseTunnels,
   serverList,
   [kubeletProcess, servicesProcess],
   kubeletClock,
   ingressProcess,
   disabledFeatures,
   addressWatch,
+  serverPaths,
   healthReport,
   upgradeFollower,
 ];

@@ -7,7 +7,7 @@ import { busyboxImage, importBusybox } from "../e2e/images.ts";
 import { Cluster, run } from "../support/cluster.ts";
 
 const securityContext = { runAsUser: 1000, fsGroup: 1000 };
-const podOf = (name: string, command: string, more: object = {}, volumes: readonly object[] = []) => ({
+export const podOf = (name: string, command: string, more: object = {}, volumes: readonly object[] = []) => ({
   apiVersion: "v1",
   kind: "Pod",
   metadata: { name, labels: { app: name } },

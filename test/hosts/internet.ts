@@ -1,8 +1,9 @@
 /** An internet with sites. Its addresses are 192.168.78.x, and every site has 192.168.1.x behind its router, as homes do. */
 import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
+import { impairLink, type Impairment } from "./impaired-link.ts";
 
-export interface Site {
+export interface Site extends Disposable {
   /** The address of the router is the public address of the site. `setConnected` of the router cuts the site off. */
   readonly router: SegmentMachine;
   readonly machines: readonly SegmentMachine[];
@@ -10,9 +11,18 @@ export interface Site {
   sh(script: string): Promise<string>;
   /** Passes what comes from outside on to a machine: everything, or what matches, such as `tcp dport 6443`. */
   forward(to: SegmentMachine, match?: string): Promise<void>;
+  /** The router forgets its connections, as in a restart. */
+  forgetConnections(): Promise<void>;
 }
 
-const publicAddressesMax = 5;
+interface SiteOptions {
+  readonly count?: number;
+  readonly network?: number;
+  /** One site can have a bad link. */
+  readonly link?: Impairment;
+}
+
+const publicAddressesMax = 6;
 
 /** The router gives each connection a random port, and drops in silence what belongs to none. */
 const routerRules = `
@@ -25,7 +35,9 @@ const routerRules = `
 
 export class Internet implements Disposable {
   readonly #stack = new DisposableStack();
-  readonly #unused = [...this.#stack.use(new Segment(publicAddressesMax)).machines];
+  readonly #unused = [
+    ...this.#stack.use(new Segment(publicAddressesMax, { behindRouter: publicAddressesMax })).machines,
+  ];
 
   [Symbol.dispose](): void {
     this.#stack.dispose();
@@ -37,20 +49,39 @@ export class Internet implements Disposable {
   }
 
   /** The machines of the site `home` are called home1, home2 and so on. They have the addresses 192.168.`network`.x. */
-  async site(name: string, { count = 1, network = 1 } = {}): Promise<Site> {
-    const router = this.machine();
-    const { machines } = this.#stack.use(new Segment(count, { site: { router, name, network } }));
-    const sh = (script: string) => mustRun(router.inside(["sh", "-ec", script]));
-    await sh(`
+  async site(name: string, { count = 1, network = 1, link }: SiteOptions = {}): Promise<Site> {
+    const router = link ? this.#unused.pop()! : this.machine();
+    if (link) this.#stack.use(await impairLink(router.address, link));
+    return this.#stack.use(await siteBehind(router, { name, count, network }));
+  }
+}
+
+/** Makes a machine the router of a site. */
+export async function siteBehind(
+  router: SegmentMachine,
+  { name, count = 1, network = 1 }: SiteOptions & { readonly name: string },
+): Promise<Site> {
+  const segment = new Segment(count, { site: { router, name, network } });
+  const sh = (script: string) => mustRun(router.inside(["sh", "-ec", script]));
+  await sh(`
       echo '${routerRules}' | nft -f -
       echo 1 > /proc/sys/net/ipv4/ip_forward
       echo 0 > /proc/sys/net/netfilter/nf_conntrack_tcp_loose`);
-    const forward = async ({ address }: SegmentMachine, match?: string): Promise<void> => {
-      await sh(`nft add rule ip router forwarded iifname eth0 '${match ?? ""}' dnat to ${address}`);
-      // One-to-one NAT keeps the ports in both directions.
-      if (match === undefined)
-        await sh(`nft insert rule ip router out oifname eth0 ip saddr ${address} snat to ${router.address}`);
-    };
-    return { router, machines, sh, forward };
-  }
+  const forward = async ({ address }: SegmentMachine, match?: string): Promise<void> => {
+    await sh(`nft add rule ip router forwarded iifname eth0 '${match ?? ""}' dnat to ${address}`);
+    // One-to-one NAT keeps the ports in both directions.
+    if (match === undefined)
+      await sh(`nft insert rule ip router out oifname eth0 ip saddr ${address} snat to ${router.address}`);
+  };
+  // The kernel drops the masqueraded connections of a device that goes down.
+  const forgetConnections = async (): Promise<void> =>
+    void (await sh("route=$(ip route show default); ip link set eth0 down; ip link set eth0 up; ip route add $route"));
+  return {
+    router,
+    machines: segment.machines,
+    sh,
+    forward,
+    forgetConnections,
+    [Symbol.dispose]: () => segment[Symbol.dispose](),
+  };
 }

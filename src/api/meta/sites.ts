@@ -21,24 +21,28 @@ export interface ServerPath {
   readonly seenAs: string;
   /** The server can open connections to the node's kubelet. Otherwise it uses those that the node opens. */
   readonly isDirect: boolean;
+  /** If `isDirect` is true, the server reaches the kubelet at this address: the InternalIP, or an external one. */
+  readonly reachedAt?: string;
   /** Each of the two machines reaches the peer port of the other, so they can be members of one Raft group. */
   readonly canPeer: boolean;
 }
+
+const serversMax = 100;
 
 /** Nodes write the annotation themselves, so entries that are not well-formed are left out. */
 export function serverPathsOf({ metadata }: Pick<Node, "metadata">): readonly ServerPath[] {
   const text = metadata.annotations?.[serverPathsAnnotation];
   if (text === undefined) return [];
   try {
-    return (JSON.parse(text) as readonly ServerPath[]).filter(isWellFormed);
+    return (JSON.parse(text) as readonly ServerPath[]).slice(0, serversMax).filter(isWellFormed);
   } catch {
     return [];
   }
 }
 
-const isWellFormed = ({ server, address, port, seenAs }: ServerPath): boolean =>
+const isWellFormed = ({ server, address, port, seenAs, reachedAt = seenAs }: ServerPath): boolean =>
   typeof server === "string" &&
-  [address, seenAs].every((each) => typeof each === "string" && canonicalIp(each) === each) &&
+  [address, seenAs, reachedAt].every((each) => typeof each === "string" && canonicalIp(each) === each) &&
   Number.isInteger(port) &&
   port > 0 &&
   port <= 0xffff;

@@ -4,7 +4,7 @@ import type { Logger } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
 import { isAuthenticated } from "../authenticated-requests.ts";
-import { setRemoteAddress } from "../remote-address.ts";
+import { setConnection } from "../remote-address.ts";
 import type { ApiServer, CertificateUser } from "../types.ts";
 
 export interface ListenOptions {
@@ -42,7 +42,7 @@ export async function listen(server: ApiServer, options: ListenOptions): Promise
       const user = userOf(client);
       if (typeof user === "object") client.trust();
       return async (request, isUpgrade) => {
-        setRemoteAddress(request, client.address);
+        setConnection(request, client);
         if (user === "rejected") return server.refuse(request);
         const answer = await (isUpgrade ? server.upgrade(request, user) : server.handle(request, user));
         if (user === undefined && isAuthenticated(request)) client.trust();

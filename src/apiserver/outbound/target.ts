@@ -27,6 +27,9 @@ export interface Target {
   readonly serverName: string;
   /** Begins with `/`, or is empty. */
   readonly path: string;
+  /** The addresses are endpoints of this Service, or belong to this node or its pods. A URL has neither. */
+  readonly service?: { readonly namespace: string; readonly name: string };
+  readonly nodeName?: string | undefined;
 }
 
 export interface Backends {
@@ -38,10 +41,10 @@ export const servicePortDefault = 443;
 
 export function targetOf({ url, service }: ClientConfig): Target {
   if (service !== undefined) {
-    const { namespace, name, path = "", port = servicePortDefault } = service;
+    const { namespace = "", name = "", path = "", port = servicePortDefault } = service;
     // `serverName` is the name in the certificate. It is not resolved by DNS.
     const serverName = `${name}.${namespace}.svc`;
-    return { host: `${serverName}:${port}`, serverName, path };
+    return { host: `${serverName}:${port}`, serverName, path, service: { namespace, name } };
   }
   const { host, hostname, pathname } = new URL(url ?? "");
   // envtest writes `https://host:port//path`, and upstream's client removes the second slash.

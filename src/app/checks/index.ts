@@ -76,6 +76,8 @@ export async function checkRunningNode(of: {
   readonly config: NodeConfig;
   readonly nodes: Iterable<Node>;
   readonly query: URLSearchParams;
+  /** Resolves with where this node connects to, in order to reach a kubelet. That may be a tunnel. */
+  readonly reachNode: (kubelet: Endpoint & { readonly nodeName: string }) => Promise<Endpoint>;
   /** `probe` tries the ways of pods. It is undefined on a node without a pod network. */
   readonly probe: { readonly check: () => Promise<readonly Finding[]> } | undefined;
 }): Promise<NodeCheck> {
@@ -86,7 +88,12 @@ export async function checkRunningNode(of: {
   const replication = (file?.cluster.role === "server" ? apiServers : [])
     .map((server) => ({ ...server, port: Number(query.get(server.name)), purpose: "replication" }))
     .filter(({ port }) => Number.isInteger(port) && port > 0 && port < 65_536);
-  const kubelets = neighboursOf(config.nodeName, [...of.nodes].flatMap(kubeletOf), neighboursMax);
+  const kubelets = await Promise.all(
+    neighboursOf(config.nodeName, [...of.nodes].flatMap(kubeletOf), neighboursMax).map(async (kubelet) => {
+      const via = await of.reachNode({ ...kubelet, nodeName: kubelet.name }).catch(() => undefined);
+      return { ...kubelet, via };
+    }),
+  );
   const findings = await Promise.all([
     runChecks(machineChecks, {
       config: { ...config, role: file?.cluster.role === "worker" ? "worker" : "auto" },

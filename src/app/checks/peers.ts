@@ -11,6 +11,8 @@ export interface Endpoint {
   readonly address: string;
   readonly port: number;
   readonly purpose: string;
+  /** Connections go here instead, for a node on another site. */
+  readonly via?: Pick<Endpoint, "address" | "port"> | undefined;
 }
 
 const answerWithinMs = 2_500;
@@ -23,8 +25,8 @@ export function kubeletOf(node: Node): readonly Endpoint[] {
 
 export async function checkEndpoints(endpoints: readonly Endpoint[]): Promise<readonly Verdict[]> {
   if (endpoints.length === 0) return [];
-  const verdicts = endpoints.map(async ({ name: node, address, port, purpose }) => {
-    const answer = await tryConnect({ address, port }, answerWithinMs);
+  const verdicts = endpoints.map(async ({ name: node, address, port, purpose, via }) => {
+    const answer = await tryConnect(via ?? { address, port }, answerWithinMs);
     const what = `the ${purpose} of ${node} at ${joinHostPort(address, port)}`;
     if (answer === "accepted") return [];
     if (answer === "refused")

@@ -1,4 +1,6 @@
 /** The subprocesses of a node, and what the components that run in them have in common. */
+import type { Node } from "#api/types/core.v1.ts";
+import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
 import { within } from "#lib/base/index.ts";
 import type { SubprocessStatus } from "../admin-socket/methods.ts";
 import {
@@ -39,6 +41,8 @@ export class Subprocesses {
   readonly sockets: Readonly<Record<LastingName, ServerSockets>>;
   /** Components put here how to read their metrics, which the kubelet's process serves. */
   readonly metricsSources = new Map<MetricsSource, () => string | Promise<string>>();
+  /** The process of the kubelet finds other nodes with it. It is set before that process starts its components. */
+  dialer: NodeDialer | undefined;
   readonly #environment: Omit<Environment, "print">;
   readonly #restarts: ReadonlyMap<string, number>;
   readonly #latest = new Map<SubprocessName, AnySubprocess>();
@@ -57,8 +61,8 @@ export class Subprocesses {
     options: Partial<SubprocessOptions> = {},
   ): Subprocess<SubprocessMethods[Name]> {
     const { world, config } = this.#environment;
-    const own =
-      name === "kubelet" ? { readMetrics: this.#readMetrics } : { sockets: this.sockets[name as LastingName] };
+    const forKubelet = { readMetrics: this.#readMetrics, reachKubelet: (node: Node) => this.dialer!.toKubelet(node) };
+    const own = name === "kubelet" ? { forKubelet } : { sockets: this.sockets[name as LastingName] };
     const subprocess =
       this.find(name) ?? new Subprocess<SubprocessMethods[Name]>(name, world.clock, { config, ...own, ...options });
     this.#latest.set(name, subprocess);

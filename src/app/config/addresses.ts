@@ -79,6 +79,12 @@ export function localServer(config: NodeConfig): string {
   return `https://${joinHostPort(localAddress(config), config.apiPort)}`;
 }
 
+/** Returns the names and addresses for clients on other machines. An address is known to lead here, and a name is not. */
+export function publicHosts(config: NodeConfig): readonly string[] {
+  const names = config.tlsNames.filter((name) => !name.startsWith("*") && name !== "localhost" && !isLoopbackIp(name));
+  return [...new Set([...config.externalAddresses, ...names, nodeAddress(config, clusterFamilies(config))])];
+}
+
 export function localAddress(config: NodeConfig): string {
   return singleBind(config) ?? "127.0.0.1";
 }

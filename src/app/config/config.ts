@@ -48,6 +48,11 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
       `--private-registry is for the embedded runtime; configure mirrors in the other runtime itself`,
     );
   }
+  if (values.isRemote && values.role === "voter") {
+    throw new ConfigError(
+      "--remote is for workers, because a server talks to the others all the time; leave out --role voter",
+    );
+  }
   if (values.criSocket !== undefined && values.runtime !== "cri") {
     throw new ConfigError("--container-runtime-endpoint is of no use without --runtime cri");
   }

@@ -23,6 +23,8 @@ export interface NodeFile {
   /** `dataplane` says whether the node makes network devices and rules on its machine. */
   readonly dataplane: boolean;
   readonly server: string;
+  /** Clients on other machines reach the API at these names and addresses. The best one comes first. */
+  readonly publicHosts?: readonly string[];
   /** `podLogs` is the folder of container logs. It is absent until the first start after a restore. */
   readonly podLogs?: string;
   /** CSI drivers mount volumes below `driverDir`. It is absent when `podLogs` is. */
@@ -50,6 +52,8 @@ export interface NodeFileCluster {
   readonly settings: ClusterSettings;
   /** `servers` is the last known list of servers. */
   readonly servers: readonly ServerAddress[];
+  /** The node has joined through this name or translated address, and looks for servers there when it has lost them. */
+  readonly entry?: { readonly address: string; readonly port: number } | undefined;
   /**
    * `machineId` is the content of `/etc/machine-id` at the first start. A copy of the data directory on another machine
    * is refused.

@@ -1,11 +1,12 @@
 /** The `node.json` of a running node. Each change is on the disk before its method returns. */
-import { equalJson } from "#lib/base/index.ts";
+import { type Cancel, equalJson } from "#lib/base/index.ts";
 import { type NodeFile, type NodeFileCluster, writeNodeFile } from "./node-file.ts";
 
 export class NodeIdentity {
   /** The data directory held no node. */
   readonly isFirstStart: boolean;
   readonly #path: string;
+  readonly #followers = new Set<() => void>();
   #file: NodeFile;
 
   constructor(path: string, file: NodeFile, { isFirstStart }: { readonly isFirstStart: boolean }) {
@@ -35,7 +36,19 @@ export class NodeIdentity {
   changeCluster(
     change: Partial<Pick<NodeFileCluster, "servers" | "clusterId" | "hasLeft" | "role" | "memberId">>,
   ): void {
-    this.#change({ ...this.#file, cluster: { ...this.cluster, ...change } });
+    const { servers } = this.cluster;
+    try {
+      this.#change({ ...this.#file, cluster: { ...this.cluster, ...change } });
+    } finally {
+      // The node also follows its servers while its disk is full.
+      if (!equalJson(servers, this.cluster.servers)) for (const onChange of this.#followers) onChange();
+    }
+  }
+
+  /** Calls `onChange` after each change of `cluster.servers`. */
+  followServers(onChange: () => void): Cancel {
+    this.#followers.add(onChange);
+    return () => void this.#followers.delete(onChange);
   }
 
   #change(next: NodeFile): void {

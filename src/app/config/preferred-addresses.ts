@@ -1,5 +1,4 @@
 /** Asks the routes of the machine which of its addresses the other nodes can reach. */
-import { lookup } from "node:dns/promises";
 import { ipFamilies, isLoopbackIp } from "#lib/base/index.ts";
 import { kernelHas, RouteSocket } from "#lib/netlink/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
@@ -20,9 +19,8 @@ export function withPreferredAddresses(config: NodeConfig, servers: readonly Ser
 }
 
 /** A node that joins prefers the address from which it reaches its peer. */
-export async function withAddressTowardsPeer(config: NodeConfig): Promise<NodeConfig> {
-  const peer = await lookup(config.join!.peer.address).catch(() => undefined);
-  return { ...config, preferredAddresses: sourcesTowards(peer ? [peer.address] : []) };
+export function withAddressTowardsPeer(config: NodeConfig, peer: string | undefined): NodeConfig {
+  return { ...config, preferredAddresses: sourcesTowards(peer ? [peer] : []) };
 }
 
 /** Returns the addresses from which this machine reaches the others, and then those of its default routes. */

@@ -1,6 +1,6 @@
 /** Changes where a node looks for the servers of its cluster. Pure. */
 import { anyAddress, canonicalIp, familyOf, isLoopbackIp } from "#lib/base/index.ts";
-import type { ServerAddress } from "#store/cluster/index.ts";
+import { reachedAt, type ServerAddress } from "#store/cluster/index.ts";
 import { ConfigError } from "./config-error.ts";
 
 /** The keys are the names of servers, and the values their IP addresses. */
@@ -30,5 +30,7 @@ export function withNewAddresses(
     const twin = [...given].find(([other, its]) => other !== name && its === address);
     if (twin !== undefined) throw new ConfigError(`${name} and ${twin[0]} cannot both have the address ${address}`);
   }
-  return servers.map((server) => ({ ...server, address: canonicalIp(given.get(server.name) ?? "") ?? server.address }));
+  return servers.map((server) =>
+    reachedAt(server, { address: canonicalIp(given.get(server.name) ?? "") ?? server.address, port: server.port }),
+  );
 }

@@ -6,6 +6,7 @@ import { copyProgram, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { writePrivate } from "#lib/base/io.ts";
 import { askAgent } from "../admin-socket/client.ts";
+import { keepReachedAddresses } from "#store/cluster/index.ts";
 import { askAsNode } from "../common/membership.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -100,8 +101,11 @@ async function rejoiningOf(
     if (node.cluster.isFounder && node.cluster.servers.length === 0) throw ownClusterError();
     warn(`This node stays as it is, without the peer ${peer}: ${plan.why}.\n`);
   }
+  const { servers: known, entry = join.peer } = node.cluster;
   const isCurrent =
-    plan.type === "restart" || (plan.type === "follow" && equalJson(plan.servers, node.cluster.servers));
+    plan.type === "restart" ||
+    (plan.type === "follow" &&
+      equalJson([keepReachedAddresses({ known, listed: plan.servers }), entry], [known, join.peer]));
   return isCurrent ? undefined : { peer, token };
 }
 

@@ -2,8 +2,9 @@
 import { scrypt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Client } from "#api/client/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
 import { snapshotContents } from "#api/index.ts";
+import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
 import type { BackupEngine } from "#control/controllers/index.ts";
 import { createRestic } from "#lib/restic/io.ts";
 import type { ImageCommands } from "#node/images/index.ts";
@@ -18,11 +19,12 @@ export interface BackupEngineOptions extends BackupsOptions {
   readonly clusterId: string;
   readonly administrator: Client;
   readonly nodeAuthorities: () => string;
+  readonly dialer: NodeDialer;
   readonly images: ImageCommands | undefined;
 }
 
 export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
-  const { config, paths, clusterId, administrator, nodeAuthorities, images } = options;
+  const { config, paths, clusterId, administrator, nodeAuthorities, dialer, images } = options;
   const folder = join(paths.backupWork, "leader");
   const staging = join(folder, "staging");
   // A server that was killed has left its files.
@@ -37,7 +39,13 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
     nodeName: config.nodeName,
     clusterId,
     administrator,
-    restic: createRestic({ folder, agentCommand: agentCommand(), nodeAuthorities }),
+    restic: createRestic({
+      folder,
+      agentCommand: agentCommand(),
+      nodeAuthorities,
+      reachNode: async ({ nodeName: name }) =>
+        dialer.toKubelet(await administrator.get(resourceReferences.nodes, { name })),
+    }),
     passwordOfNode,
     isRestorePending: () => existsSync(paths.pendingRestore),
     async stageState(backup) {

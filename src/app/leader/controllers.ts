@@ -10,7 +10,7 @@ import { planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
 import { type Cidr, cidrsOf, followClockSteps, type World } from "#lib/base/index.ts";
 import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
 import { LiveNodes, NodeProber } from "#store/cluster/index.ts";
-import { tryConnect } from "../checks/try-connect.ts";
+import { nodeConnections } from "../common/node-connections.ts";
 import { kubeletProcess, remoteImageCommands } from "../common/kubelet.ts";
 import { nodeIdentity } from "../common/node.ts";
 import { subprocesses } from "../common/subprocesses.ts";
@@ -43,6 +43,7 @@ export const controllers = defineComponent({
     leaderKey,
     onSettled,
     metrics: componentMetrics,
+    nodes: nodeConnections,
   },
   onError: "restart",
   start(
@@ -60,6 +61,7 @@ export const controllers = defineComponent({
       leaderKey,
       onSettled,
       metrics,
+      nodes,
     },
     { restart },
   ) {
@@ -68,7 +70,7 @@ export const controllers = defineComponent({
       world,
       storage: store.storage,
       name: config.nodeName,
-      connect: tryConnect,
+      connect: nodes.probe,
       leaderKey,
     });
     const liveNodes = new LiveNodes(world, store.storage);
@@ -112,6 +114,7 @@ export const controllers = defineComponent({
           clusterId: identity.cluster.clusterId,
           administrator: localClient(apiServer, { user: administrator, userAgent: "agent", leaderKey }),
           nodeAuthorities: () => pki.kubeletCa.trusted,
+          dialer: nodes.dialer,
           images: remoteImageCommands(config, kubelet, subprocesses),
         }),
         liveNodes,

@@ -1,9 +1,10 @@
 /** The leader decides which servers vote, and which nodes belong to the cluster. */
-import { removeWorkersOfDeletedNodes, RestoredNodes } from "#cluster/membership/index.ts";
+import { serverPathsOf } from "#api/index.ts";
+import { findNode, removeWorkersOfDeletedNodes, RestoredNodes } from "#cluster/membership/index.ts";
 import { MembershipReconciler } from "#store/cluster/index.ts";
 import { defineComponent, started, stoppedBy } from "../components/component.ts";
 import { apiServer } from "../server/api-server.ts";
-import { administrator, controllerManager, localClient, nodeState } from "../server/identities.ts";
+import { administrator, controllerManager, localClient, stateOfNode } from "../server/identities.ts";
 import { store } from "../server/store.ts";
 import { leaderKey } from "./term.ts";
 
@@ -27,6 +28,7 @@ export const raftMembership = defineComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   async start({ world, config, store, apiServer, leaderKey }) {
+    const client = localClient(apiServer, { user: controllerManager, userAgent: "agent" });
     const reconciler = new MembershipReconciler({
       world,
       storage: store.storage,
@@ -34,7 +36,12 @@ export const raftMembership = defineComponent({
       member: store.member,
       votersMax: config.votersMax,
       replaceAfterMs: config.replaceAfterMs,
-      isNodeReady: async (name) => (await nodeState(apiServer, name)) === "ready",
+      async stateOfWorker(name) {
+        const node = await findNode(client, name);
+        const paths = node ? serverPathsOf(node) : [];
+        const peers = paths.filter(({ canPeer }) => canPeer).map(({ server }) => server);
+        return { isReady: stateOfNode(node) === "ready", peers: paths.length > 0 ? peers : undefined };
+      },
       publish(servers) {
         const endpoints = servers.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "");
         return apiServer.publishEndpoints(endpoints, leaderKey);

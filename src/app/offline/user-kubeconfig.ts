@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { joinHostPort } from "#lib/base/index.ts";
 import { issueCertificate } from "#lib/pki/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { formatKubeconfig } from "../config/kubeconfig.ts";
@@ -8,11 +9,14 @@ import { dataPaths } from "../config/paths.ts";
 
 const validDays = 365;
 
+const urlOf = (host: string, port: number): string => `https://${joinHostPort(host, port)}`;
+
 /** Signs a client certificate with the CA in the data directory, for `agent kubeconfig`. */
 export async function issueKubeconfig(options: {
   readonly dataDirectory: string;
   readonly user: string;
   readonly groups: readonly string[];
+  readonly server?: string | undefined;
 }): Promise<string> {
   const paths = dataPaths(resolve(options.dataDirectory));
   const node = readNodeFile(paths.node);
@@ -28,5 +32,18 @@ export async function issueKubeconfig(options: {
     nowMs: Date.now(),
     validDays,
   });
-  return formatKubeconfig({ server: node.server, ca: ca.certificate, client, user: options.user, context: "kubun" });
+  const [best, ...further] = (node.publicHosts ?? []).map((host) => ({
+    name: host,
+    server: urlOf(host, node.apiPort),
+  }));
+  const server = options.server ?? best?.server ?? node.server;
+  const ofOthers = node.cluster.servers
+    .filter(({ name }) => name !== node.nodeName)
+    .map(({ name, address, port, externalAddresses }) => ({
+      name,
+      server: urlOf(externalAddresses?.[0] ?? address, port),
+    }));
+  // kubectl refuses two contexts of one name, and a server's name can also be a `--tls-san`.
+  const others = [...new Map([...further, ...ofOthers].map((each) => [each.name, each])).values()];
+  return formatKubeconfig({ server, others, ca: ca.certificate, client, user: options.user, context: "kubun" });
 }

@@ -26,9 +26,12 @@ export function checkPort({ address, port, flag, needs }: PortCheck): void {
           { cause: error },
         );
       case "EADDRNOTAVAIL":
-        throw new PreflightError(`${what}: this machine has no such address; correct --bind or --advertise`, {
-          cause: error,
-        });
+        throw new PreflightError(
+          `${what}: this machine has no such address; correct --bind or --advertise. A public address that a router or a cloud translates belongs in --node-external-ip`,
+          {
+            cause: error,
+          },
+        );
       case "EACCES":
         throw new PreflightError(`${what}: ports below 1024 need root; choose another with ${flag}`, { cause: error });
       default:

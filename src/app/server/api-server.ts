@@ -6,7 +6,10 @@ import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
 import { readCertificateList } from "#cluster/certificates/index.ts";
 import { BinaryStore } from "#cluster/upgrade/io.ts";
 import { alwaysOnControllers, controllerPermissions } from "#control/controllers/index.ts";
+import { splitHostPort } from "#lib/base/index.ts";
 import { LoopLag } from "#lib/metrics/index.ts";
+import { tryConnect } from "../checks/try-connect.ts";
+import { nodeConnections } from "../common/node-connections.ts";
 import { nodeClient, nodeIdentity } from "../common/node.ts";
 import { defineComponent, started } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
@@ -56,6 +59,7 @@ export const apiServer = defineComponent({
     loopLag,
     componentMetrics,
     imageRegistry,
+    nodes: nodeConnections,
   },
   async start({
     world,
@@ -73,6 +77,7 @@ export const apiServer = defineComponent({
     loopLag,
     componentMetrics,
     imageRegistry,
+    nodes,
   }) {
     const { pki } = certificates;
     const { storage, member } = store;
@@ -105,6 +110,9 @@ export const apiServer = defineComponent({
           settings: identity.cluster.settings,
           version: kubernetesVersion,
           votersMax: config.votersMax,
+          nodeName: config.nodeName,
+          nodes,
+          answersAt,
           nodeState: (name) => nodeState(api, name),
           readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
           readSnapshotSchedule: () => readScheduleStatus(world, storage),
@@ -114,6 +122,7 @@ export const apiServer = defineComponent({
       sites: config.disabled.has("web") ? undefined : builtSites(),
       version: versionInfo,
       kubelet: createKubeletConnector(kubeletClientTls(pki)),
+      dialer: nodes.dialer,
       isAccepted: (user) => isAccepted(storage, user),
       frontProxy: frontProxyTls(certificates),
       controllerRules: controllerPermissions(config.isApiOnly ? alwaysOnControllers : undefined),
@@ -146,6 +155,11 @@ export const apiServer = defineComponent({
   },
   health: (server) => server.storeProblem(),
 });
+
+async function answersAt(address: string): Promise<boolean> {
+  const { host, port } = splitHostPort(address);
+  return (await tryConnect({ address: host, port: Number(port) })) !== "none";
+}
 
 /** `accessFiles` applies changes of the files of authentication and authorization. */
 export const accessFiles = defineComponent({

@@ -1,6 +1,6 @@
 /** The certificates of a server, with all names and addresses under which clients reach it. */
 import { certificateSource, LiveCertificates, type RenewingServer } from "#cluster/certificates/index.ts";
-import { addressAt, cidrsOf, equalJson, type World } from "#lib/base/index.ts";
+import { addressAt, cidrsOf, equalJson, isIp, type World } from "#lib/base/index.ts";
 import { type ClusterPki, loadOrCreateClusterPki, openPkiFolder, type PkiFolder } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
 import { peerCertificate } from "#store/member/index.ts";
@@ -72,6 +72,10 @@ function loadPki(
 ): Promise<ClusterPki> {
   const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc"];
   const { clusterId, memberId } = identity.cluster;
+  // One name usually stands before all servers, so each has the names of the others, too.
+  const given = [config, ...nodes.filter(({ name }) => name !== config.nodeName)].flatMap(
+    ({ tlsNames = [], externalAddresses = [] }) => [...tlsNames, ...externalAddresses],
+  );
   return loadOrCreateClusterPki({
     folder: folderOf(config),
     nodeName: config.nodeName,
@@ -82,6 +86,7 @@ function loadPki(
         "localhost",
         config.nodeName,
         ...nodes.map(({ name }) => name),
+        ...given.filter((name) => !isIp(name)),
       ]),
       ipAddresses: unique([
         "127.0.0.1",
@@ -91,6 +96,7 @@ function loadPki(
         localAddress(config),
         ...(clusterFamilies(config).includes("IPv6") ? ["::1"] : []),
         ...nodes.flatMap(({ address, endpoint }) => [address, endpoint]),
+        ...given.filter(isIp),
       ]),
     },
     kubeletAddresses: unique([addresses.advertise, addresses.node]),

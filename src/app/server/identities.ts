@@ -57,8 +57,12 @@ export async function nodeState(apiServer: Pick<ApiServer, "handle">, name: stri
   const request = new Request(`https://kubernetes.default.svc/api/v1/nodes/${encodeURIComponent(name)}`);
   const response = await apiServer.handle(request, administrator);
   if (response.status === 404) return "absent";
-  const node = (await response.json()) as Node;
-  if (!response.ok || awaitedAs(node) !== undefined) return "not ready";
+  return response.ok ? stateOfNode((await response.json()) as Node) : "not ready";
+}
+
+export function stateOfNode(node: Node | undefined): NodeState {
+  if (node === undefined) return "absent";
+  if (awaitedAs(node) !== undefined) return "not ready";
   const isReady = node.status?.conditions?.some((each) => each.type === "Ready" && each.status === "True");
   return isReady ? "ready" : "not ready";
 }

@@ -3,7 +3,7 @@ import { renewCertificates } from "#cluster/certificates/index.ts";
 import { NodeRecordWatcher } from "#cluster/membership/index.ts";
 import { followClockSteps, isLoopbackIp, joinHostPort, repeat } from "#lib/base/index.ts";
 import { publicKeyOf } from "#lib/pki/index.ts";
-import { putNode, type ServerAddress } from "#store/cluster/index.ts";
+import { keepReachedAddresses, putNode, type ServerAddress, serverAddresses } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../common/node.ts";
 import { defineComponent, finished, started } from "../components/component.ts";
 import { formatKubeconfig, writeKubeconfig } from "../config/kubeconfig.ts";
@@ -41,16 +41,17 @@ export const nodeRecords = defineComponent({
       storage: store.storage,
       async onNodes(nodes) {
         await renewCertificates(renewal, nodes);
-        const servers = nodes
-          .filter(({ role, name }) => role === "server" && name !== config.nodeName)
-          .map(({ name, address, apiPort }) => ({ name, address, port: apiPort }));
+        const listed = serverAddresses(nodes, undefined).filter(({ name }) => name !== config.nodeName);
+        const servers = keepReachedAddresses({ known: identity.cluster.servers, listed });
         identity.changeCluster({ servers });
+        await store.useServers(servers);
         writeAdminKubeconfig(servers);
       },
     });
     const stack = new AsyncDisposableStack();
     records.start();
     stack.defer(() => records.stop());
+    stack.defer(identity.followServers(() => records.refresh()));
     stack.defer(repeat(world.clock, renewalPeriodMs, () => records.refresh()));
     stack.defer(followClockSteps(world.clock, () => records.refresh()));
     return started(records, stack);
@@ -71,6 +72,8 @@ export const registration = defineComponent({
       memberId: identity.cluster.memberId,
       peerAddress: store.member === undefined ? "" : joinHostPort(addresses.node, config.peerPort),
       address: addresses.node,
+      ...(config.externalAddresses.length > 0 && { externalAddresses: config.externalAddresses }),
+      ...(config.tlsNames.length > 0 && { tlsNames: config.tlsNames }),
       endpoint: isLoopbackIp(addresses.advertise) ? "" : addresses.advertise,
       apiPort: config.apiPort,
       etcdAddress: servesEtcd(config) ? joinHostPort(config.etcdListen.address, config.etcdListen.port) : "",

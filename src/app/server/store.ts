@@ -139,7 +139,9 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
     peerTraffic: () => consensus.traffic(),
     async useServers(servers) {
       const moved = (await readNodes(member.storage, true)).flatMap(({ name, memberId: id, peerAddress }) => {
-        const address = servers.find((each) => each.name === name)?.address;
+        const server = servers.find((each) => each.name === name);
+        // A server that waits for a quorum serves no API, so it cannot be located.
+        const address = server?.advertised ? server.address : (server?.externalAddresses?.[0] ?? server?.address);
         return address ? [[id, joinHostPort(address, Number(splitHostPort(peerAddress).port))] as const] : [];
       });
       consensus.setAlternatives(new Map(moved));

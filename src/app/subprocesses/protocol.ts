@@ -3,6 +3,8 @@
  * node's configuration. All later messages are calls, in both directions. Arguments and results are structured clones.
  */
 import type { MeasuredComponent } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { Endpoint } from "#cluster/reverse-tunnel/index.ts";
 import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
@@ -28,6 +30,8 @@ export interface AgentMethods {
   readonly writeAccessLog: (lines: readonly string[]) => Promise<void>;
   /** Resolves with Prometheus' text format. Rejects while the source does not run. */
   readonly readMetrics: (source: MetricsSource) => Promise<string>;
+  /** Resolves with where to connect to now, in order to reach the kubelet of the node. */
+  readonly reachKubelet: (node: Node) => Promise<Endpoint>;
 }
 
 /** `SubprocessMethods` has the methods of each subprocess, by the name in `agent part <name>`. */

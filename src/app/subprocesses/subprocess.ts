@@ -29,12 +29,13 @@ export interface SubprocessOptions {
   readonly sockets?: ServerSockets | undefined;
   /** These methods replace the usual ones of the agent. */
   readonly methods?: (usual: SocketMethods) => Partial<AgentMethods>;
-  readonly readMetrics?: AgentMethods["readMetrics"];
+  /** Only the process of the kubelet gets these methods. */
+  readonly forKubelet?: Pick<AgentMethods, "readMetrics" | "reachKubelet">;
   /** The process gets only these variables. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
 }
 
-type SocketMethods = Omit<AgentMethods, "writeAccessLog" | "readMetrics">;
+type SocketMethods = Omit<AgentMethods, "writeAccessLog" | "readMetrics" | "reachKubelet">;
 
 /** `Methods` are those that the subprocess has besides the common ones. */
 export class Subprocess<Methods> {
@@ -55,7 +56,7 @@ export class Subprocess<Methods> {
   constructor(
     name: SubprocessName,
     clock: Clock,
-    { config, sockets, methods, readMetrics, environment }: SubprocessOptions,
+    { config, sockets, methods, forKubelet, environment }: SubprocessOptions,
   ) {
     this.#clock = clock;
     this.#isLasting = sockets !== undefined;
@@ -70,7 +71,7 @@ export class Subprocess<Methods> {
     };
     this.#channel = new Channel({
       post: (message) => this.#send(message),
-      functions: { ...usual, ...(usual && methods?.(usual)), ...(readMetrics && { readMetrics }) },
+      functions: { ...usual, ...(usual && methods?.(usual)), ...forKubelet },
     });
     this.#process = Bun.spawn([...agentCommand(), "part", name], {
       // Installers such as Longhorn's take the usual directory if they find a process of this name without --root-dir.

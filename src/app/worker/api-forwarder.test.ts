@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { eventually } from "#test/support/eventually.ts";
+import { paceOf } from "../config/pace.ts";
 import { ApiForwarder } from "./api-forwarder.ts";
 
 function startServer(name: string) {
@@ -17,7 +18,14 @@ test("a worker leaves a server that accepts connections and is not ready, but on
   const ready = new Set<string>();
   let questions = 0;
   const isReady = async ({ name }: { readonly name: string }) => (questions++, ready.has(name));
-  const forwarder = await ApiForwarder.open({ world, hostname: "127.0.0.1", port, servers: [a, b], isReady });
+  const forwarder = await ApiForwarder.open({
+    world,
+    hostname: "127.0.0.1",
+    port,
+    servers: [a, b],
+    isReady,
+    pace: paceOf({ isRemote: false }),
+  });
   await using _closing = { [Symbol.asyncDispose]: () => forwarder.close() };
   const inUse = async () => (await fetch(`http://127.0.0.1:${port}/`, { proxy: false, keepalive: false })).text();
   const first = await inUse();

@@ -3,31 +3,37 @@
  * server. Connections to a server that stops answering, or that is left for a better one, are closed; otherwise the client would wait for a long time.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
+import type { TunnelClient } from "#cluster/reverse-tunnel/index.ts";
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { askReadyz } from "../checks/ask-readyz.ts";
+import type { Pace } from "../config/pace.ts";
 
 export interface ApiForwarderOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly hostname: string;
   readonly port: number;
   readonly servers: readonly ServerAddress[];
+  readonly pace: Pace;
   /** The default asks `/readyz`. */
   readonly isReady?: (server: ServerAddress) => Promise<boolean>;
 }
 
-const connectTimeoutMs = 1_000;
-const checkMs = 2_000;
+/** A server that is known to be alive gets this long, because a lossy link makes the kernel repeat its SYN. */
+const patientConnectMs = 4_000;
 /** After this many failed checks in a row, a server counts as unreachable, or as not ready. */
 const failuresMax = 2;
 
 interface Upstream {
   readonly server: ServerAddress;
   failures: number;
-  readonly sockets: Set<Socket>;
+  /** The values say when each connection was opened, on the monotonic clock. */
+  readonly sockets: Map<Socket, number>;
 }
 
 export class ApiForwarder {
+  /** Returns the state of this node's tunnel to a server. Its pings save the forwarder checks of its own. */
+  tunnelTo: (server: string) => TunnelClient["state"] | undefined = () => undefined;
   readonly #options: ApiForwarderOptions;
   readonly #listener: Server;
   #upstreams: Upstream[];
@@ -54,8 +60,8 @@ export class ApiForwarder {
       forwarder.#listener.listen(options.port, options.hostname, () => resolve());
     });
     forwarder.#cancelChecks = [
-      repeat(options.world.clock, checkMs, () => forwarder.#checkConnections()),
-      repeat(options.world.clock, checkMs, () => forwarder.#checkReadiness()),
+      repeat(options.world.clock, options.pace.checkMs, () => forwarder.#checkConnections()),
+      repeat(options.world.clock, options.pace.checkMs, () => forwarder.#checkReadiness()),
     ];
     return forwarder;
   }
@@ -63,12 +69,18 @@ export class ApiForwarder {
   /** Replaces the list. Connections to servers that are no longer in it are closed. */
   setServers(servers: readonly ServerAddress[]): void {
     if (servers.length === 0) return;
-    const id = ({ address, port }: ServerAddress): string => `${address}:${port}`;
+    const id = ({ name, address, port }: ServerAddress): string => `${name} ${address}:${port}`;
     const before = new Map(this.#upstreams.map((upstream) => [id(upstream.server), upstream]));
     const current = this.#upstreams[this.#current];
     this.#upstreams = servers.map((server) => before.get(id(server)) ?? toUpstream(server));
     for (const upstream of before.values()) if (!this.#upstreams.includes(upstream)) closeConnections(upstream);
     this.#current = Math.max(0, current === undefined ? 0 : this.#upstreams.indexOf(current));
+  }
+
+  /** A router has forgotten these connections. Without this, their clients would wait for a long time. */
+  closeOlderThan(server: string, monotonicMs: number): void {
+    const sockets = this.#upstreams.find((each) => each.server.name === server)?.sockets ?? [];
+    for (const [socket, openedMs] of sockets) if (openedMs <= monotonicMs) socket.destroy();
   }
 
   async close(): Promise<void> {
@@ -79,14 +91,19 @@ export class ApiForwarder {
   }
 
   async #serve(client: Socket): Promise<void> {
+    const { world, pace } = this.#options;
     this.#clients.add(client);
     client.on("close", () => this.#clients.delete(client));
     client.on("error", () => client.destroy());
     client.pause();
     for (let tries = 0; tries < this.#upstreams.length && !client.destroyed; tries++) {
       const upstream = this.#upstreams[this.#current]!;
-      const socket = await dial(upstream.server);
-      if (socket !== undefined) return pipe(client, socket, upstream);
+      const isAlive = this.tunnelTo(upstream.server.name) === "open";
+      const socket = await dial(upstream.server, isAlive ? patientConnectMs : pace.connectMs);
+      if (socket !== undefined) {
+        upstream.sockets.set(socket.setKeepAlive(true, pace.keepAliveMs), world.clock.monotonicMs());
+        return pipe(client, socket, upstream);
+      }
       this.#useNextAfter(upstream);
     }
     client.destroy();
@@ -101,10 +118,13 @@ export class ApiForwarder {
   async #checkConnections(): Promise<void> {
     await Promise.all(
       this.#upstreams.map(async (upstream) => {
-        const socket = await dial(upstream.server);
+        const tunnel = this.tunnelTo(upstream.server.name);
+        if (tunnel === "open") return void (upstream.failures = 0);
+        const socket = await dial(upstream.server, this.#options.pace.connectMs);
         socket?.destroy();
         upstream.failures = socket === undefined ? upstream.failures + 1 : 0;
-        if (upstream.failures < failuresMax) return;
+        const isSilent = tunnel === "silent" && this.tunnelTo(upstream.server.name) === "silent";
+        if (upstream.failures + (isSilent ? 1 : 0) < failuresMax) return;
         closeConnections(upstream);
         this.#useNextAfter(upstream);
       }),
@@ -137,18 +157,18 @@ export class ApiForwarder {
 const answersReadyz = async (server: ServerAddress): Promise<boolean> => ((await askReadyz(server)) ?? 500) < 500;
 
 function toUpstream(server: ServerAddress): Upstream {
-  return { server, failures: 0, sockets: new Set() };
+  return { server, failures: 0, sockets: new Map() };
 }
 
 function closeConnections(upstream: Upstream): void {
-  for (const socket of upstream.sockets) socket.destroy();
+  for (const socket of upstream.sockets.keys()) socket.destroy();
 }
 
 /** Resolves with undefined when the server does not answer in time. */
-function dial({ address, port }: ServerAddress): Promise<Socket | undefined> {
+function dial({ address, port }: ServerAddress, timeoutMs: number): Promise<Socket | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: address, port, allowHalfOpen: true });
-    const timer = setTimeout(() => socket.destroy(), connectTimeoutMs);
+    const timer = setTimeout(() => socket.destroy(), timeoutMs);
     socket.once("connect", () => {
       clearTimeout(timer);
       socket.removeAllListeners("close");
@@ -163,7 +183,6 @@ function dial({ address, port }: ServerAddress): Promise<Socket | undefined> {
 }
 
 function pipe(client: Socket, server: Socket, upstream: Upstream): void {
-  upstream.sockets.add(server);
   client.setNoDelay(true);
   server.setNoDelay(true);
   server.on("close", () => {
@@ -171,6 +190,7 @@ function pipe(client: Socket, server: Socket, upstream: Upstream): void {
     client.destroy();
   });
   client.on("close", () => server.destroy());
+  if (client.destroyed) server.destroy();
   client.pipe(server);
   server.pipe(client);
 }

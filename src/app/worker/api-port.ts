@@ -2,6 +2,7 @@
 import { nodeIdentity, podNetwork } from "../common/node.ts";
 import { defineComponent, started } from "../components/component.ts";
 import { chooseAddresses, listenAddresses, localServer } from "../config/addresses.ts";
+import { paceOf } from "../config/pace.ts";
 import { ApiForwarder } from "./api-forwarder.ts";
 
 /** The pod network does not exist yet, so this listens on an address of the machine. */
@@ -14,7 +15,7 @@ export const apiPort = defineComponent({
     print("node", `${config.nodeName}, a worker`);
     print("data", paths.root);
     const hostname = listenAddresses(config, chooseAddresses(config))[0]!;
-    const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers });
+    const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers, pace: paceOf(config) });
     print("API server", `${localServer(config)}, forwarded to ${servers.length} servers`);
     return started(forwarder, () => forwarder.close());
   },
@@ -30,7 +31,13 @@ export const apiPortForPods = defineComponent({
     await using stack = new AsyncDisposableStack();
     const forwarders: ApiForwarder[] = [];
     for (const hostname of listenAddresses(config, network.addresses).slice(1)) {
-      const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers });
+      const forwarder = await ApiForwarder.open({
+        world,
+        hostname,
+        port: config.apiPort,
+        servers,
+        pace: paceOf(config),
+      });
       stack.defer(() => forwarder.close());
       forwarders.push(forwarder);
     }

@@ -1,10 +1,13 @@
 /** Keeps the list of servers up to date, in the forwarders and in `node.json`. It also hears of promotions and upgrades. */
 import { join } from "node:path";
 import { answerServerOffer, ServerListFollower } from "#cluster/membership/index.ts";
+import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { writePrivate } from "#lib/base/io.ts";
-import type { ServerAddress } from "#store/cluster/index.ts";
+import { openPkiFolder } from "#lib/pki/index.ts";
+import { keepReachedAddresses, type ServerAddress } from "#store/cluster/index.ts";
 import { askAsNode } from "../common/membership.ts";
 import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
+import { reverseTunnels } from "../common/reverse-tunnels.ts";
 import { upgradeFollower } from "../common/upgrade-follower.ts";
 import { defineComponent, started, whileRunning } from "../components/component.ts";
 import { apiPort, apiPortForPods } from "./api-port.ts";
@@ -17,20 +20,38 @@ export const serverList = defineComponent({
     client: nodeClient,
     apiPort,
     apiPortForPods,
+    tunnels: reverseTunnels,
     upgrades: whileRunning(upgradeFollower),
     endNode,
   },
-  start({ world, config, paths, identity, client, apiPort, apiPortForPods, upgrades, endNode }) {
-    const use = (servers: readonly ServerAddress[], clusterId = identity.cluster.clusterId): void => {
-      for (const forwarder of [apiPort, ...apiPortForPods]) forwarder.setServers(servers);
-      identity.changeCluster({ servers, clusterId });
+  start({ world, config, paths, identity, client, apiPort, apiPortForPods, tunnels, upgrades, endNode }) {
+    const forwarders = [apiPort, ...apiPortForPods];
+    const forward = (): void => {
+      for (const forwarder of forwarders) forwarder.setServers(identity.cluster.servers);
     };
+    const stack = new AsyncDisposableStack();
+    stack.defer(identity.followServers(forward));
+    forward();
+    for (const forwarder of forwarders) forwarder.tunnelTo = (server) => tunnels.clients.get(server)?.state;
+    tunnels.onLost = (server, lastAliveMs) => {
+      for (const forwarder of forwarders) forwarder.closeOlderThan(server, lastAliveMs);
+    };
+    const use = (servers: readonly ServerAddress[], clusterId = identity.cluster.clusterId): void =>
+      identity.changeCluster({ servers, clusterId });
+    const asReached = (listed: readonly ServerAddress[]) =>
+      keepReachedAddresses({ known: identity.cluster.servers, listed });
     const isWorking = (peer: ServerAddress): Promise<boolean> =>
       askAsNode({ nodeName: config.nodeName, cluster: identity.cluster }, paths, { peer }).then(
         ({ type }) => type === "member",
         () => false,
       );
-    const offer = async (offered: readonly ServerAddress[]) => {
+    const offer = async (listed: readonly ServerAddress[]) => {
+      const options = {
+        clock: world.clock,
+        ca: openPkiFolder(paths.pki).read("ca.crt"),
+        entry: identity.cluster.entry,
+      };
+      const offered = await Promise.all(listed.map((server) => locateServer(server, options)));
       const answer = await answerServerOffer({ offered, present: identity.cluster.servers, isWorking });
       if (answer === "taken")
         world.log.warn("a restored cluster has called this node, which stays with its working servers");
@@ -41,7 +62,7 @@ export const serverList = defineComponent({
       world,
       client,
       nodeName: config.nodeName,
-      onServers: use,
+      onServers: (listed, clusterId) => use(asReached(listed), clusterId),
       onUpgrade: () => upgrades.current()?.start(),
       onPromoted({ memberId, files, clusterId = identity.cluster.clusterId }) {
         for (const [path, text] of Object.entries(files)) writePrivate(join(paths.root, path), text);
@@ -49,7 +70,8 @@ export const serverList = defineComponent({
         endNode("promoted");
       },
     });
-    return started({ follower, offer, use }, () => follower.stop());
+    stack.defer(() => follower.stop());
+    return started({ follower, offer, use }, stack);
   },
   health: ({ follower }) => follower.problem,
 });

@@ -218,6 +218,7 @@ function defineKubeconfig(program: AgentCommand, io: Io): void {
     )
     .option("--user <name>", "user name (default: kubernetes-admin)")
     .repeatable("--group <name>", "group of the user; repeatable (default: system:masters, without --user)")
+    .option("--server <url>", "of the API (default: --node-external-ip, else --tls-san, else the node's address)")
     .option("--data-dir <dir>", "data directory of the node")
     .examples("agent kubeconfig > admin.yaml", "agent kubeconfig --user jane --group developers > jane.yaml")
     .runs(async (_words, options) => (await import("../commands/kubeconfig.ts")).kubeconfig(io, options));

@@ -2,8 +2,9 @@
 import type { Client } from "#api/client/index.ts";
 import { ApiError, badRequest } from "#api/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
+import type { DirectPaths, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
-import type { IpFamily, World } from "#lib/base/index.ts";
+import type { Counts, IpFamily, World } from "#lib/base/index.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
 import {
   type JoinService,
@@ -21,6 +22,11 @@ export interface ClusterContext {
   readonly storage: Storage;
   readonly member: Member | undefined;
   readonly clusterId: string;
+  /** `nodeName` is the name of this server. */
+  readonly nodeName: string;
+  readonly nodes: { readonly tunnels: TunnelServer; readonly direct: DirectPaths; readonly dialer: NodeDialer };
+  /** `relays` counts the connections that each worker has through this server. */
+  readonly relays: Counts;
   readonly join: JoinService;
   readonly families: readonly IpFamily[];
   /** The fields of `pki` change when certificates are renewed. */

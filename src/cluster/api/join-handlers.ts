@@ -18,7 +18,7 @@ import {
 } from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, conflict, findNodeRecord, readJson } from "./cluster-call.ts";
 
-export async function sendAuthority({ pki, request, storage, families }: ClusterCall): Promise<Response> {
+export async function sendAuthority({ pki, request, storage, families, nodeName }: ClusterCall): Promise<Response> {
   if (request.url.searchParams.get("format") !== "json") {
     return new Response(pki.ca.trusted, { headers: { "content-type": "application/x-pem-file" } });
   }
@@ -28,6 +28,7 @@ export async function sendAuthority({ pki, request, storage, families }: Cluster
     authorities: { ca: known(pki.ca), "kubelet-client-ca": known(pki.kubeletCa) },
     successions: records.find(({ name }) => name === "ca")?.successions ?? [],
     ipFamilies: families,
+    server: nodeName,
   } satisfies PublicAuthorities);
 }
 
@@ -36,7 +37,7 @@ export async function joinNode(call: ClusterCall): Promise<Response> {
   if (!keyProof.isValid(request.keys.kubelet, joinText(request), request.proof)) {
     throw badRequest("the request is not signed by the key of the kubelet; is the other node of the same version?");
   }
-  const answer = await call.join.join(request).catch((error: unknown) => {
+  const answer = await call.join.join(request, call.request.connection?.address).catch((error: unknown) => {
     throw error instanceof JoinRefusal ? errorOf(error) : error;
   });
   const { name } = request.node;
@@ -108,6 +109,7 @@ function checkJoinRequest(body: Record<string, unknown>): JoinRequest {
     (node.wants === "auto" || node.wants === "voter" || node.wants === "worker") &&
     isText(node.address) &&
     isText(node.zone) &&
+    isText(node.dialled ?? "") &&
     isText(node.peerAddress) &&
     Number.isInteger(node.apiPort) &&
     workerCertificates.every((name) => isText(keys?.[name], 500) && isPublicKey(keys[name]));

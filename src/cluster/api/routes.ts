@@ -8,7 +8,7 @@ import type { ExtensionRequest } from "#apiserver/index.ts";
 import { servingNames } from "#cluster/certificates/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import type { Member } from "#store/member/index.ts";
-import { cidrsOf, type World } from "#lib/base/index.ts";
+import { cidrsOf, Counts, type World } from "#lib/base/index.ts";
 import { type ClusterPki, keyProof, sha256Hex } from "#lib/pki/index.ts";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import { clusterPaths, type ClusterSettings, JoinService, type NodeState, readNodes } from "#store/cluster/index.ts";
@@ -21,6 +21,7 @@ import { serverFiles, workerFiles } from "./join-files.ts";
 import { joinNode, renewCertificates, sendAuthority, sendMembership, sendServerFiles } from "./join-handlers.ts";
 import { changeMember, leaveNode, listMembers, listServers, removeMember } from "./member-handlers.ts";
 import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
+import { openTunnel, relayToNode, takeStream } from "./tunnel-handlers.ts";
 import {
   abortUpgrade,
   exchangeReport,
@@ -43,6 +44,9 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`POST ${clusterPaths.promotion}`]: sendServerFiles,
   [`GET ${clusterPaths.servers}`]: listServers,
   [`POST ${clusterPaths.leave}`]: leaveNode,
+  [`GET ${clusterPaths.tunnel}`]: openTunnel,
+  [`GET ${clusterPaths.tunnelStreams}/:id`]: takeStream,
+  [`GET ${clusterPaths.tunnelRelay}/:name`]: relayToNode,
   [`GET ${clusterPaths.tokens}`]: listTokens,
   [`POST ${clusterPaths.tokens}`]: createToken,
   [`DELETE ${clusterPaths.tokens}/:id`]: deleteToken,
@@ -63,7 +67,7 @@ const route = createRouter(routes, () => {
   throw unknownPath();
 });
 
-export interface ClusterApiOptions {
+export interface ClusterApiOptions extends Pick<ClusterContext, "nodeName" | "nodes"> {
   readonly world: World;
   readonly storage: Storage;
   /** `member` is undefined with an external etcd. */
@@ -78,6 +82,8 @@ export interface ClusterApiOptions {
   readonly version: string;
   readonly votersMax: number;
   readonly nodeState: (name: string) => Promise<NodeState>;
+  /** Resolves with whether a machine accepts or refuses a connection to this `host:port`. */
+  readonly answersAt: (address: string) => Promise<boolean>;
   /** Returns the text of the file `encryption.keys`, which a new server needs. */
   readonly readEncryptionKeys: () => string;
   readonly readSnapshotSchedule: ClusterContext["readSnapshotSchedule"];
@@ -101,6 +107,9 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
     client,
     pki,
     binaries,
+    nodeName: options.nodeName,
+    nodes: options.nodes,
+    relays: new Counts(),
     readSnapshotSchedule: options.readSnapshotSchedule,
     clusterId: options.clusterId,
     families: cidrsOf(settings.podCidr).map(({ family }) => family),
@@ -117,6 +126,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
       sha256Hex,
       isSignature: keyProof.isValid,
       nodeState: options.nodeState,
+      answersAt: options.answersAt,
       files: async (record) => (record.role === "server" ? filesOfServer() : filesOfWorker(record)),
     }),
   };

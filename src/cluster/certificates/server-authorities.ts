@@ -60,8 +60,11 @@ function takeStep({ folder, nodeName, nodeKey }: ServerIdentity, { name, replace
 export async function receiveAuthorities(server: ServerIdentity): Promise<boolean> {
   const { storage, nodeName, folder, nodeKey, world } = server;
   const others = (await readNodes(storage, true)).filter(({ name, role }) => role === "server" && name !== nodeName);
+  const ways = others.flatMap((each) =>
+    [each.address, ...(each.externalAddresses ?? [])].map((address) => ({ ...each, address })),
+  );
   const request: RenewalRequest = { name: nodeName, proof: keyProof.create(nodeKey, renewalText(nodeName)) };
-  for (const { name, address, apiPort } of others) {
+  for (const { name, address, apiPort } of ways) {
     try {
       const trusted = folder.read("ca.crt");
       const { sealed } = await server.sourceAt(`https://${joinHostPort(address, apiPort)}`).renew(request, trusted);

@@ -211,6 +211,8 @@ export interface ProbeTarget {
   readonly name: string;
   readonly address: string;
   readonly port: number;
+  /** A node that not all servers reach at `address` has the names of those that reach it, each with an address. */
+  readonly reachedAt?: readonly (readonly [server: string, address: string])[];
 }
 
 /**

@@ -1,3 +1,5 @@
+import { untilAborted } from "./sleep.ts";
+
 /** Both directions of a connection. */
 export interface ByteStream {
   readonly readable: ReadableStream<Uint8Array>;
@@ -57,4 +59,38 @@ export function streamOf(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array
     },
     { highWaterMark: 0 },
   );
+}
+
+/** Gives up both directions of a stream that nothing reads or writes. */
+export function closeStream({ readable, writable }: ByteStream): void {
+  void Promise.allSettled([writable.abort(), readable.cancel()]);
+}
+
+/** Returns two streams. What is written to one is read from the other. */
+export function streamPair(): readonly [ByteStream, ByteStream] {
+  const there = new TransformStream<Uint8Array, Uint8Array>();
+  const back = new TransformStream<Uint8Array, Uint8Array>();
+  return [
+    { readable: back.readable, writable: there.writable },
+    { readable: there.readable, writable: back.writable },
+  ];
+}
+
+/**
+ * Passes bytes in both directions, until one side has ended and the other has got all its bytes, or `signal` aborts. A side
+ * that takes no more bytes may still have some to give. Never rejects.
+ */
+export async function joinStreams(first: ByteStream, second: ByteStream, signal?: AbortSignal): Promise<void> {
+  const readers = [first.readable.getReader(), second.readable.getReader()] as const;
+  const writers = [second.writable.getWriter(), first.writable.getWriter()] as const;
+  const copy = async (direction: 0 | 1): Promise<void> => {
+    const [reader, writer] = [readers[direction], writers[direction]];
+    for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      await writer.write(next.value).catch(() => undefined);
+    }
+    await writer.close();
+  };
+  const copied = Promise.race([copy(0), copy(1)]);
+  await Promise.allSettled([signal ? untilAborted(copied, signal) : copied]);
+  void Promise.allSettled([...writers.map((writer) => writer.abort()), ...readers.map((reader) => reader.cancel())]);
 }

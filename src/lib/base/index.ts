@@ -1,6 +1,14 @@
 export { ApplyLoop } from "./apply-loop.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
-export { type ByteReader, type ByteStream, createByteReader, streamOf } from "./byte-stream.ts";
+export {
+  type ByteReader,
+  type ByteStream,
+  closeStream,
+  createByteReader,
+  joinStreams,
+  streamOf,
+  streamPair,
+} from "./byte-stream.ts";
 export { concatBytes } from "./bytes.ts";
 export { Counts } from "./counts.ts";
 export { Connections } from "./connections.ts";

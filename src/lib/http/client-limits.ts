@@ -9,6 +9,8 @@ export interface LimitedConnection {
   readonly address: string;
   /** The peer is a proxy for many clients, and may use all of each limit. */
   readonly isShared?: boolean;
+  /** `fd` is the descriptor of the socket, while that is open. */
+  readonly fd?: number | undefined;
   /** Ends the connection at once. */
   terminate(): void;
 }

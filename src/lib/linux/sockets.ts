@@ -23,6 +23,7 @@ const IPV6_V6ONLY = 26;
 const SCM_RIGHTS = 1;
 const MSG_DONTWAIT = 0x40;
 const MSG_CMSG_CLOEXEC = 0x40000000;
+const SIOCOUTQ = 0x5411;
 const backlog = 4096;
 /** The kernel keeps this much for a client that does not read, and not megabytes. Bytes that are under way do not count. */
 const unsentBytesMax = 64 * 1024;
@@ -57,6 +58,16 @@ export function openServerSocket({ protocol, address, port }: SocketAddress): nu
  */
 export const limitReceiveWindow = (fd: number, bytes: number): void =>
   setOption(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, bytes);
+
+/** Returns how many bytes were written to a TCP socket that the other machine has not acknowledged. Only Linux tells. */
+export function unacknowledgedBytes(fd: number): number {
+  if (process.platform !== "linux") return 0;
+  const count = new Int32Array(1);
+  const arena = new Arena();
+  trySystemCall("ioctl", fd, SIOCOUTQ, arena.bytes(count));
+  arena.release();
+  return count[0]!;
+}
 
 /** A datagram that cannot be sent is lost, as it could be on its way. */
 export function sendDatagram(fd: number, bytes: Uint8Array, to: Omit<SocketAddress, "protocol">): void {

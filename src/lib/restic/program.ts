@@ -2,11 +2,13 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { isJsonObject, linesOf } from "#lib/base/index.ts";
+import { errorMessage, isJsonObject, linesOf } from "#lib/base/index.ts";
 import { explainFailure, installAdvice, reasonOf } from "./failures.ts";
 import { invocationOf } from "./invocation.ts";
+import { type NodeProxy, openNodeProxy } from "./node-proxy.ts";
 import { watchForStall } from "./stall.ts";
 import {
+  type NodeEndpoint,
   type OpenRepository,
   type Repository,
   type Restic,
@@ -23,6 +25,8 @@ export interface ResticOptions {
   readonly agentCommand?: readonly string[];
   /** Returns the authorities of the nodes that serve repositories, in PEM. */
   readonly nodeAuthorities?: () => string;
+  /** Resolves with where to connect to, in order to reach such a node. */
+  readonly reachNode?: (node: NodeEndpoint) => Promise<Omit<NodeEndpoint, "nodeName">>;
 }
 
 interface Run {
@@ -160,7 +164,9 @@ class ProgramRepository implements OpenRepository {
     const runs = join(this.#options.folder, "runs");
     mkdirSync(runs, { recursive: true, mode: 0o700 });
     const folder = stack.adopt(mkdtempSync(`${runs}/`), (path) => rmSync(path, { recursive: true, force: true }));
-    const child = this.#spawn(run, folder);
+    const proxy = stack.use(await this.#openProxy());
+    signal.throwIfAborted();
+    const child = this.#spawn(run, folder, proxy);
     const stop = (): void => {
       child.kill("SIGINT");
       const timer = setTimeout(() => child.kill("SIGKILL"), stopMs);
@@ -188,11 +194,25 @@ class ProgramRepository implements OpenRepository {
     if (code !== 0) throw explainFailure(this.#repository.label, stall || output);
   }
 
-  #spawn({ words, cwd, newPassword }: Run, folder: string) {
+  /** Resolves with undefined if restic can use the URL as it is. */
+  async #openProxy(): Promise<NodeProxy | undefined> {
+    const { keeper, label } = this.#repository;
+    const { reachNode } = this.#options;
+    if (keeper === undefined || reachNode === undefined) return undefined;
+    const { address, port } = await reachNode(keeper).catch((error: unknown) => {
+      throw explainFailure(label, `dial tcp ${keeper.nodeName}: ${errorMessage(error)}`);
+    });
+    const isPlain = address === keeper.address && port === keeper.port && !keeper.isBehindNat;
+    return isPlain ? undefined : openNodeProxy(() => reachNode(keeper));
+  }
+
+  #spawn({ words, cwd, newPassword }: Run, folder: string, proxy: NodeProxy | undefined) {
     const program = findRestic();
     if (program === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${installAdvice}`);
     const { agentCommand } = this.#options;
-    const { flags, variables, files } = invocationOf(this.#repository, folder);
+    const { url, keeper } = this.#repository;
+    const named = proxy && { url: url.replace(/\/\/[^/]+/, `//${keeper!.nodeName}`) };
+    const { flags, variables, files } = invocationOf({ ...this.#repository, ...named }, folder);
     for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content, { mode: 0o600 });
     const [verb = "", ...rest] = words;
     if (newPassword !== undefined) {
@@ -206,6 +226,7 @@ class ProgramRepository implements OpenRepository {
       env: {
         ...Object.fromEntries(inheritedVariables.map((name) => [name, process.env[name]])),
         ...(this.#repository.isOnNode && { NO_PROXY: "*" }),
+        ...(proxy && { NO_PROXY: "", HTTPS_PROXY: proxy.url }),
         ...variables,
         HOME: homedir(),
         TMPDIR: folder,

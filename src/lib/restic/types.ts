@@ -10,6 +10,14 @@ export interface Repository {
   readonly credentials: Readonly<Record<string, string>>;
   /** A node of the cluster serves the repository, with the certificate of its kubelet. */
   readonly isOnNode?: boolean;
+  /** `keeper` is that node. Behind NAT, its certificate may lack its address, which a node of another site can have, too. */
+  readonly keeper?: NodeEndpoint & { readonly isBehindNat: boolean };
+}
+
+export interface NodeEndpoint {
+  readonly nodeName: string;
+  readonly address: string;
+  readonly port: number;
 }
 
 export interface Restic {

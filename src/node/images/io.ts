@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { type Clock, joinHostPort, within } from "#lib/base/index.ts";
+import { type Clock, errorMessage, joinHostPort, within } from "#lib/base/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { type BlobSource, download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
@@ -16,14 +16,25 @@ export interface PeerTls {
   readonly key: string;
 }
 
-/** Nodes are near each other, and a slow one must not keep a pod from the others. */
+/** A slow node must not keep a pod from the others. */
 const pace = { bytesMin: 256 * 1024, periodMs: 10_000 };
 
-export function connectToPeer(clock: Clock, { nodeName, address, port }: Peer, tls: PeerTls): BlobSource {
+export interface PeerOptions {
+  readonly clock: Clock;
+  readonly tls: PeerTls;
+  /** Resolves with the peer at the address to connect to, which may be that of a tunnel. */
+  readonly reach: (peer: Peer) => Promise<Peer>;
+}
+
+export function connectToPeer(peer: Peer, { clock, tls, reach }: PeerOptions): BlobSource {
+  const { nodeName } = peer;
   const failed = (detail: string, cause?: unknown) => new RuntimeError("ImagePullFailed", detail, cause);
   return {
     name: `node ${nodeName}`,
     async open(digest, bytesMax) {
+      const { address, port } = await reach(peer).catch((error: unknown) => {
+        throw failed(`no connection (${errorMessage(error)})`, error);
+      });
       const giveUp = new AbortController();
       const url = `https://${joinHostPort(address, port)}/images/blobs/${digest}`;
       // A redirect would let a stolen node send this node's certificate to another kubelet.

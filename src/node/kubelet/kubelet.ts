@@ -70,7 +70,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       boundPods: () => boundPods.list(),
       callPlugin,
       watchPlugin,
-      peerTls: options.peerTls,
+      reachPeer: options.reachPeer,
     }),
   );
   const containers = parts.use(createContainersPart(base, { hostInfo, node, volumes, settings: options }));
@@ -88,7 +88,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       written: (uid) => pods.statuses.written(uid),
       onChange: node.refresh,
     });
-  node.follow({ isShuttingDown: () => shutdown?.isShuttingDown ?? false });
+  node.follow({ isShuttingDown: () => shutdown?.isShuttingDown ?? false, hasFences: () => pods.fences.areInUse });
   parts.defer(() => shutdown?.stop());
 
   const reports = createReports({

@@ -12,7 +12,7 @@ import type { NodeFacts } from "./node/node-status.ts";
 import type { PluginCall, PluginWatch } from "./plugins/plugin-call.ts";
 import type { AdmitToNetwork } from "./pod/pod-worker.ts";
 import type { NodeShutdownOptions } from "./shutdown/node-shutdown.ts";
-import type { PeerTls } from "./storage/storage-host.ts";
+import type { ReachPeer } from "./storage/storage-host.ts";
 
 export interface KubeletOptions {
   readonly world: World;
@@ -58,8 +58,8 @@ export interface KubeletOptions {
   readonly offerServers?: ((servers: unknown) => Promise<string>) | undefined;
   /** `sharedImages` has the images that were loaded on nodes of the cluster. */
   readonly sharedImages?: SharedImages | undefined;
-  /** With these certificates, the node fetches volumes from other nodes. */
-  readonly peerTls?: () => PeerTls;
+  /** With `reachPeer`, the node fetches volumes from other nodes. */
+  readonly reachPeer?: ReachPeer;
   /** Without `backups`, the node saves no volumes and keeps no repositories. `folder` holds those of other nodes. */
   readonly backups?: { readonly restic: Restic; readonly serve: ServeRepository; readonly folder: string };
   /** Drivers of devices and volumes register and mount below `driverDirectory`. The default is `directory`. */
@@ -71,6 +71,8 @@ export interface KubeletOptions {
   readonly manifestDirectory?: string | undefined;
   /** Without it, a shutdown of the machine does not wait for pods. */
   readonly shutdown?: Pick<NodeShutdownOptions, "source" | "periods"> | undefined;
+  /** The node renews only its Lease, four times in its duration, unless it has pods with a fence. */
+  readonly isRemote?: boolean;
   readonly leasePeriodMs?: number;
   readonly leaseDurationSeconds?: number;
 }

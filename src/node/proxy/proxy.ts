@@ -8,9 +8,10 @@
  */
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
-import { keyOf, type ServiceTraffic } from "#api/index.ts";
+import { keyOf, serverPathsAnnotation, type ServiceTraffic } from "#api/index.ts";
 import { ApplyLoop, canonicalIp, equalJson, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
 import type { Informer, InformerChange } from "#api/client/index.ts";
+import { apiServiceKey, reachableApiSlices } from "./api-endpoints.ts";
 import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
@@ -206,6 +207,9 @@ class ServiceProxy implements Proxy {
   }
 
   #onNode(change: InformerChange<Node>): void {
+    const pathsOf = ({ metadata }: Node) => metadata.annotations?.[serverPathsAnnotation];
+    const isOwn = change.type === "updated" && change.object.metadata.name === this.#options.nodeName;
+    if (isOwn && pathsOf(change.old) !== pathsOf(change.object)) this.#markDirty([apiServiceKey]);
     const usedOf = ({ metadata, status }: Node) => [metadata.labels?.[zoneLabel], status?.addresses];
     if (change.type === "updated" && equalJson(usedOf(change.old), usedOf(change.object))) return;
     const nodes = [...this.#options.reserved!.nodes.list()];
@@ -267,12 +271,14 @@ class ServiceProxy implements Proxy {
       (protocol === "TCP" ? reserved.ports.includes(port) : protocol === "UDP" && port === reserved.tunnelPort) &&
       this.#nodeAddresses.has(address);
     const node = reserved?.nodes.get(nodeName);
+    const nodeOf = (name: string) => reserved?.nodes.get(name);
     const zone = node?.metadata.labels?.[zoneLabel];
     const ownAddresses = node ? addressesOf(node) : [];
     const options = { nodeName, zone, ownAddresses, servedAddresses: this.#servedAddresses, isReserved };
     for (const key of this.#dirty) {
       const service = services.get(key);
-      const slices = endpointSlices.byIndex(serviceIndex, key);
+      const listed = endpointSlices.byIndex(serviceIndex, key);
+      const slices = key === apiServiceKey && node ? reachableApiSlices(listed, { own: node, nodeOf }) : listed;
       const traffic = measured?.traffic.get(key);
       const holdsConnections = traffic?.spec.holdRequests === true;
       for (const [{ family }, table] of this.#tables) {

@@ -53,6 +53,7 @@ export {
   putNode,
   readNode,
   readNodes,
+  replaceNode,
   workerCertificates,
 } from "./records.ts";
 export type { FormerMember, NodeRecord, WorkerKeys } from "./records.ts";
@@ -64,6 +65,7 @@ export {
   restoredNodePrefixEnd,
 } from "./restored-nodes.ts";
 export type { OldNode, RestoredNode } from "./restored-nodes.ts";
+export { keepReachedAddresses, reachedAt } from "./server-addresses.ts";
 export { formatToken, newToken, parseToken, tokenKey, tokenPrefix } from "./token.ts";
 export type { TokenRecord, TokenRole } from "./token.ts";
 export { leaderKeyName } from "./election.ts";

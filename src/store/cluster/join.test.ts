@@ -74,6 +74,7 @@ async function setUp(more: Partial<JoinOptions> = {}) {
     sha256Hex,
     isSignature: (key, text, signature) => signature === sign(key, text),
     nodeState: () => Promise.resolve("absent"),
+    answersAt: async () => true,
     files: ({ role }) => Promise.resolve({ role }),
     ...more,
   });
@@ -96,6 +97,19 @@ async function refusal(work: Promise<unknown>): Promise<string> {
 }
 
 describe("joining", () => {
+  test.each([
+    ["in the network of the servers", {}, "server"],
+    ["behind NAT", { seenAs: "203.0.113.7" }, "worker"],
+    ["that reaches its server through NAT", { dialled: "203.0.113.1" }, "worker"],
+    ["whose firewall drops the connections of Raft", { answers: false }, "worker"],
+  ] as const)("a node %s begins with the right role", async (_where, facts, role) => {
+    const { seenAs, dialled, answers } = { seenAs: "10.0.0.9", dialled: "10.0.0.1", answers: true, ...facts };
+    const { service, request } = await setUp({ answersAt: async () => answers });
+    await service.join(request("first", { address: "10.0.0.1" }));
+    const answer = await service.join(request("second", { dialled, wants: "voter" }), seenAs);
+    expect(answer).toMatchObject({ role, files: { role }, awaitsPeering: role === "worker" || undefined });
+  });
+
   test("nodes become servers until there are enough, then workers; also when all join at once", async () => {
     const { service, storage, request } = await setUp();
     const answers = await Promise.all(["a", "b", "c", "d", "e"].map((name) => service.join(request(name))));

@@ -46,6 +46,8 @@ export interface JoinOptions {
   readonly sha256Hex: (text: string) => string;
   readonly isSignature: (publicKey: string, text: string, signature: string) => boolean;
   readonly nodeState: (name: string) => Promise<NodeState>;
+  /** Resolves with whether a machine accepts or refuses a connection to this `host:port`. Never rejects. */
+  readonly answersAt: (address: string) => Promise<boolean>;
   /** Resolves with the files for a node that joins with this record. */
   readonly files: (record: JoinRecord) => Promise<JoinAnswer["files"]>;
 }
@@ -88,15 +90,31 @@ export class JoinService {
     this.#options = options;
   }
 
-  /** The caller has verified `request.proof`. */
-  async join(request: JoinRequest): Promise<JoinAnswer> {
-    await this.#checkToken(request);
+  /** The caller has verified `request.proof`. The request has come from the address `seenAs`. */
+  async join(request: JoinRequest, seenAs = request.node.address): Promise<JoinAnswer> {
+    const { role } = await this.#checkToken(request);
     this.#checkRequest(request);
-    const record = await this.#admit(request);
+    const isNear = role !== "server" || request.node.wants === "worker" || (await this.#isNear(request.node, seenAs));
+    const record = await this.#admit(request, { isNear });
     const { clusterId, settings } = this.#options;
-    const servers = serverAddresses(await this.#records(), record);
+    const records = await this.#records();
+    const servers = serverAddresses(records, record);
     const files = await this.#options.files(record);
-    return { role: record.role, clusterId, memberId: record.memberId, settings, servers, files };
+    const awaitsPeering = (record.awaitsPeering && this.#needsServer(records, record.wants)) || undefined;
+    return { role: record.role, clusterId, memberId: record.memberId, settings, servers, files, seenAs, awaitsPeering };
+  }
+
+  /**
+   * Resolves with whether the node evidently shares a network with the servers. Any other node begins as a worker, and the
+   * leader promotes it when the paths have been measured. So a server never waits for members that cannot reach it.
+   */
+  async #isNear({ address, dialled, peerAddress }: JoinRequest["node"], seenAs: string): Promise<boolean> {
+    // A node of an earlier version names no address that it has dialled, and cannot measure.
+    if (!this.#options.hasMembers || isLoopbackIp(seenAs) || dialled === undefined) return true;
+    const servers = (await this.#records()).filter(({ role }) => role === "server");
+    const isOfServer = servers.some((each) => [each.address, each.endpoint].includes(dialled));
+    const mayHaveSites = servers.length > 1 && servers.some(({ externalAddresses }) => externalAddresses !== undefined);
+    return seenAs === address && isOfServer && !mayHaveSites && this.#options.answersAt(peerAddress);
   }
 
   /** Tells a node whether it can start with the data directory that it has. */
@@ -164,7 +182,7 @@ export class JoinService {
    * for servers, or a proof by a former key of the node: the owner of a token for workers must not replace other nodes.
    * Without either, a worker only gets its answer again.
    */
-  async #admit(request: JoinRequest): Promise<JoinRecord> {
+  async #admit(request: JoinRequest, { isNear }: { readonly isNear: boolean }): Promise<JoinRecord> {
     const { storage, world } = this.#options;
     const { node, keys, formerProofs: proofs = [] } = request;
     for (let tries = 1; ; tries++) {
@@ -182,7 +200,7 @@ export class JoinService {
         if (token.role !== "server") refuseTakeover(node.name, previous, state);
       }
       const others = records.filter((each) => each !== previous);
-      const record = this.#newRecord(request, token.role, others);
+      const record = this.#newRecord(request, { tokenRole: token.role, others, isNear });
       // The comparisons fail if another node has joined since the reads: two nodes must not both become the last server,
       // or use a token that is for one.
       const { succeeded } = await storage.txn({
@@ -202,16 +220,30 @@ export class JoinService {
     }
   }
 
-  #newRecord({ node, keys }: JoinRequest, tokenRole: TokenRole, others: readonly NodeRecord[]): JoinRecord {
+  #newRecord(
+    { node, keys }: JoinRequest,
+    facts: { readonly tokenRole: TokenRole; readonly others: readonly NodeRecord[]; readonly isNear: boolean },
+  ): JoinRecord {
+    const { tokenRole, others, isNear } = facts;
     const { world, hasMembers } = this.#options;
     const { name, wants, address, apiPort, zone } = node;
     const isEligible = tokenRole === "server" && wants !== "worker";
-    const role = isEligible && this.#needsServer(others, wants) ? "server" : "worker";
+    const role = isEligible && isNear && this.#needsServer(others, wants) ? "server" : "worker";
     const memberId = role === "server" && hasMembers ? randomId(world.random) : 0;
     const peerAddress = isEligible && hasMembers ? node.peerAddress : "";
     // A server fills in `endpoint` and `etcdAddress` itself when its pod network runs.
     const reachableAt = { address, endpoint: "", apiPort, etcdAddress: "", zone };
-    return { name, role, wants, memberId, peerAddress, ...reachableAt, isEligible, keys };
+    return {
+      name,
+      role,
+      wants,
+      memberId,
+      peerAddress,
+      ...reachableAt,
+      isEligible,
+      ...(!isNear && { awaitsPeering: true }),
+      keys,
+    };
   }
 
   #needsServer(others: readonly NodeRecord[], wants: NodeRecord["wants"]): boolean {
@@ -259,10 +291,11 @@ export function serverAddresses(
   const isElsewhere = asking !== undefined && !isLoopbackIp(asking.address);
   return records
     .filter(({ role }) => role === "server")
-    .map(({ name, address, endpoint, apiPort }) => ({
+    .map(({ name, address, endpoint, apiPort, externalAddresses }) => ({
       name,
       port: apiPort,
       address: isElsewhere && isLoopbackIp(address) ? endpoint || address : address,
+      ...(externalAddresses && { externalAddresses }),
     }));
 }
 

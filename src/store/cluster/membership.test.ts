@@ -31,7 +31,7 @@ async function start() {
     member: undefined,
     votersMax: 3,
     replaceAfterMs: 60_000,
-    isNodeReady: async () => true,
+    stateOfWorker: async () => ({ isReady: true, peers: undefined }),
     publish(servers) {
       calls.push({ ...Promise.withResolvers(), names: servers.map(({ name }) => name).join() });
       return calls.at(-1)!.promise;

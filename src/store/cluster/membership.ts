@@ -5,7 +5,7 @@
 import { type Cancel, randomId, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader, type Storage, type WatchHandle } from "#store/mvcc/index.ts";
 import { planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
-import { workersToPromote } from "./promotion-plan.ts";
+import { isFitToServe, type WorkerState, workersToPromote } from "./promotion-plan.ts";
 import {
   decodeRecord,
   encodeRecord,
@@ -35,8 +35,8 @@ export interface MembershipReconcilerOptions {
   readonly world: Pick<World, "clock" | "log" | "random">;
   readonly storage: Storage;
   readonly leaderKey: LeaderKey;
-  /** Resolves with whether the Node of this name is ready. */
-  readonly isNodeReady: (name: string) => Promise<boolean>;
+  /** Resolves with what the Node of this name says. */
+  readonly stateOfWorker: (name: string) => Promise<WorkerState>;
   /** `member` is absent with an external etcd, which has a membership of its own. */
   readonly member: LeadingMember | undefined;
   readonly votersMax: number;
@@ -49,6 +49,7 @@ export interface MembershipReconcilerOptions {
 }
 
 const reconcileMs = 500;
+const pauseForWorkerMs = 200;
 /** A server that was silent for longer is not published as an endpoint of the API. */
 const silentMs = 3_000;
 const publishAgainMs = 5_000;
@@ -71,6 +72,8 @@ export class MembershipReconciler {
   #cancelTimer: Cancel | undefined;
   #change: Promise<void> | undefined;
   #promotion: Promise<void> | undefined;
+  #hasCandidates = false;
+  #promotionDueMs = 0;
   #isStopped = false;
 
   constructor(options: MembershipReconcilerOptions) {
@@ -145,7 +148,7 @@ export class MembershipReconciler {
     const isAlone = servers.length <= 1 && (this.#options.member?.status().followers.length ?? 0) === 0;
     this.#cancelTimer?.();
     // No watch reports that a worker which can become a server is ready.
-    const isBusy = this.#change !== undefined || this.#promotion !== undefined;
+    const isBusy = this.#change !== undefined || this.#hasCandidates;
     if (!isAlone || isBusy) this.#cancelTimer = clock.after(reconcileMs, () => this.#reconcile());
   }
 
@@ -227,18 +230,22 @@ export class MembershipReconciler {
     const dead = new Set(servers.filter((each) => each.silentMs >= replaceAfterMs).map((each) => each.memberId));
     const nodes = [...this.#records.values()];
     const workers = workersToPromote({ nodes, isDead: (memberId) => dead.has(memberId), votersMax });
-    if (workers.length === 0) return;
-    this.#promotion = this.#promoteFirstReady(workers)
+    this.#hasCandidates = workers.length > 0;
+    if (workers.length === 0 || world.clock.monotonicMs() < this.#promotionDueMs) return;
+    const living = nodes
+      .filter(({ role, memberId }) => role === "server" && !dead.has(memberId))
+      .map(({ name }) => name);
+    this.#promotion = this.#promoteFirstFit(workers, living)
       .catch((error: unknown) => {
         if (!this.#isStopped) world.log.warn("no worker became a server", { error });
       })
       .finally(() => (this.#promotion = undefined));
   }
 
-  async #promoteFirstReady(workers: readonly NodeRecord[]): Promise<void> {
-    const { storage, leaderKey, world, isNodeReady } = this.#options;
+  async #promoteFirstFit(workers: readonly NodeRecord[], servers: readonly string[]): Promise<void> {
+    const { storage, leaderKey, world, stateOfWorker } = this.#options;
     for (const worker of workers) {
-      if (!(await isNodeReady(worker.name))) continue;
+      if (!isFitToServe(worker, await stateOfWorker(worker.name), servers)) continue;
       const key = nodeKey(worker.name);
       const server: NodeRecord = { ...worker, role: "server", memberId: randomId(world.random) };
       const request = {
@@ -253,6 +260,8 @@ export class MembershipReconciler {
       this.#records.set(worker.name, server);
       return;
     }
+    // Workers behind NAT stay candidates for ever, and there can be many of them.
+    this.#promotionDueMs = world.clock.monotonicMs() + workers.length * pauseForWorkerMs;
   }
 
   #changeMembership({ why, ...target }: MembershipStep): void {

@@ -11,6 +11,8 @@ export interface ProbeTarget {
   readonly name: string;
   readonly address: string;
   readonly port: number;
+  /** If this is present, only these servers reach the node directly, each at its address. The others use its tunnels. */
+  readonly reachedAt?: readonly (readonly [server: string, address: string])[];
 }
 
 /** `none` means no answer in time, or no route. */

@@ -14,15 +14,27 @@ export function serversWanted(votersMax: number): number {
 }
 
 /**
- * Returns workers that can become servers, best first; none while there are enough servers. A chosen worker counts as a
+ * Returns workers that can become servers, best first. While there are enough servers, only those count that have `--role voter`. A chosen worker counts as a
  * server at once, so one worker is promoted at a time. If it never starts as a server, it counts as dead after
  * `--replace-after`.
  */
 export function workersToPromote({ nodes, isDead, votersMax }: PromotionInput): readonly NodeRecord[] {
   const living = nodes.filter(({ role, memberId }) => role === "server" && !isDead(memberId));
-  if (living.length >= serversWanted(votersMax)) return [];
+  const hasEnough = living.length >= serversWanted(votersMax);
   const inZone = (zone: string): number => living.filter((server) => server.zone === zone).length;
   return nodes
     .filter(({ role, isEligible, peerAddress }) => role === "worker" && isEligible && peerAddress !== "")
+    .filter(({ wants, awaitsPeering }) => !hasEnough || (wants === "voter" && awaitsPeering))
     .sort((left, right) => inZone(left.zone) - inZone(right.zone) || (left.name < right.name ? -1 : 1));
+}
+
+export interface WorkerState {
+  readonly isReady: boolean;
+  /** `peers` names the servers with which connections can be opened in both directions. Earlier versions measure nothing. */
+  readonly peers: readonly string[] | undefined;
+}
+
+/** A machine that one of the living `servers` cannot reach must never vote. */
+export function isFitToServe(worker: NodeRecord, { isReady, peers }: WorkerState, servers: readonly string[]): boolean {
+  return isReady && (peers === undefined ? !worker.awaitsPeering : servers.every((name) => peers.includes(name)));
 }

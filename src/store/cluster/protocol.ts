@@ -25,6 +25,10 @@ export const clusterPaths = {
   promotion: "/kubun/v1/promotion",
   /** Nodes POST here for themselves; see LeaveStep. */
   leave: "/kubun/v1/leave",
+  /** Nodes upgrade a GET: to the control connection of a reverse tunnel, to its stream /<id>, or to the node /<name>. */
+  tunnel: "/kubun/v1/tunnel",
+  tunnelStreams: "/kubun/v1/tunnel/streams",
+  tunnelRelay: "/kubun/v1/tunnel/nodes",
   /** Administrators use GET, POST and DELETE /<id>. */
   tokens: "/kubun/v1/tokens",
   /** Administrators use GET, PATCH /<name> and DELETE /<name>. */
@@ -57,6 +61,8 @@ export interface JoinRequest {
   readonly node: Pick<NodeRecord, "name" | "wants" | "address" | "apiPort" | "zone"> & {
     /** `peerAddress` is the address of its Raft peer listener, if it becomes a server. */
     readonly peerAddress: string;
+    /** The node has sent this request to this IP address. */
+    readonly dialled?: string | undefined;
   };
   readonly keys: WorkerKeys;
   /** `proof` is the signature of `joinText` by the key of the kubelet, base64. Public keys alone prove nothing. */
@@ -97,6 +103,8 @@ export interface PublicAuthorities {
    * them. The default is IPv4.
    */
   readonly ipFamilies?: readonly IpFamily[];
+  /** `server` is the name of the server that answers. */
+  readonly server?: string;
 }
 
 export interface PublicAuthority {
@@ -137,6 +145,10 @@ export interface JoinAnswer {
   readonly files: Readonly<Record<string, string>>;
   /** If the cluster has a Node of this name already, these are its ranges of pod addresses, joined by a comma. */
   readonly nodePodCidr?: string;
+  /** The request has come from this address. */
+  readonly seenAs?: string | undefined;
+  /** The cluster needs a server, and the node becomes one when it and all servers have reached each other. */
+  readonly awaitsPeering?: true | undefined;
 }
 
 /**
@@ -149,6 +161,10 @@ export interface ServerAddress {
   readonly name: string;
   readonly address: string;
   readonly port: number;
+  /** The server has these addresses by `--node-external-ip`. */
+  readonly externalAddresses?: readonly string[];
+  /** A node that reaches the server through NAT has that way in `address` and `port`, and the server's own ones here. */
+  readonly advertised?: { readonly address: string; readonly port: number };
 }
 
 export interface ServerList {

@@ -23,6 +23,10 @@ export interface NodeRecord {
   readonly peerAddress: string;
   /** `address` is the address at which other nodes reach it. */
   readonly address: string;
+  /** A server, or a worker that can become one, has its `--node-external-ip` here. */
+  readonly externalAddresses?: readonly string[] | undefined;
+  /** A server has its `--tls-san` here. The certificates of all servers get these names. */
+  readonly tlsNames?: readonly string[] | undefined;
   /** `endpoint` is the address at which pods reach its API server, or empty when they cannot. */
   readonly endpoint: string;
   readonly apiPort: number;
@@ -35,6 +39,8 @@ export interface NodeRecord {
    * `--role worker`.
    */
   readonly isEligible: boolean;
+  /** When the worker joined, it was not evident that it and the servers can open connections to each other. */
+  readonly awaitsPeering?: true;
   /**
    * The node joined with these keys. They are absent once it runs as a server, which issues its certificates itself.
    */
@@ -86,6 +92,21 @@ export async function putNode(storage: Storage, record: NodeRecord): Promise<voi
   if (JSON.stringify(await readNode(storage, record.name)) === JSON.stringify(record)) return;
   const value = encodeRecord(record);
   await storage.txn({ compare: [], success: [{ type: "put", key: nodeKey(record.name), value }], failure: [] });
+}
+
+/** Resolves with false if the node's record is no longer `record`. */
+export async function replaceNode(
+  storage: Storage,
+  { record, next }: { readonly record: NodeRecord; readonly next: NodeRecord },
+): Promise<boolean> {
+  if (JSON.stringify(record) === JSON.stringify(next)) return true;
+  const key = nodeKey(record.name);
+  const { succeeded } = await storage.txn({
+    compare: [{ key, target: "value", result: "=", value: encodeRecord(record) }],
+    success: [{ type: "put", key, value: encodeRecord(next) }],
+    failure: [],
+  });
+  return succeeded;
 }
 
 /**

@@ -2,9 +2,11 @@
 import { ClusterImages, type ImageCommands, imageCommands } from "#node/images/index.ts";
 import { connectToPeer, sendToSocket } from "#node/images/io.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
+import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
 import type { NodeTls } from "../protocol.ts";
 import { allNodes } from "./network.ts";
+import { kubeletReacher } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 
@@ -18,8 +20,8 @@ export interface NodeImages {
 export const sharedImages = defineComponent({
   name: "images",
   runsIn: "kubelet",
-  needs: { setup: kubeletSetup, runtime: containerRuntime, nodes: allNodes },
-  start({ world, config, setup, runtime: { images }, nodes }): Started<NodeImages | undefined> {
+  needs: { setup: kubeletSetup, agent: agentLink, runtime: containerRuntime, nodes: allNodes },
+  start({ world, config, setup, agent, runtime: { images }, nodes }): Started<NodeImages | undefined> {
     if (images === undefined || nodes === undefined) return finished;
     let { tls } = setup;
     const shared = new ClusterImages({
@@ -30,7 +32,11 @@ export const sharedImages = defineComponent({
       client: connectToApi(setup.api.kubelet, "kubelet"),
       nodes,
       connect: (peer) =>
-        connectToPeer(world.clock, peer, { ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
+        connectToPeer(peer, {
+          clock: world.clock,
+          reach: kubeletReacher(agent, nodes),
+          tls: { ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key },
+        }),
     });
     const useCertificates = (next: NodeTls): void => void (tls = next);
     return started({ shared, commands: imageCommands(images, shared, sendToSocket), useCertificates }, () =>

@@ -17,6 +17,7 @@ import { sharedImages } from "./images.ts";
 import { measuredComponentsOf, readCertificateMetrics, readFromAgent } from "./metrics.ts";
 import { allNodes, networkPolicies } from "./network.ts";
 import { podNetworkProbe } from "./pod-network-health.ts";
+import { kubeletReacher } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 import { formatMemoryMetrics } from "../memory-metrics.ts";
@@ -45,6 +46,7 @@ export const kubelet = defineComponent({
     const host = createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand() });
     const requests = new RequestMetrics(world.clock);
     const client = connectToApi(api.kubelet, "kubelet", requests);
+    const reachNode = kubeletReacher(agent, nodes);
     const instance = await createKubelet({
       world,
       client,
@@ -70,6 +72,7 @@ export const kubelet = defineComponent({
       version: kubernetesVersion,
       port: config.kubeletPort,
       leaseDurationSeconds: config.nodeLeaseDurationSeconds,
+      isRemote: config.isRemote,
       async moreMetrics() {
         const others = await Promise.all([
           readCertificateMetrics(world, agent),
@@ -78,12 +81,16 @@ export const kubelet = defineComponent({
         return requests.format() + formatMemoryMetrics() + others.join("");
       },
       sharedImages: images?.shared,
-      peerTls: () => ({ ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
+      reachPeer: async (from) => ({
+        from: await reachNode(from),
+        tls: { ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key },
+      }),
       backups: {
         restic: createRestic({
           folder: join(paths.backupWork, "kubelet"),
           agentCommand: agentCommand(),
           nodeAuthorities: () => tls.apiServerCa,
+          reachNode,
         }),
         serve: serveRepository,
         folder: paths.keptBackups,
@@ -93,6 +100,7 @@ export const kubelet = defineComponent({
           config,
           nodes: nodes?.list() ?? [],
           query,
+          reachNode,
           probe: probe.current(),
         }),
       offerServers:

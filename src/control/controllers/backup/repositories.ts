@@ -9,6 +9,7 @@ import {
   type RepositoryGrant,
   type RepositoryName,
   repositoryUrl,
+  serverPathsOf,
 } from "#api/index.ts";
 import { type Cancel, errorMessage, joinHostPort, linesOf, repeat, type World } from "#lib/base/index.ts";
 import { type OpenRepository, type Repository, type RepositoryAccess, ResticError } from "#lib/restic/index.ts";
@@ -35,7 +36,7 @@ export class Repositories implements Disposable {
   readonly #credentials: Readonly<Record<string, string>>;
   readonly #renewals: Cancel[] = [];
   /** The key has the repository, the node that may use it, and its rights. */
-  readonly #grants = new Map<string, Promise<Pick<Repository, "url" | "credentials" | "isOnNode">>>();
+  readonly #grants = new Map<string, Promise<Pick<Repository, "url" | "credentials" | "isOnNode" | "keeper">>>();
 
   /** Rejects if the Secret of the target has no password. */
   static async open(context: BackupContext, { secretName: name }: BackupTarget): Promise<Repositories> {
@@ -125,6 +126,7 @@ export class Repositories implements Disposable {
       url: `rest:https://${joinHostPort(address, port)}/backups/repository/`,
       credentials: { RESTIC_REST_USERNAME: "kubun", RESTIC_REST_PASSWORD: token },
       isOnNode: true,
+      keeper: { nodeName, address, port, isBehindNat: serverPathsOf(node).some(({ seenAs }) => seenAs !== address) },
     };
   }
 }

@@ -1,7 +1,7 @@
 /** Finds out whether the machines of silent nodes answer. All late nodes are probed together, in rounds. */
 import type { Node } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
-import { internalAddressOf } from "#api/index.ts";
+import { internalAddressOf, serverPathsOf } from "#api/index.ts";
 import type { KeyMemory, ProbeAnswer, ProbeNodes, ProbeTarget, Watch } from "../controller.ts";
 import { lateMs } from "./health.ts";
 import type { Silence } from "./heartbeats.ts";
@@ -124,5 +124,12 @@ export class KubeletProbes implements KeyMemory {
 function targetOf({ metadata, status }: Node): ProbeTarget | undefined {
   const address = internalAddressOf({ status });
   const port = status?.daemonEndpoints?.kubeletEndpoint?.Port;
-  return address && port ? { name: metadata.name!, address, port } : undefined;
+  if (!address || !port) return undefined;
+  const target = { name: metadata.name!, address, port };
+  const paths = serverPathsOf({ metadata });
+  if (paths.every(({ reachedAt }) => reachedAt === address)) return target;
+  return {
+    ...target,
+    reachedAt: paths.flatMap(({ server, reachedAt }) => (reachedAt ? [[server, reachedAt] as const] : [])),
+  };
 }

@@ -113,6 +113,10 @@ export class DownstreamConnection implements LimitedConnection {
     close: ({ data }) => data.#closed(),
   };
 
+  get fd(): number | undefined {
+    return this.#stage === "closed" ? undefined : (this.#socket as unknown as { readonly fd: number }).fd;
+  }
+
   /** Ends the connection if the client takes too long. */
   checkTimeouts(nowMs: number, timeouts: DownstreamTimeouts): void {
     const codec = this.#codec;

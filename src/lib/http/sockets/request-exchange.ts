@@ -205,7 +205,8 @@ export class Exchange implements BodyEvents {
     };
     const upgrade = headers.get("upgrade") ?? this.#head.upgrade;
     this.#stream.respond({ status: 101, headers: headersOf(headers), hasBody: true, upgrade });
-    await this.#copy(readable).finally(abort);
+    // An abort would drop the last bytes of a client that has ended in order.
+    await this.#copy(readable).finally(() => this.#sink && abort());
     this.#finish();
   }
 

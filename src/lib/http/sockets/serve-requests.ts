@@ -16,6 +16,8 @@ export interface RequestClient {
   readonly address: string;
   /** The value is undefined without a certificate, and `rejected` if no authority of the port vouches for it. */
   readonly certificate: VerifiedCertificate | "rejected" | undefined;
+  /** Returns the descriptor of the socket, while that is open. */
+  fd(): number | undefined;
   /** Says that the client has shown valid credentials. Its connection then counts as that of a user. */
   trust(): void;
 }
@@ -67,7 +69,8 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
 
   function onRequest(client: HttpClient, connection: LimitedConnection): OnRequest {
     const trust = () => limits.promote(connection);
-    const serve = options.onClient({ address: client.address, certificate: certificateOf(client), trust });
+    const fd = () => connection.fd;
+    const serve = options.onClient({ address: client.address, certificate: certificateOf(client), fd, trust });
     const exchangeOptions = { serve, log, hold: (bytes: number) => limits.hold(connection, bytes) };
     return (head, stream) => {
       limits.connections.requested(connection);

@@ -6,7 +6,7 @@ import { NodeHeartbeats, type NodeHeartbeatsOptions } from "./node-heartbeats.ts
 import { NodeObject, type NodeObjectOptions } from "./node-object.ts";
 import { allocatableOf } from "./node-status.ts";
 
-export interface NodeAgentOptions extends NodeObjectOptions, Pick<NodeHeartbeatsOptions, "onHeartbeat"> {
+export interface NodeAgentOptions extends NodeObjectOptions, Pick<NodeHeartbeatsOptions, "onHeartbeat" | "isSparing"> {
   readonly leasePeriodMs: number;
   readonly leaseDurationSeconds: number;
 }

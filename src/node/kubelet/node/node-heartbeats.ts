@@ -23,6 +23,8 @@ export interface NodeHeartbeatsOptions {
   readonly graceSeconds: number;
   /** `onHeartbeat` is called when a heartbeat is sent. The result is called when the API server has taken it. */
   readonly onHeartbeat?: (() => () => void) | undefined;
+  /** While this returns true, the node sends no heartbeats, and renews its Lease four times in `graceSeconds`. */
+  readonly isSparing?: (() => boolean) | undefined;
 }
 
 /** Beside heartbeats, the Lease serves programs that look at it. As upstream's, it lasts four periods. */
@@ -42,11 +44,13 @@ export class NodeHeartbeats {
 
   /** Resolves with the longest silence, in milliseconds, that the servers can have measured before this heartbeat. */
   async send(node: Node): Promise<number> {
-    const { world, onHeartbeat } = this.#options;
+    const { world, onHeartbeat, graceSeconds } = this.#options;
     const { clock } = world;
     const sentMs = clock.monotonicMs();
+    const isSparing = this.#options.isSparing?.() ?? false;
+    if (isSparing && sentMs - this.#takenMs < (graceSeconds * 1000) / 4) return 0;
     const onTaken = onHeartbeat?.();
-    const isTaken = await this.#post();
+    const isTaken = !isSparing && (await this.#post());
     // The node controller looks at the Lease before it replaces pods, so the Lease must show each return.
     const wasMissed = clock.monotonicMs() - this.#takenMs >= heartbeatTtlMs;
     if (!isTaken || wasMissed || sentMs - this.#renewedMs >= leasePeriodSeconds * 1000) {

@@ -34,6 +34,8 @@ type HeartbeatListener = NonNullable<NodeAgentOptions["onHeartbeat"]>;
 export interface NodeState {
   readonly pressure: () => ReadonlySet<PressureCondition>;
   readonly isShuttingDown: () => boolean;
+  /** Returns whether a pod has a fence, which only heartbeats extend. */
+  readonly hasFences: () => boolean;
   readonly volumesInUse: () => readonly string[];
   /** Returns the extended resources of device plugins. */
   readonly devices: () => Pick<NodeFacts, "capacity" | "allocatable">;
@@ -48,6 +50,7 @@ type NodeSettings = Pick<
   | "taints"
   | "version"
   | "port"
+  | "isRemote"
   | "leasePeriodMs"
   | "leaseDurationSeconds"
 >;
@@ -68,6 +71,7 @@ export function createNodePart(
   const state: NodeState = {
     pressure: () => new Set(),
     isShuttingDown: () => false,
+    hasFences: () => false,
     volumesInUse: () => [],
     devices: () => ({ capacity: {}, allocatable: {} }),
   };
@@ -79,6 +83,7 @@ export function createNodePart(
     statusPeriodMs,
     leasePeriodMs: settings.leasePeriodMs ?? defaultLeasePeriodMs,
     leaseDurationSeconds: settings.leaseDurationSeconds ?? defaultLeaseDurationSeconds,
+    isSparing: () => settings.isRemote === true && !state.hasFences(),
     onHeartbeat: () => onHeartbeat(),
     facts: async (): Promise<NodeFacts> => ({
       nodeName,

@@ -31,6 +31,10 @@ export class Fences {
     this.#options = options;
   }
 
+  get areInUse(): boolean {
+    return Iterator.from(this.#options.pods()).some((pod) => fenceAfterMs(pod) !== undefined);
+  }
+
   /** Call `heartbeat` when a heartbeat is sent, and the result when the API server has taken it. */
   heartbeat(): () => void {
     const { runtime, log } = this.#options;

@@ -41,7 +41,7 @@ function start(users: readonly PathUser[] = []) {
     directory: "/kubelet",
     inventory: { publish: async () => {}, refresh: async () => {} },
     usersOf: (path) => (path === "/kubelet/volumes/data" ? users : []),
-    peerTls: undefined,
+    reachPeer: undefined,
   });
   const ask = async (handle: string) => {
     const answer = volumes.copy("localSnapshots", handle, source);

@@ -25,7 +25,7 @@ import type { Inventory } from "./inventory.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { besideFolder, isLeftover, localDirectories, localKinds, localPathOf } from "./local-folders.ts";
 import type { PathUser } from "./pod-storage.ts";
-import type { LocalCopyPaths, LocalFill, PeerTls } from "./storage-host.ts";
+import type { LocalCopyPaths, LocalFill, ReachPeer } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 export interface LocalVolumesOptions {
@@ -40,7 +40,7 @@ export interface LocalVolumesOptions {
   /** Returns the pods for which a folder is set up. */
   readonly usersOf: (path: string) => readonly PathUser[];
   /** With these certificates, the node fetches volumes from other nodes. */
-  readonly peerTls: (() => PeerTls) | undefined;
+  readonly reachPeer: ReachPeer | undefined;
 }
 
 export interface VolumeFilling extends Pick<LocalFill, "capacityBytes" | "sizeBytes"> {
@@ -98,13 +98,13 @@ export class LocalVolumes implements VolumePlugin {
 
   /** Makes one pass of a transfer from another node. If the result is false, the caller asks again. */
   async receive(name: string, { from, sizeBytes, pass }: LocalTransfer): Promise<boolean> {
-    const { host, peerTls } = this.#options;
-    if (peerTls === undefined) throw new Error("this node cannot fetch volumes from other nodes");
+    const { host, reachPeer } = this.#options;
+    if (reachPeer === undefined) throw new Error("this node cannot fetch volumes from other nodes");
     const to = this.#pathOf("localVolumes", name);
-    const transfer = { from, to, sizeBytes, isLast: pass === "last" };
+    const transfer = { to, sizeBytes, isLast: pass === "last" };
     const run = async (signal: AbortSignal): Promise<void> => {
       await this.#recovered;
-      await host.storage.receiveLocal({ ...transfer, tls: peerTls() }, signal);
+      await host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, signal);
     };
     return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, run }));
   }

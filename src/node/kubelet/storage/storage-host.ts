@@ -132,11 +132,14 @@ export interface LocalReceipt extends Pick<LocalTransfer, "from" | "sizeBytes"> 
 }
 
 /** All fields are in PEM. Kubelets have certificates of `ca` for the name of their node. */
-export interface PeerTls {
+interface PeerTls {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
 }
+
+/** Resolves with the source at the address to connect to, which may be that of a tunnel, and with the certificates for it. */
+export type ReachPeer = (from: LocalReceipt["from"]) => Promise<Pick<LocalReceipt, "from" | "tls">>;
 
 /** A copy of one point in time cannot be made. The message says why, and what to do. */
 export class InconsistentCopyError extends Error {

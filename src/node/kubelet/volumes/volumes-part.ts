@@ -48,12 +48,12 @@ export interface VolumesPartOptions {
   readonly boundPods: () => Iterable<Pod>;
   readonly callPlugin: PluginCall;
   readonly watchPlugin: PluginWatch;
-  readonly peerTls: LocalVolumesOptions["peerTls"];
+  readonly reachPeer: LocalVolumesOptions["reachPeer"];
 }
 
 export function createVolumesPart(
   base: KubeletBase,
-  { node, boundPods, callPlugin: call, watchPlugin: watch, peerTls }: VolumesPartOptions,
+  { node, boundPods, callPlugin: call, watchPlugin: watch, reachPeer }: VolumesPartOptions,
 ): VolumesPart {
   const { world, client, host, events, nodeName, directory, driverDirectory } = base;
   const podDirectory = podDirectoriesOf(directory);
@@ -83,7 +83,7 @@ export function createVolumesPart(
     root: driverDirectory,
     directory,
     podDirectory,
-    peerTls,
+    reachPeer,
     node: () => node.object,
     pods: boundPods,
     onInUseChanged: node.refresh,

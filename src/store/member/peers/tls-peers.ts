@@ -71,6 +71,8 @@ interface Peer {
   connection: PeerConnection;
   /** `failures` counts the failed attempts since the last success. */
   failures: number;
+  /** The last attempt has succeeded. */
+  wasOpen: boolean;
   /** `reasons` explains the failures since the last success. The log has each of them once. */
   readonly reasons: Set<string>;
   cancelRetry: Cancel | undefined;
@@ -177,6 +179,7 @@ class Transport implements TlsPeers {
       dialled: address,
       connection: this.#dial(member, address, "messages"),
       failures: 0,
+      wasOpen: false,
       reasons: new Set(),
       cancelRetry: undefined,
     };
@@ -203,7 +206,9 @@ class Transport implements TlsPeers {
       Math.min(retryMaxMs, retryMinMs * 2 ** peer.failures++) * (0.5 + this.#options.world.random.float() / 2);
     peer.cancelRetry = this.#options.world.clock.after(pauseMs, () => {
       const alternative = peer.dialled === peer.address ? this.#alternatives.get(peer.member) : undefined;
-      peer.dialled = alternative ?? peer.address;
+      // An address that has just worked gets a second try. On another site, the other one may cost a timeout.
+      if (!peer.wasOpen) peer.dialled = alternative ?? peer.address;
+      peer.wasOpen = false;
       peer.connection = this.#dial(peer.member, peer.dialled, "messages");
     });
   }
@@ -255,6 +260,7 @@ class Transport implements TlsPeers {
     const peer = this.#peers.get(member);
     if (peer?.connection === connection) {
       peer.failures = 0;
+      peer.wasOpen = true;
       peer.reasons.clear();
       this.#options.world.log.debug("connected to a member", { member, address: peer.dialled });
     } else if (connection.purpose === "messages") {

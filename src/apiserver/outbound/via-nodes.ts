@@ -1,0 +1,52 @@
+/** Sends the requests for kubelets and pods where the `NodeDialer` says, because a node may be on another site. */
+import type { Node } from "#api/types/core.v1.ts";
+import { joinHostPort, splitHostPort } from "#lib/base/index.ts";
+import type { KubeletConnector, KubeletTarget, NodeDialer } from "../types.ts";
+import type { OutboundRequest, Transport } from "./http-transport.ts";
+import type { Backends } from "./target.ts";
+
+interface Clients {
+  readonly kubelet: KubeletConnector;
+  readonly transport: Transport;
+}
+
+export interface ViaNodesOptions {
+  /** Without a dialer, all connections are direct. */
+  readonly dialer: NodeDialer | undefined;
+  readonly backends: Backends;
+  readonly findNode: (name: string) => Node | undefined;
+}
+
+export function viaNodes({ kubelet, transport }: Clients, { dialer, backends, findNode }: ViaNodesOptions): Clients {
+  if (dialer === undefined) return { kubelet, transport };
+  const toKubelet = async (target: KubeletTarget): Promise<KubeletTarget> => {
+    const node = findNode(target.nodeName);
+    return node === undefined ? target : { ...target, ...(await dialer.toKubelet(node)) };
+  };
+  const toPort = async (request: OutboundRequest): Promise<OutboundRequest> => {
+    const { host, port } = splitHostPort(request.address);
+    const nodeName = nodeNameOf(request, host, backends);
+    const node = nodeName === undefined ? undefined : findNode(nodeName);
+    if (node === undefined) return request;
+    const endpoint = await dialer.toPort(node, { address: host, port: Number(port) });
+    return { ...request, address: joinHostPort(endpoint.address, endpoint.port) };
+  };
+  return {
+    kubelet: {
+      request: async (target, path, init) => kubelet.request(await toKubelet(target), path, init),
+      upgrade: async (target, path, headers) => kubelet.upgrade(await toKubelet(target), path, headers),
+    },
+    transport: {
+      send: async (request) => transport.send(await toPort(request)),
+      upgrade: async (request) => transport.upgrade(await toPort(request)),
+    },
+  };
+}
+
+function nodeNameOf({ target: { nodeName, service } }: OutboundRequest, host: string, backends: Backends) {
+  if (service === undefined) return nodeName;
+  return backends
+    .endpointSlices(service.namespace, service.name)
+    .flatMap(({ endpoints = [] }) => endpoints)
+    .find(({ addresses, conditions }) => addresses[0] === host && conditions?.ready !== false)?.nodeName;
+}

@@ -1,0 +1,55 @@
+/** How this node opens connections to the kubelets and pods of other nodes, which may be on other sites. */
+import {
+  accepts,
+  connectTcp,
+  DirectPaths,
+  LocalPorts,
+  NodeDialer,
+  provesName,
+  TunnelServer,
+} from "#cluster/reverse-tunnel/index.ts";
+import { openPkiFolder } from "#lib/pki/index.ts";
+import { byteStreamOf } from "#lib/socket/index.ts";
+import type { ProbeAnswer, ProbeTarget } from "#store/cluster/index.ts";
+import { tryConnect } from "../checks/try-connect.ts";
+import { defineComponent, started, whileRunning } from "../components/component.ts";
+import { nodeIdentity } from "./node.ts";
+import { reverseTunnels } from "./reverse-tunnels.ts";
+import { subprocesses } from "./subprocesses.ts";
+
+export const nodeConnections = defineComponent({
+  name: "connections to nodes",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, subprocesses, own: whileRunning(reverseTunnels) },
+  onError: "log",
+  start({ world, config: { nodeName }, paths, identity, subprocesses, own }) {
+    const { clock } = world;
+    const folder = openPkiFolder(paths.pki);
+    const direct = new DirectPaths({
+      clock,
+      accepts,
+      isKubeletOf: (name, endpoint) => provesName(endpoint, { name, ca: folder.read("kubelet-client-ca.crt") }),
+    });
+    const tunnels = new TunnelServer(world);
+    const ports = new LocalPorts(world);
+    const dialer = new NodeDialer({
+      clock,
+      nodeName,
+      direct,
+      ports,
+      connect: async (endpoint) => byteStreamOf(await connectTcp(endpoint)),
+      tunnels: identity.cluster.role === "server" ? tunnels : undefined,
+      servers: () => own.current()?.clients ?? new Map(),
+    });
+    subprocesses.dialer = dialer;
+    /** The address of a node on another site may be that of a stranger here, whose answer would mean nothing. */
+    const probe = ({ name, address, port, reachedAt }: ProbeTarget): Promise<ProbeAnswer> => {
+      const known = reachedAt === undefined ? address : new Map(reachedAt).get(nodeName);
+      return known === undefined ? tunnels.probe(name) : tryConnect({ address: known, port });
+    };
+    return started({ direct, tunnels, dialer, probe }, () => {
+      ports.close();
+      tunnels.close();
+    });
+  },
+});

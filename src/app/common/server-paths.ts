@@ -1,0 +1,105 @@
+/** Writes what the reverse tunnels have measured into the Node, and says what it means for this node's part in Raft. */
+import { resourceReferences } from "#api/client/index.ts";
+import { isReason, isRemote, remoteLabel, type ServerPath, serverPathsAnnotation, serverPathsOf } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { equalJson, errorMessage, joinHostPort, repeat } from "#lib/base/index.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { hasKubelet } from "../config/features.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { nodeClient, nodeIdentity } from "./node.ts";
+import { type ReverseTunnels, reverseTunnels } from "./reverse-tunnels.ts";
+
+const roundMs = 1_000;
+const retryMs = 5_000;
+/** Another client may have changed the Node, so it is read again after this time also if nothing has changed here. */
+const rereadMs = 5 * 60_000;
+
+export const serverPaths = defineComponent({
+  name: "paths to the servers",
+  runsIn: "agent",
+  isEnabled: hasKubelet,
+  needs: { identity: nodeIdentity, tunnels: reverseTunnels, client: nodeClient },
+  onError: "restart",
+  start({ world, config, identity, tunnels, client }) {
+    const name = { name: config.nodeName };
+    let written = { text: "", dueMs: 0 };
+    let refusal: string | undefined;
+    const write = async (): Promise<void> => {
+      const measured = Array.from(tunnels.clients, ([server, { path }]) => ({ server, path }));
+      const text = JSON.stringify(measured);
+      const nowMs = world.clock.monotonicMs();
+      if (text === written.text && nowMs < written.dueMs) return;
+      written = { text, dueMs: nowMs + retryMs };
+      const metadata = planMetadata(await client.get(resourceReferences.nodes, name), measured, config);
+      if (metadata) await client.patch(resourceReferences.nodes, name, { metadata }, { type: "merge" });
+      written = { text, dueMs: nowMs + rereadMs };
+      refusal = undefined;
+    };
+    const cancel = repeat(world.clock, roundMs, () =>
+      write().catch((error: unknown) => {
+        // Without the API, other problems say more.
+        if (isReason(error, "Forbidden", "Invalid", "BadRequest")) refusal = errorMessage(error);
+        world.log.debug("the paths to the servers were not written", { error });
+      }),
+    );
+    const problems = (): readonly string[] => [
+      ...(refusal
+        ? [`other sites do not find this node, because the API refuses a change of its Node: ${refusal}`]
+        : []),
+      ...(identity.cluster.role === "server" ? problemsOfServer(tunnels) : problemsOfWorker(tunnels, config)),
+    ];
+    return started(problems, cancel);
+  },
+  health: (problems) => problems().join("\n") || undefined,
+});
+
+/**
+ * Returns a merge patch, or undefined if the Node is right. The pod network needs the path to a server also while that
+ * server's agent is down, so a path stays until it is measured again. It then proves nothing about Raft.
+ */
+function planMetadata(
+  node: Node,
+  measured: readonly { readonly server: string; readonly path: ServerPath | undefined }[],
+  config: NodeConfig,
+): object | undefined {
+  const present = serverPathsOf(node);
+  const paths = measured
+    .flatMap(({ server, path }) => {
+      const former = present.find((each) => each.server === server);
+      return path ?? (former ? { ...former, canPeer: false } : []);
+    })
+    .sort((left, right) => (left.server < right.server ? -1 : 1));
+  if (equalJson(paths, present) && isRemote(node) === config.isRemote) return undefined;
+  return {
+    annotations: { [serverPathsAnnotation]: paths.length > 0 ? JSON.stringify(paths) : null },
+    labels: { [remoteLabel]: config.isRemote ? "true" : null },
+  };
+}
+
+/** A server that is down has no open tunnel, and is a problem of its own. */
+const withoutPeering = ({ clients }: ReverseTunnels) =>
+  [...clients.values()].flatMap(({ state, hello, path }) =>
+    state === "open" && hello?.peerPort && path?.canPeer === false ? [{ ...path, peerPort: hello.peerPort }] : [],
+  );
+
+function problemsOfServer(tunnels: ReverseTunnels): readonly string[] {
+  return withoutPeering(tunnels).map(
+    ({ server, address, peerPort }) =>
+      `this server reaches the API of ${server}, but not its store at ${joinHostPort(address, peerPort)}; ` +
+      `let TCP port ${peerPort} pass from this machine to that one`,
+  );
+}
+
+function problemsOfWorker(tunnels: ReverseTunnels, { role, peerPort }: NodeConfig): readonly string[] {
+  if (role !== "voter") return [];
+  const prefix = "this node has --role voter, but stays a worker, because";
+  if (tunnels.peerPortFailure)
+    return [`${prefix} it cannot open its peer port (${tunnels.peerPortFailure}); see --peer-port`];
+  const unreached = [...tunnels.clients].flatMap(([server, { failure }]) => (failure ? [server] : []));
+  const servers = [...unreached, ...withoutPeering(tunnels).map(({ server }) => server)];
+  if (servers.length === 0) return [];
+  return [
+    `${prefix} it and ${servers.join(", ")} cannot both open connections to each other; let TCP port ${peerPort} and that of ` +
+      "the API pass in both directions, and give each machine behind NAT --node-external-ip",
+  ];
+}

@@ -1,0 +1,141 @@
+/** The connections of reverse tunnels. `cluster/reverse-tunnel/protocol.ts` shows the exchange. */
+import { badRequest, serviceUnavailable, tooManyRequests } from "#api/index.ts";
+import { findNode } from "#cluster/membership/index.ts";
+import {
+  DialError,
+  firstPreferred,
+  isAcknowledged,
+  isEndpoint,
+  type Measure,
+  type Measured,
+  sendsNonce,
+  tunnelProtocol,
+} from "#cluster/reverse-tunnel/index.ts";
+import {
+  type ByteStream,
+  errorMessage,
+  joinHostPort,
+  joinStreams,
+  splitHostPort,
+  streamPair,
+} from "#lib/base/index.ts";
+import { type NodeRecord, readNode, replaceNode } from "#store/cluster/index.ts";
+import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound } from "./cluster-call.ts";
+
+/** One node must not use up the connections that another one's tunnel can have. */
+const relaysOfNodeMax = 64;
+const errorLengthMax = 200;
+
+export async function openTunnel(call: ClusterCall): Promise<Response> {
+  const { request, storage, nodeName: server, nodes } = call;
+  const nodeName = callerOf(call);
+  // An address can lead to another server than before, whose tunnel must not be replaced.
+  if (request.url.searchParams.get("server") !== server) throw conflict(`this is the server ${server}`);
+  const record = (await readNode(storage, nodeName, { serializable: true })) ?? (await findNodeRecord(call, nodeName));
+  const own = await readNode(storage, server, { serializable: true });
+  const peerPort = record.peerAddress && own?.peerAddress ? Number(splitHostPort(own.peerAddress).port) : undefined;
+  const stream = upgrade(call);
+  const { address: seenAs, fd } = request.connection!;
+  const hello = { type: "hello", server, seenAs, peerPort } as const;
+  void nodes.tunnels.serve({
+    nodeName,
+    stream,
+    hello,
+    isAcknowledged: () => isAcknowledged(fd()),
+    measure: (each) => measure(call, nodeName, each),
+  });
+  return new Response();
+}
+
+export async function takeStream(call: ClusterCall, id: string): Promise<Response> {
+  const query = call.request.url.searchParams;
+  const answer = call.nodes.tunnels.takeDial(callerOf(call), id);
+  if (answer === undefined) throw notFound("the server waits for no such stream");
+  const error = query.get("error")?.slice(0, errorLengthMax);
+  const code = query.get("code") === "ECONNREFUSED" ? "ECONNREFUSED" : "EHOSTUNREACH";
+  answer(error === undefined ? upgrade(call) : new DialError(`the node says ${JSON.stringify(error)}`, code));
+  return new Response(null, { status: 204 });
+}
+
+/** A worker gets connections only to kubelets, which check its certificate themselves. */
+export async function relayToNode(call: ClusterCall, name: string): Promise<Response> {
+  const { request, client, nodes, relays } = call;
+  const query = request.url.searchParams;
+  const isOfServer = isServer(call);
+  const target = query.has("port")
+    ? { address: query.get("address") ?? "", port: Number(query.get("port")) }
+    : undefined;
+  if (target && !(isOfServer && isEndpoint(target))) throw badRequest("only servers may name an address and a port");
+  const caller = isOfServer ? "" : callerOf(call);
+  checkUpgrade(call);
+  if (!relays.take(caller, isOfServer ? Infinity : relaysOfNodeMax)) {
+    throw tooManyRequests(`a node may have ${relaysOfNodeMax} connections through a server`, 1);
+  }
+  try {
+    const node = await findNode(client, name);
+    if (node === undefined) throw new DialError("there is no such node");
+    const stream = await nodes.dialer.relay(node, { target, isOfServer });
+    void joinStreams(upgrade(call), stream).then(() => relays.giveBack(caller));
+    return new Response();
+  } catch (error) {
+    relays.giveBack(caller);
+    throw serviceUnavailable(errorMessage(error));
+  }
+}
+
+/** Servers call each other with the certificate of the administrator. */
+const isServer = ({ request }: ClusterCall): boolean => request.user.groups.includes("system:masters");
+
+function callerOf(call: ClusterCall): string {
+  const name = isServer(call) ? call.request.url.searchParams.get("node") : callingNode(call);
+  if (!name) throw badRequest("only nodes have tunnels");
+  return name;
+}
+
+function checkUpgrade({ request }: ClusterCall): void {
+  if (request.upgrade?.protocol !== tunnelProtocol)
+    throw badRequest(`the request must ask for an upgrade to ${tunnelProtocol}`);
+}
+
+function upgrade(call: ClusterCall): ByteStream {
+  checkUpgrade(call);
+  const [own, ofListener] = streamPair();
+  call.request.upgrade!.accept(ofListener);
+  return own;
+}
+
+/** Rejects for a node that was removed, which so loses its tunnel. */
+async function measure(call: ClusterCall, nodeName: string, request: Measure): Promise<Measured> {
+  const { kubelet, externalAddresses } = request;
+  const record = await readNode(call.storage, nodeName, { serializable: true });
+  if (record === undefined) throw notFound(`${nodeName} is no member`);
+  const [reachedAt, reachesPeerPort] = await Promise.all([
+    call.nodes.direct.measure({ nodeName, addresses: [kubelet.address, ...externalAddresses], port: kubelet.port }),
+    // Between two servers, each tries its own direction.
+    record.role === "server" || reachesCandidate(call, record, request),
+  ]);
+  return { type: "measured", reachedAt, reachesPeerPort };
+}
+
+/** Raft will dial the addresses in the record, so a success counts only when the record has them. */
+async function reachesCandidate(
+  { world, storage }: ClusterCall,
+  record: NodeRecord,
+  { peer, externalAddresses }: Measure,
+): Promise<boolean> {
+  if (peer === undefined || record.peerAddress === "") return false;
+  const { address, port, nonce } = peer;
+  const addresses = [address, ...externalAddresses.slice(0, 1)];
+  if (!(await firstPreferred(world.clock, addresses, (each) => sendsNonce({ address: each, port }, nonce))))
+    return false;
+  const next: NodeRecord = {
+    ...record,
+    address,
+    peerAddress: joinHostPort(address, port),
+    externalAddresses: externalAddresses.length > 0 ? externalAddresses : undefined,
+  };
+  return replaceNode(storage, { record, next }).catch((error: unknown) => {
+    world.log.debug("the new addresses of a worker were not recorded", { node: record.name, error });
+    return false;
+  });
+}

@@ -1,0 +1,75 @@
+/**
+ * Finds out at which address this machine reaches the kubelet of a node. Many sites use the same private addresses, so only
+ * the certificate of the node proves that an address leads to it.
+ */
+import type { Clock } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
+import { firstPreferred } from "./first-preferred.ts";
+import type { Endpoint } from "./protocol.ts";
+
+export interface KubeletAddresses {
+  readonly nodeName: string;
+  /** The InternalIP comes first, and then the external addresses. */
+  readonly addresses: readonly string[];
+  readonly port: number;
+}
+
+export interface DirectPathsOptions {
+  readonly clock: Clock;
+  /** Neither function rejects. */
+  readonly isKubeletOf: (nodeName: string, endpoint: Endpoint) => Promise<boolean>;
+  readonly accepts: (endpoint: Endpoint) => Promise<boolean>;
+}
+
+interface Verdict {
+  address: string | undefined;
+  measuredMs: number | undefined;
+  pending: Promise<string | undefined> | undefined;
+}
+
+/** A firewall that begins to drop packets holds requests up for this long at most. */
+const validMs = 10_000;
+
+export class DirectPaths {
+  readonly #options: DirectPathsOptions;
+  readonly #verdicts = new Cache<string, Verdict>({
+    name: "direct-paths",
+    bytesMax: 4 * 1024 * 1024,
+    ageMs: 15 * 60_000,
+    bytesOf: () => 100,
+  });
+
+  constructor(options: DirectPathsOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves with the address, or with undefined if none works. It does not wait for a node that had none before. */
+  async find(kubelet: KubeletAddresses): Promise<string | undefined> {
+    const { address, measuredMs } = this.#verdictOn(kubelet);
+    if (measuredMs !== undefined && this.#options.clock.monotonicMs() - measuredMs < validMs) return address;
+    const measuring = this.measure(kubelet);
+    return measuredMs !== undefined && address === undefined ? undefined : measuring;
+  }
+
+  /** Tries the addresses now. Calls that overlap share one attempt. */
+  measure(kubelet: KubeletAddresses): Promise<string | undefined> {
+    const verdict = this.#verdictOn(kubelet);
+    verdict.pending ??= this.#try(kubelet, verdict.address).then((address) => {
+      Object.assign(verdict, { address, measuredMs: this.#options.clock.monotonicMs(), pending: undefined });
+      return address;
+    });
+    return verdict.pending;
+  }
+
+  async #try({ nodeName, addresses, port }: KubeletAddresses, proven: string | undefined): Promise<string | undefined> {
+    const { clock, accepts, isKubeletOf } = this.#options;
+    // This costs no handshake, and also holds for a kubelet that is too busy for one.
+    if (proven !== undefined && proven === addresses[0] && (await accepts({ address: proven, port }))) return proven;
+    return firstPreferred(clock, addresses, (address) => isKubeletOf(nodeName, { address, port }));
+  }
+
+  #verdictOn({ nodeName, addresses, port }: KubeletAddresses): Verdict {
+    const unknown = () => ({ address: undefined, measuredMs: undefined, pending: undefined });
+    return this.#verdicts.getOrCreate(`${nodeName} ${addresses.join()} ${port}`, unknown);
+  }
+}

@@ -1,0 +1,52 @@
+/** Finds the address at which this machine reaches a server. A server behind NAT may not know that address itself. */
+import { lookup } from "node:dns/promises";
+import { type Clock, isIp, joinHostPort, within } from "#lib/base/index.ts";
+import { clusterPaths, type PublicAuthorities, reachedAt, type ServerAddress } from "#store/cluster/index.ts";
+import { firstPreferred } from "./first-preferred.ts";
+import type { Endpoint } from "./protocol.ts";
+
+export interface LocateOptions {
+  readonly clock: Clock;
+  /** The authority of the cluster is in PEM. */
+  readonly ca: string;
+  /** The node has joined through this address or name. */
+  readonly entry: Endpoint | undefined;
+}
+
+const answerMsMax = 4_000;
+
+/**
+ * Resolves with the server at the first of its possible addresses where it answers under its name: its own one, the last
+ * that has worked, its external ones, and the entry. Resolves with `server` if there is none. Never rejects.
+ */
+export async function locateServer(server: ServerAddress, { clock, ca, entry }: LocateOptions): Promise<ServerAddress> {
+  const own = server.advertised ?? server;
+  const external = (server.externalAddresses ?? []).map((address) => ({ address, port: own.port }));
+  const all = [own, server, ...external, ...(entry ? await resolve(clock, entry) : [])];
+  const candidates = [...new Map(all.map((each) => [joinHostPort(each.address, each.port), each])).values()];
+  if (candidates.length === 1) return server;
+  const found = await firstPreferred(clock, candidates, async (each) => (await askName(each, ca)) === server.name);
+  return found === undefined ? server : reachedAt(server, found);
+}
+
+/** The name is looked up each time, because dynamic DNS is how a home keeps a name while its address changes. */
+async function resolve(clock: Clock, { address, port }: Endpoint): Promise<readonly Endpoint[]> {
+  if (isIp(address)) return [{ address, port }];
+  const result = lookup(address, { all: true }).catch(() => []);
+  const found = await within(clock, answerMsMax, { result, late: [] });
+  return found.slice(0, 8).map((each) => ({ address: each.address, port }));
+}
+
+async function askName({ address, port }: Endpoint, ca: string): Promise<string | undefined> {
+  try {
+    const response = await fetch(`https://${joinHostPort(address, port)}${clusterPaths.ca}?format=json`, {
+      proxy: false,
+      keepalive: false,
+      signal: AbortSignal.timeout(answerMsMax),
+      tls: { ca, serverName: "kubernetes" },
+    });
+    return ((await response.json()) as PublicAuthorities).server;
+  } catch {
+    return undefined;
+  }
+}

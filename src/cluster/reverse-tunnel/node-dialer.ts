@@ -1,0 +1,137 @@
+/**
+ * Chooses how this machine gets a connection to another node. The order is: directly, through the node's tunnel to this
+ * server, and through another server.
+ */
+import { internalAddressOf, serverPathsOf } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { type ByteStream, type Clock, errorMessage, isIp, joinHostPort, within } from "#lib/base/index.ts";
+import type { DirectPaths, KubeletAddresses } from "./direct-paths.ts";
+import type { LocalPorts } from "./local-ports.ts";
+import { DialError, type Endpoint } from "./protocol.ts";
+import type { TunnelClient } from "./tunnel-client.ts";
+import type { TunnelServer } from "./tunnel-server.ts";
+
+export interface NodeDialerOptions {
+  readonly clock: Clock;
+  readonly nodeName: string;
+  readonly direct: Pick<DirectPaths, "find" | "measure">;
+  readonly ports: Pick<LocalPorts, "open">;
+  readonly connect: (endpoint: Endpoint) => Promise<ByteStream>;
+  /** Only a server has the tunnels of other nodes. */
+  readonly tunnels: Pick<TunnelServer, "idOf" | "dial"> | undefined;
+  /** Returns this node's own tunnels, by the name of their server. */
+  readonly servers: () => ReadonlyMap<string, Pick<TunnelClient, "state" | "connections" | "relay">>;
+}
+
+/** A request waits this long for a measurement before it takes a tunnel. */
+const patienceMs = 500;
+const kubeletPortDefault = 10250;
+
+export class NodeDialer {
+  readonly #options: NodeDialerOptions;
+
+  constructor(options: NodeDialerOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves with where to connect to now, in order to reach the kubelet. Rejects with DialError. */
+  async toKubelet(node: Node): Promise<Endpoint> {
+    const { nodeName, direct, ports, tunnels } = this.#options;
+    const kubelet = kubeletOf(node);
+    const { addresses, port } = kubelet;
+    // A kubelet of an earlier version, or of another distribution, opens no tunnel.
+    const hasNoTunnel = tunnels && tunnels.idOf(kubelet.nodeName) === undefined && serverPathsOf(node).length === 0;
+    if (kubelet.nodeName === nodeName || hasNoTunnel) return { address: addresses[0]!, port };
+    const known = await this.#directAddress(kubelet);
+    if (known !== undefined) return { address: known, port };
+    try {
+      return await ports.open(this.#keyOf(kubelet.nodeName), () => this.#throughTunnels(kubelet.nodeName));
+    } catch (error) {
+      const address = await direct.measure(kubelet);
+      if (address !== undefined) return { address, port };
+      throw new DialError(`it accepts no connection from ${nodeName}, and ${errorMessage(error)}`);
+    }
+  }
+
+  /**
+   * Resolves with where to connect to now, in order to reach a port of the node or of one of its pods. Within a site, that
+   * is `target` itself. Between sites the tunnel comes first, because the pod network needs UDP. Rejects with DialError.
+   */
+  async toPort(node: Node, target: Endpoint): Promise<Endpoint> {
+    const { nodeName, ports, connect } = this.#options;
+    const name = node.metadata.name!;
+    const paths = serverPathsOf(node);
+    const isNear = paths.some(({ server, reachedAt }) => server === nodeName && reachedAt === internalAddressOf(node));
+    if (name === nodeName || paths.length === 0 || isNear) return target;
+    return ports.open(`${this.#keyOf(name)} ${joinHostPort(target.address, target.port)}`, () =>
+      this.#throughTunnels(name, target).catch((error: DialError) => {
+        // The pod network also works while the agent restarts. The node's own address may be that of a stranger here.
+        if (error.code === "ECONNREFUSED" || target.address === internalAddressOf(node)) throw error;
+        return connect(target).catch(() => Promise.reject(error));
+      }),
+    );
+  }
+
+  /** Opens a connection for another node. A request of a server is not passed on again, so none goes round in circles. */
+  async relay(
+    node: Node,
+    request: { readonly target: Endpoint | undefined; readonly isOfServer: boolean },
+  ): Promise<ByteStream> {
+    const { direct, connect, tunnels } = this.#options;
+    const { target, isOfServer } = request;
+    const kubelet = kubeletOf(node);
+    const { nodeName, port } = kubelet;
+    if (target === undefined) {
+      const hasTunnel = tunnels!.idOf(nodeName) !== undefined;
+      const address = await (hasTunnel ? this.#directAddress(kubelet) : direct.find(kubelet));
+      if (address !== undefined) return connect({ address, port });
+    }
+    return isOfServer ? tunnels!.dial(nodeName, target) : this.#throughTunnels(nodeName);
+  }
+
+  #directAddress(kubelet: KubeletAddresses): Promise<string | undefined> {
+    const { clock, direct } = this.#options;
+    return within(clock, patienceMs, { result: direct.find(kubelet), late: undefined });
+  }
+
+  async #throughTunnels(nodeName: string, target?: Endpoint): Promise<ByteStream> {
+    const { tunnels, servers } = this.#options;
+    const ways = [...servers()]
+      .filter(([, { state }]) => state !== "closed")
+      .sort(([a, first], [b, second]) => rankOf(a, first.state) - rankOf(b, second.state))
+      .map(([, server]) => server.relay.bind(server));
+    if (tunnels?.idOf(nodeName) !== undefined) ways.unshift(tunnels.dial.bind(tunnels));
+    let failure: DialError | undefined;
+    for (const way of ways) {
+      try {
+        return await way(nodeName, target);
+      } catch (error) {
+        failure ??= error as DialError;
+        if (failure.code === "ECONNREFUSED") break;
+      }
+    }
+    throw failure ?? new DialError("no tunnel leads to it");
+
+    function rankOf(server: string, state: TunnelClient["state"]): number {
+      return state === "silent" ? 2 : server === nodeName ? 0 : 1;
+    }
+  }
+
+  /** A new control connection gives a new key. So clients leave the connections that a router may have forgotten. */
+  #keyOf(nodeName: string): string {
+    const { tunnels, servers } = this.#options;
+    const own = Array.from(servers().values(), ({ connections }) => connections);
+    return `${nodeName} ${tunnels?.idOf(nodeName) ?? `via ${own.join()}`}`;
+  }
+}
+
+function kubeletOf({ metadata, status }: Node): KubeletAddresses {
+  const internal = internalAddressOf({ status });
+  if (internal === undefined) throw new DialError("it has no address yet");
+  const external = status!.addresses!.filter(({ type, address }) => type === "ExternalIP" && isIp(address)).slice(0, 2);
+  return {
+    nodeName: metadata.name!,
+    addresses: [internal, ...external.map(({ address }) => address)],
+    port: status?.daemonEndpoints?.kubeletEndpoint?.Port || kubeletPortDefault,
+  };
+}

@@ -1,0 +1,135 @@
+/** The sockets that reverse tunnels open. */
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import { connect as connectSecurely, createSecureContext, type SecureContext } from "node:tls";
+import { type ByteStream, createByteReader, joinHostPort } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
+import { formatHead, sendUpgrade } from "#lib/http/http1/index.ts";
+import { unacknowledgedBytes } from "#lib/linux/io.ts";
+import { byteStreamOf } from "#lib/socket/index.ts";
+import { type Endpoint, tunnelProtocol } from "./protocol.ts";
+
+/** All fields are in PEM. */
+export interface ClientTls {
+  readonly ca: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
+
+/** The kernel repeats a lost SYN after one and after three seconds. */
+const connectMsMax = 4_000;
+/** A relay answers only when it has its own connection to the node. */
+const upgradeMsMax = 15_000;
+/** Some routers forget a connection after half a minute of silence. */
+const keepAliveMs = 15_000;
+const refusalBytesMax = 4096;
+
+/** Resolves with the result of `work`, and destroys the socket if that fails or takes longer. */
+async function inTime<T>(socket: Socket, ms: number, work: Promise<T>): Promise<T> {
+  const late = () => Object.assign(new Error(`no answer within ${ms / 1000} s`), { code: "ETIMEDOUT" });
+  const timer = setTimeout(() => socket.destroy(late()), ms);
+  try {
+    return await work;
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function connected(socket: Socket, event: "connect" | "secureConnect"): Promise<Socket> {
+  socket.on("error", () => socket.destroy());
+  await inTime(socket, connectMsMax, once(socket, event));
+  return socket.setNoDelay(true);
+}
+
+export const connectTcp = async ({ address, port }: Endpoint): Promise<Socket> =>
+  connected(connect({ host: address, port }), "connect");
+
+/** A context takes milliseconds to make. */
+const contexts = new Cache<string, SecureContext>({
+  name: "tunnel-tls-contexts",
+  bytesMax: 1024 * 1024,
+  ageMs: 10 * 60_000,
+  bytesOf: () => 64 * 1024,
+});
+
+async function connectTls({ address, port }: Endpoint, servername: string, tls: ClientTls): Promise<Socket> {
+  const secureContext = contexts.getOrCreate(tls.ca + (tls.cert ?? ""), () => createSecureContext(tls));
+  const options = { host: address, port, servername, secureContext, ALPNProtocols: ["http/1.1"] };
+  return connected(connectSecurely({ ...options, rejectUnauthorized: true }), "secureConnect");
+}
+
+const succeeds = (connecting: Promise<Socket>): Promise<boolean> =>
+  connecting.then(
+    (socket) => (socket.destroy(), true),
+    () => false,
+  );
+
+export const accepts = (endpoint: Endpoint): Promise<boolean> => succeeds(connectTcp(endpoint));
+
+/** Resolves with whether the endpoint has a certificate of `ca` for this name. */
+export const provesName = (endpoint: Endpoint, { name, ca }: { readonly name: string; readonly ca: string }) =>
+  succeeds(connectTls(endpoint, name, { ca }));
+
+/** Answers each connection with `nonce`. Rejects if the port is taken. */
+export async function serveNonce({ address, port }: Endpoint, nonce: string): Promise<Disposable> {
+  const server = createServer((socket) => {
+    socket.on("error", () => socket.destroy());
+    socket.end(nonce, () => socket.destroy());
+  });
+  await once(server.listen(port, address), "listening");
+  return { [Symbol.dispose]: () => void server.close() };
+}
+
+export async function sendsNonce(endpoint: Endpoint, nonce: string): Promise<boolean> {
+  const socket = await connectTcp(endpoint).catch(() => undefined);
+  if (socket === undefined) return false;
+  const bytes = await inTime(socket, connectMsMax, createByteReader(byteStreamOf(socket).readable).read(nonce.length));
+  socket.destroy();
+  return new TextDecoder().decode(bytes) === nonce;
+}
+
+/** Returns whether the other machine has acknowledged all that was written to a socket. A closed one has no descriptor. */
+export const isAcknowledged = (fd: number | undefined): boolean => fd !== undefined && unacknowledgedBytes(fd) === 0;
+
+export interface UpgradedConnection {
+  readonly stream: ByteStream;
+  /** Returns whether the other machine has acknowledged all that was written. */
+  isAcknowledged(): boolean;
+}
+
+/** A server has answered, but not with an upgrade. */
+export class UpgradeRefusal extends Error {
+  override readonly name = "UpgradeRefusal";
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** Opens a connection of a reverse tunnel to the API of a server. Rejects with UpgradeRefusal, or the error of the socket. */
+export async function upgradeAt(server: Endpoint, path: string, tls: ClientTls): Promise<UpgradedConnection> {
+  const socket = await connectTls(server, "kubernetes", tls);
+  socket.setKeepAlive(true, keepAliveMs);
+  const head = formatHead(`GET ${path} HTTP/1.1`, [
+    ["host", joinHostPort(server.address, server.port)],
+    ["connection", "Upgrade"],
+    ["upgrade", tunnelProtocol],
+  ]);
+  const stream = await inTime(socket, upgradeMsMax, askForUpgrade(socket, head));
+  const descriptor = () => (socket as unknown as { readonly _handle?: { readonly fd: number } })._handle?.fd;
+  return { stream, isAcknowledged: () => !socket.destroyed && isAcknowledged(descriptor()) };
+}
+
+async function askForUpgrade(socket: Socket, head: string): Promise<ByteStream> {
+  const { response, stream } = await sendUpgrade(socket, head);
+  if (response.status === 101) return stream;
+  const length = Math.min(Number(response.headers.get("content-length")), refusalBytesMax);
+  const body = await createByteReader(stream.readable).read(length);
+  const status = (await new Response(body).json().catch(() => null)) as { readonly message?: string } | null;
+  throw new UpgradeRefusal(response.status, status?.message ?? `the server answers ${response.status}`);
+}

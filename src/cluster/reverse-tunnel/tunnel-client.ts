@@ -1,0 +1,269 @@
+/**
+ * The node's end of its reverse tunnel to one server. protocol.ts shows the exchange.
+ *
+ *     closed ──hello──► open ──a ping is not acknowledged──► silent ──hello on a new connection──► open
+ *
+ * A silent connection is kept while a new one is tried, because the link may only be slow. If the new one succeeds first, a
+ * router has forgotten the old one, and with it all other connections to this server.
+ */
+import type { ServerPath } from "#api/index.ts";
+import {
+  type ByteStream,
+  type Cancel,
+  closeStream,
+  errorMessage,
+  joinStreams,
+  repeat,
+  within,
+  type World,
+} from "#lib/base/index.ts";
+import { clusterPaths } from "#store/cluster/index.ts";
+import {
+  ControlChannel,
+  type Dial,
+  DialError,
+  type Endpoint,
+  type Hello,
+  type Measure,
+  type Measured,
+  type ServerMessage,
+} from "./protocol.ts";
+import { type UpgradedConnection, UpgradeRefusal } from "./sockets.ts";
+
+export interface TunnelPace {
+  readonly pingMs: number;
+  /** The pauses between measurements, and between failed attempts to connect, grow up to these times. */
+  readonly measureMsMax: number;
+  readonly retryMsMax: number;
+}
+
+export interface TunnelClientOptions {
+  readonly world: Pick<World, "clock" | "log">;
+  readonly nodeName: string;
+  readonly serverName: string;
+  readonly pace: TunnelPace;
+  /** Resolves with the address at which to try the server now. */
+  readonly locate: () => Promise<Endpoint>;
+  readonly upgrade: (server: Endpoint, path: string) => Promise<UpgradedConnection>;
+  /** Opens the connection that the server asks for, or rejects if the server may not have it. */
+  readonly connectLocally: (target: Endpoint | undefined) => Promise<ByteStream>;
+  readonly accepts: (endpoint: Endpoint) => Promise<boolean>;
+  /** Resolves with what the server shall try, or with undefined while the kubelet does not run. */
+  readonly describeNode: (hello: Hello) => Promise<Measure | undefined>;
+  /** The connections to the server from before this moment of the monotonic clock are probably dead. */
+  readonly onLost: (lastAliveMs: number) => void;
+}
+
+interface Control {
+  readonly endpoint: Endpoint;
+  readonly hello: Hello;
+  readonly channel: ControlChannel<ServerMessage, Measure>;
+  readonly isAcknowledged: () => boolean;
+}
+
+const tickMs = 1_000;
+const helloMsMax = 10_000;
+const streamsMax = 1024;
+/** A server of an earlier version has no tunnels, and a node that was removed gets none. */
+const refusedRetryMs = 30_000;
+
+export class TunnelClient {
+  /** `path` is the result of the last measurement. */
+  path: ServerPath | undefined;
+  /** `connections` counts the control connections since the start. */
+  connections = 0;
+  /** `failure` says why the last attempt to connect has failed. */
+  failure: string | undefined;
+  readonly #options: TunnelClientOptions;
+  readonly #cancelTicks: Cancel;
+  readonly #streams = new Set<AbortController>();
+  readonly #retries: Backoff;
+  readonly #measurements: Backoff;
+  #control: Control | undefined;
+  #pingedMs = 0;
+  /** The last connection was first seen to be silent at this time. */
+  #silentMs: number | undefined;
+  #isConnecting = false;
+  #isStopped = false;
+
+  constructor(options: TunnelClientOptions) {
+    const { world, pace } = options;
+    this.#options = options;
+    this.#retries = new Backoff(pace.retryMsMax);
+    this.#measurements = new Backoff(pace.measureMsMax);
+    this.#cancelTicks = repeat(world.clock, tickMs, () => this.#tick());
+    void this.#connect();
+  }
+
+  /** The state says whether the server's machine acknowledges pings. Nothing is known without a connection. */
+  get state(): "open" | "silent" | "closed" {
+    if (this.#control === undefined) return "closed";
+    return this.#silentMs === undefined ? "open" : "silent";
+  }
+
+  /** `hello` is that of the present connection. */
+  get hello(): Hello | undefined {
+    return this.#control?.hello;
+  }
+
+  /** Has the server open a connection to another node. Only servers may name a `target`. Rejects with DialError. */
+  async relay(nodeName: string, target: Endpoint | undefined): Promise<ByteStream> {
+    const { upgrade, serverName } = this.#options;
+    const query = target ? `?address=${target.address}&port=${target.port}` : "";
+    if (this.#control === undefined) throw new DialError(`this node has no tunnel to ${serverName}`);
+    try {
+      return (await upgrade(this.#control.endpoint, `${clusterPaths.tunnelRelay}/${nodeName}${query}`)).stream;
+    } catch (error) {
+      throw new DialError(`${serverName} does not reach it either: ${errorMessage(error)}`);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTicks();
+    this.#control?.channel.close();
+    for (const stream of this.#streams) stream.abort();
+  }
+
+  /** Only ticks write to the connection, so all that is unacknowledged here has had the time of a tick. */
+  async #tick(): Promise<void> {
+    const { world, pace, describeNode } = this.#options;
+    const nowMs = world.clock.monotonicMs();
+    const control = this.#control;
+    if (control === undefined || !control.isAcknowledged()) {
+      if (control !== undefined) this.#silentMs ??= nowMs;
+      // A slow link gets as much time for the acknowledgement as lies between two pings.
+      const isOverdue = control === undefined || nowMs - this.#pingedMs >= pace.pingMs - tickMs / 2;
+      if (isOverdue && !this.#isConnecting && this.#retries.isDue(nowMs)) void this.#connect();
+      return;
+    }
+    this.#silentMs = undefined;
+    const measure = this.#measurements.isDue(nowMs) ? await describeNode(control.hello) : undefined;
+    if (measure === undefined && nowMs - this.#pingedMs < pace.pingMs - tickMs / 2) return;
+    this.#pingedMs = nowMs;
+    if (measure === undefined) return control.channel.ping();
+    this.#measurements.postpone(nowMs);
+    control.channel.send(measure);
+  }
+
+  async #connect(): Promise<void> {
+    const { world, serverName } = this.#options;
+    this.#isConnecting = true;
+    try {
+      await this.#open();
+      this.failure = undefined;
+      this.#retries.reset();
+    } catch (error) {
+      this.failure = errorMessage(error);
+      world.log.debug("the tunnel to a server was not opened", { server: serverName, error });
+      const isRefused = error instanceof UpgradeRefusal && [401, 403, 404].includes(error.status);
+      this.#retries.postpone(world.clock.monotonicMs() + (isRefused ? refusedRetryMs : 0));
+    } finally {
+      this.#isConnecting = false;
+    }
+  }
+
+  async #open(): Promise<void> {
+    const { world, nodeName, serverName, locate, upgrade, onLost } = this.#options;
+    const endpoint = await locate();
+    if (this.#isStopped || this.state === "open") return;
+    const path = `${clusterPaths.tunnel}?node=${nodeName}&server=${serverName}`;
+    const { stream, isAcknowledged } = await upgrade(endpoint, path);
+    const channel: Control["channel"] = new ControlChannel(stream);
+    const messages = channel.messages();
+    const first = await within(world.clock, helloMsMax, { result: messages.next(), late: undefined });
+    if (first?.value?.type !== "hello" || this.#isStopped) {
+      channel.close();
+      throw new Error("the server has not greeted this node");
+    }
+    if (this.connections > 0 && !this.#control?.isAcknowledged()) onLost(this.#silentMs ?? this.#pingedMs);
+    this.#control?.channel.close();
+    this.#control = { endpoint, hello: first.value, channel, isAcknowledged };
+    this.#silentMs = undefined;
+    this.connections++;
+    this.#measurements.reset();
+    void this.#listen(this.#control, messages);
+  }
+
+  async #listen(control: Control, messages: AsyncIterable<ServerMessage>): Promise<void> {
+    const { world, serverName: server } = this.#options;
+    const note = (error: unknown) => world.log.debug("a connection of a tunnel has failed", { server, error });
+    try {
+      for await (const message of messages) {
+        if (message.type === "dial") this.#dialBack(control, message).catch(note);
+        else if (message.type === "measured") this.#takeMeasurement(control, message).catch(note);
+      }
+    } catch (error) {
+      note(error);
+    }
+    control.channel.close();
+    if (this.#control === control) this.#control = undefined;
+  }
+
+  /** The server also learns of a failure by a request for the stream, which it then refuses. */
+  async #dialBack({ endpoint }: Control, { id, target }: Dial): Promise<void> {
+    const { nodeName, upgrade, connectLocally } = this.#options;
+    const path = `${clusterPaths.tunnelStreams}/${id}?node=${nodeName}`;
+    const stop = new AbortController();
+    using stack = new DisposableStack();
+    stack.defer(() => void this.#streams.delete(stop));
+    this.#streams.add(stop);
+    let local: ByteStream;
+    try {
+      if (this.#streams.size > streamsMax) throw new Error(`its tunnel has ${streamsMax} connections already`);
+      local = await connectLocally(target);
+    } catch (error) {
+      const { code = "", message } = error as NodeJS.ErrnoException;
+      return void (await upgrade(endpoint, `${path}&${new URLSearchParams({ code, error: message })}`));
+    }
+    const { stream } = await upgrade(endpoint, path).catch((error: unknown) => {
+      closeStream(local);
+      throw error;
+    });
+    await joinStreams(local, stream, stop.signal);
+  }
+
+  async #takeMeasurement({ endpoint, hello }: Control, { reachedAt, reachesPeerPort }: Measured): Promise<void> {
+    const { server, seenAs, peerPort } = hello;
+    const { address, port } = endpoint;
+    const canPeer =
+      reachesPeerPort && peerPort !== undefined && (await this.#options.accepts({ address, port: peerPort }));
+    const before = this.path;
+    this.path = {
+      server,
+      address,
+      port,
+      seenAs,
+      isDirect: reachedAt !== undefined,
+      ...(reachedAt && { reachedAt }),
+      canPeer,
+    };
+    // What has just got worse often recovers soon, as after a restart.
+    if ((before?.isDirect && !this.path.isDirect) || (before?.canPeer && !canPeer)) this.#measurements.reset();
+  }
+}
+
+/** A Backoff says when something is due whose pauses double. */
+class Backoff {
+  readonly #pauseMsMax: number;
+  #pauseMs = tickMs / 2;
+  #dueMs = Number.NEGATIVE_INFINITY;
+
+  constructor(pauseMsMax: number) {
+    this.#pauseMsMax = pauseMsMax;
+  }
+
+  isDue(nowMs: number): boolean {
+    return nowMs >= this.#dueMs;
+  }
+
+  postpone(fromMs: number): void {
+    this.#dueMs = fromMs + this.#pauseMs;
+    this.#pauseMs = Math.min(2 * this.#pauseMs, this.#pauseMsMax);
+  }
+
+  reset(): void {
+    this.#pauseMs = tickMs / 2;
+    this.#dueMs = Number.NEGATIVE_INFINITY;
+  }
+}

@@ -1,0 +1,36 @@
+/** The endpoints of the Service `kubernetes`, as the pods of one node can reach them. Pure. */
+import { internalAddressOf, serverPathsOf } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { familyOf, isLoopbackIp } from "#lib/base/index.ts";
+
+export const apiServiceKey = "default/kubernetes";
+
+/**
+ * The slices have the InternalIPs of the servers. A node on another site reaches a server at another address, or not at
+ * all. If the node reaches each server at its InternalIP, or has measured nothing, the slices stay as they are.
+ */
+export function reachableApiSlices(
+  slices: readonly EndpointSlice[],
+  { own, nodeOf }: { readonly own: Node; readonly nodeOf: (name: string) => Node | undefined },
+): readonly EndpointSlice[] {
+  const ways = serverPathsOf(own)
+    .filter(({ address }) => !isLoopbackIp(address))
+    .map(({ server, address, port }) => ({ address, port, internal: internalAddressOf(nodeOf(server) ?? {}) }));
+  if (ways.every(({ address, internal = address }) => address === internal)) return slices;
+  const reachable = slices.flatMap((slice) =>
+    (slice.endpoints ?? []).flatMap((endpoint): readonly EndpointSlice[] => {
+      const [listed = ""] = endpoint.addresses;
+      const translated = ways
+        .filter(({ address, internal }) => internal === listed && familyOf(address) === familyOf(listed))
+        .map(({ address, port }) => ({
+          ...slice,
+          ports: (slice.ports ?? []).map((each) => ({ ...each, port })),
+          endpoints: [{ ...endpoint, addresses: [address] }],
+        }));
+      const isOwn = listed === internalAddressOf(own) && translated.length === 0;
+      return isOwn ? [{ ...slice, endpoints: [endpoint] }] : translated;
+    }),
+  );
+  return reachable.length > 0 ? reachable : slices;
+}

@@ -1,0 +1,127 @@
+/** The networks between the sites of users. In each, the application works across nodes, and so do logs, exec and top. */
+import { describe, expect } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { mustRun } from "#scripts/run.ts";
+import { obstacle } from "../e2e/harness.ts";
+import { kubectlPath } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { waitMs } from "./expectations.ts";
+import type { Host } from "./host.ts";
+import { profile, type Sites } from "./sites.ts";
+
+const identitiesOfPods = (sites: Sites) =>
+  sites.kubectl("get", "pods", "-o", "jsonpath={..metadata.uid} {..deletionTimestamp} {..containerID}");
+
+describe.skipIf(cannotRun(obstacle))("sites", () => {
+  profile("a server behind one-to-one NAT, whose names can be changed", async (sites) => {
+    const cloud = await sites.internet.site("cloud");
+    const outside = cloud.router.address;
+    await cloud.forward(cloud.machines[0]!);
+    const server = sites.host(cloud.machines[0]!, "--advertise", outside);
+    await expect(server.node.start()).rejects.toThrow("belongs in --node-external-ip");
+    server.flags.splice(-2, 2, "--node-external-ip", outside, "--tls-san", "api.example.org");
+    await server.node.start();
+    await sites.join(sites.host(sites.internet.machine(), "--role", "worker"), outside);
+    await sites.deploy();
+    await sites.expectAll();
+
+    const kubeconfig = join(testFolder(), "kubeconfig");
+    writeFileSync(kubeconfig, (await server.agent("kubeconfig")).stdout);
+    const fromOutside = (...flags: readonly string[]) =>
+      mustRun([kubectlPath!, "--kubeconfig", kubeconfig, ...flags, "get", "--raw", "/api/v1/nodes/cloud1"]);
+    expect(await fromOutside()).toContain(`"ExternalIP","address":"${outside}"`);
+    await fromOutside("--tls-server-name", "api.example.org");
+    await sites.kubectl("expose", "pod", "m2", "--name=public", "--type=LoadBalancer", "--port=8080");
+    const balanced = () =>
+      mustRun(["curl", "--silent", "--noproxy", "*", "--max-time", "3", `http://${outside}:8080/`]);
+    expect(await eventually("the load balancer", balanced, waitMs)).toBe("m2\n");
+
+    await server.node.stop();
+    server.flags.splice(-1, 1, "*.example.net");
+    await server.node.start();
+    await fromOutside("--tls-server-name", "api.example.net");
+    await expect(fromOutside("--tls-server-name", "api.example.org")).rejects.toThrow("certificate is valid for");
+  });
+
+  profile(
+    "a worker behind a masquerading router, which forgets its connections and changes its address",
+    async (sites) => {
+      const server = sites.host(sites.internet.machine());
+      const home = await sites.internet.site("home");
+      await server.node.start();
+      await sites.join(sites.host(home.machines[0]!), server.address);
+      await sites.deploy();
+      await sites.expectAll();
+
+      const before = await identitiesOfPods(sites);
+      for (const [round, upset] of [home.forgetConnections, home.router.changeAddress].entries()) {
+        await upset();
+        // The worker hears of a new Service only through a watch, on which it sends nothing.
+        await sites.kubectl("expose", "pod", "m1", `--name=new${round}`, "--port=8080");
+        const fetchNew = () =>
+          sites.kubectl("exec", "home1", "--", "timeout", "5", "wget", "-qO-", `http://new${round}:8080`);
+        expect(await eventually("the new Service", fetchNew, waitMs)).toBe("m1\n");
+        await sites.expectAll();
+      }
+      expect(await identitiesOfPods(sites)).toBe(before);
+    },
+  );
+
+  profile("two workers behind different routers, and a server that does not know its public address", async (sites) => {
+    const cloud = await sites.internet.site("cloud");
+    await cloud.forward(cloud.machines[0]!);
+    const homes = [await sites.internet.site("east"), await sites.internet.site("west")];
+    await sites.host(cloud.machines[0]!).node.start();
+    for (const { machines } of homes) await sites.join(sites.host(machines[0]!), cloud.router.address);
+    expect(new Set(sites.hosts.map(({ address }) => address)).size).toBe(1);
+    await sites.deploy();
+    await sites.expectAll();
+    const findings = await sites.first.check();
+    expect(findings.filter(({ check, status }) => status === "failed" && /peers|network/.test(check))).toEqual([]);
+  });
+
+  profile("nodes on an existing VPN with an MTU of 1280", async (sites) => {
+    const home = await sites.internet.site("home");
+    const server = sites.host(sites.internet.machine(), "--advertise", "10.77.45.1");
+    const other = sites.host(home.machines[0]!);
+    await connectByVpn(server, other);
+    await server.node.start();
+    await sites.join(other, "10.77.45.1");
+    await sites.deploy();
+    await sites.expectAll();
+    expect(await sites.pathsOf(other)).toMatchObject([{ address: "10.77.45.1", reachedAt: "10.77.45.2" }]);
+  });
+
+  profile("a link with 80 ms and 2 % loss", async (sites) => {
+    const server = sites.host(sites.internet.machine());
+    const far = await sites.internet.site("far", { link: { roundTripMs: 80, loss: 0.02 } });
+    await server.node.start();
+    await sites.join(sites.host(far.machines[0]!), server.address);
+    await sites.deploy();
+    const before = await identitiesOfPods(sites);
+    await sites.expectAll();
+    expect(await identitiesOfPods(sites)).toBe(before);
+  });
+});
+
+/** Each end allows only the address of the other, as WireGuard and Tailscale do by default. */
+async function connectByVpn(server: Host, other: Host): Promise<void> {
+  const folder = testFolder();
+  await server.sh(`cd ${folder}; umask 077; for n in 1 2; do wg genkey | tee key$n | wg pubkey > public$n; done`);
+  for (const [host, own, peer] of [
+    [server, 1, 2],
+    [other, 2, 1],
+  ] as const) {
+    host.serve(`wireguard-go --foreground vpn${own} 2>/dev/null`);
+    await eventually("the device of the VPN", () =>
+      host.sh(`wg set vpn${own} listen-port 41641 private-key ${folder}/key${own}`),
+    );
+    const endpoint = host === other ? `endpoint ${server.address}:41641 persistent-keepalive 25` : "";
+    await host.sh(`
+      ip address add 10.77.45.${own}/24 dev vpn${own}; ip link set vpn${own} mtu 1280 up
+      wg set vpn${own} peer $(cat ${folder}/public${peer}) allowed-ips 10.77.45.${peer}/32 ${endpoint}`);
+  }
+}
