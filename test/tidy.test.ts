@@ -80,6 +80,7 @@ const layers: Record<string, readonly string[]> = {
   "control/alerts": ["api/client", "api", "lib/base"],
   "control/autoscaler": ["control/scheduler", "api/client", "api", "lib/netlink", "lib/base"],
 
+  "node/autonomy": ["api/client", "api", "lib/base"],
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],
   "node/runtime": [
     "node/network",
@@ -94,6 +95,7 @@ const layers: Record<string, readonly string[]> = {
   ],
   "node/images": ["node/runtime", "api/client", "api", "lib/base"],
   "node/kubelet": [
+    "node/autonomy",
     "lib/spdy",
     "lib/pack",
     "lib/restic",
@@ -270,6 +272,7 @@ const filesWithIo: readonly string[] = [
   "lib/sites/io.ts",
   "lib/socket/socket-writer.ts",
   "node/announcer/neighbour-device.ts",
+  "node/autonomy/cache-folder.ts",
   "node/dns/{tcp-listener,udp-listener,upstream}.ts",
   "node/images/io.ts",
   "node/images/registry/{content,manifests,registry,uploads}.ts",

@@ -10,6 +10,7 @@ export * from "./meta/hash.ts";
 export * from "./meta/heartbeats.ts";
 export * from "./meta/sites.ts";
 export * from "./meta/intstr.ts";
+export * from "./meta/keep-pods.ts";
 export * from "./meta/keys.ts";
 export * from "./meta/labels.ts";
 export * from "./meta/local-objects.ts";
@@ -46,6 +47,7 @@ export * from "./kinds/core/v1/service/annotations.ts";
 export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
 export { classOfResource, deviceResources } from "./kinds/core/v1/pod/device-resources.ts";
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";
+export { type AffinityOfClaim, isPinned } from "./kinds/core/v1/pod/pinned.ts";
 export { withHeldResources } from "./kinds/core/v1/pod/held-resources.ts";
 export {
   aggregateRequests,

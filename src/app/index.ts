@@ -6,7 +6,7 @@ import type { AdminMethods } from "./admin-socket/methods.ts";
 import type { Finding } from "./checks/finding.ts";
 import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 import type { NewAddresses } from "./config/server-addresses.ts";
-import type { RunningNode, StartOptions } from "./node.ts";
+import type { Restart, RunningNode, StartOptions } from "./node.ts";
 import type { RecoveryOptions, RecoveryReport } from "./offline/recover.ts";
 import type { ResetOptions, ResetOutcome } from "./offline/reset.ts";
 import type { RestoreOptions, RestoreOutcome } from "./offline/restore.ts";
@@ -53,7 +53,7 @@ export async function updateServers(dataDirectory: string, addresses: NewAddress
   return (await import("./offline/update-servers.ts")).updateServers(dataDirectory, addresses);
 }
 
-export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode | undefined> {
+export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode | Restart | undefined> {
   return (await import("./node.ts")).startNode(config, options);
 }
 

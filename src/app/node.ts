@@ -7,7 +7,8 @@ import type { World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setOutOfMemoryScore } from "#lib/linux/io.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
-import { endNode, type EndReason, nodeIdentity } from "./common/node.ts";
+import { autonomy } from "./common/autonomy.ts";
+import { endNode, type EndReason, nodeIdentity, onStartedAlone } from "./common/node.ts";
 import type { Environment } from "./components/component.ts";
 import { handleUncaughtErrors } from "./components/escaped-errors.ts";
 import { ComponentRunner } from "./components/runner.ts";
@@ -40,10 +41,18 @@ export interface StartOptions {
   readonly print: Environment["print"];
   /** When this resolves, a start that is still under way is given up. */
   readonly stopped: Promise<unknown>;
+  /** The node runs its pods without its servers. The start of a server goes on when it has a quorum. */
+  readonly onAlone?: () => void;
 }
 
+/** For these reasons, a start that waits for servers must begin again. */
+export type Restart = Extract<EndReason, "readdressed" | "renewed">;
+
 /** Resolves with undefined if the start was given up. A first start that fails removes everything that it has made. */
-export async function startNode(given: NodeConfig, { print, stopped }: StartOptions): Promise<RunningNode | undefined> {
+export async function startNode(
+  given: NodeConfig,
+  { print, stopped, onAlone }: StartOptions,
+): Promise<RunningNode | Restart | undefined> {
   const world = createSystemWorld({ level: given.logLevel });
   const paths = dataPaths(given.dataDirectory);
   const checked = await preflight(given);
@@ -70,15 +79,25 @@ export async function startNode(given: NodeConfig, { print, stopped }: StartOpti
     stack.defer(() => runner.stop());
     const present = { ...file, ...fileOf(config, file.cluster), publicHosts: publicHosts(config) };
     runner.provide(nodeIdentity, new NodeIdentity(paths.node, present, checked));
-    runner.provide(endNode, over.resolve);
+    const restart = Promise.withResolvers<Restart>();
+    runner.provide(endNode, (why) => {
+      over.resolve(why);
+      if (why === "readdressed" || why === "renewed") restart.resolve(why);
+    });
+    runner.provide(onStartedAlone, () => onAlone?.());
     const components = await componentsOf[role]();
     const outcome = await Promise.race([
       runner.start(components),
       failed.promise,
+      restart.promise,
       stopped.then(() => "stopped" as const),
     ]);
-    if (outcome === "stopped") return void (await stack.disposeAsync());
-    if (outcome !== undefined) throw outcome;
+    if (outcome instanceof Error) throw outcome;
+    if (outcome !== undefined) {
+      await stack.disposeAsync();
+      return outcome === "stopped" ? undefined : outcome;
+    }
+    if (runner.get(autonomy).status !== undefined) onAlone?.();
     if (role === "server") removeWorkerKeys(openPkiFolder(paths.pki));
     releaseMemoryWhenIdle();
     return { role, isFirstStart: checked.isFirstStart, over: over.promise, stop: () => stack.disposeAsync() };

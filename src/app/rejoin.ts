@@ -1,11 +1,12 @@
 /** `agent join PEER` on a data directory that holds a node already. Its volumes, images and backups stay. */
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { proveIdentity } from "#cluster/certificates/index.ts";
 import { equalJson, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
 import { keepReachedAddresses } from "#store/cluster/index.ts";
 import { createFileDisk } from "#store/member/index.ts";
+import { tryConnect } from "./checks/try-connect.ts";
 import { askAsNode } from "./common/membership.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/node-file.ts";
@@ -14,6 +15,8 @@ import { joinAsNewNode, locateServers } from "./new-node.ts";
 import { planRejoin } from "./offline/rejoin-plan.ts";
 import { checkRoomToSetAside, commitRejoin, finishRejoin } from "./offline/set-aside.ts";
 import { preflight } from "./preflight/preflight.ts";
+
+const peerConnectMs = 2_000;
 
 /**
  * Prepares the data directory for `startNode`. It changes nothing if the node is a member, or no server answers. It also
@@ -27,7 +30,12 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
   // `agent join` has no flags for the settings of a cluster that this node has founded.
   (await preflight({ ...config, ...old.cluster.settings })).release();
   const world = createSystemWorld({ level: config.logLevel });
-  const plan = await planRejoin(old.cluster, config.join, (question) => askAsNode(old, paths, question));
+  const plan = await planRejoin(old.cluster, config.join, async (question) => {
+    // A node that can work alone must not keep its pods waiting for a peer that is cut off.
+    if (existsSync(paths.offline) && (await tryConnect(question.peer, peerConnectMs)) === "none")
+      throw new Error("it cannot be reached");
+    return askAsNode(old, paths, question);
+  });
   if (plan.type === "join") {
     await joinAgain({ world, config, paths }, old);
     await finish(paths, print);

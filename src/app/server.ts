@@ -1,5 +1,6 @@
 /** A server is a node with the API server and, unless the store is an external etcd, a replica of the store. */
 import { addressWatch } from "./common/address-watch.ts";
+import { autonomy } from "./common/autonomy.ts";
 import { disabledFeatures } from "./common/disabled-features.ts";
 import { healthReport } from "./common/health-report.ts";
 import { ingressProcess } from "./common/ingress.ts";
@@ -15,6 +16,7 @@ import { firstObjects, leadership } from "./leader.ts";
 import { accessSettings } from "./server/access.ts";
 import { adminSocket } from "./server/admin-socket.ts";
 import { leaderlessAlerts, receiverWatch } from "./server/alerts.ts";
+import { withoutQuorum, withQuorum } from "./server/alone.ts";
 import { apiListeners } from "./server/api-listeners.ts";
 import { accessFiles, apiServer, clientOfServer, loopLag } from "./server/api-server.ts";
 import { apiSocket } from "./server/api-socket.ts";
@@ -37,12 +39,14 @@ import { store } from "./server/store.ts";
 import { upgradeWatch } from "./server/upgrade-watch.ts";
 
 export const serverComponents: ComponentList = [
+  autonomy,
   subprocesses,
   [earlyPodNetwork, certificates],
   firstAddresses,
   nodeConnections,
   store,
   disk,
+  withoutQuorum,
   quorum,
   history,
   encryption,
@@ -67,6 +71,7 @@ export const serverComponents: ComponentList = [
   leaderlessAlerts,
   leadership,
   etcdApi,
+  withQuorum,
   apiSocket,
   reverseTunnels,
   [kubeletProcess, servicesProcess],

@@ -3,6 +3,7 @@
  * clients on this node always use the same address.
  */
 import { addressWatch } from "./common/address-watch.ts";
+import { autonomy } from "./common/autonomy.ts";
 import { disabledFeatures } from "./common/disabled-features.ts";
 import { healthReport } from "./common/health-report.ts";
 import { ingressProcess } from "./common/ingress.ts";
@@ -20,12 +21,15 @@ import { apiPort, apiPortForPods } from "./worker/api-port.ts";
 import { certificateRenewal, certificates } from "./worker/certificates.ts";
 import { workerPodNetwork } from "./worker/pod-network.ts";
 import { serverList } from "./worker/server-list.ts";
+import { serverProbe } from "./worker/server-probe.ts";
 
 export const workerComponents: ComponentList = [
+  autonomy,
   subprocesses,
   apiPort,
   certificates,
   clientOfWorker,
+  serverProbe,
   workerPodNetwork,
   apiPortForPods,
   adminSocket,

@@ -152,6 +152,12 @@ export function createClient(options: ClientOptions): Client {
   };
 }
 
+/** Returns the client for what the pod needs at each start, also at one without the servers. */
+export const clientForPod = (client: Client, podUid: string): Client => client.cache?.forPod(podUid) ?? client;
+
+/** Returns whether the client belongs to a node that works without its servers now. */
+export const isAlone = (client: Client): boolean => client.cache?.isAlone() ?? false;
+
 async function* watchEvents<T extends KubeObject>(
   resource: ResourceReference<T>,
   watch: WatchOptions,

@@ -105,6 +105,36 @@ export interface Client {
   ): Promise<unknown>;
   /** Requests any other path, such as discovery and logs. Rejects with an ApiError if the code is not 2xx. */
   raw(path: string, init?: RequestInit): Promise<Response>;
+  /** The clients of a node's components have a cache, with which they work without the servers. */
+  readonly cache?: ClientCache;
+}
+
+/** `node/autonomy` implements it. */
+export interface ClientCache {
+  /** An informer calls this when it starts, and the result when it stops. */
+  follow(informer: CachedInformer): () => void;
+  isAlone(): boolean;
+  /** Returns a client whose `get` and `createSubresource` repeat their last answers for this pod while the node is alone. */
+  forPod(uid: string): Client;
+}
+
+export interface CachedInformer {
+  readonly plural: string;
+  /** Informers with the same `plural` and `selection` have the same objects. */
+  readonly selection: string;
+  readonly copy: Informer<KubeObject> & Staleness;
+  /** The informer stops asking the API, and takes these objects as a list. */
+  show(objects: readonly KubeObject[], resourceVersion: string): void;
+  /** The informer lists and watches again. */
+  resume(): void;
+}
+
+/** A list from a cache counts as `synced`, but may lack objects. Code that removes what is not listed needs more. */
+export interface Staleness {
+  /** The objects are from the cache. */
+  readonly isStale: boolean;
+  /** Resolves when the first list from the API is complete. */
+  readonly current: Promise<void>;
 }
 
 /** An Informer is a local, eventually consistent copy of a resource. Objects are shared and must not be changed. */

@@ -164,6 +164,11 @@ const examples: Record<keyof typeof problemTexts, object> = {
   NodeMustJoin: awaited("server"),
   NodeInOldCluster: awaited("taken"),
   NodeSilent: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
+  NodeOffline: {
+    nodes: [
+      { ...node(condition("Ready", "Unknown")), metadata: { name: "shop", labels: { "kubun.dev/keep-pods": "true" } } },
+    ],
+  },
   NodeNotReady: { nodes: [node(condition("Ready", "False"))] },
   NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },
   NodeDiskPressure: { nodes: [node(condition("Ready", "True"), condition("DiskPressure", "True"))] },

@@ -49,6 +49,10 @@ export const problemTexts = {
     what: "The node {name} has stopped reporting. Pods on it: {pods}.",
     remedy: 'Check that the machine is on and reaches the servers. Run "agent status" and "agent check" there.',
   },
+  NodeOffline: {
+    what: "The node {name} is off-line. Its pods stay there, and are not replaced: {pods}.",
+    remedy: 'Restore its link. If the machine will stay off, run "kubectl label node {name} kubun.dev/keep-pods-".',
+  },
   NodeNotReturned: {
     what: "The worker {name} has not returned since the cluster was restored. Pods on it: {pods}.",
     remedy:

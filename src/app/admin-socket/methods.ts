@@ -13,6 +13,7 @@ import {
   readMemberInfos,
 } from "#cluster/membership/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
+import type { LocalPod } from "#node/autonomy/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { BackupInfo, BackupLocation, ScheduleStatus } from "#store/backup/index.ts";
@@ -31,6 +32,7 @@ export interface AdministeredNode {
   readonly subprocesses: () => readonly SubprocessStatus[];
   /** Reports the components of all processes of the node. */
   readonly components: () => Promise<readonly ComponentStatus[]>;
+  readonly alone?: () => AloneStatus | undefined;
   /** Returns false if no component of this name can restart in the agent's process. */
   readonly injectError: (component: string) => boolean;
   /** The node looks for the servers at these addresses, also after a restart. */
@@ -181,6 +183,13 @@ export interface AgentStatus {
   readonly parts: readonly SubprocessStatus[];
   /** Agents of earlier versions do not send it. */
   readonly components?: readonly ComponentStatus[];
+  /** `alone` is present while the node works without its servers. */
+  readonly alone?: AloneStatus | undefined;
+}
+
+export interface AloneStatus {
+  readonly since: string;
+  readonly pods: readonly LocalPod[];
 }
 
 /** `restarts` says how often the subprocess had to be replaced. */
@@ -190,7 +199,7 @@ export interface SubprocessStatus {
   readonly restarts: number;
 }
 
-async function agentStatus({ isStarting, subprocesses, components }: AdministeredNode): Promise<AgentStatus> {
+async function agentStatus({ isStarting, subprocesses, components, alone }: AdministeredNode): Promise<AgentStatus> {
   return {
     pid: process.pid,
     version: kubunVersion,
@@ -199,6 +208,7 @@ async function agentStatus({ isStarting, subprocesses, components }: Administere
     ...(isStarting && { isStarting }),
     parts: subprocesses(),
     components: await components(),
+    alone: alone?.(),
   };
 }
 

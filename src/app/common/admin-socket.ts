@@ -17,6 +17,7 @@ export function commonAdministration(of: {
     images: remoteImageCommands(config, kubelet, subprocesses),
     subprocesses: () => subprocesses.list(),
     components: () => subprocesses.componentsWith(runner),
+    alone: () => subprocesses.autonomy.status,
     injectError: (name) => runner.injectError(name),
   };
 }

@@ -15,6 +15,7 @@ import type { NodeConfig } from "../config/node-config.ts";
 import { checkPort } from "../preflight/check-port.ts";
 import { openRelay } from "../subprocesses/ingress-relay.ts";
 import type { AgentMethods } from "../subprocesses/protocol.ts";
+import type { Autonomy } from "./autonomy.ts";
 import { nodeAccess } from "./node.ts";
 import { startSubprocess, subprocesses, subprocessHealth } from "./subprocesses.ts";
 
@@ -26,7 +27,9 @@ export const ingressProcess = defineComponent({
   onError: "restart",
   // The proxy of an earlier agent needs a successor, also if there is nothing to route any more.
   condition: async ({ world, access, subprocesses }, signal) =>
-    subprocesses.sockets.ingress.hasPredecessor ? undefined : waitForFirstRoute(world, access.proxyClient(), signal),
+    subprocesses.sockets.ingress.hasPredecessor
+      ? undefined
+      : waitForFirstRoute(world, access.proxyClient(), subprocesses.autonomy, signal),
   async start({ world, config, subprocesses, access }, lifecycle) {
     await using stack = new AsyncDisposableStack();
     const relay = stack.use(openRelay(await access.proxyTransport()));
@@ -86,8 +89,8 @@ function openAccessLog({ log }: World, { accessLogPath: path }: NodeConfig) {
   return path === "-" ? standardOutput : new LogFile({ path, ...rotation, log });
 }
 
-/** Resolves when the cluster has an Ingress or a Gateway that kubun serves, or when `signal` aborts. */
-async function waitForFirstRoute(world: World, client: Client, signal: AbortSignal): Promise<void> {
+/** Resolves when the cluster has an Ingress or a Gateway that kubun serves, when the node works alone and has had one, or when `signal` aborts. */
+async function waitForFirstRoute(world: World, client: Client, autonomy: Autonomy, signal: AbortSignal): Promise<void> {
   const informers = createInformerSet({ client, world });
   const ingresses = informers.informer(resourceReferences.ingresses);
   const classes = informers.informer(resourceReferences.ingressClasses);
@@ -100,6 +103,10 @@ async function waitForFirstRoute(world: World, client: Client, signal: AbortSign
   };
   for (const each of [ingresses, classes, gateways, gatewayClasses] as const) each.subscribe(check);
   signal.addEventListener("abort", () => resolve());
-  await promise;
+  const hasRoutes = Promise.race([promise.then(() => true), informers.synced().then(() => false)]);
+  const isNeeded = Promise.race([promise, autonomy.canStart("ingress")]);
+  // The last route may have gone while the node was off, and its keys must not stay.
+  if ((await Promise.race([hasRoutes, isNeeded])) === false) await autonomy.discard("ingress");
+  await isNeeded;
   informers.stop();
 }

@@ -18,6 +18,9 @@ export type EndReason = "left" | "promoted" | "renewed" | "readdressed" | "faile
 /** Calling it stops all components. `agent up` then decides by the reason whether the node starts again. */
 export const endNode = defineSlot<(why: EndReason) => void>("the end of the node");
 
+/** A server calls it when it runs its pods, although its start still waits for a quorum. */
+export const onStartedAlone = defineSlot<() => void>("the start without servers");
+
 export const nodeIdentity = defineSlot<NodeIdentity>("node.json");
 
 export interface PodNetwork {

@@ -17,14 +17,16 @@ import type { MetricsSource, SubprocessMethods, SubprocessName } from "../subpro
 import type { LastingName } from "../config/sockets-file.ts";
 import { ServerSockets } from "../subprocesses/server-sockets.ts";
 import { Subprocess, type SubprocessOptions } from "../subprocesses/subprocess.ts";
+import { type Autonomy, autonomy } from "./autonomy.ts";
 
 /** `subprocesses` starts the subprocesses early, so that they load their code while the other components start. */
 export const subprocesses = defineComponent({
   name: "subprocesses",
   runsIn: "agent",
-  needs: { runner: ownRunner },
-  start({ world, config, paths, runner }) {
-    const all = new Subprocesses({ world, config, paths }, runner.restarts);
+  needs: { runner: ownRunner, autonomy },
+  async start({ world, config, paths, runner, autonomy }) {
+    if (!hasIngress(config)) await autonomy.discard("ingress");
+    const all = new Subprocesses({ world, config, paths }, runner.restarts, autonomy);
     // An earlier agent may have left a process for a feature that is off now.
     if (!hasDns(config)) all.sockets.services.completeHandover();
     if (!hasIngress(config)) all.sockets.ingress.completeHandover();
@@ -43,16 +45,19 @@ export class Subprocesses {
   readonly metricsSources = new Map<MetricsSource, () => string | Promise<string>>();
   /** The process of the kubelet finds other nodes with it. It is set before that process starts its components. */
   dialer: NodeDialer | undefined;
+  readonly autonomy: Autonomy;
   readonly #environment: Omit<Environment, "print">;
   readonly #restarts: ReadonlyMap<string, number>;
   readonly #latest = new Map<SubprocessName, AnySubprocess>();
 
   /** `restarts` counts failures by the name of a component, which is also that of its subprocess. */
-  constructor(environment: Omit<Environment, "print">, restarts: ReadonlyMap<string, number>) {
+  constructor(environment: Omit<Environment, "print">, restarts: ReadonlyMap<string, number>, autonomy: Autonomy) {
     const socketsOf = (name: LastingName) => new ServerSockets(environment.paths, name, environment.world.log);
     this.sockets = { services: socketsOf("services"), ingress: socketsOf("ingress") };
     this.#environment = environment;
     this.#restarts = restarts;
+    this.autonomy = autonomy;
+    autonomy.subscribe(() => this.#latest.forEach((subprocess) => this.#sendLinkState(subprocess)));
   }
 
   /** Returns the subprocess of this name, and starts it unless it lives. */
@@ -64,8 +69,15 @@ export class Subprocesses {
     const forKubelet = { readMetrics: this.#readMetrics, reachKubelet: (node: Node) => this.dialer!.toKubelet(node) };
     const own = name === "kubelet" ? { forKubelet } : { sockets: this.sockets[name as LastingName] };
     const subprocess =
-      this.find(name) ?? new Subprocess<SubprocessMethods[Name]>(name, world.clock, { config, ...own, ...options });
+      this.find(name) ??
+      new Subprocess<SubprocessMethods[Name]>(name, world.clock, {
+        config,
+        autonomy: this.autonomy.methodsFor(name),
+        ...own,
+        ...options,
+      });
     this.#latest.set(name, subprocess);
+    this.#sendLinkState(subprocess);
     return subprocess;
   }
 
@@ -93,6 +105,14 @@ export class Subprocesses {
   async stop(): Promise<void> {
     await Promise.all([...this.#latest.values()].map((subprocess) => subprocess.stop()));
     for (const each of Object.values(this.sockets)) each[Symbol.dispose]();
+  }
+
+  /** The successor of a process that has ended gets the state when it starts. */
+  #sendLinkState(subprocess: AnySubprocess): void {
+    subprocess.call("setLinkState", this.autonomy.state).catch((error: unknown) => {
+      if (!subprocess.hasEnded)
+        this.#environment.world.log.error("a process has not taken the state of the link", { error });
+    });
   }
 
   readonly #readMetrics = async (source: MetricsSource): Promise<string> => {

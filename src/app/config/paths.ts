@@ -48,6 +48,9 @@ export interface DataPaths {
   readonly previousProgram: string;
   /** `rejoin` holds the new keys and files of a node while it joins again. */
   readonly rejoin: string;
+  /** `offline` has what the node needs to work without its servers, encrypted with `offlineKey`. */
+  readonly offline: string;
+  readonly offlineKey: string;
   /** node-file.ts describes this file. */
   readonly node: string;
 }
@@ -82,6 +85,8 @@ export function dataPaths(root: string): DataPaths {
     upgrade: join(root, "upgrade"),
     previousProgram: join(root, "agent.previous"),
     rejoin: join(root, "rejoin"),
+    offline: join(root, "offline"),
+    offlineKey: join(root, "offline.key"),
     node: join(root, "node.json"),
   };
 }

@@ -10,6 +10,7 @@
  */
 import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
+import { CacheFolder } from "#node/autonomy/io.ts";
 import type { Disk } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { type NodeFile, writeNodeFile } from "../config/node-file.ts";
@@ -47,6 +48,8 @@ export async function commitRejoin(paths: DataPaths, file: NodeFile, disk: Moves
 export async function finishRejoin(paths: DataPaths, disk: Moves): Promise<SetAside | undefined> {
   const staged = dataPaths(paths.rejoin);
   if (!existsSync(staged.node)) return undefined;
+  // The cluster has replaced the pods of the former member.
+  await new CacheFolder(paths).destroy();
   const old = join(staged.root, "old");
   const setAside = existsSync(old) ? await moveOldFiles(paths, old, disk) : undefined;
   for (const file of ["pki", "encryptionKeys", "node"] as const) await move(staged[file], paths[file], disk);

@@ -1,6 +1,7 @@
 /** The subprocesses of a server reach the API through a socket in the data directory. */
 import { chmodSync, rmSync } from "node:fs";
 import type { ApiServer, UserInfo } from "#apiserver/index.ts";
+import type { LiveCertificates } from "#cluster/certificates/index.ts";
 import { nodeAccess, type NodeAccess } from "../common/node.ts";
 import { defineComponent, type Started, started } from "../components/component.ts";
 import type { ApiAccess } from "../subprocesses/api-access.ts";
@@ -16,7 +17,6 @@ export const apiSocket = defineComponent({
   provides: nodeAccess,
   onError: "log",
   start({ config, paths, apiServer, certificates }): Started<NodeAccess> {
-    const { pki } = certificates;
     const socket = new ApiSocket(paths.apiSocket, apiServer);
     const proxyUser = systemUser("system:kube-proxy");
     const access: NodeAccess = {
@@ -27,15 +27,24 @@ export const apiSocket = defineComponent({
       },
       proxyClient: () => localClient(apiServer, { user: proxyUser, userAgent: "agent" }),
       proxyTransport: async () => (request) => apiServer.handle(request, proxyUser),
-      kubeletTls: () => kubeletTls(pki),
-      followKubeletTls: (onChange) =>
-        certificates.follow(["kubeletServer", "kubeletClient", "kubeletCa", "ca"], onChange),
-      failedRenewals: () => certificates.failedRenewals,
-      clientTls: () => ({ ca: pki.ca.trusted, cert: pki.admin.certificate, key: pki.admin.key }),
+      ...certificatesOfNode(certificates),
     };
     return started(access, () => socket.close());
   },
 });
+
+export function certificatesOfNode(
+  certificates: LiveCertificates,
+): Omit<NodeAccess, "credentials" | "proxyClient" | "proxyTransport"> {
+  const { pki } = certificates;
+  return {
+    kubeletTls: () => kubeletTls(pki),
+    followKubeletTls: (onChange) =>
+      certificates.follow(["kubeletServer", "kubeletClient", "kubeletCa", "ca"], onChange),
+    failedRenewals: () => certificates.failedRenewals,
+    clientTls: () => ({ ca: pki.ca.trusted, cert: pki.admin.certificate, key: pki.admin.key }),
+  };
+}
 
 /** Serves the API to the processes of this node. Each gets a token of its own, which is valid until the agent ends. */
 class ApiSocket {

@@ -47,7 +47,8 @@ export const quorum = defineComponent({
         isStarting: true,
         images: undefined,
         subprocesses: () => subprocesses.list(),
-        components: () => runner.status(),
+        components: () => subprocesses.componentsWith(runner),
+        alone: () => subprocesses.autonomy.status,
         injectError: () => false,
         async useServers(servers) {
           identity.changeCluster({ servers });

@@ -2,6 +2,7 @@
  * The store of a server: its own Raft member, or an external etcd cluster. Both have a way to elect the server that
  * runs the components of the leader.
  */
+import { rmSync } from "node:fs";
 import { totalmem } from "node:os";
 import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { errorMessage, joinHostPort, splitHostPort, type World } from "#lib/base/index.ts";
@@ -116,6 +117,7 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
     onRemoved: () => {
       if (removal !== "unexpected") return void (removal = "done");
       world.log.error(`this server was removed from the cluster; ${rejoinAdvice}`);
+      for (const path of [paths.offlineKey, paths.offline]) rmSync(path, { recursive: true, force: true });
       process.exit(exitCodes.removed);
     },
     onFatal: (error) => {

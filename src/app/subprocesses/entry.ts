@@ -11,6 +11,7 @@ import { ComponentRunner } from "../components/runner.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { dataPaths } from "../config/paths.ts";
 import { AgentLink, agentLink } from "./agent-link.ts";
+import { offlineCache, openOfflineCache } from "./offline-cache.ts";
 import {
   type AgentMethods,
   type CommonMethods,
@@ -83,6 +84,7 @@ function serve(place: SubprocessName, config: NodeConfig, methodsFor: (runner: C
   const stop = (): Promise<void> => (outliving ??= outliveAgent(link, runner));
   const common: CommonMethods = {
     ping: () => undefined,
+    setLinkState: (state) => cache.setState(state),
     lines: () => lines,
     status: () => runner.status(),
     stop: place === "kubelet" ? () => runner.stop().then(exit) : stop,
@@ -93,6 +95,8 @@ function serve(place: SubprocessName, config: NodeConfig, methodsFor: (runner: C
   });
   const link: AgentLink = new AgentLink(channel);
   runner.provide(agentLink, link);
+  const cache = openOfflineCache(world, config.nodeName, link);
+  runner.provide(offlineCache, cache);
   if (place !== "kubelet") {
     const nowhere = openSync("/dev/null", "w");
     process.off("disconnect", exit).on("disconnect", () => {

@@ -7,6 +7,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { Endpoint } from "#cluster/reverse-tunnel/index.ts";
 import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
+import type { CachePart, LinkState, LocalView } from "#node/autonomy/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { KubeletTls } from "#node/kubelet/io.ts";
 import type { Environment } from "../components/component.ts";
@@ -21,7 +22,7 @@ export const fileChannelFd = 3;
 export type MetricsSource = MeasuredComponent | "certificates";
 
 /** The subprocesses call these methods of the agent. Each has only those that it needs. */
-export interface AgentMethods {
+export interface AgentMethods extends AutonomyMethods {
   /** Sends the socket through `fileChannelFd`. Returns whether an earlier process may still serve it. */
   readonly openSocket: (address: SocketAddress) => boolean;
   readonly closeSocket: (address: SocketAddress) => void;
@@ -32,6 +33,14 @@ export interface AgentMethods {
   readonly readMetrics: (source: MetricsSource) => Promise<string>;
   /** Resolves with where to connect to now, in order to reach the kubelet of the node. */
   readonly reachKubelet: (node: Node) => Promise<Endpoint>;
+}
+
+export interface AutonomyMethods {
+  /** `CacheFiles` explains these two. */
+  readonly readCache: (part: CachePart) => Promise<Uint8Array | undefined>;
+  readonly writeCache: (part: CachePart, content: Uint8Array | undefined) => Promise<void>;
+  readonly checkLink: () => void;
+  readonly reportLocalView: (view: LocalView) => void;
 }
 
 /** `SubprocessMethods` has the methods of each subprocess, by the name in `agent part <name>`. */
@@ -49,6 +58,7 @@ export type SubprocessName = keyof SubprocessMethods;
 /** Every subprocess has these methods, too. */
 export interface CommonMethods {
   readonly ping: () => void;
+  readonly setLinkState: (state: LinkState) => Promise<void>;
   /** Returns the lines that the components have printed while they started. */
   readonly lines: () => readonly Parameters<Environment["print"]>[];
   readonly status: () => Promise<readonly ComponentStatus[]>;

@@ -9,7 +9,13 @@ import { Channel } from "#lib/rpc/index.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { usualDriverDirectory } from "#node/kubelet/layout/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { type AgentMethods, type CommonMethods, loadedMessage, type SubprocessName } from "./protocol.ts";
+import {
+  type AgentMethods,
+  type AutonomyMethods,
+  type CommonMethods,
+  loadedMessage,
+  type SubprocessName,
+} from "./protocol.ts";
 import type { ServerSockets } from "./server-sockets.ts";
 
 const pingMs = 5_000;
@@ -31,11 +37,12 @@ export interface SubprocessOptions {
   readonly methods?: (usual: SocketMethods) => Partial<AgentMethods>;
   /** Only the process of the kubelet gets these methods. */
   readonly forKubelet?: Pick<AgentMethods, "readMetrics" | "reachKubelet">;
+  readonly autonomy?: AutonomyMethods;
   /** The process gets only these variables. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
 }
 
-type SocketMethods = Omit<AgentMethods, "writeAccessLog" | "readMetrics" | "reachKubelet">;
+type SocketMethods = Pick<AgentMethods, "openSocket" | "closeSocket" | "completeHandover">;
 
 /** `Methods` are those that the subprocess has besides the common ones. */
 export class Subprocess<Methods> {
@@ -56,7 +63,7 @@ export class Subprocess<Methods> {
   constructor(
     name: SubprocessName,
     clock: Clock,
-    { config, sockets, methods, forKubelet, environment }: SubprocessOptions,
+    { config, sockets, methods, forKubelet, autonomy, environment }: SubprocessOptions,
   ) {
     this.#clock = clock;
     this.#isLasting = sockets !== undefined;
@@ -71,7 +78,7 @@ export class Subprocess<Methods> {
     };
     this.#channel = new Channel({
       post: (message) => this.#send(message),
-      functions: { ...usual, ...(usual && methods?.(usual)), ...forKubelet },
+      functions: { ...autonomy, ...usual, ...(usual && methods?.(usual)), ...forKubelet },
     });
     this.#process = Bun.spawn([...agentCommand(), "part", name], {
       // Installers such as Longhorn's take the usual directory if they find a process of this name without --root-dir.

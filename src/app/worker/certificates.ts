@@ -6,6 +6,7 @@ import {
   type WorkerCertificates,
 } from "#cluster/certificates/index.ts";
 import { openPkiFolder } from "#lib/pki/index.ts";
+import { autonomy } from "../common/autonomy.ts";
 import { endNode, nodeClient } from "../common/node.ts";
 import { defineComponent, started, stoppedBy } from "../components/component.ts";
 import { localServer } from "../config/addresses.ts";
@@ -15,15 +16,19 @@ import { apiPort } from "./api-port.ts";
 export const certificates = defineComponent({
   name: "certificates",
   runsIn: "agent",
-  needs: { apiPort },
-  async start({ world, config, paths }) {
+  needs: { apiPort, autonomy, endNode },
+  async start({ world, config, paths, autonomy, endNode }) {
     const worker: WorkerCertificates = {
       world,
       nodeName: config.nodeName,
       folder: openPkiFolder(paths.pki),
       source: certificateSource(localServer(config)),
     };
-    await renewWorkerCertificates(worker);
+    // The probe needs the certificates, but the wait for them counts as time without an answer.
+    autonomy.use(async () => undefined);
+    const renewal = renewWorkerCertificates(worker);
+    const isLate = await Promise.race([renewal.then(() => false), autonomy.canStart("kubelet").then(() => true)]);
+    if (isLate) void renewal.then((outcome) => outcome === true && endNode("renewed"));
     return started({ ...worker, failedRenewals: 0 });
   },
 });

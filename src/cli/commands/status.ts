@@ -265,7 +265,16 @@ function formatNode(node: NodeStatus): string {
     line("This node", `${node.nodeName}, ${running}`) +
     (agent && agent.parts.length > 0 ? line("Parts", agent.parts.map(formatPart).join(", ")) : "") +
     line("Data", node.dataDirectory) +
-    (node.replica ? formatReplica(node.replica) : "")
+    (node.replica ? formatReplica(node.replica) : "") +
+    (agent?.alone ? formatAlone(agent.alone) : "")
+  );
+}
+
+function formatAlone({ since, pods }: NonNullable<AgentStatus["alone"]>): string {
+  const ready = pods.filter(({ isReady }) => isReady).length;
+  return (
+    line("Works alone", `since ${since}; ${ready} of its ${pods.length} known pods are ready`) +
+    pods.map(({ name, status }) => line("", `${name}: ${status}`)).join("")
   );
 }
 

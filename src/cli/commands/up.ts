@@ -85,10 +85,19 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
     io.out(`${head}  ${name.padEnd(12)} ${value}\n`);
     head = "";
   };
-  const node = await startNode(config, { print, stopped }).finally(() => clearTimeout(waiting));
+  const onAlone = (): void => {
+    clearTimeout(waiting);
+    print("alone", "no server with a quorum answers; this node runs its pods, and catches up when one does");
+    notifyService(`READY=1\nSTATUS=${config.nodeName} works alone`);
+  };
+  const node = await startNode(config, { print, stopped, onAlone }).finally(() => clearTimeout(waiting));
   if (node === undefined) {
     io.error(`${await stopped}: stopping; pods keep running\n`);
     return "stopped";
+  }
+  if (typeof node === "string") {
+    io.error(`${endMessages[node]}\n`);
+    return node;
   }
   notifyService(`READY=1\nSTATUS=${config.nodeName} runs as a ${node.role}`);
   const what = node.role === "worker" ? "node" : "cluster";

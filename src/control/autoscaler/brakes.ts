@@ -1,5 +1,5 @@
 /** What forbids the deletion of a machine: data on it, an annotation, or too many nodes that are not ready. Pure. */
-import { type ClusterImage, holdsImage, type NodePool } from "#api/index.ts";
+import { type ClusterImage, holdsImage, keepPodsLabel, keepsPods, type NodePool } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { isInService, isReady, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 
@@ -67,8 +67,9 @@ function protectionsOf(facts: ScalingFacts): ReadonlyMap<string, string> {
   for (const name of facts.nodesWithBackups) protections.set(name, "it has the data of a Backup");
   for (const name of facts.nodesWithSnapshots) protections.set(name, "it has the data of a VolumeSnapshot");
   for (const name of facts.nodesWithVolumes) protections.set(name, "it has the data of a PersistentVolume");
-  for (const [name, { metadata }] of facts.nodes) {
-    if (metadata.annotations?.[scaleDownDisabled] !== "true") continue;
+  for (const [name, node] of facts.nodes) {
+    if (keepsPods(node)) protections.set(name, `it has the label ${keepPodsLabel}`);
+    if (node.metadata.annotations?.[scaleDownDisabled] !== "true") continue;
     protections.set(name, `it has the annotation ${scaleDownDisabled}`);
   }
   return protections;

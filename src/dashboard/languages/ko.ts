@@ -50,6 +50,11 @@ const problemTexts: ProblemTexts = {
     what: "{name} 노드가 상태를 보고하지 않습니다. 이 노드의 파드: {pods}개.",
     remedy: '머신이 켜져 있고 서버에 연결되는지 확인하세요. 해당 머신에서 "agent status"와 "agent check"를 실행하세요.',
   },
+  NodeOffline: {
+    what: "{name} 노드가 오프라인입니다. 파드 {pods}개는 이 노드에 남으며 교체되지 않습니다.",
+    remedy:
+      '연결을 복구하세요. 머신을 다시 켜지 않을 경우 "kubectl label node {name} kubun.dev/keep-pods-"를 실행하세요.',
+  },
   NodeNotReturned: {
     what: "클러스터를 복원한 뒤 {name} 워커가 돌아오지 않았습니다. 이 노드의 파드: {pods}개.",
     remedy:

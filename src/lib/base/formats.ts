@@ -13,6 +13,7 @@ export const formats = {
   containerRecord: only(1),
   imageRecord: only(1),
   addressRecord: only(1),
+  offlineCache: only(1),
   upgradeState: only(1),
   backup: { writes: 2, readsMin: 1, readsMax: 2 },
   // These formats are in the store.

@@ -82,7 +82,7 @@ export class ClusterImages {
     const { world, client, images, nodes } = options;
     this.#entries = createInformer({ world, client, resource: clusterImages, transform: withoutExtras });
     this.#known = within(world.clock, apiWaitMs, { result: this.#startWhenServed(), late: undefined });
-    void this.#entries.synced.then(() => {
+    void this.#entries.current.then(() => {
       this.#entries.subscribe(({ type, object: { metadata, spec } }) => {
         // An entry that is only missing from a new list has an older version than that list.
         const isDeleted = type === "deleted" && metadata.resourceVersion === this.#entries.resourceVersion;
@@ -90,7 +90,7 @@ export class ClusterImages {
       });
       for (const [reference, { isCopy }] of images.tags()) if (isCopy) this.#follow(reference, false);
     });
-    void Promise.all([this.#entries.synced, nodes.synced]).then(() => this.#startKeeper());
+    void Promise.all([this.#entries.current, nodes.synced]).then(() => this.#startKeeper());
   }
 
   #startKeeper(): void {
@@ -255,7 +255,8 @@ export class ClusterImages {
     const { images, nodes, nodeName, connect } = this.#options;
     const tags = images.tags();
     for (const reference of repoTags) {
-      if (tags.get(reference)?.isCopy && !(this.#entries.hasSynced && nodes.hasSynced)) return true;
+      if (tags.get(reference)?.isCopy && (this.#entries.isStale || !this.#entries.hasSynced || !nodes.hasSynced))
+        return true;
       const entry = this.#entryOf(reference);
       if (entry === undefined || entry.spec.nodeName === nodeName || this.#stateOf(reference) === "other") continue;
       const peers = holdersBefore(entry, [...nodes.list()], nodeName)

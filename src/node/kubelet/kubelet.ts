@@ -4,6 +4,7 @@
  */
 import { createEventRecorder, createInformer, type Informer, resourceReferences } from "#api/client/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
+import type { LocalPod } from "#node/autonomy/index.ts";
 import { KeptRepositories } from "./backup/kept-repositories.ts";
 import { VolumeBackups } from "./backup/volume-backups.ts";
 import type { KubeletBase } from "./base.ts";
@@ -26,7 +27,7 @@ import { createVolumesPart } from "./volumes/volumes-part.ts";
 import { WorkMetrics } from "./stats/work-metrics.ts";
 
 export interface Kubelet {
-  /** Resolves when the node is registered and every accepted pod has a worker. */
+  /** Resolves when the node is registered or works alone, and every accepted pod has a worker. */
   start(): Promise<void>;
   /** Containers keep running. */
   stop(): Promise<void>;
@@ -36,6 +37,8 @@ export interface Kubelet {
   readonly sockets: SocketMethods;
   /** Says what drivers, device plugins and other node agents lack on this node, in one sentence or two for each. */
   problems(): readonly string[];
+  /** Returns the pods as they are now, which the API may not know. */
+  readonly localPods: () => readonly LocalPod[];
   /** `node` is the Node as last read or written. */
   readonly node: Node | undefined;
   /** `services` has synced before the first pod of the API starts. */
@@ -126,6 +129,29 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     }),
   };
 
+  /** Of the two ways to start, the one that comes first sets this. */
+  let begun: Promise<void> | undefined;
+
+  async function startWithApi(): Promise<void> {
+    await Promise.all([containers.loadServices(), boundPods.current, node.register(() => pods.fences.heartbeat())]);
+    if (parts.disposed) return;
+    node.watch();
+    await (begun ??= volumes.startDrivers());
+    await pods.followApi();
+    await eviction.watchImages();
+    eviction.watchStorage();
+  }
+
+  /** Never resolves on a node that reaches its servers. */
+  async function startAlone(): Promise<void> {
+    const { offlineCache: cache } = options;
+    await Promise.all([containers.loadServices(), boundPods.synced]);
+    await new Promise<void>((resolve) => cache?.subscribe(() => cache.isAlone && resolve()));
+    if (parts.disposed) return;
+    await (begun ??= volumes.startDrivers().then(() => pods.offline!.start()));
+    eviction.watchStorage();
+  }
+
   return {
     async start() {
       await eviction.watchPressure();
@@ -133,13 +159,10 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       await pods.startStaticPods();
       void shutdown?.start();
       boundPods.start();
-      await Promise.all([containers.loadServices(), boundPods.synced, node.register(() => pods.fences.heartbeat())]);
-      if (parts.disposed) return;
-      node.watch();
-      await volumes.startDrivers();
-      await pods.followApi();
-      await eviction.watchPods();
-      started.resolve();
+      const withApi = startWithApi();
+      await Promise.race([withApi, startAlone()]);
+      // The race has handled `withApi`, but a later failure must still end the process.
+      void withApi.then(started.resolve);
     },
     async stop() {
       parts.dispose();
@@ -173,6 +196,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       devicePlugins: volumes.devicePlugins.methods,
     },
     problems: () => [...pods.workers.problems, ...volumes.problems()],
+    localPods: () => pods.offline?.list() ?? [],
     services: containers.services,
     get node() {
       return node.object;

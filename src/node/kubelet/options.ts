@@ -3,6 +3,7 @@ import type { Client } from "#api/client/index.ts";
 import type { Taint } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import type { Restic, ServeRepository } from "#lib/restic/index.ts";
+import type { OfflineCache } from "#node/autonomy/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { SharedImages } from "./containers/images.ts";
 import type { EvictionPolicy } from "./eviction/eviction-manager.ts";
@@ -17,6 +18,8 @@ import type { ReachPeer } from "./storage/storage-host.ts";
 export interface KubeletOptions {
   readonly world: World;
   readonly client: Client;
+  /** With the cache of its client, the kubelet starts pods also without the API. */
+  readonly offlineCache?: OfflineCache | undefined;
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly nodeName: string;

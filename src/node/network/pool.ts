@@ -78,10 +78,10 @@ export class AddressPool {
   }
 
   /** A sandbox that has an address keeps it. */
-  reserve(request: Pick<Reservation, "sandboxId" | "portMappings">): Reservation {
+  reserve(request: Pick<Reservation, "sandboxId" | "portMappings"> & Pick<AttachRequest, "preferredIp">): Reservation {
     const existing = this.#bySandbox.get(request.sandboxId);
     if (existing !== undefined) return existing;
-    const index = this.#nextFree();
+    const index = this.#indexIfFree(request.preferredIp) ?? this.#nextFree();
     const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
     const reservation = { sandboxId: request.sandboxId, addresses, portMappings: request.portMappings };
     writeFileSync(this.#path(reservation), JSON.stringify({ version: formats.addressRecord.writes, ...reservation }), {
@@ -109,6 +109,13 @@ export class AddressPool {
   #remember(reservation: Reservation): void {
     this.#byAddress.set(reservation.addresses[0]!, reservation);
     if (reservation.sandboxId !== "") this.#bySandbox.set(reservation.sandboxId, reservation);
+  }
+
+  #indexIfFree(text = ""): number | undefined {
+    const address = parseIp(text);
+    if (address === undefined || this.#byAddress.has(text)) return undefined;
+    const index = Number(address.value - this.#ranges[0]!.value) - firstOffset;
+    return index >= 0 && index < this.#count ? index : undefined;
   }
 
   #nextFree(): number {

@@ -26,6 +26,8 @@ export interface AttachRequest {
   readonly sandboxId: string;
   /** `netnsPath` looks like `/run/kubun/netns/<id>`. `/proc/<pid>/ns/net` works too. */
   readonly netnsPath: string;
+  /** The sandbox gets this address if it is free. */
+  readonly preferredIp?: string | undefined;
   readonly portMappings: readonly {
     readonly protocol: "TCP" | "UDP";
     readonly containerPort: number;

@@ -9,11 +9,12 @@ import {
   createInformer,
   type EventRecorder,
   type Informer,
+  isAlone,
   resourceReferences,
 } from "#api/client/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
-import { within, type World } from "#lib/base/index.ts";
+import { type Cancel, equalJson, within, type World } from "#lib/base/index.ts";
 import { Enforcer } from "./enforcer.ts";
 import type { PolicyTable } from "./policy-table.ts";
 
@@ -34,12 +35,15 @@ export interface NetworkPoliciesOptions {
 const waitMsMax = { selected: 10_000, other: 1_000 } as const;
 /** After this time without an answer, the policies are taken as they were last known. */
 const answerMsMax = 1_000;
+const inheritedCheckMs = 1_000;
 
 export class NetworkPolicies {
   readonly #options: NetworkPoliciesOptions;
   readonly #policies;
   #enforcer: Enforcer | undefined;
   #obstacle: string | undefined;
+  /** `#cancelCheck` is set while the rules of an earlier run stay in force. */
+  #cancelCheck: Cancel | undefined;
   #changed = Promise.withResolvers<void>();
 
   constructor(options: NetworkPoliciesOptions) {
@@ -57,10 +61,11 @@ export class NetworkPolicies {
       this.#notify();
     });
     policies.start();
-    void policies.synced.then(() => {
+    const onListed = (): void => {
       this.#follow();
       this.#notify();
-    });
+    };
+    for (const listed of [policies.synced, policies.current]) void listed.then(onListed);
   }
 
   /** `problem` says why the policies that the cluster has are not in force on this node. */
@@ -73,6 +78,7 @@ export class NetworkPolicies {
   /** The rules stay in force. */
   stop(): void {
     this.#policies.stop();
+    this.#cancelCheck?.();
     this.#enforcer?.stop();
     for (const table of this.#options.tables) table.close();
   }
@@ -84,16 +90,20 @@ export class NetworkPolicies {
    */
   async admit(pod: Pod, addresses: readonly string[]): Promise<string | undefined> {
     if (this.#obstacle !== undefined) return undefined;
-    const { clock } = this.#options.world;
+    const { client, world } = this.#options;
     const policies = await this.#policiesIn(pod.metadata.namespace ?? "");
-    const isSelected = policies.some(({ spec }) =>
-      selectorMatches(selectorFromLabelSelector(spec?.podSelector ?? {}), pod.metadata.labels),
-    );
+    // Policies that are unknown may select any pod but a static one, which starts before the API.
+    const isUnknown = isAlone(client) && !this.#policies.hasSynced && pod.metadata.resourceVersion !== undefined;
+    const isSelected =
+      isUnknown ||
+      policies.some(({ spec }) =>
+        selectorMatches(selectorFromLabelSelector(spec?.podSelector ?? {}), pod.metadata.labels),
+      );
     const refusal = isSelected ? "the NetworkPolicies that select the pod are not in force yet" : undefined;
     const waiting = new AbortController();
     const result = this.#inForce(pod, { addresses, policies, signal: waiting.signal });
     const limitMs = isSelected ? waitMsMax.selected : waitMsMax.other;
-    return within(clock, limitMs, { result, late: refusal }).finally(() => waiting.abort());
+    return within(world.clock, limitMs, { result, late: refusal }).finally(() => waiting.abort());
   }
 
   async #inForce(
@@ -113,7 +123,9 @@ export class NetworkPolicies {
     const isKnown = (): boolean =>
       this.#policies.hasSynced &&
       versions.every((version) => compareResourceVersions(this.#policies.resourceVersion, version) >= 0);
-    const hasPod = (): boolean => this.#enforcer?.hasPod(pod, addresses) ?? true;
+    const reported = pod.status?.podIPs?.map(({ ip }) => ip);
+    const hasPod = (): boolean =>
+      this.#cancelCheck ? equalJson(addresses, reported) : (this.#enforcer?.hasPod(pod, addresses) ?? true);
     while (!signal.aborted && (!isKnown() || !hasPod())) await this.#changed.promise;
     await this.#enforcer?.settled();
     return undefined;
@@ -136,9 +148,26 @@ export class NetworkPolicies {
 
   /** Enforces while there is a policy. */
   #follow(): void {
+    this.#cancelCheck?.();
+    this.#cancelCheck = undefined;
+    if (this.#hasNewerRules()) {
+      this.#cancelCheck = this.#options.world.clock.after(inheritedCheckMs, () => this.#follow());
+      return;
+    }
     const [any] = this.#policies.list();
     if (any === undefined) this.#end();
     else if (this.#enforcer === undefined && this.#obstacle === undefined) this.#begin();
+  }
+
+  /** The rules of an earlier run may protect pods that the offline cache does not know. */
+  #hasNewerRules(): boolean {
+    if (!this.#policies.isStale || this.#enforcer !== undefined) return false;
+    try {
+      return this.#options.tables.every((table) => table.exists());
+    } catch {
+      // This kernel has no nf_tables, which `#begin` reports.
+      return false;
+    }
   }
 
   #begin(): void {

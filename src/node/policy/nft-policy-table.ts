@@ -69,6 +69,10 @@ export class NftPolicyTable implements PolicyTable {
     return true;
   }
 
+  exists(): boolean {
+    return this.#tables().length > 0;
+  }
+
   destroy(): void {
     for (const table of this.#tables()) this.#delete(table);
   }

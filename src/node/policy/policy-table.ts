@@ -13,6 +13,8 @@ export interface PolicyTable {
   update(change: RuleChange): void;
   /** Returns false when another program has removed the rules. */
   isIntact(): boolean;
+  /** Returns whether rules are in force, of this run or of an earlier one. */
+  exists(): boolean;
   /** Removes all rules, also those of an earlier run. */
   destroy(): void;
   /** The rules stay in force. */

@@ -201,6 +201,8 @@ export interface SandboxConfig {
    * that they lack.
    */
   readonly runtimeHandler?: string | undefined;
+  /** The sandbox gets this address if it is free. */
+  readonly preferredIp?: string | undefined;
   readonly hostname: string;
   readonly dns: DnsConfig;
   readonly portMappings: readonly {

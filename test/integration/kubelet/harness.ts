@@ -42,9 +42,10 @@ export async function startKubelet(
   options: Partial<KubeletOptions> & {
     readonly simulation?: Partial<SimulatedRuntimeOptions>;
     readonly isAccepted?: ApiServerOptions["isAccepted"];
+    readonly atEachStart?: (world: FakeWorld, client: Client) => Promise<Partial<KubeletOptions>>;
   } = {},
 ): Promise<TestKubelet> {
-  const { simulation, isAccepted, ...overrides } = options;
+  const { simulation, isAccepted, atEachStart, ...overrides } = options;
   const world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1) });
   const api = await startServer({ world, ...(isAccepted ? { isAccepted } : {}) });
   await api.server.ready;
@@ -60,7 +61,7 @@ export async function startKubelet(
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
   const runtime = createSimulatedRuntime({ world, images: ["busybox:1.36"], ...simulation });
   const host = createMemoryHost();
-  const make = () =>
+  const make = async () =>
     createKubelet({
       world,
       client: kubeletClient,
@@ -77,6 +78,7 @@ export async function startKubelet(
       version: "v1.36.0+kubun",
       port: 10250,
       ...overrides,
+      ...(await atEachStart?.(world, kubeletClient)),
     });
   let kubelet = await make();
 

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { createClient, type EventReport, resourceReferences } from "#api/client/index.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
+import { OfflineCache, withCache } from "#node/autonomy/index.ts";
 import { NetworkPolicies, type PolicyTable } from "#node/policy/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 import { until } from "../../support/eventually.ts";
@@ -48,6 +49,7 @@ describe("the network policies of a node", () => {
         }
       },
       isIntact: () => table.isolated !== undefined,
+      exists: () => table.isolated !== undefined,
       destroy: () => void (table.isolated = undefined),
       close: () => undefined,
     };
@@ -110,6 +112,38 @@ describe("the network policies of a node", () => {
     await deny();
     await becomes(() => table.isolated?.has(address) === true);
     await client.delete(networkPolicies, { name: "deny", namespace: "default" });
+    await becomes(() => table.isolated === undefined);
+  });
+
+  test("keep the rules of an earlier run while their offline cache may be older, and hold pods back without one", async () => {
+    const texts = new Map<string, string | undefined>();
+    const start = async (type: "connected" | "alone"): Promise<OfflineCache> => {
+      policies.stop();
+      const cache = new OfflineCache({
+        clock: world.clock,
+        nodeName: "node-1",
+        files: { read: async (part) => texts.get(part), write: async (part, text) => void texts.set(part, text) },
+        checkLink: () => undefined,
+      });
+      await cache.setState({ type, owner: "test" });
+      const common = { world, tables: [table], nodeName: "node-1", nodes: new MemoryInformer<Node>() };
+      policies = new NetworkPolicies({ ...common, client: withCache(client, cache), events: { event() {} } });
+      policies.start();
+      return cache;
+    };
+    const pod = await createPod("a", address);
+    await start("alone");
+    let refusal: string | undefined;
+    void policies.admit(pod, [address]).then((answer) => (refusal = answer));
+    await becomes(() => refusal !== undefined, 500);
+
+    await start("connected");
+    await becomes(() => texts.get("snapshot")?.includes("networkpolicies") === true, 100);
+    table.isolated = new Set([leftover]);
+    const cache = await start("alone");
+    await world.advance(5_000);
+    expect([await policies.admit(pod, [address]), table.isolated]).toEqual([undefined, new Set([leftover])]);
+    await cache.setState({ type: "connected", owner: "test" });
     await becomes(() => table.isolated === undefined);
   });
 

@@ -4,7 +4,7 @@
  */
 import type { KubeObject } from "#api/index.ts";
 import type { World } from "#lib/base/index.ts";
-import type { Client, Informer, ResourceReference, WatchEvent } from "../types.ts";
+import type { Client, Informer, ResourceReference, Staleness, WatchEvent } from "../types.ts";
 import { InformerCache } from "./informer-cache.ts";
 import { Reflector } from "./reflector.ts";
 import { Subscribers } from "./subscribers.ts";
@@ -26,7 +26,7 @@ export interface InformerOptions<T extends KubeObject> {
   readonly indexes?: Readonly<Record<string, (object: T) => readonly string[]>>;
 }
 
-export interface RunningInformer<T extends KubeObject> extends Informer<T> {
+export interface RunningInformer<T extends KubeObject> extends Informer<T>, Staleness {
   /** Starts to list and watch. A second call does nothing. */
   start(): void;
   /** Ends watch and timers for good. The copy can still be read; subscribers get no more changes. */
@@ -49,10 +49,18 @@ export function createInformer<T extends KubeObject>(options: InformerOptions<T>
   const subscribers = new Subscribers<T>(world.log.with({ informer: resource.plural }));
   const synced = Promise.withResolvers<void>();
   let hasSynced = false;
+  const current = Promise.withResolvers<void>();
+  let isStale = false;
+  let isStopped = false;
+  /** A long list is given up when the next one begins. */
+  let lists = 0;
+  let leaveCache: (() => void) | undefined;
   /** Always changed before the subscribers are called: they may compare it with the version of a write. */
   let resourceVersion = "";
 
-  async function onList(listed: readonly T[], version: string): Promise<void> {
+  async function onList(listed: readonly T[], version: string, source: "api" | "cache" = "api"): Promise<void> {
+    const list = ++lists;
+    isStale ||= source === "cache";
     const objects = transform ? listed.map(transform) : listed;
     let changes = [...cache.retain(objects)];
     for (const [index, object] of objects.entries()) {
@@ -60,15 +68,17 @@ export function createInformer<T extends KubeObject>(options: InformerOptions<T>
         subscribers.publish(changes);
         changes = [];
         await new Promise<void>((resolve) => void world.clock.after(0, resolve));
-        if (reflector.isStopped) return;
+        if (isStopped || list !== lists) return;
       }
       for (const change of cache.put(object)) changes.push(change);
     }
     resourceVersion = version;
     subscribers.publish(changes);
-    if (reflector.isStopped) return;
+    if (isStopped) return;
     hasSynced = true;
+    isStale = source === "cache";
     synced.resolve();
+    if (!isStale) current.resolve();
   }
 
   function onEvent({ type, object: given }: WatchEvent<T>): void {
@@ -79,17 +89,37 @@ export function createInformer<T extends KubeObject>(options: InformerOptions<T>
   }
 
   const scope = { namespace, labelSelector, fieldSelector, metadataOnly };
-  const reflector = new Reflector<T>({
-    client,
-    world,
-    resource,
-    scope,
-    onList,
-    onEvent,
-    isOptional: options.isOptional,
-  });
+  const newReflector = () =>
+    new Reflector<T>({
+      client,
+      world,
+      resource,
+      scope,
+      onList,
+      onEvent,
+      isOptional: options.isOptional,
+    });
+  let reflector = newReflector();
 
-  return {
+  function start(): void {
+    if (isStopped) return;
+    reflector.start();
+    leaveCache ??= client.cache?.follow({
+      plural: resource.plural,
+      selection: JSON.stringify([resource.group, resource.version, scope]),
+      copy: informer,
+      show(objects, version) {
+        reflector.stop();
+        void onList(objects as readonly T[], version, "cache");
+      },
+      resume() {
+        reflector = newReflector();
+        reflector.start();
+      },
+    });
+  }
+
+  const informer: RunningInformer<T> = {
     get: (key) => cache.get(key),
     list: () => cache.values(),
     byIndex: (index, value) => cache.byIndex(index, value),
@@ -102,14 +132,21 @@ export function createInformer<T extends KubeObject>(options: InformerOptions<T>
     get hasSynced() {
       return hasSynced;
     },
-    start: () => reflector.start(),
+    current: current.promise,
+    get isStale() {
+      return isStale;
+    },
+    start,
     stop() {
+      isStopped = true;
+      leaveCache?.();
       subscribers.clear();
       reflector.stop();
     },
     async retire() {
       await reflector.retire();
-      subscribers.clear();
+      informer.stop();
     },
   };
+  return informer;
 }

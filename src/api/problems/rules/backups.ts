@@ -5,7 +5,14 @@ import {
   newestCopies,
   suspendedByRestoreAnnotation,
 } from "../../kinds/storage/backups.ts";
-import { isLocalVolume, isLocalVolumeUsed, localAnnotations, usesVolume } from "../../kinds/storage/local-volumes.ts";
+import {
+  isLocalVolume,
+  isLocalVolumeUsed,
+  localAnnotations,
+  localNodeOf,
+  usesVolume,
+} from "../../kinds/storage/local-volumes.ts";
+import { keepPodsLabel, keepsPods } from "../../meta/keep-pods.ts";
 import { keyOf } from "../../meta/keys.ts";
 import { surveyBackups } from "../backups.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
@@ -111,7 +118,8 @@ export function* failoverProblems(state: ClusterState): Iterable<Finding> {
         volumes.get(other.spec?.volumeName);
       return otherVolume && isLocalVolume(otherVolume) && !asking.includes(other);
     });
-    const detail =
+    const node = state.nodes?.find(({ metadata }) => metadata.name === localNodeOf(volume));
+    const obstacle =
       failoverAfterMs(claim) === undefined
         ? `the annotation ${localAnnotations.failoverAfter} must be a time such as 5m`
         : unfenced
@@ -119,6 +127,7 @@ export function* failoverProblems(state: ClusterState): Iterable<Finding> {
           : unwilling
             ? `its pod also uses the claim ${unwilling.metadata.name}, which lacks the annotation ${localAnnotations.failoverAfter}`
             : !copies.has(volume.metadata.name!) && "no backup has the volume";
+    const detail = keepsPods(node) ? `its node has the label ${keepPodsLabel}` : obstacle;
     if (detail)
       yield {
         code: "FailoverNotPossible",

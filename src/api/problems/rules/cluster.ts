@@ -1,6 +1,7 @@
 /** Problems of the store, the nodes, their pools and certificates, scheduled snapshots, and extension servers. */
 import { awaitedAs } from "../../meta/awaited-nodes.ts";
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
+import { keepsPods } from "../../meta/keep-pods.ts";
 import {
   componentConditionOf,
   componentConditionPrefix,
@@ -94,9 +95,10 @@ export function* nodeProblems({ nodes = [], pods = [] }: ClusterState, context: 
     }
     if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
       const isReporting = ready?.status === "False";
+      const code = isReporting ? "NodeNotReady" : keepsPods(each) ? "NodeOffline" : "NodeSilent";
       yield {
-        code: isReporting ? "NodeNotReady" : "NodeSilent",
-        severity: "critical",
+        code,
+        severity: code === "NodeOffline" ? "warning" : "critical",
         ...node,
         since: ready?.lastTransitionTime ?? metadata.creationTimestamp,
         parameters: { pods: podCounts.get(metadata.name) ?? 0 },

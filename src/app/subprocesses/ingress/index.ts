@@ -5,6 +5,7 @@ import { cidrsOf, errorMessage, within } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
 import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
+import { type OfflineCache, withCache } from "#node/autonomy/index.ts";
 import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, watchWith } from "#node/ingress/index.ts";
 import { acceptConnections, machineParts } from "#node/ingress/io.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
@@ -14,6 +15,7 @@ import { portUser } from "../../config/cluster-ports.ts";
 import { type AgentLink, agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
 import { type IngressState, proofFor, serveIngressSocket } from "../ingress-socket.ts";
+import { offlineCache, offlineCacheIn } from "../offline-cache.ts";
 import type { IngressSetup, SubprocessMethods } from "../protocol.ts";
 import { OpenPorts } from "./open-ports.ts";
 
@@ -28,14 +30,14 @@ const gatewaysMsMax = 5_000;
 export const ingressMethods = (runner: ComponentRunner): SubprocessMethods["ingress"] => ({
   async start(setup) {
     runner.provide(ingressSetup, setup);
-    await runner.start([httpProxy, routes]);
+    await runner.start([offlineCacheIn("ingress"), httpProxy, routes]);
   },
 });
 
 const httpProxy = defineComponent({
   name: "HTTP proxy",
   runsIn: "ingress",
-  needs: { setup: ingressSetup, agent: agentLink },
+  needs: { setup: ingressSetup, agent: agentLink, cache: offlineCache },
   start: (context) => startHttpProxy(context),
   health: ({ ports }) => ports.problem,
 });
@@ -60,14 +62,17 @@ async function startHttpProxy({
   paths,
   setup: { api, address },
   agent,
-}: Environment & { readonly setup: IngressSetup; readonly agent: AgentLink }): Promise<Started<HttpProxy>> {
+  cache,
+}: Environment & { readonly setup: IngressSetup; readonly agent: AgentLink; readonly cache: OfflineCache }): Promise<
+  Started<HttpProxy>
+> {
   const secret = world.random.uuid();
   const limits = createClientLimits();
   const report = { metrics: () => "", state: (): IngressState => ({ ports: [], secret }) };
   serveIngressSocket(paths.ingressSocket, report);
   confine();
 
-  const client = connectToApi(api, "ingress");
+  const client = withCache(connectToApi(api, "ingress"), cache);
   const informers = createInformerSet({ client, world });
   const reporter = new TrafficReporter({ world, client, name: `${config.nodeName}/ingress` });
   const classes = informers.informer(resourceReferences.ingressClasses);

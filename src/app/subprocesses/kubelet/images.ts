@@ -1,9 +1,11 @@
 /** The images of the embedded runtime, which the node shares with the other nodes. `agent image` manages them. */
+import { withCache } from "#node/autonomy/index.ts";
 import { ClusterImages, type ImageCommands, imageCommands } from "#node/images/index.ts";
 import { connectToPeer, sendToSocket } from "#node/images/io.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
 import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
+import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
 import { allNodes } from "./network.ts";
 import { kubeletReacher } from "./reach-kubelet.ts";
@@ -20,8 +22,8 @@ export interface NodeImages {
 export const sharedImages = defineComponent({
   name: "images",
   runsIn: "kubelet",
-  needs: { setup: kubeletSetup, agent: agentLink, runtime: containerRuntime, nodes: allNodes },
-  start({ world, config, setup, agent, runtime: { images }, nodes }): Started<NodeImages | undefined> {
+  needs: { cache: offlineCache, setup: kubeletSetup, agent: agentLink, runtime: containerRuntime, nodes: allNodes },
+  start({ world, config, cache, setup, agent, runtime: { images }, nodes }): Started<NodeImages | undefined> {
     if (images === undefined || nodes === undefined) return finished;
     let { tls } = setup;
     const shared = new ClusterImages({
@@ -29,7 +31,7 @@ export const sharedImages = defineComponent({
       images,
       nodeName: config.nodeName,
       nodeRole: setup.role,
-      client: connectToApi(setup.api.kubelet, "kubelet"),
+      client: withCache(connectToApi(setup.api.kubelet, "kubelet"), cache),
       nodes,
       connect: (peer) =>
         connectToPeer(peer, {

@@ -1,9 +1,11 @@
 /** The subprocess of the kubelet. It also has the container runtime, the pod network and the NetworkPolicies. */
 import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
+import { offlineCacheIn } from "../offline-cache.ts";
 import type { KubeletMethods } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
 import { kubelet, nodeAgents } from "./kubelet.ts";
+import { localView } from "./local-view.ts";
 import { allNodes, networkPolicies, peerRoutes } from "./network.ts";
 import { hostRepair, podNetworkProbe } from "./pod-network-health.ts";
 import { containerRuntime } from "./runtime.ts";
@@ -13,11 +15,13 @@ import { kubeletSetup, ownPodCidr } from "./setup.ts";
 export const runtimeComponents: ComponentList = [containerRuntime];
 
 export const kubeletComponents: ComponentList = [
+  offlineCacheIn("kubelet"),
   allNodes,
   peerRoutes,
   networkPolicies,
   sharedImages,
   kubelet,
+  localView,
   nodeAgents,
   hostRepair,
   podNetworkProbe,

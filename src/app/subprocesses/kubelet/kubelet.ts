@@ -4,6 +4,7 @@ import { nodeAgentsComponent, serverLabel } from "#api/index.ts";
 import { RequestMetrics } from "#api/client/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { createRestic, serveRepository } from "#lib/restic/io.ts";
+import { withCache } from "#node/autonomy/index.ts";
 import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
 import { createLinuxHost, createLogind, MetricsPorts, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
@@ -12,6 +13,7 @@ import { kubernetesVersion } from "../../config/version.ts";
 import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
 import { readIngressMetrics } from "../ingress-socket.ts";
+import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
 import { measuredComponentsOf, readCertificateMetrics, readFromAgent } from "./metrics.ts";
@@ -26,6 +28,7 @@ export const kubelet = defineComponent({
   name: "kubelet",
   runsIn: "kubelet",
   needs: {
+    cache: offlineCache,
     setup: kubeletSetup,
     agent: agentLink,
     runtime: containerRuntime,
@@ -34,7 +37,10 @@ export const kubelet = defineComponent({
     policies: whileRunning(networkPolicies),
     probe: whileRunning(podNetworkProbe),
   },
-  async start({ world, config, paths, print, setup, agent, runtime, nodes, images, policies, probe }, { signal }) {
+  async start(
+    { world, config, paths, print, cache, setup, agent, runtime, nodes, images, policies, probe },
+    { signal },
+  ) {
     const { role, addresses, api } = setup;
     let { tls } = setup;
     const isSimulated = config.runtime === "simulated";
@@ -45,11 +51,12 @@ export const kubelet = defineComponent({
     };
     const host = createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand() });
     const requests = new RequestMetrics(world.clock);
-    const client = connectToApi(api.kubelet, "kubelet", requests);
+    const client = withCache(connectToApi(api.kubelet, "kubelet", requests), cache);
     const reachNode = kubeletReacher(agent, nodes);
     const instance = await createKubelet({
       world,
       client,
+      offlineCache: cache,
       runtime: runtime.runtime,
       host: isSimulated ? hostForSimulation(host, paths.kubelet) : host,
       nodeName: config.nodeName,
@@ -147,7 +154,7 @@ export const kubelet = defineComponent({
       metricsPorts?.reload(next);
     };
     const problems = () => [...sockets.problems, ...instance.problems(), ...(metricsPorts?.problems ?? [])];
-    return started({ useCertificates, problems }, stack.move());
+    return started({ useCertificates, problems, localPods: instance.localPods }, stack.move());
   },
 });
 

@@ -1,12 +1,14 @@
 /** The components that connect this node's pods to those of other nodes. The simulated runtime needs none of them. */
 import { createEventRecorder, createInformerSet, type Informer, resourceReferences } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
+import { withCache } from "#node/autonomy/index.ts";
 import { NetworkPolicies } from "#node/policy/index.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
 import { clusterFamilies } from "../../config/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { connectToApi } from "../api-access.ts";
+import { offlineCache } from "../offline-cache.ts";
 import { PeerRoutes } from "./peer-routes.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
@@ -17,10 +19,13 @@ const hasPodNetwork = ({ runtime }: NodeConfig): boolean => runtime !== "simulat
 export const allNodes = defineComponent({
   name: "informer of Nodes",
   runsIn: "kubelet",
-  needs: { setup: kubeletSetup },
-  start({ world, config, setup }): Started<Informer<Node> | undefined> {
+  needs: { cache: offlineCache, setup: kubeletSetup },
+  start({ world, config, cache, setup }): Started<Informer<Node> | undefined> {
     if (!hasPodNetwork(config)) return finished;
-    const informers = createInformerSet({ client: connectToApi(setup.api.proxy, "kube-proxy"), world });
+    const informers = createInformerSet({
+      client: withCache(connectToApi(setup.api.proxy, "kube-proxy"), cache),
+      world,
+    });
     return started(informers.informer(resourceReferences.nodes), () => informers.stop());
   },
 });
@@ -42,11 +47,11 @@ export const networkPolicies = defineComponent({
   name: "network policies",
   runsIn: "kubelet",
   isEnabled: hasPodNetwork,
-  needs: { setup: kubeletSetup, nodes: allNodes },
+  needs: { cache: offlineCache, setup: kubeletSetup, nodes: allNodes },
   onError: "restart",
-  start({ world, config, setup, nodes }) {
+  start({ world, config, cache, setup, nodes }) {
     const { nodeName } = config;
-    const client = connectToApi(setup.api.proxy, "network-policies");
+    const client = withCache(connectToApi(setup.api.proxy, "network-policies"), cache);
     const events = createEventRecorder({ world, client, component: "network-policies", host: nodeName });
     const dnsAddress = config.disabled.has("dns") ? undefined : config.dnsAddress;
     const tables = clusterFamilies(config).map((family) => new NftPolicyTable({ family, dnsAddress }));

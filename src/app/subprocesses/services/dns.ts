@@ -2,11 +2,13 @@
 import { closeSync } from "node:fs";
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { dnsConfigs } from "#api/index.ts";
+import { withCache } from "#node/autonomy/index.ts";
 import { createDns } from "#node/dns/index.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { hasDns } from "../../config/features.ts";
 import { agentLink } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
+import { offlineCache } from "../offline-cache.ts";
 import { sharedNodes } from "./proxy.ts";
 
 export const dnsAccess = defineSlot<ApiAccess>("the credentials of DNS");
@@ -15,12 +17,12 @@ export const clusterDns = defineComponent({
   name: "DNS",
   runsIn: "services",
   isEnabled: hasDns,
-  needs: { api: dnsAccess, nodes: sharedNodes, agent: agentLink },
+  needs: { cache: offlineCache, api: dnsAccess, nodes: sharedNodes, agent: agentLink },
   onError: "restart",
-  async start({ world, config, print, api, nodes, agent }) {
+  async start({ world, config, print, cache, api, nodes, agent }) {
     const { dnsAddress: address, clusterDomain: domain } = config;
     await using stack = new AsyncDisposableStack();
-    const informers = createInformerSet({ client: connectToApi(api, "dns"), world });
+    const informers = createInformerSet({ client: withCache(connectToApi(api, "dns"), cache), world });
     stack.defer(() => informers.stop());
     const dns = createDns({
       world,

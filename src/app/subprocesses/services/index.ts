@@ -1,13 +1,19 @@
 /** The subprocess of the Service proxy and of DNS. */
 import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
+import { offlineCacheIn } from "../offline-cache.ts";
 import { processMetrics } from "../process-metrics.ts";
 import type { SubprocessMethods } from "../protocol.ts";
 import { clusterDns, dnsAccess } from "./dns.ts";
 import { proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";
 import { proxyStatus } from "./proxy-status.ts";
 
-export const servicesComponents: ComponentList = [sharedNodes, [serviceProxy, clusterDns], proxyStatus];
+export const servicesComponents: ComponentList = [
+  offlineCacheIn("services"),
+  sharedNodes,
+  [serviceProxy, clusterDns],
+  proxyStatus,
+];
 
 export const servicesMethods = (runner: ComponentRunner): SubprocessMethods["services"] => ({
   async start({ proxy, dns }) {

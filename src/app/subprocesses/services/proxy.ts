@@ -3,6 +3,7 @@ import { serviceTraffic } from "#api/index.ts";
 import { createInformerSet, RequestMetrics, resourceReferences } from "#api/client/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
+import { withCache } from "#node/autonomy/index.ts";
 import { listenersOf } from "#node/network/io.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
@@ -11,6 +12,7 @@ import { overlayPort } from "#node/network/index.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { clusterPorts } from "../../config/cluster-ports.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
+import { offlineCache } from "../offline-cache.ts";
 
 export const proxyAccess = defineSlot<ApiAccess>("the credentials of the Service proxy");
 
@@ -18,9 +20,9 @@ export const proxyAccess = defineSlot<ApiAccess>("the credentials of the Service
 export const sharedNodes = defineComponent({
   name: "Nodes of the proxy and DNS",
   runsIn: "services",
-  needs: { api: proxyAccess },
-  start({ world, api }) {
-    const informers = createInformerSet({ client: connectToApi(api, "kube-proxy"), world });
+  needs: { cache: offlineCache, api: proxyAccess },
+  start({ world, cache, api }) {
+    const informers = createInformerSet({ client: withCache(connectToApi(api, "kube-proxy"), cache), world });
     return started(informers.informer(resourceReferences.nodes), () => informers.stop());
   },
 });
@@ -29,9 +31,9 @@ export const serviceProxy = defineComponent({
   name: "proxy",
   runsIn: "services",
   isEnabled: ({ disabled }) => !disabled.has("proxy"),
-  needs: { api: proxyAccess, nodes: sharedNodes },
+  needs: { cache: offlineCache, api: proxyAccess, nodes: sharedNodes },
   onError: "restart",
-  async start({ world, config, paths, print, api, nodes }, { signal }) {
+  async start({ world, config, paths, print, cache, api, nodes }, { signal }) {
     const { nodeName } = config;
     const dataplanes = await createDataplanes({
       world,
@@ -43,7 +45,7 @@ export const serviceProxy = defineComponent({
 
     await using stack = new AsyncDisposableStack();
     const requests = new RequestMetrics(world.clock);
-    const client = connectToApi(api, "kube-proxy", requests);
+    const client = withCache(connectToApi(api, "kube-proxy", requests), cache);
     const informers = createInformerSet({ client, world });
     stack.defer(() => informers.stop());
     const services = informers.informer(resourceReferences.services);

@@ -11,6 +11,7 @@ import {
   hasRestoreEnded,
   isBoundTo,
   isLocalVolume,
+  keepsPods,
   keyOf,
   localNodeOf,
   newestBackupOf,
@@ -75,7 +76,7 @@ export const volumeFailoverController = defineController({
         );
         const backup = newestBackupOf(allBackups.list(), names);
         const isDue = nowMs - lostAtMs >= Math.max(...group.volumes.map(waitOf));
-        const mayRun = group.pods.some(({ spec }) => spec?.nodeName === nodeName);
+        const mayRun = keepsPods(node) || group.pods.some(({ spec }) => spec?.nodeName === nodeName);
         if (!isDue || mayRun || isRestoring || !backup || options.backups?.isRestorePending())
           return { requeueAfterMs: pollMs };
 

@@ -6,7 +6,7 @@ import { evictPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodActive } from "../shared/pods.ts";
 import { taintsThatEvict } from "./fence.ts";
 import { followClaimAffinities, withEffectiveTolerations } from "./pinned-pods.ts";
-import { evictionTimeMs } from "./taints.ts";
+import { evictionTimeMs, taintsInForce } from "./taints.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
 
@@ -58,7 +58,7 @@ export const taintEvictionController = defineController({
           .filter(isPodActive)
           .flatMap((pod) => {
             const { spec } = withEffectiveTolerations(pod, node, affinityOfClaim);
-            const atMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, node.spec?.taints ?? []), nowMs);
+            const atMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taintsInForce(node)), nowMs);
             return atMs === undefined ? [] : [{ pod, atMs }];
           });
         const due = evictions.filter(({ atMs }) => atMs <= nowMs);

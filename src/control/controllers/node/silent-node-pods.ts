@@ -2,7 +2,7 @@
  * The pods of a silent node. After a while they count as not ready. Pods that certainly do not run are replaced: those
  * that their fence has stopped, and those that have not started.
  */
-import { formatTime } from "#api/index.ts";
+import { type AffinityOfClaim, formatTime, keepsPods } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
   createOwnWrites,
@@ -18,7 +18,7 @@ import { byNodeName, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";
 import { fencedPodGoesInMs, taintsOfSilence, unstartedPodGoesInMs } from "./fence.ts";
 import type { Heartbeats } from "./heartbeats.ts";
-import { type AffinityOfClaim, withEffectiveTolerations } from "./pinned-pods.ts";
+import { withEffectiveTolerations } from "./pinned-pods.ts";
 
 const podResource = resourceReferences.pods;
 
@@ -69,6 +69,7 @@ export class SilentNodePods {
     node: Node,
     of: { readonly silentForMs: number; readonly isDisrupted: boolean; readonly replacesUnstarted: boolean },
   ): Promise<number | undefined> {
+    if (keepsPods(node)) return undefined;
     const nowMs = this.#of.clock.now();
     const present = node.spec?.taints ?? [];
     const taints = of.isDisrupted ? present : taintsOfSilence(present);

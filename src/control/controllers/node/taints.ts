@@ -1,5 +1,13 @@
 /** Taints that follow from the conditions of a node, and the time at which taints evict a pod. Pure. */
-import { findCondition, formatTime, notReadyTaint, parseTime, tolerates, unreachableTaint } from "#api/index.ts";
+import {
+  findCondition,
+  formatTime,
+  keepsPods,
+  notReadyTaint,
+  parseTime,
+  tolerates,
+  unreachableTaint,
+} from "#api/index.ts";
 import type { Node, Taint, Toleration } from "#api/types/core.v1.ts";
 import type { DeviceTaint, DeviceToleration } from "#api/types/resource.v1.ts";
 import { isFromFuture } from "#lib/base/index.ts";
@@ -54,6 +62,14 @@ export function plannedTaints(node: Node, { isGivenUp, nowMs }: TaintRules): Tai
     ...kept.map((each) => (isAhead(each) ? { ...each, timeAdded } : each)),
     ...added.map((each) => ({ ...each, timeAdded })),
   ];
+}
+
+const absenceTaints: ReadonlySet<string> = new Set([notReadyTaint, unreachableTaint, `${prefix}out-of-service`]);
+
+/** A node that keeps its pods starts them also without the servers, so no taint that stands for its absence evicts them. */
+export function taintsInForce(node: Node): readonly Taint[] {
+  const taints = node.spec?.taints ?? [];
+  return keepsPods(node) ? taints.filter(({ key }) => !absenceTaints.has(key)) : taints;
 }
 
 function isSameTaint(a: Taint, b: Taint): boolean {

@@ -12,6 +12,8 @@ test("a node is out of service when it is tainted so, and is not ready", () => {
   expect(isOutOfService(node("Unknown", taint))).toBe(true);
   expect(isOutOfService(node("True", taint))).toBe(false);
   expect(isOutOfService(node("False", "other"))).toBe(false);
+  const metadata = { labels: { "kubun.dev/keep-pods": "true" } };
+  expect(isOutOfService({ ...node("Unknown", taint), metadata })).toBe(false);
   expect(isOutOfService(undefined)).toBe(false);
 });
 

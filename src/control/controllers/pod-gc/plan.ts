@@ -1,5 +1,5 @@
 /** Which pods the garbage collector of pods deletes. Pure. */
-import { findCondition, parseTime } from "#api/index.ts";
+import { findCondition, keepsPods, parseTime } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
@@ -43,10 +43,14 @@ export function planPodGc(facts: PodGcFacts): PodGcPlan {
   return { orphaned, abandoned, unscheduled, surplus: terminated.sort(byAge).slice(0, count) };
 }
 
-/** The taint counts only while the node is not ready. */
+/** The taint counts only while the node is not ready, and does not keep its pods. */
 export function isOutOfService(node: Node | undefined): boolean {
   const isReady = findCondition(node?.status?.conditions, "Ready")?.status === "True";
-  return !isReady && (node?.spec?.taints ?? []).some(({ key }) => key === "node.kubernetes.io/out-of-service");
+  return (
+    !isReady &&
+    !keepsPods(node) &&
+    (node?.spec?.taints ?? []).some(({ key }) => key === "node.kubernetes.io/out-of-service")
+  );
 }
 
 function byAge(a: Pod, b: Pod): number {

@@ -64,6 +64,8 @@ export function createImageManager(options: {
   readonly shared: SharedImages | undefined;
   readonly privateImages: PrivateImages;
   readonly onPulled: () => void;
+  /** A node that works alone uses the images that it has, whatever their pull policy. */
+  readonly isAlone?: () => boolean;
 }): ImageManager {
   const { world, runtime, events, shared, privateImages } = options;
   const backoffs = new Map<
@@ -104,11 +106,12 @@ export function createImageManager(options: {
       return failure("InvalidImageName", message, world.clock.now() + recheckMs);
     }
     const state = (await shared?.stateOf(image)) ?? "other";
-    const found = state === "missing" ? undefined : await runtime.images.status(image);
+    const isAlone = options.isAlone?.() ?? false;
+    const found = state === "missing" && !isAlone ? undefined : await runtime.images.status(image);
     const isAllowed = found && (state === "present" || (await privateImages.mayUse(found.id, secretUidsOf(request))));
     const present = isAllowed ? found : undefined;
     const policy = container.imagePullPolicy ?? defaultPolicy(image);
-    if (present && (policy !== "Always" || state === "present")) {
+    if (present && (policy !== "Always" || state === "present" || isAlone)) {
       const message = `Container image ${JSON.stringify(image)} already present on machine and can be accessed by the pod`;
       events.container(pod, container, "Normal", "Pulled", message);
       return present;

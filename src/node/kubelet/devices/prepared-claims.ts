@@ -3,7 +3,7 @@
  * last pod has ended.
  */
 import { isClaimToBeMade, isReservedFor, resourceClaimKeys, resourceClaimName } from "#api/index.ts";
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { errorMessage, KeyedLock, type World } from "#lib/base/index.ts";
@@ -118,7 +118,10 @@ export class PreparedClaims {
     name: string,
   ): Promise<{ readonly claim: ResourceClaim; readonly drivers: readonly Driver[] }> {
     const { namespace, name: podName, uid } = pod.metadata;
-    const claim = await this.#options.client.get(resourceReferences.resourceClaims, { name, namespace });
+    const claim = await clientForPod(this.#options.client, uid!).get(resourceReferences.resourceClaims, {
+      name,
+      namespace,
+    });
     if (!claim.status?.allocation || !isReservedFor(claim, pod)) {
       throw new Error(`pod ${podName} (${uid}) is not allowed to use ResourceClaim ${name} (${claim.metadata.uid})`);
     }

@@ -13,8 +13,10 @@ import { StorageWatch } from "./storage-watch.ts";
 export interface EvictionPart extends Disposable {
   /** Resolves when the conditions of the node are known. */
   watchPressure(): Promise<void>;
-  /** Begins to remove unused images and to enforce the limits of local storage. Every pod must have its worker. */
-  watchPods(): Promise<void>;
+  /** Begins to remove unused images. Every pod must have its worker. */
+  watchImages(): Promise<void>;
+  /** Begins to enforce the limits of local storage. A second call does nothing. */
+  watchStorage(): void;
 }
 
 export interface EvictionPartOptions {
@@ -59,11 +61,13 @@ export function createEvictionPart(
     onEviction: (signal) => metrics.countEvictions(signal, 1),
   });
   node.follow({ pressure: () => eviction.conditions });
+  let isStorageWatched = false;
   return {
     watchPressure: () => eviction.start(),
-    async watchPods() {
-      await imageCollector.start();
-      storageWatch.start();
+    watchImages: () => imageCollector.start(),
+    watchStorage() {
+      if (!isStorageWatched) storageWatch.start();
+      isStorageWatched = true;
     },
     [Symbol.dispose]() {
       for (const each of [eviction, storageWatch, imageCollector]) each.stop();

@@ -1,4 +1,5 @@
 /** Registers the node, writes its status and sends its heartbeats. */
+import { isAlone } from "#api/client/index.ts";
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Cancel } from "#lib/base/index.ts";
@@ -40,14 +41,14 @@ export class NodeAgent {
 
   /** Resolves when the Node exists with a current status and the lease is held. Tries until then. */
   async start(): Promise<void> {
-    const { world, leasePeriodMs, statusPeriodMs } = this.#options;
+    const { leasePeriodMs, statusPeriodMs } = this.#options;
     while (!this.#isStopped) {
       try {
         await this.#object.register();
         await this.#heartbeats.send(this.node!);
         break;
       } catch (error) {
-        world.log.warn("node not registered yet", { error });
+        this.#warn("node not registered yet", error);
         await new Promise<void>((resolve) => this.#after("register", retryMs, resolve));
       }
     }
@@ -66,7 +67,7 @@ export class NodeAgent {
         if (!(await this.#object.writeStatus())) this.#isRefreshWanted = true;
       } catch (error) {
         if (isReason(error, "NotFound")) await this.#object.register().catch(() => undefined);
-        this.#options.world.log.warn("node status not written", { error });
+        this.#warn("node status not written", error);
         this.#after("retry", retryMs, () => void this.refresh());
       }
     }
@@ -89,7 +90,7 @@ export class NodeAgent {
   }
 
   async #sendHeartbeat(): Promise<void> {
-    const { world, leasePeriodMs, leaseDurationSeconds } = this.#options;
+    const { leasePeriodMs, leaseDurationSeconds } = this.#options;
     let delayMs = leasePeriodMs;
     try {
       const silentMs = await this.#heartbeats.send(this.node!);
@@ -99,10 +100,16 @@ export class NodeAgent {
         void this.refresh();
       }
     } catch (error) {
-      world.log.warn("node lease not renewed", { error });
+      this.#warn("node lease not renewed", error);
       delayMs = Math.min(delayMs, retryMs);
     }
     this.#after("heartbeat", delayMs, () => void this.#sendHeartbeat());
+  }
+
+  /** A node that works alone has said so once, and may do so for weeks. */
+  #warn(message: string, error: unknown): void {
+    const { world, client } = this.#options;
+    world.log[isAlone(client) ? "debug" : "warn"](message, { error });
   }
 
   #after(name: "register" | "heartbeat" | "status" | "retry", delayMs: number, callback: () => void): void {

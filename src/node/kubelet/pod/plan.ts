@@ -39,6 +39,8 @@ export interface PodView {
   readonly nowMs: number;
   /** The pod has the sizes that are allocated. */
   readonly pod: Pod;
+  /** The pod may be older than its containers, so a difference between them replaces none. */
+  readonly isStale?: boolean;
   /** An earlier plan has found the pod finished. The exits of its sidecars change nothing about that. */
   readonly isFinished: boolean;
   /**
@@ -389,7 +391,11 @@ function planReplacement(builder: PlanBuilder, container: Container, running: Co
   if (view.busy.has(startingKey(container.name))) return;
   const { failed } = view.probes(running.id);
   const change = isChanged(container, running) ? "SpecChanged" : view.resize.restarts.has(running.id) && "Resized";
-  const reason = failed ? (failed === "liveness" ? "LivenessProbeFailed" : "StartupProbeFailed") : change;
+  const reason = failed
+    ? failed === "liveness"
+      ? "LivenessProbeFailed"
+      : "StartupProbeFailed"
+    : !view.isStale && change;
   if (!reason || builder.isBusy(stopKey(running))) return;
   const probe = failed === "liveness" ? container.livenessProbe : failed ? container.startupProbe : undefined;
   const graceSeconds = probe?.terminationGracePeriodSeconds ?? specOf(view.pod).terminationGracePeriodSeconds ?? 30;
@@ -419,6 +425,8 @@ function planRestart(
   if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
   const ended = { ...latest, restarts: latest.attempt };
   if (!view.replaced.has(latest.id) && staysDown(containerOptionsOf(view.pod, container.name), ended)) return "wait";
+  // After a reboot, the container has not failed.
+  if (!previous && latest.sandboxId !== view.sandboxes[0]?.id) return nextBackoff(undefined, latest.finishedAtMs);
   const decision = decideRestart(latest, previous, view.nowMs, view.restartDelayMsMax);
   if (decision.type === "restart") return decision.backoff;
   const delay = formatGoDuration(decision.delayMs);

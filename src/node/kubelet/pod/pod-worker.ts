@@ -68,6 +68,8 @@ export interface PodWorkerOptions {
   readonly runtimeHandlerOf: (pod: Pod) => Promise<string | undefined>;
   /** fences.ts explains fences. */
   readonly extendFence: (pod: Pod, sandboxId: string) => Promise<void>;
+  /** Returns whether the pod is from the offline cache, and so may be older than its containers. */
+  readonly isStale: (pod: Pod) => boolean;
   readonly logRoot: string;
   /** A pod may have at most this many processes and threads. */
   readonly pidsLimit: number;
@@ -170,6 +172,11 @@ export class PodWorker {
   /** Returns the pod with the sizes that are allocated. */
   get pod(): Pod {
     return this.#pod;
+  }
+
+  /** `status` is the last one that the worker has reported. */
+  get status(): PodStatus | undefined {
+    return this.#lastStatus;
   }
 
   /** Resolves when containers, sandbox and volumes are down for good. */
@@ -349,6 +356,7 @@ export class PodWorker {
       nowMs: this.#options.world.clock.now(),
       restartDelayMsMax: this.#options.restartDelayMsMax,
       pod: this.#pod,
+      isStale: this.#options.isStale(this.#pod),
       isFinished: this.#isFinished,
       termination: this.#termination,
       sandboxes,
@@ -504,7 +512,10 @@ export class PodWorker {
         events.pod(pod, "Warning", "DNSConfigForming", message);
       }
       const config = sandboxConfigOf({ pod, attempt, names, machineDns, logRoot, ...limits });
-      await this.#options.extendFence(pod, await runtime.runSandbox({ ...config, runtimeHandler }));
+      // Without the API, the rules of this node and of its neighbours cannot learn a new address.
+      const preferredIp = this.#options.isStale(pod) ? pod.status?.podIP : undefined;
+      if (preferredIp && sandboxes[0]) await runtime.stopSandbox(sandboxes[0].id);
+      await this.#options.extendFence(pod, await runtime.runSandbox({ ...config, runtimeHandler, preferredIp }));
       this.#sandboxRetryAtMs = 0;
       this.#starts.forgetFailures();
     } catch (error) {

@@ -2,7 +2,7 @@
  * The workers of this node's pods, one each: accepts pods, removes deleted ones from the API, and clears up after
  * unknown ones.
  */
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import type { Node, Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { ImageManager } from "../containers/images.ts";
@@ -36,6 +36,9 @@ export interface PodWorkersOptions extends Omit<
   readonly staticPods: { report(pod: Pod, status: PodStatus): void; removed(podUid: string): void };
   readonly podsApi: { set(pod: Pod, status: PodStatus): void; delete(podUid: string): void };
   readonly terminations: { follow(first: PodStatus | undefined): (status: PodStatus) => void };
+  readonly onStatus: (pod: Pod, status: PodStatus) => void;
+  /** Resolves when the node will not start the pod from its offline cache. */
+  readonly recordEnd: (podUid: string) => Promise<void>;
   /** Holds one directory for each pod, named by its uid. */
   readonly podsDirectory: string;
   /** Returns the uids of the pods for which drivers have prepared or mounted something. */
@@ -106,6 +109,8 @@ export class PodWorkers {
     const sizes = await Promise.all(pods.map(read));
     for (const [index, pod] of pods.entries()) this.#add(pod, sizes[index]);
     for (const pod of pods) this.accept(pod);
+    // The offline cache needs the RuntimeClasses also of pods that run already. A failure shows at the next sandbox.
+    for (const pod of pods) void this.#runtimeHandlerOf(pod).catch(() => undefined);
   }
 
   /** The API object of a pod of this node was created or changed. */
@@ -146,7 +151,7 @@ export class PodWorkers {
   }
 
   #add(pod: Pod, sizes?: SavedSizes): PodWorker {
-    const { statuses, staticPods, podsApi, terminations, metrics } = this.#options;
+    const { statuses, staticPods, podsApi, terminations, metrics, onStatus } = this.#options;
     const isStatic = isStaticPod(pod);
     const countTerminations = terminations.follow(pod.status);
     const measureStart = metrics.followStart(pod);
@@ -158,6 +163,7 @@ export class PodWorkers {
         report(reported, status) {
           countTerminations(status);
           measureStart(status);
+          onStatus(reported, status);
           podsApi.set(reported, status);
           if (isStatic) staticPods.report(reported, status);
           else statuses.set(reported, status);
@@ -220,6 +226,7 @@ export class PodWorkers {
   }
 
   #allocate(worker: PodWorker): void {
+    if (this.#options.isStale(worker.pod)) return;
     worker.allocate((pod) => admitResize(pod, this.#roomFor(pod)));
   }
 
@@ -243,13 +250,15 @@ export class PodWorkers {
 
   async #runtimeHandlerOf(pod: Pod): Promise<string | undefined> {
     const name = specOf(pod).runtimeClassName;
-    return name ? (await this.#options.client.get(resourceReferences.runtimeClasses, { name })).handler : undefined;
+    const client = clientForPod(this.#options.client, pod.metadata.uid!);
+    return name ? (await client.get(resourceReferences.runtimeClasses, { name })).handler : undefined;
   }
 
   /** The pod is down. Its last status is written before the object goes. */
   async #deleteObject(pod: Pod): Promise<void> {
     const { world, client, statuses } = this.#options;
     const { name = "", namespace, uid = "" } = pod.metadata;
+    await this.#options.recordEnd(uid);
     while (!this.#isStopped) {
       try {
         await statuses.written(uid);

@@ -1,6 +1,6 @@
 /** The part of the kubelet that has a worker for each pod, gives the workers their input, and reports their results. */
-import type { Informer } from "#api/client/index.ts";
-import { isMirrorPod, mirrorAnnotation } from "#api/index.ts";
+import { type Informer, isAlone, type Staleness } from "#api/client/index.ts";
+import { isMirrorPod, keyOf, mirrorAnnotation } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type KubeletBase, podDirectoriesOf, podsDirectoryOf } from "../base.ts";
 import type { ContainersPart } from "../containers/containers-part.ts";
@@ -15,6 +15,8 @@ import { ProbeCounts } from "../stats/probe-metrics.ts";
 import { TerminationCounts } from "../stats/termination-metrics.ts";
 import type { VolumesPart } from "../volumes/volumes-part.ts";
 import { Fences } from "./fences.ts";
+import { OfflinePods } from "./offline-pods.ts";
+import { isStaticPod } from "./pod-spec.ts";
 import { PodWorkers } from "./pod-workers.ts";
 import { createRuntimeCache, type RuntimeCache } from "./runtime-cache.ts";
 import { createStatusWriter, type StatusWriter } from "./status-writer.ts";
@@ -27,11 +29,12 @@ export interface PodsPart extends Disposable {
   readonly probeCounts: ProbeCounts;
   readonly terminations: TerminationCounts;
   readonly podsApi: PodsApi;
+  readonly offline: OfflinePods | undefined;
   /** Returns the pods of the API and the static pods, without mirror pods. */
   readonly list: () => readonly Pod[];
   /** Static pods run without an API server. */
   startStaticPods(): Promise<void>;
-  /** Resolves when every pod of the API has a worker. `boundPods` must have synced. */
+  /** Resolves when every pod of the API has a worker. `boundPods` must be current. */
   followApi(): Promise<void>;
 }
 
@@ -41,10 +44,10 @@ export interface PodsPartOptions {
   readonly volumes: VolumesPart;
   readonly containers: ContainersPart;
   /** `boundPods` has the pods that the API has bound to this node. */
-  readonly boundPods: Informer<Pod>;
+  readonly boundPods: Informer<Pod> & Staleness;
   readonly settings: Pick<
     KubeletOptions,
-    "admitToNetwork" | "manifestDirectory" | "restartDelayMsMax" | "sharedImages"
+    "admitToNetwork" | "manifestDirectory" | "offlineCache" | "restartDelayMsMax" | "sharedImages"
   >;
 }
 
@@ -58,11 +61,16 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
   const terminations = new TerminationCounts();
   const probeCounts = new ProbeCounts();
 
+  const { offlineCache: cache } = settings;
+  /** Before `followApi`, only the offline cache gives pods of the API to the workers. */
+  let isFromCache = true;
+
   const probes = createProbeManager({
     world,
     runtime,
     host,
     wasFrozen: volumes.wasFrozen,
+    isEager: () => isAlone(client),
     onChange: (podUid) => workers.get(podUid)?.wake(),
     onRun: (run) => probeCounts.add(run),
     onProblem({ podUid, container, kind, ok, output }) {
@@ -118,19 +126,24 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     podsApi,
     terminations,
     metrics,
+    isStale: (pod) => isFromCache && !isStaticPod(pod),
+    onStatus: (pod, status) => offline?.observe(pod, status),
+    recordEnd: async (uid) => cache?.end(uid),
     extendFence: (pod, sandboxId) => fences.extend(pod, sandboxId),
     staticPods: {
       report: (pod, status) => staticPods?.report(pod, status),
       removed: (uid) => staticPods?.removed(uid),
     },
   });
+  const offline: OfflinePods | undefined =
+    cache && new OfflinePods({ cache, client, nodeName, boundPods, workers, runtimeCache });
   const mirrors: MirrorPods = new MirrorPods({
     world,
     client,
     pods: boundPods,
     statuses,
     staticPods: () => staticPods?.pods ?? [],
-    node: () => (boundPods.hasSynced ? node.object : undefined),
+    node: () => (boundPods.hasSynced && !boundPods.isStale ? node.object : undefined),
   });
   const staticPods: StaticPods | undefined = settings.manifestDirectory
     ? new StaticPods({
@@ -172,9 +185,18 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     probeCounts,
     terminations,
     podsApi,
+    offline,
     list: () => [...[...boundPods.list()].filter((pod) => !isMirrorPod(pod)), ...(staticPods?.pods ?? [])],
     startStaticPods: async () => staticPods?.start(),
     async followApi() {
+      for (const { metadata } of workers.pods.filter((pod) => !isStaticPod(pod))) {
+        const pod = boundPods.get(keyOf({ metadata }));
+        if (pod !== undefined && pod.metadata.uid === metadata.uid) workers.accept(pod);
+        else workers.remove(metadata.uid!);
+        // Its volumes may wait for a token.
+        workers.get(metadata.uid)?.referencesChanged();
+      }
+      isFromCache = false;
       const unsubscribe = await followPods(boundPods, { workers, mirrors, statuses });
       if (stack.disposed) return unsubscribe();
       stack.defer(unsubscribe);
@@ -193,7 +215,7 @@ async function followPods(
   const uids = () => new Set(listed().map(({ metadata }) => metadata.uid!));
   // Pods that were admitted before a restart come first. New ones get the room that is left.
   const admitted = listed().filter(({ status }) => status?.startTime);
-  await workers.restore(admitted);
+  await workers.restore(admitted.filter(({ metadata }) => !workers.get(metadata.uid)));
   await workers.removeOrphans(uids());
   const present = uids();
   for (const { metadata } of admitted) if (!present.has(metadata.uid!)) workers.remove(metadata.uid!);

@@ -5,7 +5,7 @@
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, isAlone, resourceReferences } from "#api/client/index.ts";
 import { transientConditions } from "./pod-status.ts";
 
 export interface StatusWriter {
@@ -78,7 +78,7 @@ export function createStatusWriter(options: {
       if (isReason(error, "NotFound")) return void entries.delete(uid);
       entry.dirty = true;
       if (isReason(error, "Conflict")) return reread(uid, entry);
-      world.log.warn("pod status not written", { pod: entry.pod.metadata.name, error });
+      world.log[isAlone(client) ? "debug" : "warn"]("pod status not written", { pod: entry.pod.metadata.name, error });
       retryLater(uid, entry);
     }
   }

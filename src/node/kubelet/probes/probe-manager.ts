@@ -34,6 +34,8 @@ export interface ProbeTarget {
 export interface ProbeManagerOptions extends HandlerDependencies {
   /** Says whether the pod was frozen at some moment since a time on the monotonic clock. */
   readonly wasFrozen: (podUid: string, sinceMs: number) => boolean;
+  /** While this returns true, a new container that is not ready is asked again before its first period has passed. */
+  readonly isEager?: () => boolean;
   /** The result for a container of this pod changed. */
   readonly onChange: (podUid: string) => void;
   /** A probe has run. */
@@ -141,7 +143,9 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     if (after.failed && kind !== "readiness") return;
     const tookMs = world.clock.monotonicMs() - beganMs;
     const pauseMs = Math.max(0, periodMsOf(probe) - tookMs);
-    schedule(prober, kind, isStarting ? Math.min(pauseMs, startingPauseMs({ ageMs, tookMs })) : pauseMs);
+    const isAwaited =
+      kind === "readiness" && !after.passing && ageMs >= 0 && ageMs < periodMsOf(probe) && options.isEager?.();
+    schedule(prober, kind, isStarting || isAwaited ? Math.min(pauseMs, startingPauseMs({ ageMs, tookMs })) : pauseMs);
   }
 
   function end(containerId: string): void {

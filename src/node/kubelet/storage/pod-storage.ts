@@ -1,6 +1,6 @@
 /** The volumes of pods that plugins provide: those of claims, and inline CSI and NFS volumes. */
 import { isBoundTo, isReason, storageBytes } from "#api/index.ts";
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import { errorMessage, within, type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -162,7 +162,7 @@ export class PodStorage {
       throw new Error(`PVC ${name} was not created for the pod`);
     }
     if (claim.status?.phase !== "Bound") throw new Error(`PVC ${name} is not bound`);
-    const found = await this.#options.client
+    const found = await clientForPod(this.#options.client, pod.metadata.uid!)
       .get(resourceReferences.persistentVolumes, { name: claim.spec!.volumeName! })
       .catch((error: unknown) => {
         // A node may read only volumes that are bound to the claims of its pods.

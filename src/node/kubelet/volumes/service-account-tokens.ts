@@ -1,6 +1,6 @@
 /** Service account tokens for the projected volumes of pods, renewed before they expire. */
 import { parseTime } from "#api/index.ts";
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { TokenRequest, TokenRequestStatus } from "#api/types/authentication.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
@@ -16,6 +16,8 @@ interface Token {
 /** A token is replaced after 80 % of its life, and after a day at the latest. */
 const lifeFraction = 0.8;
 const ageMaxMs = 24 * 3_600_000;
+/** A token from the offline cache may have expired. */
+const ageMinMs = 10_000;
 
 export class ServiceAccountTokens {
   readonly #options: { readonly world: World; readonly client: Client };
@@ -69,7 +71,7 @@ export class ServiceAccountTokens {
     const expiresAtMs = parseTime(status.expirationTimestamp) ?? beganMs + 3_600_000;
     return {
       text: status.token!,
-      renewAtMs: beganMs + Math.min((expiresAtMs - beganMs) * lifeFraction, ageMaxMs),
+      renewAtMs: beganMs + Math.max(ageMinMs, Math.min((expiresAtMs - beganMs) * lifeFraction, ageMaxMs)),
     };
   }
 }
@@ -97,5 +99,6 @@ export async function requestToken(
   };
   const account = { namespace, name: specOf(pod).serviceAccountName || "default" };
   const { serviceAccounts } = resourceReferences;
-  return (await client.createSubresource<TokenRequest>(serviceAccounts, account, "token", request)).status!;
+  return (await clientForPod(client, uid!).createSubresource<TokenRequest>(serviceAccounts, account, "token", request))
+    .status!;
 }

@@ -38,7 +38,7 @@ export interface VolumesPart extends Disposable {
   onChange(listener: (podUid: string | undefined) => void): void;
   /** Reads what an earlier kubelet has recorded on the disk. */
   load(): Promise<void>;
-  /** The registration of a CSI driver changes the Node, and the Node owns the inventory, so it must exist. */
+  /** The registration of a CSI driver changes the Node, and the Node owns the inventory, so it must exist, unless the node works alone. */
   startDrivers(): Promise<void>;
 }
 

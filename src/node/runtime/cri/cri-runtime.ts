@@ -232,8 +232,12 @@ class CriRuntime implements Runtime {
     if (!config.hostNetwork) await this.#attach(status.id, `/proc/${pid}/ns/net`, config);
   }
 
-  async #attach(sandboxId: string, netnsPath: string, { portMappings }: SandboxConfig): Promise<readonly string[]> {
-    const { ips } = await this.#options.network.attach({ sandboxId, netnsPath, portMappings });
+  async #attach(
+    sandboxId: string,
+    netnsPath: string,
+    { portMappings, preferredIp }: SandboxConfig,
+  ): Promise<readonly string[]> {
+    const { ips } = await this.#options.network.attach({ sandboxId, netnsPath, portMappings, preferredIp });
     this.#ips.set(sandboxId, ips);
     return ips;
   }

@@ -140,7 +140,7 @@ class DockerRuntime implements Runtime {
     await writeFile(join(directory, "sandbox.json"), JSON.stringify(config));
     if (config.resources) await this.updateSandboxResources(id, config.resources);
     try {
-      if (!config.hostNetwork) await this.#attachNetwork(record, config.portMappings);
+      if (!config.hostNetwork) await this.#attachNetwork(record, config.portMappings, config.preferredIp);
     } catch (error) {
       await this.removeContainer(id);
       throw new RuntimeError("CreateFailed", `pod network: ${messageOf(error)}`, error);
@@ -309,9 +309,13 @@ class DockerRuntime implements Runtime {
   }
 
   /** A sandbox that has an address keeps it. */
-  async #attachNetwork(record: DockerRecord, portMappings: SandboxConfig["portMappings"]): Promise<void> {
+  async #attachNetwork(
+    record: DockerRecord,
+    portMappings: SandboxConfig["portMappings"],
+    preferredIp?: string,
+  ): Promise<void> {
     const netnsPath = `/proc/${record.pid}/ns/net`;
-    const { ips } = await this.#options.network.attach({ sandboxId: record.id, netnsPath, portMappings });
+    const { ips } = await this.#options.network.attach({ sandboxId: record.id, netnsPath, portMappings, preferredIp });
     this.#ips.set(record.id, ips);
   }
 

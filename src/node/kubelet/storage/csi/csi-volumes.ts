@@ -11,7 +11,7 @@
  */
 import { dirname } from "node:path/posix";
 import { attachmentName, csiDigest, isReason, needsAttachment, storageBytes, uniqueVolumeName } from "#api/index.ts";
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, clientForPod, ifFound, resourceReferences } from "#api/client/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";
 import { type Cancel, errorMessage, KeyedLock, sleep, type World } from "#lib/base/index.ts";
@@ -147,7 +147,7 @@ export class CsiVolumes implements VolumePlugin {
     const { world, root } = this.#options;
     const answer = await this.#call(driver, nodeService.getCapabilities, {});
     const capabilities = new Set(answer.capabilities.flatMap(({ rpc }) => rpc?.type ?? []));
-    const object = await this.#objectOf(driver);
+    const object = await this.#objectOf(driver, request.pod.metadata.uid!);
     const digest = await csiDigest(digestInputOf(request));
     const plan = planCsiVolume({ ...request, object, capabilities, root, digest });
     const record = await this.#record(plan, request);
@@ -194,8 +194,8 @@ export class CsiVolumes implements VolumePlugin {
     return record;
   }
 
-  #objectOf(driver: string): Promise<CSIDriver | undefined> {
-    return ifFound(this.#options.client.get(resourceReferences.csiDrivers, { name: driver }));
+  #objectOf(driver: string, podUid: string): Promise<CSIDriver | undefined> {
+    return ifFound(clientForPod(this.#options.client, podUid).get(resourceReferences.csiDrivers, { name: driver }));
   }
 
   /** Resolves with what the driver has said about the attachment, or with undefined if its CSIDriver no longer asks for one. */
@@ -214,7 +214,7 @@ export class CsiVolumes implements VolumePlugin {
           // A node is not told that an attachment does not exist.
           if (!isReason(error, "NotFound", "Forbidden")) throw error;
         });
-      const object = await this.#objectOf(record.driverName);
+      const object = await this.#objectOf(record.driverName, record.podUid);
       if (!needsAttachment(record.driverName, object)) return undefined;
       const { attached, attachmentMetadata = {}, attachError } = attachment?.status ?? {};
       if (isReported && attached && !attachment?.metadata.deletionTimestamp) return attachmentMetadata;
@@ -238,7 +238,7 @@ export class CsiVolumes implements VolumePlugin {
   async #stage(plan: CsiPlan, record: VolumeRecord, publishContext: Readonly<Record<string, string>>): Promise<void> {
     const { client, host } = this.#options;
     const { stagingPath, capability } = plan;
-    const secrets = entriesOf(await readSecret(client, plan.stageSecret));
+    const secrets = entriesOf(await readSecret(clientForPod(client, record.podUid), plan.stageSecret));
     await this.#mount(record, { stagedAt: stagingPath }, async () => {
       await host.storage.makeMountPoint(stagingPath);
       await this.#call(plan.driver, nodeService.stage, {
@@ -261,7 +261,10 @@ export class CsiVolumes implements VolumePlugin {
     await this.#records.save({ ...this.#records.get(record)!, stagedAt: stagingPath });
     const tokens = await requestTokens(client, pod, object);
     const isSecret = object?.spec.serviceAccountTokenInSecrets === true;
-    const secrets = entriesOf({ ...(await readSecret(client, plan.publishSecret)), ...(isSecret && tokens) });
+    const secrets = entriesOf({
+      ...(await readSecret(clientForPod(client, record.podUid), plan.publishSecret)),
+      ...(isSecret && tokens),
+    });
     const volumeContext = entriesOf({ ...plan.attributes, ...plan.podInfo, ...(!isSecret && tokens) });
     await this.#mount(record, { publishedAt: targetPath }, async () => {
       // The driver creates the target itself.

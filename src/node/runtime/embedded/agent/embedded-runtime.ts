@@ -505,8 +505,8 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   // Helpers.
 
   async #attach(sandbox: Sandbox, pid: number): Promise<{ readonly ips: readonly string[] }> {
-    const { portMappings } = sandbox.record.config;
-    return this.#network.attach({ sandboxId: sandbox.id, netnsPath: `/proc/${pid}/ns/net`, portMappings });
+    const { portMappings, preferredIp } = sandbox.record.config;
+    return this.#network.attach({ sandboxId: sandbox.id, netnsPath: `/proc/${pid}/ns/net`, portMappings, preferredIp });
   }
 
   /** Repairs the pods' network now and periodically: firewalls and administrators remove devices, routes and rules. */

@@ -1,0 +1,39 @@
+/** A pinned pod, and each pod that replaces it, can run only on one node. */
+import type { Node, NodeSelector, NodeSelectorRequirement, Pod } from "#api/types/core.v1.ts";
+
+const hostnameLabel = "kubernetes.io/hostname";
+
+/** Returns the node affinity of the volume that a claim is bound to. */
+export type AffinityOfClaim = (namespace: string, claimName: string) => NodeSelector | undefined;
+
+/** Ephemeral volumes pin no pod, because its replacement gets new ones. */
+export function isPinned({ metadata, spec }: Pod, node: Node, affinityOfClaim: AffinityOfClaim): boolean {
+  const { nodeSelector = {}, affinity, volumes = [] } = spec!;
+  const selectors = [
+    affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
+    ...volumes.map(
+      ({ persistentVolumeClaim: claim }) => claim && affinityOfClaim(metadata.namespace!, claim.claimName),
+    ),
+  ];
+  return (
+    Object.entries(nodeSelector).some(([key, value]) => namesOnly({ key, operator: "In", values: [value] }, node)) ||
+    selectors.some((selector) => selectsOnly(selector, node))
+  );
+}
+
+/** One matching term is enough for a node, so each term must exclude all other nodes. */
+function selectsOnly(selector: NodeSelector | undefined, node: Node): boolean {
+  const terms = selector?.nodeSelectorTerms ?? [];
+  return (
+    terms.length > 0 &&
+    terms.every(({ matchExpressions = [], matchFields = [] }) =>
+      [...matchExpressions, ...matchFields].some((requirement) => namesOnly(requirement, node)),
+    )
+  );
+}
+
+/** Drivers of local volumes have labels of their own, whose value is the name of the node. */
+function namesOnly({ key, operator, values = [] }: NodeSelectorRequirement, { metadata }: Node): boolean {
+  const name = key === hostnameLabel ? (metadata.labels?.[key] ?? metadata.name) : metadata.name;
+  return operator === "In" && values.length > 0 && values.every((value) => value === name);
+}

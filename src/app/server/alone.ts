@@ -1,0 +1,75 @@
+/**
+ * A server has no API before it has a quorum. If that takes long, it runs its subprocesses from their offline caches
+ * meanwhile. They are replaced when the API is there, as at a restart of the agent, so pods and ports stay.
+ */
+import { addressWatch } from "../common/address-watch.ts";
+import { autonomy } from "../common/autonomy.ts";
+import { ingressProcess } from "../common/ingress.ts";
+import { kubeletClock, kubeletProcess } from "../common/kubelet.ts";
+import { nodeAccess, onStartedAlone, podNetwork } from "../common/node.ts";
+import { servicesProcess } from "../common/services.ts";
+import { type ComponentList, defineComponent, finished, started } from "../components/component.ts";
+import { ownRunner } from "../components/runner.ts";
+import { connectToApi } from "../subprocesses/api-access.ts";
+import { certificatesOfNode } from "./api-socket.ts";
+import { certificates } from "./certificates.ts";
+import { earlyPodNetwork } from "./pod-network.ts";
+import { type NodeStore, store } from "./store.ts";
+
+const aloneComponents: ComponentList = [addressWatch, [kubeletProcess, servicesProcess], kubeletClock, ingressProcess];
+
+/** The value ends the work without an API. */
+export const withoutQuorum = defineComponent({
+  name: "start without a quorum",
+  runsIn: "agent",
+  needs: { runner: ownRunner, autonomy, store, certificates, network: earlyPodNetwork, onStartedAlone },
+  start({ world, paths, runner, autonomy, store, certificates, network, onStartedAlone }) {
+    const nested = runner.nested("agent");
+    let hasBegun = false;
+    let isOver = false;
+    const startAlone = async (): Promise<void> => {
+      await autonomy.canStart("kubelet");
+      if (isOver || network === undefined) return;
+      // No program listens there yet.
+      const api = { type: "socket", path: paths.apiSocket, token: "none" } as const;
+      nested.provide(podNetwork, network);
+      nested.provide(nodeAccess, {
+        ...certificatesOfNode(certificates),
+        credentials: { kubelet: api, proxy: api, dns: api },
+        proxyClient: () => connectToApi(api, "agent"),
+        proxyTransport: async () => async () => new Response(null, { status: 503 }),
+      });
+      hasBegun = true;
+      await nested.start(aloneComponents);
+      onStartedAlone();
+    };
+    startAlone().catch((error: unknown) => isOver || world.log.error("this server cannot work alone", { error }));
+    // These subprocesses cannot use the API, so they stay alone until they are replaced.
+    const probe = async () => ((isOver || !hasBegun) && hasLeader(store) ? ("connected" as const) : undefined);
+    autonomy.use(probe);
+    const end = async (): Promise<void> => {
+      if (hasBegun) await nested.stop();
+      isOver = true;
+      autonomy.use(probe);
+    };
+    return started(end, end);
+  },
+});
+
+export const withQuorum = defineComponent({
+  name: "end of the start without a quorum",
+  runsIn: "agent",
+  needs: { end: withoutQuorum },
+  async start({ end }) {
+    await end();
+    return finished;
+  },
+});
+
+/** The only voter elects itself, however long its log takes. A server with an external etcd never works alone. */
+function hasLeader({ member }: NodeStore): boolean {
+  if (member === undefined) return true;
+  const { leader, memberId, configuration } = member.status();
+  const voters = configuration.voters.flat();
+  return leader !== 0 || (voters.length === 1 && voters[0] === memberId);
+}

@@ -1,0 +1,70 @@
+/** While the node works alone, this tells the agent how its pods are, and which other nodes answer. */
+import { internalAddressOf } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { type Cancel, type Clock, equalJson, repeat } from "#lib/base/index.ts";
+import type { LocalPod, LocalView } from "#node/autonomy/index.ts";
+import { tryConnect } from "../../checks/try-connect.ts";
+import { defineComponent, stoppedBy } from "../../components/component.ts";
+import { agentLink } from "../agent-link.ts";
+import { offlineCache } from "../offline-cache.ts";
+import { kubelet } from "./kubelet.ts";
+import { allNodes } from "./network.ts";
+
+const reportMs = 250;
+const probeMs = 5_000;
+/** In a larger cluster, the nodes are probed in turn. */
+const probesMax = 64;
+
+export const localView = defineComponent({
+  name: "local endpoints",
+  runsIn: "kubelet",
+  needs: { cache: offlineCache, agent: agentLink, nodes: allNodes, kubelet },
+  start({ world, config, cache, agent, nodes, kubelet }) {
+    const sources: Sources = {
+      pods: kubelet.localPods,
+      others: () => [...(nodes?.list() ?? [])].filter(({ metadata }) => metadata.name !== config.nodeName),
+      report: (view) => agent.call("reportLocalView", view),
+    };
+    let cancel: Cancel | undefined;
+    const unsubscribe = cache.subscribe(() => {
+      if (cache.isAlone) return void (cancel ??= keepReporting(world.clock, sources));
+      cancel?.();
+      cancel = undefined;
+    });
+    return stoppedBy(() => {
+      unsubscribe();
+      cancel?.();
+    });
+  },
+});
+
+interface Sources {
+  readonly pods: () => readonly LocalPod[];
+  readonly others: () => readonly Node[];
+  readonly report: (view: LocalView) => Promise<void>;
+}
+
+function keepReporting(clock: Clock, { pods, others, report }: Sources): Cancel {
+  const reachable = new Set<string>();
+  const probe = async (node: Node): Promise<void> => {
+    const address = internalAddressOf(node);
+    const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port;
+    const answer = address && port ? await tryConnect({ address, port }) : "none";
+    // A router without a link may refuse connections in the name of the machine.
+    if (answer === "accepted") reachable.add(node.metadata.name!);
+    else reachable.delete(node.metadata.name!);
+  };
+  let queue: Node[] = [];
+  const probeNext = (): void => {
+    if (queue.length === 0) queue = [...others()];
+    for (const node of queue.splice(0, probesMax)) void probe(node);
+  };
+  let reported: LocalView | undefined;
+  const reportChange = async (): Promise<void> => {
+    const view = { pods: pods(), reachable: [...reachable].sort() };
+    if (!equalJson(view, reported)) await report((reported = view));
+  };
+  probeNext();
+  const cancels = [repeat(clock, probeMs, probeNext), repeat(clock, reportMs, reportChange)];
+  return () => cancels.forEach((cancel) => cancel());
+}

@@ -1,0 +1,28 @@
+/** How a worker finds out whether it works alone. */
+import { objectPath, resourceReferences } from "#api/client/index.ts";
+import { ApiError } from "#api/index.ts";
+import { autonomy } from "../common/autonomy.ts";
+import { nodeClient } from "../common/node.ts";
+import { defineComponent, finished } from "../components/component.ts";
+
+const answerWithinMs = 15_000;
+
+/** Reading the Node needs a server with a quorum. */
+export const serverProbe = defineComponent({
+  name: "probe of the servers",
+  runsIn: "agent",
+  needs: { autonomy, client: nodeClient },
+  start({ config, autonomy, client }) {
+    const path = objectPath(resourceReferences.nodes, { name: config.nodeName });
+    autonomy.use(async () => {
+      try {
+        await (await client.raw(path, { signal: AbortSignal.timeout(answerWithinMs) })).bytes();
+        return "connected";
+      } catch (error) {
+        if (!(error instanceof ApiError) || error.code >= 500) return undefined;
+        return error.code === 401 ? "refused" : "connected";
+      }
+    });
+    return finished;
+  },
+});

@@ -1,0 +1,34 @@
+import { expect, test } from "bun:test";
+import type { ServiceSpec } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { correctEndpoints } from "./endpoints.ts";
+import type { LocalView } from "./types.ts";
+
+const sliceOn = (name: string): EndpointSlice => ({
+  metadata: { name, namespace: "shop", labels: { "kubernetes.io/service-name": "web" } },
+  addressType: "IPv4",
+  endpoints: [
+    { addresses: [name], hostname: name, nodeName: name, targetRef: { kind: "Pod", namespace: "shop", name } },
+  ],
+});
+const view = (isReady: boolean, ...reachable: string[]): LocalView => ({
+  pods: [{ name: "shop/here", status: "Running", isReady, addresses: ["fd00::9", "10.0.0.9"] }],
+  reachable,
+});
+
+test.each<[string, LocalView | undefined, ServiceSpec, string[]]>([
+  ["a local pod has its present address", view(true), {}, ["10.0.0.9"]],
+  ["a neighbour stays", view(true, "near"), {}, ["10.0.0.9", "near"]],
+  ["a request fails at once while the local pod starts", view(false), {}, []],
+  ["a Service may publish unready pods", view(false), { publishNotReadyAddresses: true }, ["10.0.0.9"]],
+  ["pods keep their own names", view(true), { clusterIP: "None" }, ["10.0.0.9", "near", "far"]],
+  ["all are tried if none is confirmed", { pods: [], reachable: [] }, {}, ["here", "near", "far"]],
+  ["local pods are preferred before the kubelet has reported", undefined, {}, ["here"]],
+])("%s", (_, local, spec, expected) => {
+  const services = [{ metadata: { namespace: "shop", name: "web" }, spec }];
+  const slices = correctEndpoints(["here", "near", "far"].map(sliceOn), { nodeName: "here", services, local });
+  const ready = slices
+    .flatMap(({ endpoints }) => endpoints ?? [])
+    .filter(({ conditions }) => conditions?.ready !== false);
+  expect(ready.flatMap(({ addresses }) => addresses)).toEqual(expected);
+});

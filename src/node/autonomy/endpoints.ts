@@ -1,0 +1,66 @@
+/** Without servers, no controller follows the pods. So a node corrects the endpoints for its own use. Pure. */
+import { keyOf } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
+import { equalJson, familyOf } from "#lib/base/index.ts";
+import type { LocalPod, LocalView } from "./types.ts";
+
+export interface EndpointFacts {
+  /** `local` is undefined until the kubelet has reported. */
+  readonly local: LocalView | undefined;
+  readonly nodeName: string;
+  readonly services: readonly Service[];
+}
+
+/**
+ * The endpoints of this node's pods get their present readiness and address. Those that the node cannot confirm are left
+ * out, unless their Service has no other one. A slice that needs no correction is returned as it is.
+ */
+export function correctEndpoints(slices: readonly EndpointSlice[], facts: EndpointFacts): readonly EndpointSlice[] {
+  const pods = new Map(facts.local?.pods.map((pod) => [pod.name, pod]));
+  const services = new Map(facts.services.map((service) => [keyOf(service), service]));
+  const reachable = new Set(facts.local?.reachable ?? [facts.nodeName]);
+  const podOf = ({ nodeName, targetRef }: Endpoint) =>
+    nodeName === facts.nodeName ? pods.get(`${targetRef?.namespace}/${targetRef?.name}`) : undefined;
+  const isConfirmed = (endpoint: Endpoint) =>
+    endpoint.targetRef?.kind !== "Pod" || reachable.has(endpoint.nodeName ?? "") || podOf(endpoint) !== undefined;
+  // While a local pod starts, a request that fails at once is better than one that hangs.
+  const isUsable = (endpoint: Endpoint) =>
+    isConfirmed(endpoint) && (podOf(endpoint) !== undefined || endpoint.conditions?.ready !== false);
+
+  const groups = Map.groupBy(slices, (slice) => `${serviceKeyOf(slice)} ${slice.addressType}`);
+  return [...groups.values()].flatMap((group) => {
+    const spec = services.get(serviceKeyOf(group[0]!))?.spec;
+    const lists = group.map(({ endpoints, addressType }) =>
+      (endpoints ?? []).flatMap((endpoint) => {
+        const pod = podOf(endpoint);
+        return pod ? followPod(endpoint, pod, { addressType, spec }) : [endpoint];
+      }),
+    );
+    const isServed = group.some(({ endpoints }) => endpoints?.some(isUsable));
+    // The members of a StatefulSet look for each other by name, and find out themselves which ones answer.
+    const stays = (each: Endpoint) => !isServed || isConfirmed(each) || (spec?.clusterIP === "None" && !!each.hostname);
+    return group.map((slice, index) => withEndpoints(slice, lists[index]!.filter(stays)));
+  });
+}
+
+const serviceKeyOf = ({ metadata }: EndpointSlice): string =>
+  `${metadata.namespace}/${metadata.labels?.["kubernetes.io/service-name"]}`;
+
+function followPod(
+  endpoint: Endpoint,
+  { addresses, isReady }: LocalPod,
+  { addressType, spec }: { readonly addressType: string; readonly spec: Service["spec"] },
+): readonly Endpoint[] {
+  const address = addresses.find((each) => familyOf(each) === addressType);
+  if (address === undefined) return [];
+  const ready = spec?.publishNotReadyAddresses === true || (isReady && endpoint.conditions?.terminating !== true);
+  return [{ ...endpoint, addresses: [address], conditions: { ...endpoint.conditions, ready, serving: isReady } }];
+}
+
+/** A corrected slice has no version, so an informer takes neither it nor its successor for one that it knows. */
+function withEndpoints(slice: EndpointSlice, endpoints: Endpoint[]): EndpointSlice {
+  if (equalJson(endpoints, slice.endpoints ?? [])) return slice;
+  const { resourceVersion: _, ...metadata } = slice.metadata;
+  return { ...slice, metadata, endpoints };
+}

@@ -1,0 +1,59 @@
+/** The text of an offline cache, and which changes are worth a new one. A line has a key, a tab, and a value in JSON. */
+import type { KubeObject } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { type Clock, equalJson, sleep } from "#lib/base/index.ts";
+
+export interface SavedList {
+  readonly resourceVersion: string;
+  readonly items: readonly KubeObject[];
+}
+
+const lengthMax = 64 * 1024 * 1024;
+/** This many objects are encoded in one turn of the event loop, which also answers DNS and HTTP. */
+const objectsPerTurn = 200;
+
+/** A value that is a string is JSON already. Rejects if the text would be too long. */
+export async function formatSnapshot(clock: Clock, entries: ReadonlyMap<string, SavedList | string>): Promise<string> {
+  let text = "";
+  const add = (more: string): void => {
+    text += more;
+    if (text.length > lengthMax) throw new Error(`its objects need more than ${lengthMax / 2 ** 20} MiB`);
+  };
+  for (const [key, value] of entries) {
+    if (typeof value === "string") {
+      add(`${key}\t${value}\n`);
+      continue;
+    }
+    add(`${key}\t{"resourceVersion":${JSON.stringify(value.resourceVersion)},"items":[`);
+    for (const [index, item] of value.items.entries()) {
+      if (index > 0) add(",");
+      add(JSON.stringify({ ...item, metadata: { ...item.metadata, managedFields: undefined } }));
+      if ((index + 1) % objectsPerTurn === 0) await sleep(clock, 0);
+    }
+    add("]}\n");
+  }
+  return text;
+}
+
+/** The values stay JSON, because a node that reaches its servers uses none of them. */
+export function parseSnapshot(text: string): Map<string, string> {
+  const lines = text.split("\n").slice(0, -1);
+  return new Map(lines.map((line) => line.split("\t") as [string, string]));
+}
+
+/** Other parts of these statuses change all the time, and a node that works alone does not need them. */
+const neededStatus: Readonly<Record<string, (object: never) => unknown>> = {
+  nodes: ({ status }: Node) => [status?.addresses, status?.daemonEndpoints],
+  pods: ({ status }: Pod) => [status?.phase, status?.podIPs, status?.startTime],
+  servicetraffic: () => undefined,
+};
+
+export function isWorthSaving(plural: string, change: { readonly old: KubeObject; readonly object: KubeObject }) {
+  const statusOf = neededStatus[plural];
+  if (statusOf === undefined) return true;
+  const needed = (object: KubeObject) => {
+    const { resourceVersion: _version, managedFields: _fields, ...metadata } = object.metadata;
+    return { ...object, metadata, status: statusOf(object as never) };
+  };
+  return !equalJson(needed(change.old), needed(change.object));
+}
