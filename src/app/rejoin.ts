@@ -16,8 +16,6 @@ import { planRejoin } from "./offline/rejoin-plan.ts";
 import { checkRoomToSetAside, commitRejoin, finishRejoin } from "./offline/set-aside.ts";
 import { preflight } from "./preflight/preflight.ts";
 
-const peerConnectMs = 2_000;
-
 /**
  * Prepares the data directory for `startNode`. It changes nothing if the node is a member, or no server answers. It also
  * completes an earlier call that a crash has interrupted. `print` receives what the user should know.
@@ -32,7 +30,7 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
   const world = createSystemWorld({ level: config.logLevel });
   const plan = await planRejoin(old.cluster, config.join, async (question) => {
     // A node that can work alone must not keep its pods waiting for a peer that is cut off.
-    if (existsSync(paths.offline) && (await tryConnect(question.peer, peerConnectMs)) === "none")
+    if (existsSync(paths.offline) && (await tryConnect(question.peer)) === "none")
       throw new Error("it cannot be reached");
     return askAsNode(old, paths, question);
   });

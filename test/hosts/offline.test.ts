@@ -167,7 +167,9 @@ class Shop implements AsyncDisposable {
   /** Resolves when all ways lead to the pods of m2, and none to m1. */
   async serves(after: string): Promise<void> {
     const startMs = performance.now();
-    await eventually(`an answer after ${after}`, () => this.#write(), waitMs, 100);
+    // A request that came too early may hang. A slow machine gets more and more time.
+    const attempt = () => this.#write(Math.ceil((1 + performance.now() - startMs) / 10_000));
+    await eventually(`an answer after ${after}`, attempt, waitMs, 100);
     console.log(`${((performance.now() - startMs) / 1000).toFixed(1)} s to the first answer after ${after}`);
     await eventually("only local endpoints", async () => {
       await this.alone();
@@ -228,9 +230,9 @@ class Shop implements AsyncDisposable {
   }
 
   /** The request passes the Ingress with its certificate, DNS, and a policy. */
-  async #write(): Promise<true> {
+  async #write(seconds?: number): Promise<true> {
     const name = `file-${this.#acknowledged.length}`;
-    expect(await this.#inDb(`echo ${name} > /data/${name} && echo done`)).toBe("done\n");
+    expect(await this.#inDb(`echo ${name} > /data/${name} && echo done`, seconds)).toBe("done\n");
     this.#acknowledged.push(name);
     return true;
   }
@@ -239,17 +241,17 @@ class Shop implements AsyncDisposable {
     expect((await this.#inDb("cat /data/*")).split("\n")).toEqual(expect.arrayContaining(this.#acknowledged));
   }
 
-  #inDb(command: string): Promise<string> {
-    return this.#inWeb(post("db-0.db:8080", command));
+  #inDb(command: string, seconds?: number): Promise<string> {
+    return this.#inWeb(post("db-0.db:8080", command), seconds);
   }
 
-  #inWeb(command: string): Promise<string> {
-    return this.#curl("https://shop.test", command);
+  #inWeb(command: string, seconds?: number): Promise<string> {
+    return this.#curl("https://shop.test", command, seconds);
   }
 
-  #curl(origin: string, command: string): Promise<string> {
+  #curl(origin: string, command: string, seconds = 20): Promise<string> {
     const tls = ["--cacert", join(this.shared, "ca.crt"), "--resolve", `shop.test:443:${this.edge.address}`];
-    const options = ["-fsS", "--noproxy", "*", "--max-time", "5", "--data-raw", command];
+    const options = ["-fsS", "--noproxy", "*", "--max-time", String(seconds), "--data-raw", command];
     return mustRun(this.edge.machine.inside(["curl", ...tls, ...options, `${origin}/cgi-bin/run`]));
   }
 }

@@ -5,12 +5,13 @@ import { cidrsOf, type Logger, sleep, untilAborted } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { type Storage, StorageError } from "#store/mvcc/index.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
-import { nodeIdentity } from "../common/node.ts";
+import { endNode, nodeIdentity } from "../common/node.ts";
 import { subprocesses } from "../common/subprocesses.ts";
 import { ownRunner } from "../components/runner.ts";
 import { defineComponent, finished } from "../components/component.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { withPreferredAddresses } from "../config/preferred-addresses.ts";
 import { certificates, firstAddresses, renewingServer } from "./certificates.ts";
 import { store } from "./store.ts";
 
@@ -23,7 +24,15 @@ const suspicionMs = 5_000;
 export const quorum = defineComponent({
   name: "quorum",
   runsIn: "agent",
-  needs: { runner: ownRunner, subprocesses, identity: nodeIdentity, certificates, store, addresses: firstAddresses },
+  needs: {
+    runner: ownRunner,
+    subprocesses,
+    identity: nodeIdentity,
+    certificates,
+    store,
+    addresses: firstAddresses,
+    endNode,
+  },
   async start(context, { signal, waitsFor }) {
     const { world, config, paths, print, runner, subprocesses, identity, certificates, addresses } = context;
     const { storage, member } = context.store;
@@ -77,6 +86,12 @@ export const quorum = defineComponent({
         await catchUpWithAuthorities(renewingServer(storage, certificates, { world, config, identity, addresses }));
       }
       await sleep(world.clock, pollMs);
+    }
+    // A machine that has booted without a cable would tell the others that it has a loopback address.
+    const hasAddress = ({ preferredAddresses = [] }: NodeConfig) => preferredAddresses.length > 0;
+    if (isAnnounced && !hasAddress(config) && hasAddress(withPreferredAddresses(config, others))) {
+      context.endNode("readdressed");
+      await untilAborted(new Promise(() => undefined), signal);
     }
     return finished;
   },

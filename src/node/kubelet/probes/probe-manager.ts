@@ -66,6 +66,8 @@ interface Prober {
   readonly timers: Map<ProbeKind, Cancel>;
   wasReady: boolean;
   isStopped: boolean;
+  /** `firstRunMs` is a monotonic time. */
+  firstRunMs?: number;
 }
 
 const kinds: readonly ProbeKind[] = ["startup", "liveness", "readiness"];
@@ -143,9 +145,10 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     if (after.failed && kind !== "readiness") return;
     const tookMs = world.clock.monotonicMs() - beganMs;
     const pauseMs = Math.max(0, periodMsOf(probe) - tookMs);
-    const isAwaited =
-      kind === "readiness" && !after.passing && ageMs >= 0 && ageMs < periodMsOf(probe) && options.isEager?.();
-    schedule(prober, kind, isStarting || isAwaited ? Math.min(pauseMs, startingPauseMs({ ageMs, tookMs })) : pauseMs);
+    const watchedMs = beganMs - (prober.firstRunMs ??= beganMs);
+    const isAwaited = kind === "readiness" && !after.passing && watchedMs < periodMsOf(probe) && options.isEager?.();
+    const soonMs = startingPauseMs({ ageMs: isStarting ? ageMs : watchedMs, tookMs });
+    schedule(prober, kind, isStarting || isAwaited ? Math.min(pauseMs, soonMs) : pauseMs);
   }
 
   function end(containerId: string): void {
