@@ -66,6 +66,11 @@ const tools = {
   },
   // These files are added to those of `guest`.
   "guest-docker": { packages: ["docker.io"], withDependencies: true, binary: "usr/sbin/dockerd" },
+  "guest-network": {
+    packages: ["nftables", "wireguard-go"],
+    withDependencies: true,
+    binary: "usr/sbin/nft",
+  },
 } as const satisfies Record<string, Tool>;
 
 export type ToolName = keyof typeof tools;

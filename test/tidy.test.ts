@@ -281,6 +281,7 @@ const filesWithIo: readonly string[] = [
   "node/kubelet/server/{https-server,metrics-ports,sockets}.ts",
   "node/kubelet/shutdown/logind.ts",
   "node/network/{network,pool,probe,router-settings,wiring}.ts",
+  "node/network/paths/{keys,probe-packet,probe-sockets,state-file,wireguard-go}.ts",
   "node/network/firewall/{firewall,host-firewalls}.ts",
   "node/policy/nft-policy-table.ts",
   "node/proxy/dataplanes/**",

@@ -8,6 +8,7 @@ export { semanticallyEqual } from "./meta/equality.ts";
 export * from "./meta/fields.ts";
 export * from "./meta/hash.ts";
 export * from "./meta/heartbeats.ts";
+export * from "./meta/pod-paths.ts";
 export * from "./meta/sites.ts";
 export * from "./meta/intstr.ts";
 export * from "./meta/keep-pods.ts";

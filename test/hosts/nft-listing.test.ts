@@ -1,9 +1,10 @@
 /** Administrators save the rules of a machine with `nft list ruleset`, and firewalld reads them with the same library. */
 import { describe, expect, test } from "bun:test";
-import { cidrOf, ipFamilies } from "#lib/base/index.ts";
+import { cidrOf, formatCidr, ipFamilies } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { ensureRedirect } from "#node/dns/redirect.ts";
+import { overlayBatch } from "#node/network/overlay-rules.ts";
 import { tableBatch } from "#node/network/rules.ts";
 import type { SetDefinition } from "#node/policy/allowances.ts";
 import { NftPolicyTable } from "#node/policy/nft-policy-table.ts";
@@ -17,73 +18,86 @@ const { log } = createSystemWorld({ level: "error" });
 const prefixes = { IPv4: (net: number) => `10.${net}.0.`, IPv6: (net: number) => `fd00:${net}::` };
 
 describe.skipIf(cannotRun(noRoot))("the program nft", () => {
-  test.each([...ipFamilies])("reads back the rules of Services, pods, DNS and policies for %s", async (family) => {
-    await mustRun(["nft", "flush", "ruleset"]);
-    const at = (net: number, host: number) => prefixes[family](net) + host;
-    const rangeOf = (net: number) => cidrOf(`${at(net, 0)}/${family === "IPv4" ? 24 : 112}`);
-    const podCidr = rangeOf(42);
-    const serviceCidr = rangeOf(43);
-    const pod = at(42, 2);
+  test.each([...ipFamilies])(
+    "reads back the rules of Services, pods, tunnels, DNS and policies for %s",
+    async (family) => {
+      await mustRun(["nft", "flush", "ruleset"]);
+      const at = (net: number, host: number) => prefixes[family](net) + host;
+      const rangeOf = (net: number) => cidrOf(`${at(net, 0)}/${family === "IPv4" ? 24 : 112}`);
+      const podCidr = rangeOf(42);
+      const serviceCidr = rangeOf(43);
+      const pod = at(42, 2);
 
-    const endpoints = [2, 3].map((host) => ({ address: at(42, host), port: 8080, local: true }));
-    const target = { type: "endpoints", endpoints } as const;
-    const variants: readonly Partial<Frontend>[] = [
-      {},
-      { address: "" },
-      { affinitySeconds: 600, internalTarget: target },
-      { target: { type: "reject" } },
-      { target: { type: "drop" }, internalTarget: target },
-      { sourceRanges: [`${at(9, 0)}/24`], yieldsToPrograms: true },
-    ];
-    const frontends = variants.map((variant, index): Frontend => {
-      const { address = at(43, 1) } = variant;
-      const port = 80 + index;
-      return {
-        key: `${address}/TCP/${port}`,
-        address,
-        protocol: "TCP",
-        port,
-        servicePort: "",
-        affinitySeconds: 0,
-        target,
-        ...variant,
+      const endpoints = [2, 3].map((host) => ({ address: at(42, host), port: 8080, local: true }));
+      const target = { type: "endpoints", endpoints } as const;
+      const variants: readonly Partial<Frontend>[] = [
+        {},
+        { address: "" },
+        { affinitySeconds: 600, internalTarget: target },
+        { target: { type: "reject" } },
+        { target: { type: "drop" }, internalTarget: target },
+        { sourceRanges: [`${at(9, 0)}/24`], yieldsToPrograms: true },
+      ];
+      const frontends = variants.map((variant, index): Frontend => {
+        const { address = at(43, 1) } = variant;
+        const port = 80 + index;
+        return {
+          key: `${address}/TCP/${port}`,
+          address,
+          protocol: "TCP",
+          port,
+          servicePort: "",
+          affinitySeconds: 0,
+          target,
+          ...variant,
+        };
+      });
+      const layout = { table: "kubun", family, clusterCidr: podCidr, serviceCidr, markBit: 0x4000 };
+      await new NftDataplane({ ...layout, seesSockets: true, log }).replace(frontends);
+      new NftPacketCounters(family).replace(new Map([["web", frontends]]));
+
+      using socket = new NftSocket(family);
+      const portMappings = [{ protocol: "TCP", containerPort: 80, hostPort: 8080, hostIp: "" }] as const;
+      const network = { table: "kubun-pods", devicePrefix: "kub", podCidr, clusterCidr: podCidr };
+      socket.commit(tableBatch(network, [{ sandboxId: "a", addresses: [pod], portMappings }]));
+      const overlay = {
+        devices: { vxlan: "kub-vxlan", wireguard: "kub-wg" },
+        podCidrs: [podCidr],
+        clusterCidrs: [podCidr],
       };
-    });
-    const layout = { table: "kubun", family, clusterCidr: podCidr, serviceCidr, markBit: 0x4000 };
-    await new NftDataplane({ ...layout, seesSockets: true, log }).replace(frontends);
-    new NftPacketCounters(family).replace(new Map([["web", frontends]]));
+      const peers = [
+        { podCidr: formatCidr(rangeOf(44)), way: "vxlan", address: at(9, 1), port: 4000, nodeAddress: at(8, 1) },
+        { podCidr: formatCidr(rangeOf(45)), way: "wireguard", address: at(9, 2) },
+      ] as const;
+      socket.commit(overlayBatch(family, overlay, peers));
+      ensureRedirect(at(43, 10));
 
-    using socket = new NftSocket(family);
-    const portMappings = [{ protocol: "TCP", containerPort: 80, hostPort: 8080, hostIp: "" }] as const;
-    const network = { table: "kubun-pods", devicePrefix: "kub", podCidr, clusterCidr: podCidr };
-    socket.commit(tableBatch(network, [{ sandboxId: "a", addresses: [pod], portMappings }]));
-    ensureRedirect(at(43, 10));
+      const ranges = [{ first: podCidr.value, last: podCidr.value + 9n }];
+      const definitions = [
+        { type: "pods" },
+        { type: "blocks", ranges },
+        { type: "namedPorts" },
+        { type: "ports", ranges: [{ first: 6n * 65_536n + 80n, last: 6n * 65_536n + 90n }] },
+      ] as SetDefinition[];
+      const members = {
+        pods: [{ address: pod }],
+        namedPorts: [{ address: pod, port: { protocol: "TCP", number: 80 } }],
+      } as const;
+      const newSets = definitions.map((definition) => ({
+        name: `set-${definition.type}`,
+        definition,
+        members: members[definition.type as keyof typeof members] ?? [],
+      }));
+      const rules = [0, 1].map((index) => ({ peers: newSets[index]!, ports: newSets[index + 2]! }));
+      const chain = { name: "ingress-1", direction: "ingress", rules } as const;
+      const pods = [{ address: pod, before: undefined, after: { ingress: chain } }];
+      const all = { newSets, newChains: [chain], members: [], pods, oldChains: [], oldSets: [] };
+      new NftPolicyTable({ family, dnsAddress: at(43, 10) }).replace(all);
 
-    const ranges = [{ first: podCidr.value, last: podCidr.value + 9n }];
-    const definitions = [
-      { type: "pods" },
-      { type: "blocks", ranges },
-      { type: "namedPorts" },
-      { type: "ports", ranges: [{ first: 6n * 65_536n + 80n, last: 6n * 65_536n + 90n }] },
-    ] as SetDefinition[];
-    const members = {
-      pods: [{ address: pod }],
-      namedPorts: [{ address: pod, port: { protocol: "TCP", number: 80 } }],
-    } as const;
-    const newSets = definitions.map((definition) => ({
-      name: `set-${definition.type}`,
-      definition,
-      members: members[definition.type as keyof typeof members] ?? [],
-    }));
-    const rules = [0, 1].map((index) => ({ peers: newSets[index]!, ports: newSets[index + 2]! }));
-    const chain = { name: "ingress-1", direction: "ingress", rules } as const;
-    const pods = [{ address: pod, before: undefined, after: { ingress: chain } }];
-    const all = { newSets, newChains: [chain], members: [], pods, oldChains: [], oldSets: [] };
-    new NftPolicyTable({ family, dnsAddress: at(43, 10) }).replace(all);
-
-    const listing = await mustRun(["nft", "--stateless", "list", "ruleset"]);
-    await mustRun(["nft", "--json", "list", "ruleset"]);
-    await mustRun(["nft", "-f", "-"], { stdin: `flush ruleset\n${listing}` });
-    expect(await mustRun(["nft", "--stateless", "list", "ruleset"])).toBe(listing);
-  });
+      const listing = await mustRun(["nft", "--stateless", "list", "ruleset"]);
+      await mustRun(["nft", "--json", "list", "ruleset"]);
+      await mustRun(["nft", "-f", "-"], { stdin: `flush ruleset\n${listing}` });
+      expect(await mustRun(["nft", "--stateless", "list", "ruleset"])).toBe(listing);
+    },
+  );
 });

@@ -95,7 +95,7 @@ export class Sites implements AsyncDisposable {
   async expectApplication(): Promise<void> {
     for (const from of this.hosts) {
       for (const { name } of this.hosts.map(({ machine }) => machine)) {
-        const script = `timeout 20 wget -qO- http://${name}/large | wc -c`;
+        const script = `timeout 20 wget -qO- http://${name}.default/large | wc -c`;
         const tryBoth = async () => {
           expect((await this.kubectl("exec", from.machine.name, "--", "sh", "-c", script)).trim()).toBe("100000");
           return from.sh(

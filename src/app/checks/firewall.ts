@@ -1,6 +1,7 @@
 /** Tells the administrator how to open the ports of kubun, which opens none of them itself. */
 import { networkInterfaces } from "node:os";
 import { cidrHas, cidrOf, familyOf, formatCidr, isIp, isLoopbackIp, networkOf } from "#lib/base/index.ts";
+import { overlayPort } from "#node/network/index.ts";
 import { findOpening } from "#node/network/io.ts";
 import { clusterFamilies, nodeAddress } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -27,10 +28,10 @@ export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof
   const isElsewhere = isIp(peer) && familyOf(peer) === family && !cidrHas(network, peer);
   const tcp = (...numbers: readonly number[]) => numbers.map((number) => ({ protocol: "tcp", number }) as const);
   const wanted = [
-    ...[formatCidr(network), ...(isElsewhere ? [peer] : [])].map((from) => ({
-      ports: tcp(apiPort, kubeletPort, peerPort),
-      from,
-    })),
+    ...[formatCidr(network), ...(isElsewhere ? [peer] : [])].flatMap((from) => [
+      { ports: tcp(apiPort, kubeletPort, peerPort), from },
+      { ports: [{ protocol: "udp", number: overlayPort } as const], from },
+    ]),
     ...(disabled.has("ingress") ? [] : [{ ports: tcp(httpPort, httpsPort) }]),
   ];
   const openings = (await Promise.all(wanted.map((each) => findOpening({ family, ...each })))).flatMap(

@@ -235,6 +235,12 @@ const cluster = {
     default: "10.42.0.0/16",
     read: read.cidrOfEachFamily([48, 112]),
   },
+  podNetwork: {
+    flag: "--pod-network <way>",
+    description: "how the packets of pods reach other nodes",
+    default: "auto",
+    ...read.choice("auto", "routes", "vxlan", "wireguard"),
+  },
   serviceCidr: {
     flag: "--service-cidr <cidr>",
     description: `addresses of Services (default: ${serviceCidrs.IPv4}, ${serviceCidrs.IPv6}, as --pod-cidr has families)`,

@@ -2,7 +2,15 @@
  * `agent status`: the health of this node and of the cluster. The data about the node comes from the data directory and
  * the admin socket, so it is there even if the API server is down. The exit code is 1 if there is a problem.
  */
-import { formatHumanDuration, internalAddressOf, isConditionTrue, isReason, podSummary } from "#api/index.ts";
+import {
+  formatHumanDuration,
+  internalAddressOf,
+  isConditionTrue,
+  isReason,
+  type PodPath,
+  podPathsOf,
+  podSummary,
+} from "#api/index.ts";
 import { type ClusterState, explainProblem, findProblems, type Problem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
@@ -22,6 +30,7 @@ import { hasKubeconfig, readWorkerState, type ServerLine } from "../diagnosis/wo
 import { describeError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
+import { formatPodPaths } from "../output/pod-paths.ts";
 import { formatProblem } from "../output/problems.ts";
 import { formatTable } from "../output/table.ts";
 import { asTyped, paragraph } from "../output/text.ts";
@@ -67,6 +76,8 @@ export interface NodeLine {
   readonly address: string;
   readonly version: string;
   readonly runtime: string;
+  /** `podNetwork` says how the pods of the node reach those of other nodes. It is absent on a node that is alone. */
+  readonly podNetwork?: readonly PodPath[];
 }
 
 export interface PodLine {
@@ -74,7 +85,7 @@ export interface PodLine {
   readonly status: string;
 }
 
-export interface WorkerStatus {
+export interface WorkerStatus extends Pick<NodeLine, "podNetwork"> {
   readonly servers: readonly ServerLine[];
   /** A server has answered a request of this node that needs a quorum. */
   readonly reachesApi: boolean;
@@ -155,7 +166,11 @@ async function workerStatus(dataDirectory: string, file: NodeFile): Promise<Stat
   const problems = findProblems({ ...state, localNode }, { nowMs: Date.now() })
     .filter(({ object }) => object.kind === "Node")
     .map((each) => ({ ...each, ...explainProblem(each) }));
-  const worker = { servers, reachesApi: known !== undefined, ...(known && { pods: summarisePods(known.pods) }) };
+  const worker = {
+    servers,
+    reachesApi: known !== undefined,
+    ...(known && { pods: summarisePods(known.pods), ...podNetworkOf(known.node) }),
+  };
   return { healthy: worker.reachesApi && node.agent !== undefined && problems.length === 0, node, worker, problems };
 }
 
@@ -215,7 +230,13 @@ function nodeLine(node: Node): NodeLine {
     address: internalAddressOf(node) ?? "",
     version: status?.nodeInfo?.kubeletVersion ?? "",
     runtime: status?.nodeInfo?.containerRuntimeVersion ?? "",
+    ...podNetworkOf(node),
   };
+}
+
+function podNetworkOf(node: Node): Pick<NodeLine, "podNetwork"> {
+  const podNetwork = podPathsOf(node);
+  return podNetwork.length > 0 ? { podNetwork } : {};
 }
 
 /** Pods that have ended or are being deleted do not count as not ready. */
@@ -242,6 +263,7 @@ export function formatStatus({ cluster, healthy, node, problem, problems, worker
     ...(node ? [formatNode(node)] : []),
     ...(cluster ? [formatCluster(cluster)] : []),
     ...(worker ? [formatWorker(worker, node?.agent?.components)] : []),
+    formatPodPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
     ...(problem === undefined ? [] : [line("API server", problem)]),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),

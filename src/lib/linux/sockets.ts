@@ -20,6 +20,11 @@ const TCP_WINDOW_CLAMP = 10;
 const TCP_NOTSENT_LOWAT = 25;
 const IPPROTO_IPV6 = 41;
 const IPV6_V6ONLY = 26;
+const ipOptions = [
+  { level: 0, hops: 2, mtuDiscovery: 10, receiveErrors: 11 },
+  { level: IPPROTO_IPV6, hops: 16, mtuDiscovery: 23, receiveErrors: 25 },
+] as const;
+const PMTUDISC_PROBE = 3;
 const SCM_RIGHTS = 1;
 const MSG_DONTWAIT = 0x40;
 const MSG_CMSG_CLOEXEC = 0x40000000;
@@ -40,7 +45,7 @@ export function openServerSocket({ protocol, address, port }: SocketAddress): nu
       setOption(fd, SOL_SOCKET, SO_REUSEADDR, 1);
       setOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsentBytesMax);
     }
-    const name = encodeAddress(address, port);
+    const name = encodeSocketAddress(address, port);
     systemCall("bind", what, fd, arena.bytes(name), name.length);
     if (protocol === "tcp") systemCall("listen", what, fd, backlog);
     return fd;
@@ -72,9 +77,21 @@ export function unacknowledgedBytes(fd: number): number {
 /** A datagram that cannot be sent is lost, as it could be on its way. */
 export function sendDatagram(fd: number, bytes: Uint8Array, to: Omit<SocketAddress, "protocol">): void {
   const arena = new Arena();
-  const name = encodeAddress(to.address, to.port);
+  const name = encodeSocketAddress(to.address, to.port);
   trySystemCall("sendto", fd, arena.bytes(bytes), bytes.length, MSG_DONTWAIT, arena.bytes(name), name.length);
   arena.release();
+}
+
+/**
+ * The datagrams of the socket are never fragmented, whatever the kernel has learnt about their path. An ICMP error for one of
+ * them does not make the next send fail.
+ */
+export function prepareForProbes(fd: number, { hopsMax }: { readonly hopsMax: number }): void {
+  for (const { level, hops, mtuDiscovery, receiveErrors } of ipOptions) {
+    setOption(fd, level, hops, hopsMax);
+    setOption(fd, level, mtuDiscovery, PMTUDISC_PROBE);
+    setOption(fd, level, receiveErrors, 0);
+  }
 }
 
 /** Returns the two ends of a channel for `sendFile` and `receiveFile`. */
@@ -124,7 +141,7 @@ function setOption(fd: number, level: number, name: number, value: number): void
 }
 
 /** Returns a `struct sockaddr_in` or `struct sockaddr_in6`. */
-function encodeAddress(address: string, port: number): Uint8Array {
+export function encodeSocketAddress(address: string, port: number): Uint8Array {
   const family = familyOf(address);
   const bytes = Buffer.alloc(family === "IPv4" ? 16 : 28);
   bytes.writeUInt16LE(families[family]);

@@ -8,3 +8,5 @@ export { RouteSocket, RTPROT_KERNEL, RTPROT_KUBUN } from "./route.ts";
 export type { Link, Route, RouteRequest, Scope } from "./route.ts";
 export { isErrno, NetlinkError } from "./socket.ts";
 export { kernelHas, readSysctl, writeSysctl } from "./sysctl.ts";
+export { changeWireGuard, kernelHasWireGuard, readWireGuard } from "./wireguard.ts";
+export type { WireGuardChange, WireGuardPeerChange, WireGuardState } from "./wireguard.ts";

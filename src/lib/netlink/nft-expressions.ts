@@ -66,6 +66,20 @@ export const loadAddress = (family: IpFamily, side: "source" | "destination", in
 export const loadDestinationPort = (into: number): Expression =>
   payload({ into, base: "transport", offset: 2, length: 2 });
 
+/** Writes a port into the UDP header. A checksum of zero means that there is none, and must not be updated. */
+export const storeUdpPort = (options: {
+  readonly from: number;
+  readonly offset: number;
+  readonly hasChecksum: boolean;
+}): Expression =>
+  expression("payload", (writer) => {
+    writer.attributeU32be(5, options.from);
+    writer.attributeU32be(2, bases.transport);
+    writer.attributeU32be(3, options.offset);
+    writer.attributeU32be(4, 2);
+    if (options.hasChecksum) writer.attributeU32be(6, 1).attributeU32be(7, 6);
+  });
+
 const metaKeys = { mark: 3, iif: 4, oif: 5, iifname: 6, oifname: 7, nfproto: 15, l4proto: 16 } as const;
 
 export const loadMeta = (key: keyof typeof metaKeys, into: number): Expression =>
@@ -212,6 +226,12 @@ export const destinationNat = (
     writer.attributeU32be(5, options.port);
   });
 
+/** The source becomes the address in the register. */
+export const sourceNat = (family: IpFamily, address: number): Expression =>
+  expression("nat", (writer) =>
+    writer.attributeU32be(1, 0).attributeU32be(2, familyNumbers[family]).attributeU32be(3, address),
+  );
+
 /** Source becomes an address of the outgoing device. */
 export const masquerade = (): Expression => expression("masq", () => undefined);
 
@@ -317,12 +337,21 @@ export const isFamily = (family: IpFamily, scratch: number): Expression[] => [
   compare(scratch, "==", Uint8Array.of(familyNumbers[family])),
 ];
 
-export const isForPort = (protocol: "tcp" | "udp", port: number, scratch: number): Expression[] => [
+export const isProtocol = (protocol: "tcp" | "udp", scratch: number): Expression[] => [
   loadMeta("l4proto", scratch),
   compare(scratch, "==", Uint8Array.of(protocol === "tcp" ? 6 : 17)),
-  loadDestinationPort(scratch),
-  compare(scratch, "==", Uint8Array.of(port >> 8, port & 255)),
 ];
+
+const hasPortAt =
+  (offset: number) =>
+  (protocol: "tcp" | "udp", port: number, scratch: number): Expression[] => [
+    ...isProtocol(protocol, scratch),
+    payload({ into: scratch, base: "transport", offset, length: 2 }),
+    compare(scratch, "==", Uint8Array.of(port >> 8, port & 255)),
+  ];
+
+export const isFromPort = hasPortAt(0);
+export const isForPort = hasPortAt(2);
 
 /**
  * Reads the expressions of a rule, and says what it does with every packet. A rejection for one protocol or family counts,

@@ -17,6 +17,8 @@ const RTM = {
   deleteRoute: 25,
   getRoute: 26,
   newNeighbour: 28,
+  newRule: 32,
+  deleteRule: 33,
 } as const;
 const IFLA = {
   address: 1,
@@ -38,7 +40,20 @@ const IFF_RUNNING = 0x40;
 const IFA = { address: 1, local: 2, lifetimes: 6 } as const;
 const IFA_F_NODAD = 2;
 const forever = 0xffffffff;
-const RTA = { destination: 1, interface: 4, gateway: 5, preferredSource: 7, tunnelType: 21, tunnel: 22 } as const;
+const RTA = {
+  destination: 1,
+  interface: 4,
+  gateway: 5,
+  preferredSource: 7,
+  metrics: 8,
+  table: 15,
+  tunnelType: 21,
+  tunnel: 22,
+} as const;
+const RTAX = { lock: 1, mtu: 2 } as const;
+const RTN = { unicast: 1, local: 2, blackhole: 6 } as const;
+const FRA = { source: 2, priority: 6, table: 15, protocol: 21 } as const;
+const FR_ACT_TO_TBL = 1;
 /** Packets get an outer IP header, for devices that take it from the route. */
 const LWTUNNEL_ENCAP = { IPv4: 2, IPv6: 4 } as const;
 const LWTUNNEL_IP = { id: 1, destination: 2, source: 3, flags: 6 } as const;
@@ -47,7 +62,10 @@ const IFLA_VXLAN = { learning: 7, port: 15, collectMetadata: 25 } as const;
 const NDA = { destination: 1, linkLayerAddress: 2 } as const;
 const NUD_PERMANENT = 0x80;
 const RTNH_F_ONLINK = 4;
+/** The header has this number for each table above 255. */
+const RT_TABLE_COMPAT = 252;
 const RT_TABLE_MAIN = 254;
+const RT_TABLE_LOCAL = 255;
 
 /** `RTPROT_KUBUN` marks kubun's routes, so that left-over ones can be found. `ip route` shows it as `proto 86`. */
 export const RTPROT_KUBUN = 86;
@@ -61,6 +79,8 @@ export type Scope = keyof typeof scopes;
 export interface Link {
   readonly index: number;
   readonly name: string;
+  /** `kind` is like `veth` or `tun`. It is empty for a network card. */
+  readonly kind: string;
   readonly up: boolean;
   /** Both ends are up, and the kernel has started the queue. */
   readonly running: boolean;
@@ -90,8 +110,19 @@ export interface RouteRequest {
    * For a device of `addVxlan`, `tunnel` names the network and the machine to which the packets go, of either family.
    */
   readonly tunnel?: { readonly id: number; readonly destination: string; readonly source?: string | undefined };
-  /** With `local`, packets to the destination are delivered to this machine. */
-  readonly type?: "unicast" | "local";
+  /** With `local`, packets to the destination are delivered to this machine. With `blackhole`, they are dropped. */
+  readonly type?: keyof typeof RTN;
+  /** The default is the MTU of the device. */
+  readonly mtu?: number | undefined;
+  /** The default is the main table. */
+  readonly table?: number;
+}
+
+/** Packets from the range `source` look for a route in `table` first. */
+interface RoutingRule {
+  readonly source: string;
+  readonly table: number;
+  readonly priority: number;
 }
 
 interface AddressRequest {
@@ -314,12 +345,28 @@ export class RouteSocket implements Disposable {
     );
   }
 
-  /**
-   * Returns the next machine on the way to an address. Returns undefined if the address is on the same segment. Throws
-   * ENETUNREACH.
-   */
-  gatewayTo(address: string): string | undefined {
-    return this.#routeTo(address).gateway;
+  /** Returns false if the kernel refuses the gateway. */
+  setRouteIfValid(route: RouteRequest): boolean {
+    return this.#unless(["EINVAL", "ENETUNREACH", "EHOSTUNREACH"], () => this.setRoute(route));
+  }
+
+  /** Returns false when it was there already. */
+  addRule(rule: RoutingRule): boolean {
+    const flags = NLM_F.create | NLM_F.exclusive;
+    return this.#unless(["EEXIST"], () =>
+      this.#netlink.change(`add routing rule from ${rule.source}`, RTM.newRule, flags, (writer) =>
+        ruleBody(writer, rule),
+      ),
+    );
+  }
+
+  /** Returns false when it was not there, as in a kernel without such rules. */
+  deleteRule(rule: RoutingRule): boolean {
+    return this.#unless(["ENOENT", "EOPNOTSUPP", "EAFNOSUPPORT"], () =>
+      this.#netlink.change(`delete routing rule from ${rule.source}`, RTM.deleteRule, 0, (writer) =>
+        ruleBody(writer, rule),
+      ),
+    );
   }
 
   /** Returns the address from which this machine sends to another one, or undefined if no route leads there. */
@@ -346,11 +393,11 @@ export class RouteSocket implements Disposable {
     return decodeRoute(answer);
   }
 
-  /** Returns the unicast routes of the main table. */
-  routes(family: IpFamily): Route[] {
+  /** Returns the unicast routes of a table. */
+  routes(family: IpFamily, table = RT_TABLE_MAIN): Route[] {
     return this.#netlink
       .dump("list routes", RTM.getRoute, (writer) => writer.u8(familyNumbers[family], 0, 0, 0, 0, 0, 0, 0).u32(0))
-      .filter(({ body }) => body[0] === familyNumbers[family] && body[4] === RT_TABLE_MAIN)
+      .filter(({ body }) => body[0] === familyNumbers[family] && body[7] === RTN.unicast && tableOf(body) === table)
       .map(decodeRoute);
   }
 
@@ -396,9 +443,12 @@ function decodeLink(message: Message): Link {
   const name = attributes.get(IFLA.name);
   const mtu = attributes.get(IFLA.mtu);
   const peer = attributes.get(IFLA.link);
+  const info = attributes.get(IFLA.linkInfo);
+  const kind = info && decodeAttributes(info).get(IFLA_INFO.kind);
   return {
     index: decodeU32(message.body.subarray(4)),
     name: name === undefined ? "" : decodeString(name),
+    kind: kind === undefined ? "" : decodeString(kind),
     up: (decodeU32(message.body.subarray(8)) & IFF_UP) !== 0,
     running: (decodeU32(message.body.subarray(8)) & IFF_RUNNING) !== 0,
     mtu: mtu === undefined ? 0 : decodeU32(mtu),
@@ -430,15 +480,22 @@ const scopeAny = 255;
 
 function routeScope(route: RouteRequest): number {
   if (route.type === "local") return scopes.host;
-  return route.gateway === undefined ? scopes.link : scopes.universe;
+  return route.gateway === undefined && route.type !== "blackhole" ? scopes.link : scopes.universe;
 }
 
 function routeBody(writer: MessageWriter, route: RouteRequest, scope = routeScope(route)): void {
   const { family, address, prefixLength } = splitPrefix(route.destination);
-  const local = route.type === "local";
-  const table = local ? 255 : RT_TABLE_MAIN;
-  writer.u8(familyNumbers[family], prefixLength, 0, 0, table, RTPROT_KUBUN, scope, local ? 2 : 1);
+  const { type = "unicast", table = type === "local" ? RT_TABLE_LOCAL : RT_TABLE_MAIN, mtu } = route;
+  writer.u8(familyNumbers[family], prefixLength, 0, 0, 0, RTPROT_KUBUN, scope, RTN[type]);
   writer.u32(route.onlink === true ? RTNH_F_ONLINK : 0);
+  writer.attributeU32(RTA.table, table);
+  if (mtu !== undefined) {
+    writer.nested(RTA.metrics, () => {
+      // Older kernels forward IPv6 by the MTU of a route only if that is locked.
+      if (family === "IPv6") writer.attributeU32(RTAX.lock, 1 << RTAX.mtu);
+      writer.attributeU32(RTAX.mtu, mtu);
+    });
+  }
   if (prefixLength > 0) writer.attribute(RTA.destination, address);
   if (route.interfaceIndex !== undefined) writer.attributeU32(RTA.interface, route.interfaceIndex);
   if (route.gateway !== undefined) writer.attribute(RTA.gateway, ipBytes(route.gateway));
@@ -455,6 +512,17 @@ function routeBody(writer: MessageWriter, route: RouteRequest, scope = routeScop
     if (outer === "IPv6") writer.attribute(LWTUNNEL_IP.flags, Uint8Array.of(0, TUNNEL_CSUM));
   });
 }
+
+function ruleBody(writer: MessageWriter, { source, table, priority }: RoutingRule): void {
+  const { family, address, prefixLength } = splitPrefix(source);
+  writer.u8(familyNumbers[family], 0, prefixLength, 0, 0, 0, 0, FR_ACT_TO_TBL).u32(0);
+  writer.attribute(FRA.source, address).attributeU32(FRA.priority, priority).attributeU32(FRA.table, table);
+  // systemd-networkd deletes the rules of all other origins.
+  writer.attributeU8(FRA.protocol, RTPROT_KERNEL);
+}
+
+const tableOf = (body: Uint8Array): number =>
+  body[4] === RT_TABLE_COMPAT ? decodeU32(decodeAttributes(body.subarray(12)).get(RTA.table)!) : body[4]!;
 
 function decodeRoute(message: Message): Route {
   const attributes = decodeAttributes(message.body.subarray(12));

@@ -37,7 +37,7 @@ const hints: Readonly<Record<string, string>> = {
 export const isErrno = (error: unknown, ...codes: readonly string[]): boolean =>
   (error instanceof NetlinkError || error instanceof SystemCallError) && codes.includes(error.code);
 
-export const NETLINK = { route: 0, netfilter: 12 } as const;
+export const NETLINK = { route: 0, netfilter: 12, generic: 16 } as const;
 
 const AF_NETLINK = 16;
 const SOCK_RAW_CLOEXEC = 3 | 0o2000000;

@@ -43,7 +43,7 @@ export function parseSnapshot(text: string): Map<string, string> {
 
 /** Other parts of these statuses change all the time, and a node that works alone does not need them. */
 const neededStatus: Readonly<Record<string, (object: never) => unknown>> = {
-  nodes: ({ status }: Node) => [status?.addresses, status?.daemonEndpoints],
+  nodes: ({ status }: Node) => [status?.addresses, status?.daemonEndpoints, status?.declaredFeatures],
   pods: ({ status }: Pod) => [status?.phase, status?.podIPs, status?.startTime],
   servicetraffic: () => undefined,
 };

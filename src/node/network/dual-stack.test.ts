@@ -134,7 +134,9 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
       using route = new RouteSocket();
       route.setRoute({ destination: "::/0", gateway: router });
       own.setPeers(
-        ranges.split(",").map((podCidr, _, [firstPodCidr]) => ({ podCidr, firstPodCidr: firstPodCidr!, ...way })),
+        ranges
+          .split(",")
+          .map((podCidr, _, [firstPodCidr]) => ({ podCidr, firstPodCidr: firstPodCidr!, way: "vxlan", ...way })),
       );
     };
     const a = await pod("a");
@@ -171,7 +173,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
 
   test("the machine keeps following its router, and destroy leaves nothing", async () => {
     await pod("a", hostPort(8080));
-    network.setPeers([{ podCidr: "fd00:42:0:1::/64", address: uplink.machineAddress }]);
+    network.setPeers([{ podCidr: "fd00:42:0:1::/64", way: "routes", address: uplink.machineAddress }]);
     const settings = () => ["all/forwarding", "uplink/accept_ra"].map((name) => readSysctl(`net/ipv6/conf/${name}`));
     expect(settings()).toEqual(["1", "2"]);
     await newNetwork(podCidrs[0], directory).destroy();

@@ -3,7 +3,6 @@ import {
   addressBits,
   cidrContains,
   cidrHas,
-  cidrOf,
   cidrSize,
   formatCidr,
   formatIp,
@@ -11,15 +10,7 @@ import {
   type IpFamily,
   type Logger,
 } from "#lib/base/index.ts";
-import {
-  isErrno,
-  kernelHas,
-  NftBatch,
-  NftSocket,
-  readSysctl,
-  type RouteSocket,
-  RTPROT_KUBUN,
-} from "#lib/netlink/index.ts";
+import { isErrno, kernelHas, NftBatch, NftSocket, readSysctl, type RouteSocket } from "#lib/netlink/index.ts";
 import { gatewayOf } from "./ranges.ts";
 import { addHostPorts, type NetworkRules, removeHostPorts, tableBatch } from "./rules.ts";
 import { HostFirewalls } from "./firewall/host-firewalls.ts";
@@ -146,18 +137,9 @@ export class FamilyNetwork {
     }
   }
 
-  /** Deletes kubun's routes to pods of other nodes: those inside the cluster's CIDR, through a gateway. */
-  deletePeerRoutes(route: RouteSocket, kept: ReadonlySet<string>): void {
-    for (const { destination, protocol, gateway } of route.routes(this.family)) {
-      if (protocol !== RTPROT_KUBUN || gateway === undefined || kept.has(destination)) continue;
-      if (cidrContains(this.#options.clusterCidr, cidrOf(destination))) route.deleteRoute({ destination });
-    }
-  }
-
   /** Works without `start`. */
   async destroy(route: RouteSocket, loopback: number | undefined): Promise<void> {
     if (!kernelHas(this.family)) return;
-    this.deletePeerRoutes(route, new Set());
     this.#deleteTables(this.#tables());
     await this.#firewalls.withdraw(this.#traffic);
     if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });

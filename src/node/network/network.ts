@@ -26,11 +26,12 @@ import {
 import { type Listener, parseListeners } from "./listeners.ts";
 import { digestOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
 import { besidePrograms, hostPortConflict, isReserved, type Reserved } from "./rules.ts";
-import type { AttachRequest, PeerNode, PodNetwork } from "./types.ts";
+import type { AttachRequest, PeerRoute, PodNetwork, Probing } from "./types.ts";
 import { FamilyNetwork } from "./family-network.ts";
 import type { OwnPort } from "./firewall/plan.ts";
 import { PodProbe, type ProbeRole } from "./probe.ts";
-import { type OverlayOptions, setOverlay } from "./overlay.ts";
+import { noProbing, Overlay } from "./overlay.ts";
+import { ipv6MtuMin } from "./paths/forwarding.ts";
 import { AddressPool, type Reservation } from "./pool.ts";
 import { findUplinks } from "./uplinks.ts";
 import { hostMacOf, wirePod } from "./wiring.ts";
@@ -53,6 +54,8 @@ export interface PodNetworkOptions {
   readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
   /** The firewalls of the machine are made to let pods reach these ports of the node. */
   readonly ownPorts?: readonly OwnPort[];
+  /** From `start` on, no packet for a pod of another node leaves in the clear. */
+  readonly mustEncrypt?: boolean;
 }
 
 export interface NodePodNetwork extends PodNetwork {
@@ -60,13 +63,16 @@ export interface NodePodNetwork extends PodNetwork {
    * `gateways` has the node's address for its pods in each IP family, e.g. `10.42.0.1`. They are on `lo` after `start`.
    */
   readonly gateways: readonly string[];
+  readonly podCidrs: readonly string[];
+  /** `mtu` is the MTU of pods. */
+  readonly mtu: number;
+  /** The device with this name must exist before `setPeers` gets a route through WireGuard. */
+  readonly wireguardDevice: string;
   /**
-   * Sets the routes to the pods of other nodes and removes all former ones: direct ones to nodes on the same segment,
-   * through VXLAN to all others. Throws when some routes could not be set; all others are in force.
+   * Sets the routes to the pods of other nodes and removes all former ones. Throws when some routes could not be set; all
+   * others are in force.
    */
-  setPeers(peers: readonly PeerNode[]): void;
-  /** Says whether the way to the node with this address is a tunnel. */
-  isTunnelled(address: string): boolean;
+  setPeers(peers: readonly PeerRoute[], probing?: Probing): void;
   /** Says whether a pod has this TCP port of the node, on any address. */
   hasHostPort(port: number): boolean;
   /** The next `repairHost` admits the pods of all nodes to these TCP ports of the first of `gateways`, in place of the former ones. */
@@ -87,8 +93,6 @@ export interface NodePodNetwork extends PodNetwork {
 const loopbackDevice = "lo";
 const problemsOfOneKindMax = 3;
 const ethernetMtu = 1_500;
-/** The kernel turns IPv6 off on a device with a smaller MTU (RFC 8200). */
-const ipv6MtuMin = 1_280;
 /**
  * Deleting a device blocks for some 15 ms. Usually the pod's namespace ends right after `detach`, and the kernel
  * deletes the device in the background. So `detach` only removes the route, and devices that are left are deleted
@@ -104,6 +108,10 @@ class RoutedPodNetwork implements NodePodNetwork {
   readonly gateways: readonly string[];
   readonly echoAddresses: readonly string[];
   readonly proberAddresses: readonly string[];
+  readonly podCidrs: readonly string[];
+  readonly wireguardDevice: string;
+  readonly #overlay: Overlay;
+  readonly #tunnelDevices: readonly string[];
   readonly #options: PodNetworkOptions;
   readonly #pool: AddressPool;
   readonly #families: readonly FamilyNetwork[];
@@ -117,7 +125,6 @@ class RoutedPodNetwork implements NodePodNetwork {
   #strayRoutes: readonly string[] = [];
   #failedRepairs: readonly string[] = [];
   #peerAddresses: ReadonlySet<string> = new Set();
-  #tunnelled: ReadonlySet<string> = new Set();
 
   constructor(options: PodNetworkOptions) {
     const { world, directory, ownPorts = [] } = options;
@@ -133,6 +140,11 @@ class RoutedPodNetwork implements NodePodNetwork {
     this.gateways = this.#families.map(({ gateway }) => gateway);
     this.echoAddresses = podCidrs.map(echoAddressOf);
     this.proberAddresses = podCidrs.map(proberAddressOf);
+    const devices = { vxlan: `${devicePrefix}-vxlan`, wireguard: `${devicePrefix}-wg` };
+    this.podCidrs = podCidrs.map(formatCidr);
+    this.wireguardDevice = devices.wireguard;
+    this.#overlay = new Overlay({ devices, podCidrs, clusterCidrs });
+    this.#tunnelDevices = Object.values(devices);
     this.#options = options;
     this.#devicePrefix = devicePrefix;
     this.#reserved = reserved;
@@ -312,40 +324,21 @@ class RoutedPodNetwork implements NodePodNetwork {
     this.#families[0]!.setGatewayPorts(ports);
   }
 
-  isTunnelled(address: string): boolean {
-    return this.#tunnelled.has(address);
+  get mtu(): number {
+    return this.#mtu;
   }
 
-  setPeers(peers: readonly PeerNode[]): void {
+  setPeers(peers: readonly PeerRoute[], probing = noProbing): void {
     const route = this.#started();
-    const wanted = new Map(peers.map((peer) => [formatCidr(cidrOf(peer.podCidr)), peer]));
-    const problems: unknown[] = [];
-    const remote: PeerNode[] = [];
-    for (const [destination, peer] of wanted) {
-      // Other nodes know this node by this address. Packets that it only passes on have another one.
-      const preferredSource = this.#gatewayFor(destination);
-      if (preferredSource === undefined) continue;
-      try {
-        if (familyOf(peer.address) === familyOf(destination) && route.gatewayTo(peer.address) === undefined) {
-          route.setRoute({ destination, gateway: peer.address, preferredSource });
-        } else remote.push({ ...peer, podCidr: destination });
-      } catch (error) {
-        // An unreachable node must not prevent the routes to the others.
-        problems.push(error);
-      }
-    }
-    this.#tunnelled = new Set(remote.map(({ address }) => address));
-    this.#peerAddresses = new Set(peers.map(({ address }) => address));
-    const direct = this.#peerAddresses.difference(this.#tunnelled);
+    const addresses = new Set(peers.map(({ address }) => address));
+    const hasNewAddress = !addresses.isSubsetOf(this.#peerAddresses);
+    this.#peerAddresses = addresses;
+    if (hasNewAddress) this.#followUplinks(route);
+    const direct = new Set(peers.filter(({ way }) => way === "routes").map(({ address }) => address));
     for (const family of this.#families) family.setDirectPeers([...direct].sort());
-    try {
-      setOverlay(route, this.#overlay(), remote);
-    } catch (error) {
-      problems.push(error);
-    }
-    for (const family of this.#families) family.deletePeerRoutes(route, new Set(wanted.keys()));
-    if (problems.length > 0)
-      throw new AggregateError(problems, `${problems.length} routes to other nodes cannot be set`);
+    const { mustEncrypt = false } = this.#options;
+    const errors = this.#overlay.apply(route, { ...probing, peers, mtu: this.#mtu, mustEncrypt });
+    if (errors.length > 0) throw new AggregateError(errors, `${errors.length} routes to other nodes cannot be set`);
   }
 
   async destroy(): Promise<void> {
@@ -355,7 +348,8 @@ class RoutedPodNetwork implements NodePodNetwork {
       this.#cancelReap?.();
       this.#cancelReap = undefined;
       route.deleteLinkGroup(this.#reapGroup);
-      setOverlay(route, this.#overlay(), []);
+      const [error] = this.#overlay.apply(route, { ...noProbing, peers: [], mtu: this.#mtu, mustEncrypt: false });
+      if (error !== undefined) throw error;
       for (const family of this.#families) await family.destroy(route, route.link(loopbackDevice)?.index);
       this.#pool.load();
       this.#pool.clear();
@@ -379,7 +373,8 @@ class RoutedPodNetwork implements NodePodNetwork {
     for (const family of this.#families) family.start(route, loopback.index, this.#pool.list());
     this.#followUplinks(route);
     const inUse = new Set([...this.#pool.list()].map((reservation) => this.#device(reservation)));
-    inUse.add(this.#overlay().name);
+    for (const device of this.#tunnelDevices) inUse.add(device);
+    if (this.#options.mustEncrypt) this.#overlay.closeClearWays(route);
     this.#discard(route, (device) => !inUse.has(device));
   }
 
@@ -420,16 +415,6 @@ class RoutedPodNetwork implements NodePodNetwork {
   /** Returns the gateway in the family of an address or range, or undefined if the node lacks that family. */
   #gatewayFor(address: string): string | undefined {
     return this.gateways.find((gateway) => familyOf(gateway) === familyOf(address));
-  }
-
-  #overlay(): OverlayOptions {
-    const { podCidr, clusterCidr } = this.#options;
-    return {
-      name: `${this.#devicePrefix}-vxlan`,
-      podCidrs: cidrsOf(podCidr),
-      clusterCidrs: cidrsOf(clusterCidr),
-      mtu: this.#mtu,
-    };
   }
 
   /** A name has room for seven more digits. */

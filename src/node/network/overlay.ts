@@ -1,129 +1,242 @@
 /**
- * Ways to nodes that are not on the same network segment, through VXLAN (RFC 7348). All of them share one device. The route to
- * the pods of a node says to which machine its packets go, so the device learns nothing and needs no table of addresses.
+ * The routes to the pods of other nodes, and the devices and rules of the tunnels.
  *
- *     10.42.1.0/24 encap ip id 1 dst <node> via 10.42.1.0 dev <device> onlink
+ *     10.42.1.0/24 via <node>                                                   a plain route
+ *     10.42.2.0/24 encap ip id 1 dst <node> via 10.42.2.0 dev <vxlan> onlink    VXLAN (RFC 7348)
+ *     10.42.3.0/24 dev <wireguard>                                              WireGuard
+ *     blackhole 10.42.0.0/16                                                    nothing leaves by the default route
  *
- * The MAC address of a node follows from the first range of its pods, so nodes need not ask for it. Packets of either IP
- * family can travel in packets of either family.
+ * A route of VXLAN says to which machine its packets go, so the device learns nothing and needs no table of addresses. Packets
+ * of either IP family can travel in packets of either family.
  */
 import {
   type Cidr,
+  cidrContains,
   cidrOf,
   familyOf,
+  formatCidr,
   formatIp,
   hostCidr,
-  ipBytes,
   ipFamilies,
   type IpFamily,
 } from "#lib/base/index.ts";
-import { type Expression, kernelHas, nft, NftBatch, NftSocket, type RouteSocket } from "#lib/netlink/index.ts";
+import {
+  kernelHas,
+  NftBatch,
+  NftSocket,
+  type RouteRequest,
+  type RouteSocket,
+  RTPROT_KUBUN,
+} from "#lib/netlink/index.ts";
 import { overlayPort } from "./overlay-port.ts";
-import { digestOf, gatewayOf } from "./ranges.ts";
-import type { PeerNode } from "./types.ts";
+import { macOf, macOfPeer, networkIdOf, overlayBatch, type OverlayLayout } from "./overlay-rules.ts";
+import { innerMtu, ipv6MtuMin } from "./paths/forwarding.ts";
+import { gatewayOf } from "./ranges.ts";
+import type { PeerRoute, Probing } from "./types.ts";
 
-export interface OverlayOptions {
-  /** `name` is the name of the device, and of the nf_tables tables. */
-  readonly name: string;
-  readonly podCidrs: readonly Cidr[];
-  /** The pods of all nodes have their addresses in these ranges. */
-  readonly clusterCidrs: readonly Cidr[];
+/**
+ * Only packets from certain addresses see these tables of routes. Probes
+ * try a plain route before pods use it. Pods reach nodes behind NAT through a tunnel, and programs of the machine do not.
+ */
+const tables = { trials: 8_476, nodes: 8_472 } as const;
+const rulePriorities = { trials: 86, nodes: 87 } as const;
+const tunnels = ["vxlan", "wireguard"] as const;
+type Tunnel = (typeof tunnels)[number];
+
+export const noProbing: Probing = { trials: [], probesTunnels: false };
+
+export interface OverlayState extends Probing {
+  readonly peers: readonly PeerRoute[];
   /** `mtu` is the MTU of the devices that lead to the other nodes. */
   readonly mtu: number;
+  readonly mustEncrypt: boolean;
 }
 
-/** The overhead consists of the outer IP header (20 or 40), UDP (8), VXLAN (8) and inner Ethernet (14). */
-const overheadBytes = { IPv4: 50, IPv6: 70 } as const;
-const networkId = 1;
+export class Overlay {
+  readonly #layout: OverlayLayout;
+  /** Each entry describes the content and the identity of a table in the kernel. */
+  readonly #committed = new Map<IpFamily, string>();
+  /** These tables of routes are known to be empty and to have no rule. */
+  readonly #unused = new Set<string>();
 
-/** Only `peers` can send packets into the network. Without peers, device and rules are removed. */
-export function setOverlay(route: RouteSocket, options: OverlayOptions, peers: readonly PeerNode[]): void {
-  const { name, podCidrs } = options;
-  const device = route.link(name);
-  if (peers.length === 0 && device !== undefined) route.deleteLink(device.index);
-  // The rules come before the device, which a packet of a stranger must never find alone. It listens on both families,
-  // whichever the cluster has.
-  for (const family of ipFamilies.filter(kernelHas)) setRules(family, options, peers);
-  if (peers.length === 0) return;
-  const interfaceIndex = prepareDevice(route, options, peers);
-  for (const { podCidr: destination, firstPodCidr = destination, address, source } of peers) {
-    const range = cidrOf(destination);
-    const gateway = formatIp(range);
-    const preferredSource = gatewayOf(podCidrs.find(({ family }) => family === range.family)!);
-    const tunnel = { id: networkId, destination: address, source };
-    route.setNeighbour({ interfaceIndex, address: gateway, mac: macOf(cidrOf(firstPodCidr)) });
-    route.setRoute({ destination, interfaceIndex, gateway, onlink: true, tunnel, preferredSource });
+  constructor(layout: OverlayLayout) {
+    this.#layout = layout;
+  }
+
+  /** Takes away all ways in the clear that an earlier process has left. */
+  closeClearWays(route: RouteSocket): void {
+    const { clusterCidrs, devices } = this.#layout;
+    for (const range of clusterCidrs) route.setRoute(fenceOf(range));
+    const vxlan = route.link(devices.vxlan);
+    if (vxlan !== undefined) route.deleteLink(vxlan.index);
+    for (const { destination, gateway } of this.#peerRoutes(route)) if (gateway) route.deleteRoute({ destination });
+  }
+
+  /** Returns the errors of the parts that have failed. An unreachable node does not prevent the routes to the others. */
+  apply(route: RouteSocket, state: OverlayState): readonly unknown[] {
+    const { devices, podCidrs, clusterCidrs } = this.#layout;
+    const errors: unknown[] = [];
+    const attempt = <T>(body: () => T): T | undefined => {
+      try {
+        return body();
+      } catch (error) {
+        return void errors.push(error);
+      }
+    };
+    const peers = state.peers.filter(({ podCidr }) => this.#ownRange(podCidr));
+    const ruled = peers.filter(({ way, nodeAddress }) => way !== "routes" || nodeAddress);
+    const hasRules = ruled.length > 0 || state.probesTunnels;
+    for (const range of clusterCidrs.filter(({ family }) => kernelHas(family))) {
+      attempt(() =>
+        hasRules || state.mustEncrypt ? route.setRoute(fenceOf(range)) : route.deleteRoute(fenceOf(range)),
+      );
+    }
+    // The rules come before the devices, which a packet of a stranger must never find alone.
+    const isGuarded = hasRules && attempt(() => this.#setRules(ruled) ?? true);
+    const used = tunnels.filter((tunnel) => isGuarded && peers.some(({ way }) => way === tunnel));
+    const indexes = new Map(used.map((tunnel) => [tunnel, attempt(() => this.#prepareDevice(route, tunnel, state))]));
+
+    const inForce = peers.flatMap((peer) => {
+      const request = attempt(() => this.#setRoute(route, peer, { indexes, linkMtu: state.mtu }));
+      return request ? { peer, request } : [];
+    });
+    const kept = new Set(inForce.map(({ request }) => request.destination));
+    for (const { destination } of this.#peerRoutes(route))
+      if (!kept.has(destination)) route.deleteRoute({ destination });
+    for (const tunnel of tunnels.filter((each) => !used.includes(each))) {
+      const device = route.link(devices[tunnel]);
+      if (device !== undefined) route.deleteLink(device.index);
+    }
+    if (!hasRules) attempt(() => this.#setRules(undefined));
+
+    const toNodes = inForce.flatMap(({ peer, request }) =>
+      peer.nodeAddress ? { ...request, destination: hostCidr(peer.nodeAddress) } : [],
+    );
+    const trials = state.trials.map(({ address, gateway }) => ({ destination: hostCidr(address), gateway }));
+    for (const range of clusterCidrs) attempt(() => this.#setTable(route, "nodes", formatCidr(range), toNodes));
+    for (const range of podCidrs) attempt(() => this.#setTable(route, "trials", hostCidr(formatIp(range)), trials));
+    return errors;
+  }
+
+  /** Returns undefined if the peer gets no route. */
+  #setRoute(
+    route: RouteSocket,
+    peer: PeerRoute,
+    { indexes, linkMtu }: { readonly indexes: ReadonlyMap<string, number | undefined>; readonly linkMtu: number },
+  ): RouteRequest | undefined {
+    const { way, podCidr, address, source, mtu } = peer;
+    const range = cidrOf(podCidr);
+    // Other nodes know this node by this address. Packets that it only passes on have another one.
+    let request: RouteRequest = {
+      destination: formatCidr(range),
+      preferredSource: gatewayOf(this.#ownRange(podCidr)!),
+      mtu,
+    };
+    const interfaceIndex = indexes.get(way);
+    if (way === "routes") {
+      // With `--pod-network routes`, the routers of the network know the ranges of the nodes.
+      const router = route.routeTowards(address);
+      const next = router?.gateway
+        ? { gateway: router.gateway, interfaceIndex: router.interfaceIndex }
+        : { gateway: address };
+      request = { ...request, ...next, mtu: mtu !== undefined && mtu < linkMtu ? mtu : undefined };
+    } else if (interfaceIndex === undefined) {
+      return undefined;
+    } else if (way === "vxlan") {
+      const gateway = formatIp(range);
+      route.setNeighbour({ interfaceIndex, address: gateway, mac: macOfPeer(peer) });
+      const tunnel = { id: networkIdOf(peer), destination: address, source };
+      request = { ...request, interfaceIndex, gateway, onlink: true, tunnel };
+    } else {
+      request = { ...request, interfaceIndex };
+    }
+    route.setRoute(request);
+    return request;
+  }
+
+  /** Returns the index of the device. That of WireGuard must exist. */
+  #prepareDevice(route: RouteSocket, tunnel: Tunnel, { peers, mtu: linkMtu }: OverlayState): number {
+    const { devices, podCidrs } = this.#layout;
+    const name = devices[tunnel];
+    const outer = peers.some(({ way, address }) => way === tunnel && familyOf(address) === "IPv6") ? "IPv6" : "IPv4";
+    const mtu = Math.max(
+      innerMtu(tunnel, outer, linkMtu),
+      podCidrs.some(({ family }) => family === "IPv6") ? ipv6MtuMin : 0,
+    );
+    const mac = macOf(podCidrs[0]!);
+    if (tunnel === "vxlan" && route.link(name) === undefined) route.addVxlan({ name, port: overlayPort, mtu, mac });
+    const link = route.link(name);
+    if (link === undefined) throw new Error(`the device ${name} is missing`);
+    const { index } = link;
+    // Other nodes compute this address, so one that udev has given would make the node deaf.
+    if (tunnel === "vxlan" && !Buffer.from(link.address).equals(mac)) route.setLink(index, { mac });
+    if (link.mtu !== mtu) route.setLink(index, { mtu });
+    if (!link.up) {
+      if (kernelHas("IPv6") && mtu >= ipv6MtuMin) route.disableIpv6Autoconfiguration(index);
+      route.setUp(index);
+    }
+    // Masqueraded packets take the address of the device. Without one, they would look like packets of the node itself.
+    for (const range of podCidrs) route.addAddress({ interfaceIndex: index, address: hostCidr(formatIp(range)) });
+    return index;
+  }
+
+  /** The devices listen on both families, whichever the cluster has. Without `peers`, the tables are removed. */
+  #setRules(peers: readonly PeerRoute[] | undefined): void {
+    const table = this.#layout.devices.vxlan;
+    const content = JSON.stringify(peers?.map((peer) => ({ ...peer, mtu: undefined })));
+    for (const family of ipFamilies.filter(kernelHas)) {
+      using socket = new NftSocket(family);
+      const fingerprint = () => `${socket.table(table)?.handle} ${socket.rules(table).length} ${content}`;
+      if (peers === undefined) {
+        if (socket.table(table) !== undefined) socket.commit(new NftBatch(family).deleteTable(table));
+      } else if (this.#committed.get(family) !== fingerprint()) {
+        socket.commit(overlayBatch(family, this.#layout, peers));
+        this.#committed.set(family, fingerprint());
+      }
+    }
+  }
+
+  /** Packets from the range `source` get those of the routes that have its family. */
+  #setTable(route: RouteSocket, name: keyof typeof tables, source: string, all: readonly RouteRequest[]): void {
+    const family = familyOf(source);
+    const wanted = all.filter(({ destination }) => familyOf(destination) === family);
+    if (!kernelHas(family) || (wanted.length === 0 && this.#unused.has(source))) return;
+    const table = tables[name];
+    const rule = { source, table, priority: rulePriorities[name] };
+    const probeAddress = { interfaceIndex: route.link("lo")!.index, address: source, scope: "host" } as const;
+    const kept = new Set(wanted.map(({ destination }) => destination));
+    for (const { destination } of route.routes(family, table))
+      if (!kept.has(destination)) route.deleteRoute({ destination, table });
+    if (wanted.length === 0) {
+      route.deleteRule(rule);
+      if (name === "trials") route.deleteAddress(probeAddress);
+      this.#unused.add(source);
+      return;
+    }
+    this.#unused.delete(source);
+    if (name === "trials") route.addAddress(probeAddress);
+    route.addRule(rule);
+    // A node can name an address that is no gateway, such as that of broadcasts. Only its own probe fails then.
+    for (const request of wanted) route.setRouteIfValid({ ...request, table });
+  }
+
+  /** Returns kubun's routes to ranges of the cluster that lead through a gateway or WireGuard. */
+  #peerRoutes(route: RouteSocket) {
+    const wireguard = route.link(this.#layout.devices.wireguard)?.index;
+    return this.#layout.clusterCidrs.flatMap((cluster) =>
+      route
+        .routes(cluster.family)
+        .filter(
+          ({ protocol, gateway, interfaceIndex }) =>
+            protocol === RTPROT_KUBUN && (gateway || interfaceIndex === wireguard),
+        )
+        .filter(({ destination }) => cidrContains(cluster, cidrOf(destination))),
+    );
+  }
+
+  #ownRange(other: string): Cidr | undefined {
+    return this.#layout.podCidrs.find(({ family }) => family === familyOf(other));
   }
 }
 
-/** Returns the index of the device. */
-function prepareDevice(route: RouteSocket, options: OverlayOptions, peers: readonly PeerNode[]): number {
-  const { name, podCidrs } = options;
-  const mtu = options.mtu - overheadBytes[peers.some(({ address }) => familyOf(address) === "IPv6") ? "IPv6" : "IPv4"];
-  const mac = macOf(podCidrs[0]!);
-  if (route.link(name) === undefined) route.addVxlan({ name, port: overlayPort, mtu, mac });
-  const { index, up, mtu: presentMtu, address: presentMac } = route.link(name)!;
-  // Other nodes compute this address, so one that udev has given would make the node deaf.
-  if (!Buffer.from(presentMac).equals(mac)) route.setLink(index, { mac });
-  if (presentMtu !== mtu) route.setLink(index, { mtu });
-  if (!up) {
-    route.disableIpv6Autoconfiguration(index);
-    route.setUp(index);
-  }
-  // Masqueraded packets take the address of the device. Without one, they would look like packets of the node itself.
-  for (const range of podCidrs) route.addAddress({ interfaceIndex: index, address: hostCidr(formatIp(range)) });
-  return index;
-}
-
-const macOf = (podCidr: Cidr): Uint8Array => Uint8Array.of(0x0a, 0x6b, ...digestOf(formatIp(podCidr)));
-
-/** Replaces the table of one family, or removes it. */
-function setRules(
-  family: IpFamily,
-  { name: table, podCidrs, clusterCidrs }: OverlayOptions,
-  peers: readonly PeerNode[],
-): void {
-  using socket = new NftSocket(family);
-  if (peers.length === 0) {
-    if (socket.table(table) !== undefined) socket.commit(new NftBatch(family).deleteTable(table));
-    return;
-  }
-  const addresses = new Set(peers.map(({ address }) => address).filter((address) => familyOf(address) === family));
-  const batch = new NftBatch(family).addTable(table).deleteTable(table).addTable(table);
-  batch.addSet(table, "nodes", { key: ["address"] });
-  batch.addElements(
-    table,
-    "nodes",
-    Array.from(addresses, (address) => ({ key: ipBytes(address) })),
-  );
-  const drop = (hook: "input" | "forward", side: "source" | "destination", inverted: boolean) =>
-    batch
-      .addChain(table, hook, { type: "filter", hook, priority: -300 })
-      .addRule(table, hook, [
-        ...toOverlay,
-        nft.loadAddress(family, side, 8),
-        nft.lookup({ set: "nodes", key: 8, inverted }),
-        nft.verdict({ type: "drop" }),
-      ]);
-  drop("input", "source", true);
-  // A packet of a pod to another node is masqueraded, and would pass there as a packet of this node.
-  drop("forward", "destination", false);
-  // Another node may have further addresses, which this one does not know. So pods reach this port only at other pods.
-  const [own, all] = [podCidrs, clusterCidrs].map((ranges) => ranges.find((each) => each.family === family));
-  const isIn = (side: "source" | "destination", how: "==" | "!=", range: Cidr) => [
-    nft.loadAddress(family, side, 8),
-    nft.truncateAddress(family, 8, range.prefixLength),
-    nft.compare(8, how, ipBytes(formatIp(range))),
-  ];
-  if (own && all) {
-    batch.addRule(table, "forward", [
-      ...toOverlay,
-      ...isIn("source", "==", own),
-      ...isIn("destination", "!=", all),
-      nft.verdict({ type: "drop" }),
-    ]);
-  }
-  socket.commit(batch);
-}
-
-const toOverlay: readonly Expression[] = nft.isForPort("udp", overlayPort, 8);
+const fenceOf = (cluster: Cidr): RouteRequest => ({ destination: formatCidr(cluster), type: "blackhole" });

@@ -26,11 +26,13 @@ export interface Failure {
   readonly remedy: string;
 }
 
-/** Returns for each way that has failed in this round in how many rounds in a row it has. */
+/** Returns for each way that has failed in this round in how many rounds in a row it has. `untried` ways keep their count. */
 export const countFailures = (
   before: ReadonlyMap<string, number>,
   failures: readonly Failure[],
-): ReadonlyMap<string, number> => new Map(failures.map(({ way }) => [way, (before.get(way) ?? 0) + 1]));
+  untried: ReadonlySet<string> = new Set(),
+): ReadonlyMap<string, number> =>
+  new Map(failures.map(({ way }) => [way, (before.get(way) ?? 0) + (untried.has(way) ? 0 : 1)]));
 
 export const lastingFailures = (
   counts: ReadonlyMap<string, number>,

@@ -3,16 +3,15 @@
  * one opens their sockets. The `prober` asks, and the `echo` answers it and the probers of other nodes (decision 0102).
  */
 import { closeSync, openSync } from "node:fs";
-import { anyAddress, type Clock, familyOf, within } from "#lib/base/index.ts";
+import { anyAddress, type Clock, familyOf, repeat, within } from "#lib/base/index.ts";
 import { inNetworkNamespace, unshareNetworkNamespace } from "#lib/linux/io.ts";
+import { udpHeaderBytes } from "./paths/forwarding.ts";
+import { mtuRange } from "./paths/member.ts";
 
 /** This is the port of the Echo Protocol (RFC 862). */
 const echoPort = 7;
 const answerMsMax = 2_000;
-/** An IP header and that of UDP take this much of a packet. */
-const headerBytes = { IPv4: 28, IPv6: 48 } as const;
-/** A device can allow more than an IP packet holds. */
-const packetBytesMax = 65_000;
+const resendMs = 700;
 /** An answer is this short, so a forged question cannot turn the echo against another machine. */
 const receipt = Uint8Array.of(0);
 
@@ -46,7 +45,7 @@ export class PodProbe implements Disposable {
 
   /** `packetBytes` is the size of a full packet. */
   get packetBytes(): number {
-    return Math.min(this.#mtu, packetBytesMax);
+    return Math.min(this.#mtu, mtuRange.max);
   }
 
   /**
@@ -81,9 +80,9 @@ export class PodProbe implements Disposable {
     for (const fd of Object.values(this.#namespaces)) closeSync(fd);
   }
 
-  /** Resolves with true if the echo at `address` has got a packet. A `full` one is as large as pods can send it. */
-  async reachesEcho(address: string, size: "small" | "full"): Promise<boolean> {
-    const bytes = size === "small" ? 2 : this.packetBytes - headerBytes[familyOf(address)];
+  /** Resolves with true if the echo at `address` has got a packet. A `full` one is as large as pods can send it, up to `pathMtu`. */
+  async reachesEcho(address: string, size: "small" | "full", pathMtu = Infinity): Promise<boolean> {
+    const bytes = size === "small" ? 2 : Math.min(this.packetBytes, pathMtu) - udpHeaderBytes[familyOf(address)];
     return (await this.ask({ address, port: echoPort }, new Uint8Array(bytes))) !== undefined;
   }
 
@@ -93,7 +92,7 @@ export class PodProbe implements Disposable {
     return (await this.#exchange(open, { address, port: echoPort }, new Uint8Array(2))) !== undefined;
   }
 
-  /** Sends one datagram. Resolves with the answer, or with undefined if none comes in time. */
+  /** Sends a datagram. Resolves with the answer, or with undefined if none comes in time. */
   ask(target: Target, question: Uint8Array): Promise<Uint8Array | undefined> {
     const hostname = anyAddress[familyOf(target.address)];
     const open = (socket: DatagramHandlers) =>
@@ -113,10 +112,13 @@ export class PodProbe implements Disposable {
       () => undefined,
     );
     if (socket === undefined) return undefined;
+    // One lost packet is no failure.
+    const cancel = repeat(this.#options.clock, resendMs, () => trySend(socket, question, target));
     try {
       trySend(socket, question, target);
       return await within(this.#options.clock, answerMsMax, { result, late: undefined });
     } finally {
+      cancel();
       socket.close();
     }
   }

@@ -36,13 +36,34 @@ export interface AttachRequest {
   }[];
 }
 
-/** A `PeerNode` is one range of pod addresses of another node, and the way to it. */
-export interface PeerNode {
+/** With `blocked`, encryption was asked for and is not possible, so no packet is sent or accepted. */
+export type Way = "routes" | "vxlan" | "wireguard" | "blocked";
+
+/** A `PeerRoute` is one range of pod addresses of another node, and the way to the next machine: that node, or a relay. */
+export interface PeerRoute {
   readonly podCidr: string;
-  /** `firstPodCidr` is the first of the node's ranges. The default is `podCidr`. */
-  readonly firstPodCidr?: string;
-  /** `address` is the address of the other machine. If it is of another family than `podCidr`, the way is a tunnel. */
+  readonly way: Way;
+  /** `address` is the address of the next machine, or of its router. */
   readonly address: string;
-  /** `source` is the address by which the other machine knows this one. The default is the kernel's choice. */
-  readonly source?: string;
+  /** `mtu` is the size of the largest packet of a pod. The default is that of the device. */
+  readonly mtu?: number | undefined;
+  /** Pods reach this address of the node in the same way. */
+  readonly nodeAddress?: string;
+
+  // The other fields are for VXLAN.
+  /** `firstPodCidr` is the first range of the next machine. The default is `podCidr`. */
+  readonly firstPodCidr?: string;
+  /** With a `port`, all packets form one flow between that port and the tunnel's port of this machine. */
+  readonly port?: number | undefined;
+  /** `source` is the address by which the next machine knows this one. The default is the kernel's choice. */
+  readonly source?: string | undefined;
+  /** The next machine may send from any port of these addresses. The default is `address`. */
+  readonly senders?: readonly string[];
+}
+
+/** `Probing` is what the probes of paths need of the kernel. */
+export interface Probing {
+  /** Probes for each `address` in the pod network go straight to the machine `gateway`. */
+  readonly trials: readonly { readonly address: string; readonly gateway: string }[];
+  readonly probesTunnels: boolean;
 }

@@ -2,6 +2,8 @@
 import { createEventRecorder, createInformerSet, type Informer, resourceReferences } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { withCache } from "#node/autonomy/index.ts";
+import { cidrsOf } from "#lib/base/index.ts";
+import { Mesh } from "#node/network/io.ts";
 import { NetworkPolicies } from "#node/policy/index.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { defineComponent, finished, type Started, started } from "../../components/component.ts";
@@ -34,9 +36,28 @@ export const peerRoutes = defineComponent({
   name: "routes to other nodes",
   runsIn: "kubelet",
   isEnabled: hasPodNetwork,
-  needs: { runtime: containerRuntime, nodes: allNodes },
-  start({ world, config, runtime, nodes }) {
-    const routes = new PeerRoutes({ world, nodes: nodes!, nodeName: config.nodeName, network: runtime.network! });
+  needs: { setup: kubeletSetup, runtime: containerRuntime, nodes: allNodes },
+  start({ world, config, paths, setup, runtime, nodes }) {
+    const { nodeName, serviceCidr, podNetwork: mode } = config;
+    const network = runtime.network!;
+    const mesh = {
+      world,
+      network,
+      directory: paths.network,
+      nodeName,
+      address: setup.addresses.node,
+      serviceCidr,
+      mode,
+    };
+    const routes = new PeerRoutes({
+      world,
+      client: connectToApi(setup.api.kubelet, "pod-network"),
+      nodes: nodes!,
+      nodeName,
+      clusterCidrs: cidrsOf(config.podCidr),
+      createMesh: (onChange) => new Mesh({ ...mesh, onChange }),
+      removeRoutes: () => network.setPeers([]),
+    });
     return started(routes, () => routes.stop());
   },
   health: (routes) => routes.problem,

@@ -1,115 +1,165 @@
-/** Keeps routes to the pods of other nodes, from the addresses in their Node objects. */
-import type { Informer } from "#api/client/index.ts";
-import { nodeAddressOf } from "#api/index.ts";
+/** Connects the mesh of this node to the API: it gets the members from the Nodes, and its record goes into the own Node. */
+import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
+import { podNetworkAnnotation, podPathsAnnotation } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import {
+  ApplyLoop,
   type Cancel,
-  cidrHas,
-  cidrOf,
+  type Cidr,
+  equalJson,
   errorMessageWithCauses,
-  familyOf,
-  ipFamilies,
-  isLoopbackIp,
+  repeat,
+  untilAborted,
+  within,
   type World,
 } from "#lib/base/index.ts";
-import { overlayPort, type PeerNode } from "#node/network/index.ts";
-import type { NodePodNetwork } from "#node/network/io.ts";
+import { byName, localPorts, type Member, overlayPort, routeProbePort } from "#node/network/index.ts";
+import type { AppliedPath, Mesh } from "#node/network/io.ts";
+import { memberOf } from "./members.ts";
+import { explainClosedPaths, summarisePaths } from "./path-reports.ts";
+
+type OwnMesh = Pick<Mesh, keyof Mesh>;
 
 export interface PeerRoutesOptions {
-  readonly world: Pick<World, "clock" | "log">;
+  readonly world: World;
+  readonly client: Pick<Client, "patch">;
   readonly nodes: Informer<Node>;
   readonly nodeName: string;
-  readonly network: Pick<NodePodNetwork, "setPeers">;
+  readonly clusterCidrs: readonly Cidr[];
+  /** A node that is alone never calls this, so it makes no keys and publishes nothing. */
+  readonly createMesh: (onChange: () => void) => OwnMesh;
+  /** Removes the routes that an earlier process has left. */
+  readonly removeRoutes: () => void;
 }
 
 /** Routes are set again in this interval, in case another program has removed one. */
 const repeatMs = 10_000;
+/** The first paths to a new node last for a moment only, and are not worth a write of each Node. */
+const summaryDelayMs = 2_000;
+const writeMsMax = 15_000;
 
 export class PeerRoutes {
   readonly #options: PeerRoutesOptions;
-  readonly #unsubscribe: () => void;
-  #cancelTimer: Cancel | undefined;
-  #applied: string | undefined;
-  #appliedMs = 0;
-  #problem: string | undefined;
+  readonly #members = new WeakMap<Node, Member | undefined>();
+  readonly #applying: ApplyLoop;
+  readonly #publishing: ApplyLoop;
+  readonly #cancels: readonly Cancel[];
+  readonly #stopping = new AbortController();
+  readonly #annotations: Record<string, string> = {};
+  #mesh: OwnMesh | undefined;
+  #summary: { readonly text: string; readonly cancel: Cancel } | undefined;
+  #failure: string | undefined;
+  #closedPaths: readonly string[] = [];
 
   constructor(options: PeerRoutesOptions) {
+    const { world, nodes, nodeName } = options;
     this.#options = options;
-    this.#unsubscribe = options.nodes.subscribe(() => this.#applySoon());
-    this.#applySoon();
-  }
-
-  /** `problem` says why the last attempt has failed. */
-  get problem(): string | undefined {
-    return this.#problem;
-  }
-
-  stop(): void {
-    this.#unsubscribe();
-    this.#cancelTimer?.();
-  }
-
-  #applySoon(): void {
-    this.#wait(0);
-  }
-
-  #wait(delayMs: number): void {
-    this.#cancelTimer?.();
-    this.#cancelTimer = this.#options.world.clock.after(delayMs, () => {
-      this.#apply();
-      this.#wait(repeatMs);
+    const loop = { world, log: world.log, isIntact: () => true, verifyMs: 3_600_000 };
+    this.#applying = new ApplyLoop({ ...loop, what: "the routes to other nodes", apply: () => this.#apply() });
+    this.#publishing = new ApplyLoop({
+      ...loop,
+      what: "the annotations of the pod network",
+      apply: () => this.#publish(),
     });
+    this.#cancels = [
+      repeat(world.clock, repeatMs, () => this.#applying.request()),
+      nodes.subscribe((change) => {
+        // Node objects change every few seconds, and what matters here rarely does.
+        const isSame =
+          change.type === "updated" && equalJson(this.#memberOf(change.old), this.#memberOf(change.object));
+        if (!isSame) this.#applying.request();
+        else if (change.object.metadata.name === nodeName) this.#publishing.request();
+      }),
+    ];
+    void nodes.synced.then(() => this.#applying.request());
   }
 
-  #apply(): void {
-    const { nodes, nodeName, network, world } = this.#options;
+  get problem(): string | undefined {
+    const ports = [overlayPort, ...Object.values(localPorts), routeProbePort].join(", ");
+    const remedy = `This machine needs a route to the address of each node, and the UDP ports ${ports} for itself; "ss -ulpn" and "ip -d link show type vxlan" show the programs and devices that have them`;
+    const cause = this.#failure ?? this.#applying.problem;
+    const failure = cause && `${cause}. ${remedy}`;
+    return (
+      [failure, this.#publishing.problem, this.#mesh?.problem, ...this.#closedPaths].filter(Boolean).join("\n") ||
+      undefined
+    );
+  }
+
+  get self(): Member | undefined {
+    const node = this.#options.nodes.get(this.#options.nodeName);
+    return node && this.#memberOf(node);
+  }
+
+  pathTo(nodeName: string): AppliedPath | undefined {
+    return this.#mesh?.paths.get(nodeName);
+  }
+
+  async stop(): Promise<void> {
+    for (const cancel of this.#cancels) cancel();
+    this.#stopping.abort();
+    await Promise.all([this.#applying.stop(), this.#publishing.stop()]);
+    this.#summary?.cancel();
+    await this.#mesh?.stop();
+  }
+
+  async #apply(): Promise<void> {
+    const { nodes, nodeName, createMesh, removeRoutes } = this.#options;
     if (!nodes.hasSynced) return;
-    const peers = peersOf(nodes.list(), nodeName);
-    const nowMs = world.clock.monotonicMs();
-    const state = JSON.stringify(peers);
-    // Node objects change every few seconds, their addresses rarely.
-    if (state === this.#applied && nowMs - this.#appliedMs < repeatMs) return;
-    this.#applied = state;
-    this.#appliedMs = nowMs;
+    const all = [...nodes.list()];
+    const members = all.flatMap((node) => this.#memberOf(node) ?? []).sort(byName);
+    const isAlone = members.length === 0 || all.every(({ metadata }) => metadata.name === nodeName);
+    if (isAlone && this.#mesh === undefined && !this.self?.record) return removeRoutes();
+    const mesh = (this.#mesh ??= createMesh(() => this.#applying.request()));
     try {
-      network.setPeers(peers);
-      this.#problem = undefined;
+      await mesh.apply(members);
+      this.#failure = undefined;
     } catch (error) {
-      this.#problem = `${errorMessageWithCauses(error)}. This machine needs a route to the address of each node, and port ${overlayPort}/udp for itself; "ip -d link show type vxlan" shows the devices of other programs that have it`;
-      world.log.warn("the routes to other nodes' pods could not be set", { error });
+      // The loop would pause after a rejection, and one node with a bad address would delay the changes of all others.
+      if (this.#failure === undefined)
+        this.#options.world.log.warn("the routes to other nodes' pods could not be set", { error });
+      this.#failure = errorMessageWithCauses(error);
+    }
+    this.#annotate(podNetworkAnnotation, JSON.stringify(mesh.record()));
+    await this.#report([...mesh.paths.values()]);
+  }
+
+  async #report(paths: readonly AppliedPath[]): Promise<void> {
+    const { self } = this;
+    if (self === undefined) return;
+    const text = JSON.stringify(summarisePaths(self, paths));
+    if (text !== this.#summary?.text) {
+      this.#summary?.cancel();
+      const cancel = this.#options.world.clock.after(summaryDelayMs, () => this.#annotate(podPathsAnnotation, text));
+      this.#summary = { text, cancel };
+    }
+    this.#closedPaths = await explainClosedPaths(self, paths);
+  }
+
+  #annotate(name: string, text: string): void {
+    this.#annotations[name] = text;
+    this.#publishing.request();
+  }
+
+  async #publish(): Promise<void> {
+    const { world, client, nodes, nodeName: name } = this.#options;
+    const node = nodes.get(name);
+    const changed = Object.entries(this.#annotations).filter(
+      ([key, text]) => node?.metadata.annotations?.[key] !== text,
+    );
+    if (node === undefined || changed.length === 0) return;
+    const patch = { metadata: { annotations: Object.fromEntries(changed) } };
+    const written = client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" });
+    const { signal } = this.#stopping;
+    try {
+      const answer = await within(world.clock, writeMsMax, { result: untilAborted(written, signal), late: undefined });
+      if (answer === undefined) throw new Error("the API does not answer");
+    } catch (error) {
+      if (!signal.aborted) throw error;
     }
   }
+
+  #memberOf(node: Node): Member | undefined {
+    if (!this.#members.has(node)) this.#members.set(node, memberOf(node, this.#options.clusterCidrs));
+    return this.#members.get(node);
+  }
 }
-
-/**
- * Returns the peers in the order of their ranges. The way to a range uses its own IP family if both machines have an
- * address of that family, and else the other one. Nodes with a loopback address are on this machine and need no route.
- */
-export function peersOf(nodes: Iterable<Node>, own: string): readonly PeerNode[] {
-  const { self: [self] = [], others = [] } = Object.groupBy(nodes, ({ metadata }) =>
-    metadata.name === own ? "self" : "others",
-  );
-  const sources = self === undefined ? [] : machineAddresses(self);
-  const peers = others.flatMap((node) => {
-    const ways = machineAddresses(node).flatMap((address) => {
-      const source = sources.find((each) => familyOf(each) === familyOf(address));
-      // A machine has several IPv6 addresses as a rule, and the kernel prefers a temporary one.
-      if (source !== undefined) return [familyOf(source) === "IPv6" ? { address, source } : { address }];
-      return sources.length === 0 ? [{ address }] : [];
-    });
-    const [firstPodCidr] = podCidrsOf(node);
-    return podCidrsOf(node).flatMap((podCidr): PeerNode[] => {
-      const way = ways.find(({ address }) => familyOf(address) === familyOf(podCidr)) ?? ways[0];
-      return way ? [{ podCidr, ...(podCidr === firstPodCidr ? {} : { firstPodCidr: firstPodCidr! }), ...way }] : [];
-    });
-  });
-  return peers.sort((left, right) => (left.podCidr < right.podCidr ? -1 : 1));
-}
-
-const podCidrsOf = ({ spec }: Node): readonly string[] => spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
-
-/** A machine without an address of a family names that of its pod network, to which no route leads yet. */
-const machineAddresses = (node: Node): readonly string[] =>
-  ipFamilies
-    .flatMap((family) => nodeAddressOf(node, "InternalIP", family) ?? [])
-    .filter((address) => !isLoopbackIp(address) && !podCidrsOf(node).some((range) => cidrHas(cidrOf(range), address)));

@@ -4,9 +4,9 @@ import { equalJson, errorMessage, repeat } from "#lib/base/index.ts";
 import { countFailures, type Failure, lastingFailures, neighboursOf } from "#node/network/index.ts";
 import type { Finding } from "../../checks/finding.ts";
 import { findFirewallCommand } from "../../checks/firewall.ts";
-import { defineComponent, started } from "../../components/component.ts";
+import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { hasRealPods } from "../../config/features.ts";
-import { allNodes } from "./network.ts";
+import { allNodes, peerRoutes } from "./network.ts";
 import { asFindings, asPeer, type Outcome, type Peer, tryAllWays } from "./probe-ways.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
@@ -17,12 +17,15 @@ const roundMs = 4_000;
 const neighboursMax = { round: 3, check: 16 } as const;
 /** While all is well, only one round in this many also tries the ways that cost more and break more rarely. */
 const thoroughEvery = 3;
+/** A way over a metered link is tried in one of this many rounds. */
+const meteredEvery = { open: 225, failed: 6 } as const;
 
 interface Effort {
   readonly peerCount: number;
   /** The last round has had a failure. */
   readonly isSuspect: boolean;
   readonly isThorough: boolean;
+  readonly earlier: readonly Outcome[];
 }
 
 export const hostRepair = defineComponent({
@@ -45,9 +48,10 @@ export const podNetworkProbe = defineComponent({
   name: probeComponent,
   runsIn: "kubelet",
   isEnabled: hasRealPods,
-  needs: { setup: kubeletSetup, runtime: containerRuntime, nodes: allNodes },
+  needs: { setup: kubeletSetup, runtime: containerRuntime, nodes: allNodes, routes: whileRunning(peerRoutes) },
   onError: "restart",
-  start({ world, config, paths, setup: { addresses }, runtime, nodes }) {
+  start({ world, config, paths, setup: { addresses }, runtime, nodes, ...needs }) {
+    const routes = needs.routes.current()!;
     const network = runtime.network!;
     const probe = network.createProbe();
     // Nodes change often, and what makes one a neighbour rarely does. So a round need not look at all of them.
@@ -55,7 +59,7 @@ export const podNetworkProbe = defineComponent({
     const unsubscribe = nodes!.subscribe((change) => {
       if (change.type !== "updated" || !equalJson(asPeer(change.old), asPeer(change.object))) neighbours = undefined;
     });
-    const tryWays = async ({ peerCount, isSuspect, isThorough }: Effort): Promise<readonly Outcome[]> => {
+    const tryWays = async ({ peerCount, isSuspect, isThorough, earlier }: Effort): Promise<readonly Outcome[]> => {
       try {
         await probe.prepare({ isSuspect });
       } catch (error) {
@@ -71,27 +75,39 @@ export const podNetworkProbe = defineComponent({
         addresses,
         peers: neighbours.slice(0, peerCount),
         isThorough,
+        earlier,
+        routes,
       });
     };
 
     let counts: ReadonlyMap<string, number> = new Map();
     let rounds = 0;
+    let outcomes: readonly Outcome[] = [];
     let broken: readonly Failure[] = [];
     // The first round comes later, so the probe costs a starting node nothing.
     const cancel = repeat(world.clock, roundMs, async () => {
       const isSuspect = counts.size > 0;
-      const isThorough = isSuspect || rounds++ % thoroughEvery === 0;
-      const outcomes = await tryWays({ peerCount: neighboursMax.round, isSuspect, isThorough });
-      const failures = outcomes.flatMap(({ way, failure }) => (failure ? [{ way, ...failure }] : []));
-      counts = countFailures(counts, failures);
+      const isThorough = isSuspect || rounds % thoroughEvery === 0;
+      const earlier = outcomes.filter(({ failure }) => rounds % meteredEvery[failure ? "failed" : "open"] !== 0);
+      rounds++;
+      outcomes = await tryWays({ peerCount: neighboursMax.round, isSuspect, isThorough, earlier });
+      const failures = outcomes.flatMap(({ way, failure }) =>
+        failure && !failure.isExplained ? [{ way, ...failure }] : [],
+      );
+      counts = countFailures(
+        counts,
+        failures,
+        new Set(outcomes.filter((each) => earlier.includes(each)).map(({ way }) => way)),
+      );
       broken = lastingFailures(counts, failures);
     });
     /** A way gets a second try, because the first full packet may only teach the kernel the MTU of the path. */
     const check = async (): Promise<readonly Finding[]> => {
-      const effort = { peerCount: neighboursMax.check, isSuspect: true, isThorough: true };
+      const effort = { peerCount: neighboursMax.check, isSuspect: true, isThorough: true, earlier: [] };
       const first = await tryWays(effort);
-      const outcomes = first.some(({ failure }) => failure) ? await tryWays(effort) : first;
-      return asFindings(outcomes, { config, packetBytes: probe.packetBytes });
+      const last = first.some(({ failure }) => failure) ? await tryWays(effort) : first;
+      const mtus = (neighbours ?? []).map(({ name }) => routes.pathTo(name)?.routes[0]?.mtu ?? Infinity);
+      return asFindings(last, { config, packetBytes: Math.min(probe.packetBytes, ...mtus) });
     };
     return started({ broken: () => broken, check }, () => {
       cancel();

@@ -1,10 +1,17 @@
 /** The ways that the probe tries, with the cause and the remedy of each failure. `agent status` and `agent check` show them. */
-import { componentConditionOf, findCondition, internalAddressOf, isConditionTrue, probeComponent } from "#api/index.ts";
+import {
+  isRemote,
+  componentConditionOf,
+  findCondition,
+  internalAddressOf,
+  isConditionTrue,
+  probeComponent,
+} from "#api/index.ts";
 import { probeHost } from "#api/routing/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { addressAt, cidrsOf, familyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";
 import { encodeQuery, recordTypes, responseCodeOf, responseCodes } from "#node/dns/index.ts";
-import { echoAddressOf, type Failure, overlayPort } from "#node/network/index.ts";
+import { echoAddressOf, type Failure, overlayPort, shareSegment } from "#node/network/index.ts";
 import { findOpening, type NodePodNetwork, type PodProbe } from "#node/network/io.ts";
 import { failed, type Finding, ok } from "../../checks/finding.ts";
 import type { Addresses } from "../../config/addresses.ts";
@@ -12,27 +19,36 @@ import { hasDns } from "../../config/features.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import type { DataPaths } from "../../config/paths.ts";
 import { type IngressPort, proofFor, readIngressState } from "../ingress-socket.ts";
+import { isClosed } from "./path-reports.ts";
+import type { PeerRoutes } from "./peer-routes.ts";
 
 export interface Round {
   readonly probe: PodProbe;
   readonly network: NodePodNetwork;
+  readonly routes: Pick<PeerRoutes, "self" | "pathTo">;
   readonly config: NodeConfig;
   readonly paths: DataPaths;
   readonly addresses: Addresses;
   readonly peers: readonly Peer[];
   /** The round also tries HTTPS, and the node ports and kubelets of the peers. */
   readonly isThorough: boolean;
+  /** Ways over a metered link are not tried in each round. They repeat their outcome among these. */
+  readonly earlier: readonly Outcome[];
 }
 
 export interface Peer {
   readonly name: string;
   readonly address: string;
+  readonly isRemote: boolean;
   readonly kubeletPort: number | undefined;
   /** There is one address for each IP family. */
   readonly echoAddresses: readonly string[];
 }
 
-type Diagnosis = Omit<Failure, "way">;
+interface Diagnosis extends Omit<Failure, "way"> {
+  /** Another component reports this failure. */
+  readonly isExplained?: true;
+}
 
 export interface Outcome {
   /** `check` is the name under which `agent check` shows it. */
@@ -50,7 +66,7 @@ export function asPeer(node: Node): readonly Peer[] {
   if (!hasProbe || !isConditionTrue(status?.conditions, "Ready") || !spec?.podCIDRs || !address) return [];
   const kubeletPort = status?.daemonEndpoints?.kubeletEndpoint?.Port;
   const echoAddresses = cidrsOf(spec.podCIDRs.join()).map(echoAddressOf);
-  return [{ name: metadata.name!, address, kubeletPort, echoAddresses }];
+  return [{ name: metadata.name!, address, isRemote: isRemote(node), kubeletPort, echoAddresses }];
 }
 
 /** While pods of this node cannot reach each other, the failures of other ways are only consequences, and are left out. */
@@ -61,6 +77,12 @@ export async function tryAllWays(round: Round): Promise<readonly Outcome[]> {
     way,
     failure: await failure,
   });
+  const overLink = (
+    isMetered: boolean,
+    check: Outcome["check"],
+    way: string,
+    attempt: () => Promise<Diagnosis | undefined>,
+  ) => (isMetered ? round.earlier.find((each) => each.way === way) : undefined) ?? outcomeOf(check, way, attempt());
   const own = await Promise.all(
     network.echoAddresses.map((echo) => outcomeOf("pod-network", echo, tryPod(round, echo))),
   );
@@ -70,12 +92,14 @@ export async function tryAllWays(round: Round): Promise<readonly Outcome[]> {
   const isDue = ({ port }: IngressPort) => port === config.httpPort || (port === config.httpsPort && round.isThorough);
   const others = await Promise.all([
     ...(hasDns(config) ? [outcomeOf("cluster-dns", "DNS", tryDns(round))] : []),
-    ...(config.disabled.has("proxy") ? [] : [outcomeOf("services", "API", tryApiService(round))]),
+    ...(config.disabled.has("proxy") ? [] : [overLink(config.isRemote, "services", "API", () => tryApiService(round))]),
     ...(ingress?.ports.filter(isDue) ?? []).map((each) =>
       outcomeOf("ingress", `port/${each.port}`, tryIngress(round, each, ingress!.secret)),
     ),
     outcomeOf("pod-network", "host", tryFromHost(round)),
-    ...peers.map((peer) => outcomeOf("pod-network", `node/${peer.name}`, tryPeer(round, peer))),
+    ...peers.map((peer) =>
+      overLink(config.isRemote || peer.isRemote, "pod-network", `node/${peer.name}`, () => tryPeer(round, peer)),
+    ),
   ]);
   return [...own, ...others];
 }
@@ -171,37 +195,66 @@ async function tryIngress(
 }
 
 async function tryPeer(round: Round, peer: Peer): Promise<Diagnosis | undefined> {
+  const { self } = round.routes;
+  const path = round.routes.pathTo(peer.name);
+  if (path && isClosed(path)) {
+    return {
+      message: unreachable(peer),
+      remedy: '"agent status" shows the cause among the routes to other nodes.',
+      isExplained: true,
+    };
+  }
+  // The servers reach the kubelet of a node in another network through connections that the node opens.
+  const isNear = self !== undefined && path !== undefined && shareSegment(self, path.peer);
   const ofPods = peer.echoAddresses.map((echoAddress) => tryPodsOfPeer(round, peer, echoAddress));
-  return (await Promise.all([...ofPods, round.isThorough ? tryKubelet(round, peer) : undefined])).find(
+  return (await Promise.all([...ofPods, round.isThorough && isNear ? tryKubelet(round, peer) : undefined])).find(
     (failure) => failure !== undefined,
   );
 }
 
+const unreachable = ({ name }: Peer): string => `Pods of this node cannot reach those of the node ${name}.`;
+
+const routeTo = ({ routes }: Round, { name }: Peer, echoAddress: string) =>
+  routes.pathTo(name)?.routes.find(({ podCidr }) => familyOf(podCidr) === familyOf(echoAddress));
+
 async function tryPodsOfPeer(round: Round, peer: Peer, echoAddress: string): Promise<Diagnosis | undefined> {
   const { probe } = round;
-  if (await probe.reachesEcho(echoAddress, "full"))
-    return round.isThorough ? tryNodePortWay(round, peer, echoAddress) : undefined;
+  const route = routeTo(round, peer, echoAddress);
+  const isPlain = route?.way === "routes" && round.routes.pathTo(peer.name)?.relay === undefined;
+  const mtu = Math.min(route?.mtu ?? Infinity, probe.packetBytes);
+  if (await probe.reachesEcho(echoAddress, "full", mtu))
+    return round.isThorough && isPlain ? tryNodePortWay(round, peer, echoAddress) : undefined;
   if (await probe.reachesEcho(echoAddress, "small")) {
     // The way may have opened just now, or the kernel may have learnt the MTU of the path from the first packet.
-    if (await probe.reachesEcho(echoAddress, "full")) return undefined;
+    if (await probe.reachesEcho(echoAddress, "full", mtu)) return undefined;
     return {
-      message: `Small packets reach the pods of the node ${peer.name}, but those of ${probe.packetBytes} bytes (the MTU) are lost.`,
+      message: `Small packets reach the pods of the node ${peer.name}, but those of ${mtu} bytes (the MTU) are lost.`,
       remedy: "Give the network cards of both machines the MTU of the path between them. Pods follow by themselves.",
     };
   }
-  const message = `Pods of this node cannot reach those of the node ${peer.name}.`;
-  return { message, remedy: explainDetour(round, echoAddress) ?? (await explainLoss(round, peer)) };
+  return {
+    message: unreachable(peer),
+    remedy: explainDetour(round, echoAddress) ?? (await explainLoss(round, peer, isPlain)),
+  };
 }
 
-async function explainLoss({ network, config, addresses }: Round, { name, address }: Peer): Promise<string> {
-  if (!network.isTunnelled(address)) {
+async function explainLoss(
+  { routes, config, addresses }: Round,
+  { name, address }: Peer,
+  isPlain: boolean,
+): Promise<string> {
+  const path = routes.pathTo(name);
+  if (path?.relay)
+    return `The server ${path.relay.name} relays their packets. It must run, and both machines must reach its port ${overlayPort}/udp.`;
+  if (isPlain) {
     return (
       `If ${name} has no problem of its own, the network between ${addresses.node} and ${address} drops packets with the addresses of pods; ` +
-      "in a cloud, turn off the check of source addresses."
+      "in a cloud, turn off the check of source addresses, or start both nodes with --pod-network vxlan."
     );
   }
   const ports = [{ protocol: "udp", number: overlayPort }] as const;
-  const opening = await findOpening({ family: familyOf(address), ports, from: address });
+  const from = path?.routes[0]?.address ?? address;
+  const opening = await findOpening({ family: familyOf(from), ports, from });
   const command = opening ? ` On ${config.nodeName}, run: ${opening.command}` : "";
   return `Both machines must accept port ${overlayPort}/udp from each other.${command}`;
 }
@@ -211,12 +264,12 @@ async function explainLoss({ network, config, addresses }: Round, { name, addres
  * in each firewall but firewalld, which can forward for an address only by trusting it.
  */
 async function tryNodePortWay(
-  { probe, network, addresses }: Round,
-  { name, address }: Peer,
+  { probe, addresses }: Round,
+  { name }: Peer,
   echoAddress: string,
 ): Promise<Diagnosis | undefined> {
   const source = addresses.node;
-  if (network.isTunnelled(address) || familyOf(source) !== familyOf(echoAddress)) return undefined;
+  if (familyOf(source) !== familyOf(echoAddress)) return undefined;
   if (await probe.reachesEchoFrom(source, echoAddress)) return undefined;
   const trust = `firewall-cmd --zone=trusted --add-source=${source}`;
   return {

@@ -83,5 +83,6 @@ export function createNetwork({ world, config, paths, podCidr }: NodeRuntimeOpti
     clusterCidr: config.podCidr,
     reserved: { ports: clusterPorts(config), serviceCidr: config.serviceCidr },
     ownPorts: portsForPods(config),
+    mustEncrypt: config.podNetwork === "wireguard",
   });
 }

@@ -1,5 +1,5 @@
 import { useMemo } from "preact/hooks";
-import { ApiError, keyOf, type KubeList } from "#api/index.ts";
+import { ApiError, keyOf, type KubeList, podPathsOf } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { drainPlan, specPatch } from "../../model/changes.ts";
 import { formatBytes, formatCores } from "../../model/format.ts";
@@ -139,9 +139,27 @@ function Summary({ object: node }: ViewProps<Node>) {
           />
         </Card>
       </div>
+      <PodPaths node={node} />
       <Card title={t.pods}>
         <PodTable list={pods} measurements={useMeasurements("pods", { namespace: "" })} without="node" />
       </Card>
     </>
+  );
+}
+
+function PodPaths({ node }: { readonly node: Node }) {
+  const paths = podPathsOf(node);
+  if (paths.length === 0) return null;
+  return (
+    <Card title={t.podNetwork}>
+      <Facts
+        facts={paths.map(({ nodes, hasMoreNodes, way, relay, mtu, isExposed }) => [
+          nodes.join(", ") + (hasMoreNodes ? ", …" : ""),
+          [t.podWays[way], relay && t.throughRelay(relay), mtu && `MTU ${mtu}`, isExposed && t.notEncrypted]
+            .filter(Boolean)
+            .join(" · "),
+        ])}
+      />
+    </Card>
   );
 }

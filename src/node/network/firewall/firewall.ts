@@ -42,9 +42,13 @@ const programMsMax = 30_000;
 /** Resolves with the output. Rejects with the complaint of the program, unless its exit code is in `codes`. */
 export async function runProgram(
   command: readonly string[],
-  { input = "", codes = [0] }: { readonly input?: string; readonly codes?: readonly number[] } = {},
+  {
+    input = "",
+    codes = [0],
+    detached = false,
+  }: { readonly input?: string; readonly codes?: readonly number[]; readonly detached?: boolean } = {},
 ): Promise<string> {
-  const child = Bun.spawn([...command], { stdin: Buffer.from(input), stderr: "pipe", timeout: programMsMax });
+  const child = Bun.spawn([...command], { stdin: Buffer.from(input), stderr: "pipe", timeout: programMsMax, detached });
   const [output, complaint, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   if (!codes.includes(code)) throw new Error(`${command[0]} says: ${complaint.trim() || `exit code ${code}`}`);
   return output;

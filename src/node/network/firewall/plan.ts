@@ -46,14 +46,15 @@ export function admissionsOf(traffic: PodTraffic): Readonly<Record<Hook, readonl
     ],
     forward: [
       { devicePrefix },
-      { source: clusterCidr, destination: podCidr },
+      // A relay also passes packets on to the pods of other nodes.
+      { source: clusterCidr, destination: clusterCidr },
       { destination: clusterCidr, connection: "established" },
       { source: clusterCidr, connection: "established" },
       { destination: clusterCidr, connection: "translated" },
       // A node that passes an outside client on to a pod of this node puts its own address in place of the client's.
       ...peers
         .filter((address) => familyOf(address) === podCidr.family)
-        .map((address) => ({ source: cidrOf(hostCidr(address)), destination: podCidr })),
+        .map((address) => ({ source: cidrOf(hostCidr(address)), destination: clusterCidr })),
     ],
     output: [{ destination: clusterCidr }],
   };

@@ -1,0 +1,58 @@
+/** What people are told about the paths to other nodes: a summary, and the cause and remedy of each path that is closed. */
+import type { PodPath } from "#api/index.ts";
+import { familyOf } from "#lib/base/index.ts";
+import { type Member, overlayPort, shareSegment, shareSite } from "#node/network/index.ts";
+import { type AppliedPath, findOpening } from "#node/network/io.ts";
+
+/** The summary rarely changes when a node joins, because it has only the first names and no counts. */
+const namesMax = 3;
+const entriesMax = 8;
+const problemsMax = 3;
+
+export function summarisePaths(self: Member, paths: readonly AppliedPath[]): readonly PodPath[] {
+  const kindOf = ({ peer, relay, hops, routes }: AppliedPath) => {
+    const ends = relay ? [self, relay, peer] : [self, peer];
+    const isExposed = hops.some(({ way }, index) => way === "vxlan" && !shareSegment(ends[index]!, ends[index + 1]!));
+    return { way: hops[0].way, relay: relay?.name, mtu: routes[0]?.mtu, isExposed };
+  };
+  return Array.from(Map.groupBy(paths, (path) => JSON.stringify(kindOf(path))).values(), (alike) => ({
+    ...kindOf(alike[0]!),
+    nodes: alike.slice(0, namesMax).map(({ peer }) => peer.name),
+    hasMoreNodes: alike.length > namesMax,
+  }))
+    .sort((a, b) => Number(b.isExposed) - Number(a.isExposed))
+    .slice(0, entriesMax);
+}
+
+export const isClosed = ({ hops: [{ way, state }] }: AppliedPath): boolean => way === "blocked" || state === "lost";
+
+/** A node that is down has a problem of its own. */
+export function explainClosedPaths(self: Member, paths: readonly AppliedPath[]): Promise<readonly string[]> {
+  const closed = paths.filter((path) => isClosed(path) && path.peer.isReady);
+  // The path between two workers may only lack its relay.
+  const first = closed.sort((a, b) => Number(b.peer.isServer) - Number(a.peer.isServer)).slice(0, problemsMax);
+  return Promise.all(first.map((path) => explainClosedPath(self, path)));
+}
+
+async function explainClosedPath(self: Member, { peer, hops }: AppliedPath): Promise<string> {
+  const fault = `Pods of this node cannot reach those of the node ${peer.name}`;
+  if (hops[0].way === "blocked") {
+    const { name, record } = self.record?.wireguard ? peer : self;
+    const remedy = record
+      ? `${name} has no WireGuard. Give it a kernel with that module, or install the package wireguard-go there`
+      : `${name} has published no key. Upgrade it, and let it reach the API`;
+    return `${fault}: --pod-network wireguard allows nothing in the clear, and ${remedy}.`;
+  }
+  const ports = [{ protocol: "udp", number: overlayPort }] as const;
+  const address = peer.addresses[0]!;
+  const opening = await findOpening({
+    family: familyOf(address),
+    ports,
+    ...(shareSite(self, peer) && { from: address }),
+  });
+  return (
+    `${fault}: no UDP passes between the two machines, and no server can relay it. Allow outgoing UDP to port ${overlayPort} on both sites, ` +
+    `and let port ${overlayPort}/udp reach a server through its router and firewall.` +
+    (opening ? ` On ${self.name}, run: ${opening.command}` : "")
+  );
+}

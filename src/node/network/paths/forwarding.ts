@@ -1,0 +1,129 @@
+/** Turns paths into what the kernel needs: a route for each range of pods, and the peers of WireGuard. Pure. */
+import { familyOf, hostCidr, type IpFamily } from "#lib/base/index.ts";
+import { overlayPort } from "../overlay-port.ts";
+import type { PeerRoute, Way } from "../types.ts";
+import { type Endpoint, isPrivateIp, type Member, shareSite } from "./member.ts";
+import { type Path, type PlanFacts, shareSegment } from "./plan.ts";
+import { addressIn } from "./targets.ts";
+
+export interface ForwardingFacts extends PlanFacts {
+  /** Returns the address and port from which a node has last answered a probe. */
+  readonly endpointOf: (peer: Member) => Endpoint | undefined;
+  /** Says whether the address has another meaning here: that of a Service, or one in a network to which the machine has a route. */
+  readonly isTaken: (address: string) => boolean;
+}
+
+export interface WireGuardPeer {
+  readonly key: string;
+  /** `endpoint` is absent until the peer has been found. */
+  readonly endpoint: Endpoint | undefined;
+  /** The peer gets the packets for these ranges, and can send only from them. */
+  readonly allowedIps: readonly string[];
+  /** The kernel keeps the way through NAT open, also while the agent is away. */
+  readonly keepsAlive: boolean;
+}
+
+export interface Forwarding {
+  /** The key is the name of the node that has the pods. */
+  readonly routes: ReadonlyMap<string, readonly PeerRoute[]>;
+  readonly wireguard: readonly WireGuardPeer[];
+}
+
+/** IPv6 allows no smaller MTU (RFC 8200), so the packets of the tunnel are fragmented instead. */
+export const ipv6MtuMin = 1_280;
+
+/** Returns the size of the largest packet that fits into one of `mtu` bytes. */
+export function innerMtu(way: Way, outer: IpFamily, mtu: number): number {
+  const payload = mtu - udpHeaderBytes[outer];
+  // WireGuard has 32 bytes of its own, and pads to a multiple of 16. VXLAN has 8, and an Ethernet header.
+  if (way === "wireguard") return (payload - 32) & ~15;
+  return way === "vxlan" ? payload - 22 : mtu;
+}
+
+/** An IP header and that of UDP take this much of a packet. */
+export const udpHeaderBytes = { IPv4: 28, IPv6: 48 } as const;
+
+export function planForwarding(facts: ForwardingFacts, paths: readonly Path[]): Forwarding {
+  const { self, peers, endpointOf, isTaken } = facts;
+  const claims = Map.groupBy(
+    [self, ...peers].flatMap(({ addresses, publicAddresses }) => [...new Set([...addresses, ...publicAddresses])]),
+    (address) => address,
+  );
+  /** A node chooses its own address, so one that could belong to another machine leads nowhere. */
+  const isUnambiguous = (address: string) =>
+    claims.get(address)!.length === 1 && isPrivateIp(address) && !isTaken(address);
+
+  const routesOf = (path: Path): readonly PeerRoute[] => {
+    const { peer, relay, hops } = path;
+    const endpoint = hops[0].way === "routes" ? undefined : endpointOf(peer);
+    const isBehindNat = relay !== undefined || (endpoint !== undefined && !peer.addresses.includes(endpoint.address));
+    return peer.podCidrs.flatMap((podCidr) => {
+      const route = planRoute(facts, path, podCidr);
+      const address = addressIn(familyOf(podCidr), peer);
+      if (route === undefined) return [];
+      return isBehindNat && address && isUnambiguous(address) ? { ...route, nodeAddress: address } : route;
+    });
+  };
+  const routes = new Map(paths.map((path) => [path.peer.name, routesOf(path)]));
+
+  const encrypted = paths.filter(({ hops }) => hops[0].way === "wireguard");
+  const wireguard = Array.from(
+    Map.groupBy(encrypted, ({ peer, relay }) => relay ?? peer),
+    ([next, through]): WireGuardPeer => {
+      const found = endpointOf(next);
+      const address = shareSite(self, next) ? commonAddress(self, next, "IPv4") : undefined;
+      return {
+        key: next.record!.wireguard!.key,
+        endpoint: found ?? (address === undefined ? undefined : { address, port: overlayPort }),
+        allowedIps: through.flatMap(({ peer }) => routes.get(peer.name)!.flatMap(destinationsOf)),
+        keepsAlive: found !== undefined && !shareSite(self, next),
+      };
+    },
+  );
+  return { routes, wireguard };
+}
+
+export const destinationsOf = ({ podCidr, nodeAddress }: PeerRoute): readonly string[] =>
+  nodeAddress === undefined ? [podCidr] : [podCidr, hostCidr(nodeAddress)];
+
+/** Returns the peer's address in the preferred family if both machines have that family, and else in the other one. */
+function commonAddress(self: Member, peer: Member, preferred: IpFamily): string | undefined {
+  const usable = peer.addresses.filter((address) => addressIn(familyOf(address), self));
+  return usable.find((address) => familyOf(address) === preferred) ?? usable[0];
+}
+
+function planRoute(facts: ForwardingFacts, { peer, relay, hops }: Path, podCidr: string): PeerRoute | undefined {
+  const { self, endpointOf, isOnLink } = facts;
+  const next = relay ?? peer;
+  const family = familyOf(podCidr);
+  const [first, second] = hops;
+  const endpoint = first.way === "routes" ? undefined : endpointOf(next);
+  const address = endpoint?.address ?? commonAddress(self, next, family);
+  if (address === undefined) return undefined;
+
+  // Before a probe has found a node behind NAT, its private address may be that of a stranger.
+  if (first.way === "vxlan" && next.record && !endpoint && !shareSite(self, next)) return undefined;
+  const outer = familyOf(address);
+  const isRoutable =
+    outer === family && (next.addresses.length === 1 || isOnLink(address) || !next.addresses.some(isOnLink));
+  const way = first.way === "routes" && !isRoutable ? "vxlan" : first.way;
+  const beyondRelay = second ? innerMtu(second.way, familyOf(peer.addresses.at(-1)!), second.mtu!) : Infinity;
+  const mtu =
+    first.mtu && Math.max(Math.min(innerMtu(way, outer, first.mtu), beyondRelay), family === "IPv6" ? ipv6MtuMin : 0);
+  if (way !== "vxlan") return { podCidr, way, address, mtu };
+
+  // On a segment, the source port varies with the flow, so network cards spread the packets over their queues.
+  const port = outer === "IPv4" && !shareSegment(self, next) ? endpoint?.port : undefined;
+  const isTranslated = endpoint !== undefined && outer === "IPv4" && !next.addresses.includes(address);
+  return {
+    podCidr,
+    way,
+    address,
+    mtu,
+    port,
+    firstPodCidr: next.podCidrs[0]!,
+    // A machine has several IPv6 addresses as a rule, and the kernel prefers a temporary one.
+    source: outer === "IPv6" ? addressIn(outer, self) : undefined,
+    senders: isTranslated && port !== undefined ? [] : [address, ...next.addresses],
+  };
+}

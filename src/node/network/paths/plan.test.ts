@@ -1,0 +1,169 @@
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import { planForwarding } from "./forwarding.ts";
+import { keyPairOf, withoutCopiedKeys } from "./keys.ts";
+import { type Member, type NetworkRecord, parseRecord } from "./member.ts";
+import { isEncrypted, planPaths } from "./plan.ts";
+import { neighboursInCircle, planTargets } from "./targets.ts";
+
+const seed = Buffer.alloc(32, 7).toString("base64");
+const { key, proof } = keyPairOf(seed, "n1");
+const kernel = { key, proof, isInKernel: true };
+const program = { key, proof, isInKernel: false };
+
+const member = (number: number, record: Partial<NetworkRecord> | undefined, more: Partial<Member> = {}): Member => ({
+  name: `n${number}`,
+  isServer: false,
+  isRemote: false,
+  isReady: true,
+  podCidrs: [`10.${64 + (number >> 8)}.${number & 255}.0/24`],
+  addresses: [`172.16.${number >> 8}.${number & 255}`],
+  publicAddresses: [],
+  serverAddresses: {},
+  sites: ["here"],
+  record: record && {
+    mode: "auto",
+    segment: "172.16.0.0/16",
+    mtu: 1500,
+    probeKey: key,
+    routes: {},
+    tunnels: {},
+    ...record,
+  },
+  ...more,
+});
+
+const factsOf = (self: Member, all: readonly Member[]) => ({
+  self,
+  peers: all.filter((each) => each !== self),
+  mustEncrypt: self.record?.mode === "wireguard",
+  isOnLink: () => true,
+});
+
+const pathOf = (from: Member, to: Member, all = [from, to]) =>
+  planPaths(factsOf(from, all)).find(({ peer }) => peer === to)!;
+
+test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord> | undefined, string]>([
+  ["no probe has passed", {}, {}, "vxlan"],
+  ["both kernels have WireGuard", { wireguard: kernel }, { wireguard: kernel }, "wireguard"],
+  ["one has only the program", { wireguard: kernel }, { wireguard: program }, "vxlan"],
+  [
+    "the program is needed",
+    { wireguard: kernel, mode: "wireguard" },
+    { wireguard: program, mode: "vxlan" },
+    "wireguard",
+  ],
+  ["a probe has passed", { routes: { n2: 1500 }, wireguard: kernel }, { wireguard: kernel }, "routes"],
+  ["the other agent is away", { routes: { n2: 0 } }, { routes: { n1: 1500 } }, "routes"],
+  ["the probes of both fail", { routes: { n2: 0, n3: 1500 } }, { routes: { n1: 0, n3: 1500 } }, "vxlan"],
+  ["both have proven their segment", { routes: { n3: 1500 } }, { routes: { n4: 1500 } }, "routes"],
+  ["they have proven different segments", { routes: { n3: 1500 } }, { routes: { n4: 1500 }, segment: "x" }, "vxlan"],
+  ["one asks for VXLAN", { routes: { n2: 1500 }, mode: "routes" }, { mode: "vxlan" }, "vxlan"],
+  ["one asks for routes", { mode: "routes" }, {}, "routes"],
+  ["one asks for routes, and the other is elsewhere", { mode: "routes" }, { segment: "x" }, "vxlan"],
+  ["encryption is impossible", { mode: "wireguard", wireguard: kernel, routes: { n2: 1500 } }, {}, "blocked"],
+  ["the other has an earlier version", { wireguard: kernel }, undefined, "routes"],
+  ["an earlier version cannot encrypt", { mode: "wireguard", wireguard: kernel }, undefined, "blocked"],
+])("the way when %s", (_, first, second, way) => {
+  expect<string>(pathOf(member(1, first), member(2, second)).hops[0].way).toBe(way);
+});
+
+test("both ends and their relay agree, and a node that must encrypt has no other way", () => {
+  const numbers = [1, 2, 3, 4];
+  const measurements = fc.dictionary(
+    fc.constantFrom(...numbers.map((each) => `n${each}`)),
+    fc.constantFrom(0, 0, 1400, 1500),
+  );
+  const record = fc.record({
+    mode: fc.constantFrom("auto", "auto", "routes", "vxlan", "wireguard"),
+    wireguard: fc.constantFrom(kernel, kernel, program, undefined),
+    segment: fc.constantFrom("a", "b"),
+    routes: measurements,
+    tunnels: measurements,
+  });
+  const place = fc.record({ isServer: fc.boolean(), sites: fc.subarray(["x", "y", "z"], { maxLength: 2 }) });
+  const members = numbers.map((number) =>
+    fc.tuple(fc.option(record, { nil: undefined }), place).map((parts) => member(number, ...parts)),
+  );
+  let relayed = 0;
+  const agree = (a: Member, b: Member, ...others: Member[]) => {
+    const all = [a, b, ...others];
+    const there = pathOf(a, b, all);
+    const back = pathOf(b, a, all.toReversed());
+    if (there.hops[0].way === "blocked") return expect(back.hops[0].way).toBe("blocked");
+    expect([back.relay, back.hops.toReversed()]).toEqual([there.relay, [...there.hops]]);
+    if (a.record?.mode === "wireguard") expect(isEncrypted(there)).toBe(true);
+    if (there.relay === undefined) return;
+    relayed++;
+    expect(there.relay.isServer).toBe(true);
+    expect([a, b].flatMap((end) => pathOf(there.relay!, end, all).hops)).toEqual([...there.hops]);
+  };
+  fc.assert(
+    fc.property(fc.tuple(...members), ([a, b, ...others]) => agree(a!, b!, ...others)),
+    { numRuns: 1_000 },
+  );
+  expect(relayed).toBeGreaterThan(0);
+});
+
+test("a relay that answers is preferred, and the only one is kept while its agent is away", () => {
+  const servers = [3, 4].map((number) => member(number, { tunnels: { n1: 1500, n2: 1500 } }, { isServer: true }));
+  const relayWith = (tunnels: NetworkRecord["tunnels"]) => {
+    const [a, b] = [1, 2].map((number) => member(number, { tunnels }, { sites: [`home ${number}`] }));
+    return pathOf(a!, b!, [a!, b!, ...servers]).relay?.name;
+  };
+  expect(
+    [
+      { n3: 1500, n4: 1500 },
+      { n3: 0, n4: 1500 },
+      { n3: 0, n4: 0 },
+    ].map(relayWith),
+  ).toEqual(["n3", "n4", "n3"]);
+});
+
+test("among 5,000 nodes of a segment, a server probes 16, which also probe it, and has routes to all", () => {
+  const all = Array.from({ length: 5_000 }, (_, index) =>
+    member(index, { routes: { other: 1500 } }, { isServer: index === 0 }),
+  );
+  const facts = factsOf(all[0]!, all);
+  const paths = planPaths(facts);
+  const targets = planTargets(facts, paths, neighboursInCircle(facts.self, facts.peers));
+  expect(new Set(paths.map(({ hops }) => hops[0].way))).toEqual(new Set(["routes"]));
+  expect(targets).toHaveLength(16);
+  for (const { peer } of targets) expect(neighboursInCircle(peer, factsOf(peer, all).peers).has(facts.self)).toBe(true);
+});
+
+test("a node behind NAT gets no packets for an address that could be another's", () => {
+  const claims = ["192.168.5.1", "8.8.8.8", "192.168.1.1", "192.168.1.1", "172.16.0.1", "10.43.0.10"];
+  const self = member(1, {}, { isServer: true });
+  const peers = claims.map((address, index) => member(index + 2, {}, { addresses: [address], sites: ["far"] }));
+  const facts = {
+    ...factsOf(self, peers),
+    endpointOf: () => ({ address: "192.0.2.1", port: 4000 }),
+    isTaken: (address: string) => address.startsWith("10.43."),
+  };
+  const routes = [...planForwarding(facts, planPaths(facts)).routes.values()].flat();
+  expect(routes.flatMap(({ nodeAddress }) => nodeAddress ?? [])).toEqual(["192.168.5.1"]);
+});
+
+test("a copied key does not harm its owner", () => {
+  const { proof: ofOwnKey } = keyPairOf(Buffer.alloc(32, 8).toString("base64"), "n3");
+  const all = [proof, proof, ofOwnKey, "", "/".repeat(128)].map((each, index) =>
+    member(index + 1, { wireguard: { ...kernel, proof: each } }),
+  );
+  expect(withoutCopiedKeys(all).flatMap(({ name, record }) => (record!.wireguard ? name : []))).toEqual(["n1"]);
+});
+
+test("a record that is not well-formed counts as none", () => {
+  const { record } = member(1, { wireguard: kernel });
+  expect(parseRecord(JSON.stringify(record))).toEqual(record!);
+  const faults = [
+    { mode: "x" },
+    { mtu: 1 },
+    { routes: null },
+    { tunnels: { n2: -1 } },
+    { probeKey: "" },
+    { wireguard: null },
+    { wireguard: { key: "x\n" } },
+  ];
+  for (const fault of faults) expect(parseRecord(JSON.stringify({ ...record, ...fault }))).toBeUndefined();
+});

@@ -1,0 +1,131 @@
+/**
+ * Decides the path between two nodes (decision 0127). Each rule is symmetric in the two and reads only what they have
+ * published, so both ends and their relay agree. Pure.
+ *
+ * A way counts as open while one end says so. A node whose agent is away cannot follow a change, and its last word keeps
+ * the other end from making one.
+ */
+import { getKey } from "#lib/base/index.ts";
+import type { Way } from "../types.ts";
+import { type Member, shareSite } from "./member.ts";
+
+/** A hop joins two nodes without a third one. */
+export interface Hop {
+  readonly way: Way;
+  /** `mtu` is that of the network below a tunnel. It is undefined towards a node of an earlier version. */
+  readonly mtu: number | undefined;
+  /** `lost` means that the probes of both ends fail. `unknown` means that there is no reason to think that the hop works. */
+  readonly state: "open" | "lost" | "unknown";
+}
+
+export interface Path {
+  readonly peer: Member;
+  readonly relay?: Member;
+  /** With a relay there are two hops, of which the first leads to the relay. */
+  readonly hops: readonly [Hop, ...Hop[]];
+}
+
+export interface PlanFacts {
+  readonly self: Member;
+  readonly peers: readonly Member[];
+  /** This node was started with `--pod-network wireguard`. That holds even before its record says so. */
+  readonly mustEncrypt: boolean;
+  /** Says whether no router lies between this machine and the address. Earlier versions decide by this alone. */
+  readonly isOnLink: (address: string) => boolean;
+}
+
+export function planPaths({ self, peers, mustEncrypt, isOnLink }: PlanFacts): readonly Path[] {
+  const servers = peers.filter(({ isServer, record }) => isServer && record).sort(byName);
+  const pathTo = (peer: Member): Path => {
+    if (!self.record || !peer.record) {
+      const guess = peer.addresses.some(isOnLink) ? "routes" : "vxlan";
+      return {
+        peer,
+        hops: [{ way: asksFor("wireguard", self, peer) ? "blocked" : guess, mtu: undefined, state: "open" }],
+      };
+    }
+    const hop = planHop(self, peer);
+    const needsRelay = hop.state !== "open" && hop.way !== "blocked";
+    return (needsRelay ? planRelay(self, peer, servers) : undefined) ?? { peer, hops: [hop] };
+  };
+  return peers
+    .map(pathTo)
+    .map((path) => (mustEncrypt && !isEncrypted(path) ? { peer: path.peer, hops: [blocked] } : path));
+}
+
+const blocked: Hop = { way: "blocked", mtu: undefined, state: "unknown" };
+
+export const isEncrypted = ({ hops }: Path): boolean => hops.every(({ way }) => way === "wireguard");
+
+export const byName = (a: Member, b: Member): number => (a.name < b.name ? -1 : 1);
+
+export const asksFor = (mode: Way, ...ends: readonly Member[]): boolean =>
+  ends.some(({ record }) => record?.mode === mode);
+
+/** If the flags differ, the safer way wins: WireGuard, then VXLAN, then routes. */
+export const allowsRoutes = (a: Member, b: Member): boolean => !asksFor("wireguard", a, b) && !asksFor("vxlan", a, b);
+
+export const shareSegment = (a: Member, b: Member): boolean =>
+  a.record?.segment === b.record?.segment && shareSite(a, b) && a.addresses[0] !== b.addresses[0];
+
+type Kind = "routes" | "tunnels";
+
+export const measurementOf = (kind: Kind, from: Member, to: Member): number | undefined =>
+  from.record && (getKey(from.record[kind], to.name) as number | undefined);
+
+const bothMeasurements = (kind: Kind, a: Member, b: Member) => [measurementOf(kind, a, b), measurementOf(kind, b, a)];
+
+function planHop(a: Member, b: Member): Hop {
+  if (usesRoutes(a, b)) return { way: "routes", mtu: mtuOf("routes", a, b), state: "open" };
+  return { way: chooseTunnel(a, b), mtu: mtuOf("tunnels", a, b), state: stateOfTunnel(a, b) };
+}
+
+function usesRoutes(a: Member, b: Member): boolean {
+  if (!allowsRoutes(a, b)) return false;
+  if (asksFor("routes", a) && asksFor("routes", b)) return true;
+  const measured = bothMeasurements("routes", a, b);
+  if (measured.some(Boolean)) return true;
+  if (!shareSegment(a, b)) return false;
+  if (asksFor("routes", a, b)) return true;
+  // In a large cluster, most pairs do not probe each other. Each end has tried the segment with its neighbours.
+  return measured.includes(undefined) && hasProvenSegment(a) && hasProvenSegment(b);
+}
+
+const hasProvenSegment = ({ record }: Member): boolean => Object.values(record!.routes).some(Boolean);
+
+function chooseTunnel(a: Member, b: Member): Way {
+  const abilities = [a, b].map(({ record }) => record!.wireguard);
+  if (asksFor("wireguard", a, b)) return abilities.includes(undefined) ? "blocked" : "wireguard";
+  return !asksFor("vxlan", a, b) && abilities.every((each) => each?.isInKernel) ? "wireguard" : "vxlan";
+}
+
+function stateOfTunnel(a: Member, b: Member): Hop["state"] {
+  const measured = bothMeasurements("tunnels", a, b);
+  if (measured.some(Boolean)) return "open";
+  if (!measured.includes(undefined)) return "lost";
+  return a.isServer || b.isServer || shareSite(a, b) ? "open" : "unknown";
+}
+
+/** A pair without a measurement of its own gets the largest size that each of its ends has reached with another node. */
+function mtuOf(kind: Kind, a: Member, b: Member): number {
+  const measured = bothMeasurements(kind, a, b).filter((mtu): mtu is number => Boolean(mtu));
+  const best = ({ record }: Member) => Object.values(record![kind]).reduce((x, y) => Math.max(x, y), 0) || Infinity;
+  return Math.min(a.record!.mtu, b.record!.mtu, ...(measured.length > 0 ? measured : [best(a), best(b)]));
+}
+
+function planRelay(self: Member, peer: Member, servers: readonly Member[]): Path | undefined {
+  const usable = servers
+    .filter((relay) => relay !== peer)
+    .map((relay) => ({ peer, relay, hops: [planHop(self, relay), planHop(relay, peer)] as const }))
+    .filter(({ hops }) => hops.every(({ way, state }) => way !== "blocked" && state === "open"))
+    .filter((path) => !asksFor("wireguard", self, peer) || isEncrypted(path));
+  // A dead relay cannot take back its measurements, so only those of the two ends count here.
+  const answering = usable.filter(({ relay }) => hears(self, relay) && hears(peer, relay));
+  const choices = answering.length > 0 ? answering : usable;
+  return choices.find(({ hops }) => hops.every(({ way }) => way !== "vxlan")) ?? choices[0];
+}
+
+function hears(node: Member, relay: Member): boolean {
+  const measured = measurementOf(usesRoutes(node, relay) ? "routes" : "tunnels", node, relay);
+  return measured === undefined ? shareSite(node, relay) : measured > 0;
+}

@@ -1,0 +1,52 @@
+/** The sockets of the prober: one for the tunnels, and one for the plain routes of each IP family. */
+import { anyAddress, cidrOf, familyOf, formatIp, withoutMapping } from "#lib/base/index.ts";
+import { prepareForProbes, sendDatagram } from "#lib/linux/io.ts";
+import { kernelHas } from "#lib/netlink/index.ts";
+import { localPorts, routeProbePort } from "../overlay-port.ts";
+import type { Endpoint } from "./member.ts";
+import type { Carrier } from "./targets.ts";
+
+type Receive = (carrier: Carrier, bytes: Buffer, from: Endpoint) => void;
+/** The types of Bun lack the descriptor. */
+type Socket = Bun.udp.Socket<"buffer"> & { readonly fd: number };
+
+export class ProbeSockets {
+  readonly #podCidrs: readonly string[];
+  readonly #receive: Receive;
+  readonly #sockets = new Map<Carrier, Socket>();
+
+  constructor(podCidrs: readonly string[], receive: Receive) {
+    this.#podCidrs = podCidrs;
+    this.#receive = receive;
+  }
+
+  /** Opens the sockets of these carriers, and closes all others. */
+  async retain(carriers: ReadonlySet<Carrier>): Promise<void> {
+    for (const [carrier, socket] of this.#sockets) {
+      if (carriers.has(carrier)) continue;
+      socket.close();
+      this.#sockets.delete(carrier);
+    }
+    for (const carrier of carriers.difference(this.#sockets)) this.#sockets.set(carrier, await this.#open(carrier));
+  }
+
+  send(carrier: Carrier, bytes: Uint8Array, to: Endpoint): void {
+    const socket = this.#sockets.get(carrier);
+    if (socket !== undefined) sendDatagram(socket.fd, bytes, to);
+  }
+
+  async #open(carrier: Carrier): Promise<Socket> {
+    const podCidr = this.#podCidrs.find((each) => familyOf(each) === carrier);
+    const socket = (await Bun.udpSocket({
+      hostname: podCidr ? formatIp(cidrOf(podCidr)) : anyAddress[kernelHas("IPv6") ? "IPv6" : "IPv4"],
+      port: podCidr ? routeProbePort : localPorts.probe,
+      socket: {
+        data: (_, bytes, port, address) => this.#receive(carrier, bytes, { address: withoutMapping(address), port }),
+        error() {}, // A probe that fails counts as lost.
+      },
+    })) as Socket;
+    // A third machine with the address of the other node must not pass the probe of a route on.
+    prepareForProbes(socket.fd, { hopsMax: podCidr ? 1 : 64 });
+    return socket;
+  }
+}

@@ -1,0 +1,108 @@
+/** What a node keeps on its disk about the paths: its private keys, and the endpoints at which it has found other nodes. */
+import { existsSync, readFileSync } from "node:fs";
+import { equalJson, errorMessage, type World } from "#lib/base/index.ts";
+import { writePrivate } from "#lib/base/io.ts";
+import { type KeyPair, keyPairOf } from "./keys.ts";
+import type { Endpoint } from "./member.ts";
+
+interface State {
+  /** A machine that was cloned from another one makes its own keys. */
+  readonly nodeName: string;
+  readonly probeSeed: string;
+  /** The first seed is the newest. A second one is in use until the other nodes know the first. */
+  readonly wireguardSeeds: readonly string[];
+  readonly createdMs: number;
+  readonly endpoints: Readonly<Record<string, Endpoint>>;
+}
+
+/** A full disk must not cut the pods off, so a change holds even if it cannot be written. */
+export class StateFile {
+  problem: string | undefined;
+  readonly #world: World;
+  readonly #path: string;
+  readonly #nodeName: string;
+  readonly #pairs = new Map<string, KeyPair>();
+  #written: State | undefined;
+  #state: State;
+
+  constructor(world: World, { path, nodeName }: { readonly path: string; readonly nodeName: string }) {
+    this.#world = world;
+    this.#path = path;
+    this.#nodeName = nodeName;
+    this.#written = this.#read();
+    this.#state = this.#written ?? {
+      nodeName,
+      probeSeed: this.#newSeed(),
+      wireguardSeeds: [this.#newSeed()],
+      createdMs: world.clock.now(),
+      endpoints: {},
+    };
+    this.#change({});
+  }
+
+  get probeKey(): KeyPair {
+    return this.#pairOf(this.#state.probeSeed);
+  }
+
+  get wireguardKeys(): readonly KeyPair[] {
+    return this.#state.wireguardSeeds.map((seed) => this.#pairOf(seed));
+  }
+
+  get keyAgeMs(): number {
+    return Math.abs(this.#world.clock.now() - this.#state.createdMs);
+  }
+
+  get endpoints(): State["endpoints"] {
+    return this.#state.endpoints;
+  }
+
+  setEndpoints(endpoints: State["endpoints"]): void {
+    this.#change({ endpoints });
+  }
+
+  addWireGuardKey(): void {
+    const wireguardSeeds = [this.#newSeed(), ...this.#state.wireguardSeeds];
+    this.#change({ wireguardSeeds, createdMs: this.#world.clock.now() });
+  }
+
+  dropFormerKeys(): void {
+    this.#pairs.clear();
+    this.#change({ wireguardSeeds: this.#state.wireguardSeeds.slice(0, 1) });
+  }
+
+  #change(change: Partial<State>): void {
+    this.#state = { ...this.#state, ...change };
+    try {
+      if (!equalJson(this.#state, this.#written)) writePrivate(this.#path, JSON.stringify(this.#state));
+      this.#written = this.#state;
+      this.problem = undefined;
+    } catch (error) {
+      this.problem = `The keys of the pod network cannot be saved: ${errorMessage(error)}. Make room on that disk.`;
+    }
+  }
+
+  #read(): State | undefined {
+    if (!existsSync(this.#path)) return undefined;
+    try {
+      const { nodeName, probeSeed, wireguardSeeds, createdMs, endpoints } = JSON.parse(
+        readFileSync(this.#path, "utf8"),
+      ) as State;
+      for (const seed of [probeSeed, wireguardSeeds[0]!, ...wireguardSeeds]) this.#pairOf(seed);
+      if (nodeName !== this.#nodeName) return undefined;
+      return { nodeName, probeSeed, wireguardSeeds, createdMs, endpoints: { ...endpoints } };
+    } catch {
+      // The message of a parser could quote a key.
+      this.#world.log.warn("the keys of the pod network cannot be read; making new ones", { path: this.#path });
+      return undefined;
+    }
+  }
+
+  #newSeed(): string {
+    return Buffer.from(this.#world.random.bytes(32)).toString("base64");
+  }
+
+  #pairOf(seed: string): KeyPair {
+    if (!this.#pairs.has(seed)) this.#pairs.set(seed, keyPairOf(seed, this.#nodeName));
+    return this.#pairs.get(seed)!;
+  }
+}

@@ -1,0 +1,98 @@
+/** The WireGuard device of a node. Only differences are applied, so its sessions outlast a restart of the agent. */
+import { equalJson } from "#lib/base/index.ts";
+import {
+  changeWireGuard,
+  kernelHasWireGuard,
+  readWireGuard,
+  RouteSocket,
+  type WireGuardChange,
+  type WireGuardPeerChange,
+  type WireGuardState,
+} from "#lib/netlink/index.ts";
+import { localPorts } from "../overlay-port.ts";
+import type { WireGuardPeer } from "./forwarding.ts";
+import { changeWireGuardGo, findWireGuardGo, readWireGuardGo, startWireGuardGo } from "./wireguard-go.ts";
+
+export type Implementation = "kernel" | "wireguard-go";
+
+const keepaliveSeconds = 25;
+
+export class WireGuardDevice {
+  readonly #name: string;
+  #isInKernel: boolean | undefined;
+  #applied: readonly WireGuardPeer[] | undefined;
+
+  /** By default, the device is of the kernel if that has WireGuard. */
+  constructor(name: string, implementation?: Implementation) {
+    this.#name = name;
+    this.#isInKernel = implementation && implementation === "kernel";
+  }
+
+  get implementation(): Implementation | undefined {
+    // The question makes the kernel search for its module, so it is asked once.
+    if ((this.#isInKernel ??= kernelHasWireGuard())) return "kernel";
+    return findWireGuardGo() === undefined ? undefined : "wireguard-go";
+  }
+
+  /** A new device is down. `Overlay` gives it addresses and routes, and deletes it. */
+  async create(): Promise<void> {
+    using route = new RouteSocket();
+    const link = route.link(this.#name);
+    if (link !== undefined) {
+      // The kernel may have got its module since wireguard-go was started.
+      if ((link.kind === "wireguard") === this.#isInKernel) return;
+      route.deleteLink(link.index);
+    }
+    if (this.#isInKernel) route.addDevice({ name: this.#name, kind: "wireguard" });
+    else await startWireGuardGo(this.#name);
+  }
+
+  async configure(privateKey: string, peers: readonly WireGuardPeer[]): Promise<void> {
+    const [read, apply] = this.#isInKernel ? [readWireGuard, changeWireGuard] : [readWireGuardGo, changeWireGuardGo];
+    const change = planChange(await read(this.#name), { privateKey, peers, applied: this.#applied ?? peers });
+    if (change.identity || change.peers.length > 0) await apply(this.#name, change);
+    this.#applied = peers;
+  }
+}
+
+interface Wanted {
+  readonly privateKey: string;
+  readonly peers: readonly WireGuardPeer[];
+  /** These peers were wanted before. WireGuard follows a peer that moves, so an endpoint is set only when it is news. */
+  readonly applied: readonly WireGuardPeer[];
+}
+
+function planChange(state: WireGuardState, { privateKey, peers, applied }: Wanted): WireGuardChange {
+  const port = localPorts.wireguard;
+  const isNewIdentity = state.privateKey !== privateKey || state.port !== port;
+  const present = new Map((isNewIdentity ? [] : state.peers).map((peer) => [peer.key, peer]));
+  const endpoints = new Map(applied.map(({ key, endpoint }) => [key, endpoint]));
+  const rangesWanted = new Set(peers.flatMap(({ allowedIps }) => allowedIps));
+
+  const changes = peers.flatMap(({ key, endpoint, allowedIps, keepsAlive }): WireGuardPeerChange[] => {
+    const seconds = keepsAlive ? keepaliveSeconds : 0;
+    const old = present.get(key);
+    if (old === undefined) {
+      // The other end may have tried a handshake too early, and would wait for 5 s. A keep-alive that is switched on
+      // starts one at once.
+      if (endpoint === undefined) return [{ key, allowedIps }];
+      return [
+        { key, endpoint, allowedIps, keepaliveSeconds },
+        { key, keepaliveSeconds: seconds },
+      ];
+    }
+    const hasMoved = endpoint !== undefined && (!old.hasEndpoint || !equalJson(endpoint, endpoints.get(key)));
+    // A range that goes to another peer leaves this one by itself, without a moment in which no peer has it.
+    const replacesAllowedIps = old.allowedIps.some((range) => !rangesWanted.has(range));
+    const hasAll = new Set(allowedIps).isSubsetOf(new Set(old.allowedIps));
+    if (!hasMoved && !replacesAllowedIps && hasAll && old.keepaliveSeconds === seconds) return [];
+    return [
+      { key, endpoint: hasMoved ? endpoint : undefined, allowedIps, replacesAllowedIps, keepaliveSeconds: seconds },
+    ];
+  });
+  const gone = new Set(present.keys()).difference(new Set(peers.map(({ key }) => key)));
+  return {
+    identity: isNewIdentity ? { privateKey, port } : undefined,
+    peers: [...changes, ...Array.from(gone, (key) => ({ key, isRemoved: true }))],
+  };
+}

@@ -1,0 +1,147 @@
+/**
+ * Encrypted paths. The node shop1 always has wireguard-go. The others have the kernel's WireGuard where there is one, as in
+ * test/vm/wireguard.test.ts, and then they choose it without a flag. The tests build on each other.
+ */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { kernelHasWireGuard } from "#lib/netlink/index.ts";
+import { NftPolicyTable } from "#node/policy/nft-policy-table.ts";
+import { PolicyPlanner } from "#node/policy/planner.ts";
+import { eventually } from "../../support/eventually.ts";
+import { cannotRun, noRoot } from "../../support/skip.ts";
+import { Internet, type Site } from "../internet.ts";
+import { capture, forge, type LabNode, MeshLab, sh, testMs } from "./lab.ts";
+
+const secret = "top secret";
+const isInKernel = !noRoot && kernelHasWireGuard();
+
+describe.skipIf(cannotRun(noRoot))(`WireGuard ${isInKernel ? "in the kernel" : "as a program"}`, () => {
+  const stack = new AsyncDisposableStack();
+  const step = (title: string, body: () => Promise<void>) => test(title, body, testMs);
+  let homeSite: Site;
+  let server: LabNode;
+  let home: LabNode;
+  let shop: LabNode;
+
+  beforeAll(async () => {
+    const internet = stack.use(new Internet());
+    const lab = stack.use(new MeshLab());
+    const best = isInKernel ? ({ wireguard: "kernel" } as const) : ({ mode: "wireguard" } as const);
+    server = lab.add(internet.machine(), { ...best, isServer: true });
+    homeSite = await internet.site("home");
+    const shopSite = await internet.site("shop");
+    home = lab.add(homeSite.machines[0]!, { ...best, site: homeSite });
+    shop = lab.add(shopSite.machines[0]!, { mode: "wireguard", site: shopSite });
+  }, testMs);
+  afterAll(() => stack.disposeAsync());
+
+  step("joins nodes behind NAT, and the wire shows no byte of their pods", async () => {
+    await home.hasPaths({ m1: "wireguard 1440", shop1: "wireguard 1440 through m1" });
+    await server.reaches(home, shop);
+    await home.reaches(shop);
+    const wire = capture(server.machine, () => home.send(shop, secret));
+    expect(wire.length).toBeGreaterThan(20_000);
+    expect(wire).not.toContain(secret);
+    expect(wire).not.toContain(String.fromCharCode(10, 42, 2, 2, 10, 42, 3, 2));
+  });
+
+  step("lets no node send for the pods of another, and accepts nothing in the clear", async () => {
+    await Promise.all(
+      [server, home, shop].map(({ machine }) =>
+        sh(machine, "for each in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $each; done"),
+      ),
+    );
+    for (const source of shop.podAddresses) expect(home.canForge(source, server)).toBe(false);
+    for (const source of server.podAddresses) expect(home.canForge(source, shop)).toBe(false);
+    expect(home.canForge("10.42.2.99", shop)).toBe(true);
+
+    await homeSite.sh(`ip route add 10.42.2.0/24 via ${home.machine.address}`);
+    using victim = home.pod.udp();
+    for (const source of [shop.podAddresses[0], "192.0.2.1"])
+      forge(homeSite.router, source, { address: home.podAddresses[0], port: victim.port });
+    expect(victim.receive().address).toBe("192.0.2.1");
+  });
+
+  step("keeps NetworkPolicies in force", async () => {
+    const planner = new PolicyPlanner("IPv4");
+    planner.setNamespace("default", {});
+    for (const node of [server, home, shop]) {
+      const { name } = node.member;
+      const addresses = [node.podAddresses[0]];
+      planner.setPod({
+        key: `default/${name}`,
+        namespace: "default",
+        labels: { name },
+        addresses,
+        ports: [],
+        isLocal: node === home,
+      });
+    }
+    const ingress = [{ from: [{ podSelector: { matchLabels: { name: "shop1" } } }] }];
+    planner.setPolicy("default", "shop", {
+      metadata: { namespace: "default", name: "shop" },
+      spec: { podSelector: {}, policyTypes: ["Ingress"], ingress },
+    });
+    home.machine.run(() => {
+      const table = new NftPolicyTable({ family: "IPv4", dnsAddress: undefined });
+      table.replace(planner.takeAll());
+      shop.send(home);
+      expect(() => server.send(home)).toThrow("connect");
+      table.destroy();
+      table.close();
+    });
+  });
+
+  step("goes on without the agents, also when a router forgets its connections", async () => {
+    await Promise.all([server.kill(), home.kill()]);
+    home.send(shop);
+    await homeSite.forgetConnections();
+    await home.reaches(shop);
+    server.start();
+    while (server.history.length === 0) {
+      shop.send(home);
+      await Bun.sleep(100);
+    }
+    shop.send(home);
+  });
+
+  step("replaces an old key, while each connection succeeds", async () => {
+    const path = join(home.directory, "paths.json");
+    const state = () => JSON.parse(readFileSync(path, "utf8")) as { readonly wireguardSeeds: readonly string[] };
+    const [seed] = state().wireguardSeeds;
+    const { key } = home.member.record!.wireguard!;
+    writeFileSync(path, JSON.stringify({ ...state(), createdMs: 0 }));
+    home.start();
+    while (state().wireguardSeeds.includes(seed!)) {
+      shop.send(home);
+      await Bun.sleep(100);
+    }
+    shop.send(home);
+    expect(home.member.record!.wireguard!.key).not.toBe(key);
+    expect(statSync(path).mode & 0o777).toBe(0o600);
+  });
+
+  step("sends nothing while its device and its rules are gone", async () => {
+    await home.kill();
+    await sh(home.machine, "nft flush ruleset; ip link delete $(ip -o link | grep -o 'kub[0-9a-f]*-wg')");
+    using socket = home.pod.udp();
+    expect(
+      capture(home.machine, () => socket.send(secret, { address: server.podAddresses[0], port: 53 })),
+    ).not.toContain(secret);
+  });
+
+  step(
+    "gives way to VXLAN on request, which the wire does show, and which a node that must encrypt refuses",
+    async () => {
+      await server.kill();
+      server.start({ mode: "auto" });
+      home.start({ mode: "vxlan" });
+      await server.hasPaths({ home1: "vxlan 1450", shop1: "wireguard 1440" });
+      await server.reaches(home, shop);
+      expect(capture(server.machine, () => home.send(server, secret))).toContain(secret);
+      await eventually("the end of the relay", async () => shop.history.at(-1)!["home1"] === "lost");
+      expect(() => home.send(shop)).toThrow("connect");
+    },
+  );
+});
