@@ -16,7 +16,10 @@ export const profile = (name: string, body: (sites: Sites) => Promise<void>) =>
     async () => {
       await using _settings = await coverSettings();
       await using sites = new Sites();
-      await body(sites);
+      await body(sites).catch((error: unknown) => {
+        for (const { machine, node } of sites.hosts) console.log(`--- ${machine.name}\n${node.output.slice(-4000)}`);
+        throw error;
+      });
     },
     600_000,
   );
