@@ -117,6 +117,22 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "sites",
+    title: "A worker behind NAT",
+    about:
+      "`kubectl exec` reads from a pod on a worker that the server reaches, and from one behind a router, in turns. All machines share the processors, so the ratio shows the cost of the tunnel and not that of a link. The idle worker has `--remote`, three servers, a pod and an Ingress; its bytes include all headers.",
+    goals: [
+      {
+        title: "exec through the tunnel, × direct",
+        figure: ["execTunnelMegabytesPerSecond"],
+        over: ["execDirectMegabytesPerSecond"],
+        atLeast: 0.7,
+      },
+      { title: "sent by an idle remote worker, MB a day", figure: ["idleSentMegabytesPerDay"], atMost: 50 },
+      { title: "1,000 tunnels in a server, MB", figure: ["thousandTunnelsMegabytes"], atMost: 100 },
+    ],
+  },
+  {
     name: "volumes",
     title: "Snapshots and moves of a volume",
     about:

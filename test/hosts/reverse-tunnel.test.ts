@@ -91,9 +91,9 @@ describe.skipIf(cannotRun(obstacle))("reverse tunnels", () => {
         endpoints: [{ addresses: ["192.168.1.254"], nodeName: "east1" }],
       },
     );
-    await expect(sites.kubectl("get", "-v=8", "--raw", "/api/v1/namespaces/default/services/router:80/proxy/")).rejects.toThrow(
-      "belongs neither to this node nor to its pods",
-    );
+    await expect(
+      sites.kubectl("get", "-v=8", "--raw", "/api/v1/namespaces/default/services/router:80/proxy/"),
+    ).rejects.toThrow("belongs neither to this node nor to its pods");
     const thief = sites.hosts[1]!;
     const asThief = (path: string) =>
       thief.sh(`

@@ -28,7 +28,7 @@ export const raftMembership = defineComponent({
   needs: { store, apiServer, leaderKey },
   onError: "restart",
   async start({ world, config, store, apiServer, leaderKey }) {
-    const client = localClient(apiServer, { user: controllerManager, userAgent: "agent" });
+    const client = localClient(apiServer, { user: administrator, userAgent: "agent" });
     const reconciler = new MembershipReconciler({
       world,
       storage: store.storage,

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { serverOnlyName } from "#cluster/reverse-tunnel/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { paceOf } from "../config/pace.ts";
@@ -36,4 +37,24 @@ test("a worker leaves a server that accepts connections and is not ready, but on
   ready.add(other);
   await world.advance(4_000);
   expect(await inUse()).toBe(other);
+});
+
+test("a worker forwards neither to itself, nor for a client that looks for a server", async () => {
+  using server = startServer("server");
+  const { [Symbol.dispose]: free, ...twin } = startServer("twin");
+  free();
+  const options = {
+    world: createFakeWorld(),
+    hostname: "127.0.0.1",
+    port: twin.port,
+    pace: paceOf({ isRemote: false }),
+  };
+  const forwarder = await ApiForwarder.open({ ...options, servers: [twin] });
+  await using _closing = { [Symbol.asyncDispose]: () => forwarder.close() };
+  const ask = async (path: string) =>
+    (await fetch(`http://127.0.0.1:${twin.port}/${path}`, { proxy: false, keepalive: false })).text();
+  await expect(ask("")).rejects.toThrow();
+  forwarder.setServers([twin, server]);
+  expect(await ask("")).toBe("server");
+  await expect(ask(serverOnlyName)).rejects.toThrow();
 });

@@ -3,11 +3,12 @@
  * server. Connections to a server that stops answering, or that is left for a better one, are closed; otherwise the client would wait for a long time.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
-import type { TunnelClient } from "#cluster/reverse-tunnel/index.ts";
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { serverOnlyName, type TunnelClient } from "#cluster/reverse-tunnel/index.ts";
+import { anyAddress, type Cancel, familyOf, repeat, type World } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { askReadyz } from "../checks/ask-readyz.ts";
 import type { Pace } from "../config/pace.ts";
+import { addressesOfMachine } from "../config/preferred-addresses.ts";
 
 export interface ApiForwarderOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -46,7 +47,7 @@ export class ApiForwarder {
 
   private constructor(options: ApiForwarderOptions) {
     this.#options = options;
-    this.#upstreams = options.servers.map(toUpstream);
+    this.#upstreams = this.#withoutItself(options.servers).map(toUpstream);
     // A random first server spreads the workers over all servers.
     this.#current = Math.floor(options.world.random.float() * Math.max(1, this.#upstreams.length));
     this.#listener = createServer({ allowHalfOpen: true }, (client) => void this.#serve(client));
@@ -72,7 +73,7 @@ export class ApiForwarder {
     const id = ({ name, address, port }: ServerAddress): string => `${name} ${address}:${port}`;
     const before = new Map(this.#upstreams.map((upstream) => [id(upstream.server), upstream]));
     const current = this.#upstreams[this.#current];
-    this.#upstreams = servers.map((server) => before.get(id(server)) ?? toUpstream(server));
+    this.#upstreams = this.#withoutItself(servers).map((server) => before.get(id(server)) ?? toUpstream(server));
     for (const upstream of before.values()) if (!this.#upstreams.includes(upstream)) closeConnections(upstream);
     this.#current = Math.max(0, current === undefined ? 0 : this.#upstreams.indexOf(current));
   }
@@ -109,9 +110,19 @@ export class ApiForwarder {
     client.destroy();
   }
 
+  /** A server on another site may advertise the address of this very port, which would then forward to itself for ever. */
+  #withoutItself(servers: readonly ServerAddress[]): readonly ServerAddress[] {
+    const { hostname, port } = this.#options;
+    const own = hostname === anyAddress[familyOf(hostname)] ? addressesOfMachine() : [hostname];
+    return servers.filter((server) => server.port !== port || !own.includes(server.address));
+  }
+
   #useNextAfter(from: Upstream): void {
     if (this.#upstreams[this.#current] !== from) return;
-    this.#current = (this.#current + 1) % this.#upstreams.length;
+    const { length } = this.#upstreams;
+    const following = Array.from({ length: length - 1 }, (_, at) => (this.#current + 1 + at) % length);
+    const alive = following.find((index) => this.tunnelTo(this.#upstreams[index]!.server.name) === "open");
+    this.#current = alive ?? following[0] ?? this.#current;
   }
 
   /** A failed machine closes no connections, so each server is checked by connecting to it. */
@@ -191,6 +202,7 @@ function pipe(client: Socket, server: Socket, upstream: Upstream): void {
   });
   client.on("close", () => server.destroy());
   if (client.destroyed) server.destroy();
+  client.once("data", (hello: Buffer) => hello.includes(serverOnlyName) && server.destroy());
   client.pipe(server);
   server.pipe(client);
 }

@@ -11,6 +11,8 @@ export interface MemberInfo {
   readonly peerAddress: string;
   readonly address: string;
   readonly zone: string;
+  /** The worker can become a server only when it and all servers reach each other. */
+  readonly awaitsPeering?: true;
   /** `behind` counts the entries that this member lacks. Like `isActive`, it is absent if no leader answers. */
   readonly behind?: number;
   readonly isActive?: boolean;
@@ -46,6 +48,7 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
       peerAddress: memberId === 0 ? "" : record.peerAddress,
       address,
       zone,
+      ...(record.role === "worker" && record.awaitsPeering && { awaitsPeering: true }),
       ...(follower && {
         behind: Math.max(0, known!.committed - follower.match),
         isActive: follower.isActive,

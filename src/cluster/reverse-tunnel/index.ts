@@ -10,6 +10,7 @@ export {
   isEndpoint,
   type Measure,
   type Measured,
+  serverOnlyName,
   tunnelProtocol,
 } from "./protocol.ts";
 export { accepts, connectTcp, isAcknowledged, provesName, sendsNonce, serveNonce, upgradeAt } from "./sockets.ts";

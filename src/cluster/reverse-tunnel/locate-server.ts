@@ -4,6 +4,7 @@ import { type Clock, isIp, joinHostPort, within } from "#lib/base/index.ts";
 import { clusterPaths, type PublicAuthorities, reachedAt, type ServerAddress } from "#store/cluster/index.ts";
 import { firstPreferred } from "./first-preferred.ts";
 import type { Endpoint } from "./protocol.ts";
+import { serverItself } from "./sockets.ts";
 
 export interface LocateOptions {
   readonly clock: Clock;
@@ -43,7 +44,7 @@ async function askName({ address, port }: Endpoint, ca: string): Promise<string 
       proxy: false,
       keepalive: false,
       signal: AbortSignal.timeout(answerMsMax),
-      tls: { ca, serverName: "kubernetes" },
+      tls: { ca, serverName: serverItself.servername, checkServerIdentity: serverItself.checkServerIdentity },
     });
     return ((await response.json()) as PublicAuthorities).server;
   } catch {

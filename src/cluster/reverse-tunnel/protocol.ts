@@ -16,6 +16,12 @@ import { type ByteStream, isIp, linesOf } from "#lib/base/index.ts";
 /** The header `Upgrade` has this value. */
 export const tunnelProtocol = "kubun-tunnel/1";
 
+/**
+ * The API port of a worker looks like a server, and may have the address that a server has on another site. So a client that
+ * must know which machine it has reached sends this name in its TLS hello, and workers do not forward it.
+ */
+export const serverOnlyName = "server-only.kubun.invalid";
+
 export interface Endpoint {
   readonly address: string;
   readonly port: number;

@@ -1,13 +1,19 @@
 /** The sockets that reverse tunnels open. */
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
-import { connect as connectSecurely, createSecureContext, type SecureContext } from "node:tls";
+import {
+  checkServerIdentity,
+  connect as connectSecurely,
+  type ConnectionOptions,
+  createSecureContext,
+  type SecureContext,
+} from "node:tls";
 import { type ByteStream, createByteReader, joinHostPort } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { formatHead, sendUpgrade } from "#lib/http/http1/index.ts";
 import { unacknowledgedBytes } from "#lib/linux/io.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
-import { type Endpoint, tunnelProtocol } from "./protocol.ts";
+import { type Endpoint, serverOnlyName, tunnelProtocol } from "./protocol.ts";
 
 /** All fields are in PEM. */
 export interface ClientTls {
@@ -55,9 +61,17 @@ const contexts = new Cache<string, SecureContext>({
   bytesOf: () => 64 * 1024,
 });
 
-async function connectTls({ address, port }: Endpoint, servername: string, tls: ClientTls): Promise<Socket> {
+type ServerName = Pick<ConnectionOptions, "servername" | "checkServerIdentity">;
+
+/** With these options of TLS, a client reaches a server or nothing. */
+export const serverItself = {
+  servername: serverOnlyName,
+  checkServerIdentity: (_name, certificate) => checkServerIdentity("kubernetes", certificate),
+} satisfies ServerName;
+
+async function connectTls({ address, port }: Endpoint, name: ServerName, tls: ClientTls): Promise<Socket> {
   const secureContext = contexts.getOrCreate(tls.ca + (tls.cert ?? ""), () => createSecureContext(tls));
-  const options = { host: address, port, servername, secureContext, ALPNProtocols: ["http/1.1"] };
+  const options = { host: address, port, ...name, secureContext, ALPNProtocols: ["http/1.1"] };
   return connected(connectSecurely({ ...options, rejectUnauthorized: true }), "secureConnect");
 }
 
@@ -71,7 +85,7 @@ export const accepts = (endpoint: Endpoint): Promise<boolean> => succeeds(connec
 
 /** Resolves with whether the endpoint has a certificate of `ca` for this name. */
 export const provesName = (endpoint: Endpoint, { name, ca }: { readonly name: string; readonly ca: string }) =>
-  succeeds(connectTls(endpoint, name, { ca }));
+  succeeds(connectTls(endpoint, { servername: name }, { ca }));
 
 /** Answers each connection with `nonce`. Rejects if the port is taken. */
 export async function serveNonce({ address, port }: Endpoint, nonce: string): Promise<Disposable> {
@@ -113,7 +127,7 @@ export class UpgradeRefusal extends Error {
 
 /** Opens a connection of a reverse tunnel to the API of a server. Rejects with UpgradeRefusal, or the error of the socket. */
 export async function upgradeAt(server: Endpoint, path: string, tls: ClientTls): Promise<UpgradedConnection> {
-  const socket = await connectTls(server, "kubernetes", tls);
+  const socket = await connectTls(server, serverItself, tls);
   socket.setKeepAlive(true, keepAliveMs);
   const head = formatHead(`GET ${path} HTTP/1.1`, [
     ["host", joinHostPort(server.address, server.port)],

@@ -8,7 +8,7 @@ export const apiServiceKey = "default/kubernetes";
 
 /**
  * The slices have the InternalIPs of the servers. A node on another site reaches a server at another address, or not at
- * all. If the node reaches each server at its InternalIP, or has measured nothing, the slices stay as they are.
+ * all. If no address is translated between the node and any server, the slices stay as they are.
  */
 export function reachableApiSlices(
   slices: readonly EndpointSlice[],
@@ -16,8 +16,11 @@ export function reachableApiSlices(
 ): readonly EndpointSlice[] {
   const ways = serverPathsOf(own)
     .filter(({ address }) => !isLoopbackIp(address))
-    .map(({ server, address, port }) => ({ address, port, internal: internalAddressOf(nodeOf(server) ?? {}) }));
-  if (ways.every(({ address, internal = address }) => address === internal)) return slices;
+    .map((path) => ({ ...path, internal: internalAddressOf(nodeOf(path.server) ?? {}) }));
+  if (
+    ways.every(({ address, seenAs, internal = address }) => address === internal && seenAs === internalAddressOf(own))
+  )
+    return slices;
   const reachable = slices.flatMap((slice) =>
     (slice.endpoints ?? []).flatMap((endpoint): readonly EndpointSlice[] => {
       const [listed = ""] = endpoint.addresses;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { workersToPromote } from "./promotion-plan.ts";
+import { isFitToServe, workersToPromote } from "./promotion-plan.ts";
 import type { NodeRecord } from "./records.ts";
 
 const node = (name: string, more: Partial<NodeRecord>): NodeRecord => ({
@@ -43,4 +43,25 @@ describe("workers that become servers", () => {
     expect(chosen([...servers, node("a", { zone: "x" }), node("b", { zone: "y" })], [])).toBe("b a");
     expect(chosen([...servers, node("a", { zone: "x" }), node("b", { zone: "y" })], [1, 3])).toBe("a b");
   });
+});
+
+test("a worker is fit to serve only when it and every server reach each other", () => {
+  const isFit = (more: Partial<NodeRecord>, peers: readonly string[] | undefined) =>
+    isFitToServe(node("a", more), { isReady: true, peers }, ["s1", "s2"]);
+  expect({
+    reachesAll: isFit({ awaitsPeering: true }, ["s1", "s2"]),
+    reachesSome: isFit({}, ["s1"]),
+    notMeasuredYet: isFit({ awaitsPeering: true }, undefined),
+    earlierVersion: isFit({}, undefined),
+  }).toEqual({ reachesAll: true, reachesSome: false, notMeasuredYet: false, earlierVersion: true });
+});
+
+test("a worker that has asked to vote becomes a server although there are enough", () => {
+  const nodes = [
+    server(1),
+    server(2),
+    node("a", { awaitsPeering: true }),
+    node("b", { awaitsPeering: true, wants: "voter" }),
+  ];
+  expect(chosen(nodes, [], 1)).toBe("b");
 });

@@ -14,6 +14,9 @@ import type { MemberId } from "#store/raft/index.ts";
 import { PeerFrameQueue, PeerFrameReader } from "./peer-frame.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 
+/** A connection ends with this reason when another node has only tried whether it reaches the port. */
+export const endedInHandshake = "it has closed the connection before the end of the handshake";
+
 export interface PeerTls {
   /** `ca` is the authority of the cluster's members, in PEM. It signs no other certificates. */
   readonly ca: string;
@@ -225,6 +228,7 @@ export class PeerConnection {
 
   /** Checks the certificate of the other end. Returns the problem, or undefined. */
   #identify(socket: Socket<PeerConnection>, authorizationError: Error | null): string | undefined {
+    if ((authorizationError as NodeJS.ErrnoException | null)?.code === "ECONNRESET") return endedInHandshake;
     if (authorizationError !== null) return `its certificate is not valid: ${authorizationError.message}`;
     const subject = socket.authorized ? socket.getPeerCertificate()?.subject : undefined;
     if (subject === undefined) return "it has no valid certificate";

@@ -12,7 +12,7 @@ import type { TCPSocketListener } from "bun";
 import { assert, type ListenAddress, reopenListener, tlsCiphers } from "#lib/base/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { MemberId } from "#store/raft/index.ts";
-import { PeerConnection, peerSocketHandler } from "./peer-connection.ts";
+import { endedInHandshake, PeerConnection, peerSocketHandler } from "./peer-connection.ts";
 import type { PeerConnectionOptions, PeerTls } from "./peer-connection.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 import type { PeerHandler, PeerTransport } from "./peer-transport.ts";
@@ -306,7 +306,7 @@ class Transport implements TlsPeers {
     } else if (isLatest) {
       // Messages may have been sent on this connection.
       if (this.#connectionTo(connection.member) === undefined) this.#handler?.onUnreachable(connection.member);
-    } else if (connection.purpose === "messages" && connection.member === 0) {
+    } else if (connection.purpose === "messages" && connection.member === 0 && reason !== endedInHandshake) {
       this.#options.world.log.info("a connection to the peer port was turned away", { reason });
     }
   }

@@ -1,0 +1,75 @@
+import { expect, test } from "bun:test";
+import { serverPathsAnnotation } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { errorMessage, sleep, streamPair } from "#lib/base/index.ts";
+import { DirectPaths } from "./direct-paths.ts";
+import { NodeDialer } from "./node-dialer.ts";
+import { DialError, type Endpoint } from "./protocol.ts";
+
+const [internal, external] = ["192.168.1.1", "203.0.113.9"];
+const pod = { address: "10.42.1.5", port: 443 };
+
+function nodeReachedAt(reachedAt: string | undefined): Node {
+  const paths = [{ server: "s", address: "203.0.113.1", port: 6443, seenAs: external, reachedAt }];
+  return {
+    metadata: { name: "n", annotations: { [serverPathsAnnotation]: JSON.stringify(paths) } },
+    status: {
+      addresses: [
+        { type: "InternalIP", address: internal },
+        { type: "ExternalIP", address: external },
+      ],
+    },
+  };
+}
+
+/** `working` has the ways that work: addresses, `tunnel` and `relay`. Other addresses drop their packets. */
+function dialerWith(...ways: readonly string[]) {
+  const world = createFakeWorld();
+  const { clock } = world;
+  const working = new Set(ways);
+  let taken = "";
+  const take = async (way: string) => {
+    if (!working.has(way)) throw new DialError(`the ${way} fails`);
+    taken = way;
+    return streamPair()[0];
+  };
+  const answers = async ({ address }: Endpoint) => working.has(address) || (await sleep(clock, 4_000), false);
+  const dialer = new NodeDialer({
+    clock,
+    nodeName: "s",
+    direct: new DirectPaths({ clock, accepts: answers, isKubeletOf: (_name, endpoint) => answers(endpoint) }),
+    ports: { open: async (_key, connect) => (await connect(), { address: taken, port: 0 }) },
+    connect: ({ address }) => take(address),
+    tunnels: { idOf: () => (working.has("tunnel") ? 1 : undefined), dial: () => take("tunnel") },
+    servers: () => new Map([["other", { state: "open", connections: 1, relay: () => take("relay") } as const]]),
+  });
+  const wayOf = async (found: Promise<Endpoint>) =>
+    (await Promise.all([found.then(({ address }) => address, errorMessage), world.advance(20_000)]))[0];
+  return { dialer, working, wayOf };
+}
+
+test("a kubelet is reached by the best way that works at the moment", async () => {
+  const ways = [internal, external, "tunnel", "relay"];
+  const { dialer, working, wayOf } = dialerWith(...ways);
+  const next = () => wayOf(dialer.toKubelet(nodeReachedAt(internal)));
+  for (const way of ways) {
+    // The request that meets a change may take a tunnel, while the new way is measured.
+    expect([...working]).toContain(await next());
+    expect(await next()).toBe(way);
+    working.delete(way);
+  }
+  expect(await next()).toBe("it accepts no connection from s, and the relay fails");
+  working.add(internal);
+  expect(await next()).toBe(internal);
+});
+
+test("a pod on another site is reached through the tunnel, and else through the pod network", async () => {
+  const { dialer, working, wayOf } = dialerWith("tunnel", pod.address, internal);
+  expect(await wayOf(dialer.toPort(nodeReachedAt(internal), pod))).toBe(pod.address);
+  expect(await wayOf(dialer.toPort(nodeReachedAt(external), pod))).toBe("tunnel");
+  working.delete("tunnel");
+  expect(await wayOf(dialer.toPort(nodeReachedAt(undefined), pod))).toBe(pod.address);
+  // A stranger in the server's own network has the node's address.
+  expect(await wayOf(dialer.toPort(nodeReachedAt(undefined), { address: internal, port: 80 }))).toBe("the relay fails");
+});
