@@ -4,7 +4,7 @@ import { gatewayAddress, Segment } from "#lab/chaos/segment.ts";
 import { obstacle } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { commandIn, coverSettings, isHealthy, problemOf, waitMs } from "./expectations.ts";
+import { commandIn, coverSettings, isHealthy, problemOf, showsPath, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { startFirewalld } from "./programs.ts";
 
@@ -24,10 +24,11 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
   }
 
   test(
-    "with ufw and a router between them get the commands that open the kubelet and the tunnel",
+    "with ufw and VXLAN on one segment get the commands that open the kubelet and the tunnel",
     async () => {
-      await using hosts = await twoHosts({ behindRouter: 2 });
+      await using hosts = await twoHosts();
       const { first } = hosts;
+      first.flags.push("--pod-network", "vxlan");
       await first.sh("ufw --force enable; ufw allow 6443,2380/tcp");
       await first.node.start();
       await hosts.join();
@@ -35,9 +36,9 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
       expect(object.name).toBe("m1");
       await problemOf(first, /cannot reach those of the node m1/);
       await first.sh(commandIn(detail));
-      await problemOf(first, /cannot reach the kubelet of the node m1.*"agent check --join 192.168.79.2" on m1/);
+      await problemOf(first, /cannot reach the kubelet of the node m1.*"agent check --join 192.168.78.2" on m1/);
       await first.sh(
-        commandIn((await first.check("--join", "192.168.79.2")).find(({ check }) => check === "firewall")?.message),
+        commandIn((await first.check("--join", "192.168.78.2")).find(({ check }) => check === "firewall")?.message),
       );
       await isHealthy(first);
       expect(await first.sh("ufw status")).not.toMatch(/10250.*Anywhere/);
@@ -72,7 +73,7 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
   );
 
   test(
-    "with firewalld on one of them, and later with two MTUs, are told how pods get through",
+    "with firewalld on one of them are told how pods get through, and later find the smaller of two MTUs",
     async () => {
       await using hosts = await twoHosts();
       const { first, second } = hosts;
@@ -85,11 +86,10 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
       expect((await first.node.cli(["status"])).stdout).toContain("not highly available: while m1 is down");
 
       await second.sh("ip link set eth0 mtu 1300");
-      await problemOf(first, /Small packets reach the pods of the node m2, but those of 1500 bytes/);
+      await showsPath(first, /m1 +m2 +routes +1300/);
       expect(await first.check()).toContainEqual(
-        expect.objectContaining({ node: "m1", check: "pod-network", status: "failed" }),
+        expect.objectContaining({ node: "m1", check: "pod-network", status: "ok" }),
       );
-      await first.sh("ip link set eth0 mtu 1300");
       await isHealthy(first);
 
       await first.node.stop();

@@ -41,6 +41,10 @@ export const isHealthy = (host: Host) =>
     waitMs,
   );
 
+/** Resolves when the text of `agent status` has this line about the pod network. */
+export const showsPath = (host: Host, line: RegExp) =>
+  eventually(`the path ${line}`, async () => expect((await host.agent("status")).stdout).toMatch(line) ?? true, waitMs);
+
 /** Returns the command with which a text of kubun ends. */
 export function commandIn(text: string | undefined): string {
   expect(text).toContain(", run: ");

@@ -1,4 +1,4 @@
-/** What the pod network of a node has once for each IP family: gateway, rules and routes. */
+/** What the pod network of a node has once for each IP family: gateway and rules. */
 import {
   addressBits,
   cidrContains,

@@ -1,0 +1,81 @@
+/** The paths between real agents. The folder `mesh` tries many more networks with lighter nodes. */
+import { describe, expect } from "bun:test";
+import { kernelHasWireGuard } from "#lib/netlink/index.ts";
+import { builtAgent, historyObstacle } from "#scripts/earlier-agents.ts";
+import { agentPath, obstacle } from "../e2e/harness.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { commandIn, isHealthy, problemOf, showsPath, waitMs } from "./expectations.ts";
+import type { Host } from "./host.ts";
+import { profile } from "./sites.ts";
+
+const patient = ["--node-lease-duration-seconds", "60"];
+
+/** The address of the first node in the pod network leads to its API. */
+const reachesFirst = (host: Host) =>
+  host.sh("curl --silent --insecure --noproxy '*' --max-time 3 https://10.42.0.1:6443/version");
+
+describe.skipIf(cannotRun(obstacle))("the pod network", () => {
+  profile(
+    "names the remedies for a closed port and a missing WireGuard, and sends nothing in the clear",
+    async (sites) => {
+      const server = sites.host(sites.internet.machine(), ...patient);
+      const home = await sites.internet.site("home");
+      const worker = sites.host(home.machines[0]!, ...patient, "--pod-network", "vxlan");
+      await server.sh("ufw --force enable; ufw allow 6443/tcp");
+      await server.node.start();
+      await sites.join(worker, server.address);
+      await server.sh(commandIn((await problemOf(server, /no UDP passes.*On m1, run: ufw/)).detail));
+      await eventually("the tunnel", () => reachesFirst(worker), waitMs);
+      await showsPath(worker, /home1 +m1 +vxlan, not encrypted +1450\n.*NOT ENCRYPTED/);
+
+      await worker.node.stop();
+      worker.flags.splice(-1, 1, "wireguard");
+      const program = Bun.which("wireguard-go")!;
+      await worker.sh(`mount --bind /dev/null ${program}`);
+      await worker.node.join();
+      if (!kernelHasWireGuard()) {
+        await problemOf(server, /home1 has no WireGuard.*install the package wireguard-go/);
+        await expect(worker.sh("ip route get 10.42.0.1")).rejects.toThrow();
+      }
+      await worker.sh(`umount ${program}`);
+      await showsPath(server, /home1 +m1 +wireguard +1440/);
+      await isHealthy(server);
+      await eventually("the encrypted tunnel", () => reachesFirst(worker), waitMs);
+      await worker.node.stop();
+      await reachesFirst(worker);
+    },
+  );
+});
+
+describe.skipIf(cannotRun(obstacle, historyObstacle()))("the pod network", () => {
+  profile("keeps its routes through an upgrade, and works after a rollback", async (sites) => {
+    const earlier = builtAgent("oldest compatible commit")!;
+    const server = sites.host(sites.internet.machine());
+    const worker = sites.host(sites.internet.machine(), "--role", "worker");
+    for (const { node } of sites.hosts) node.program = earlier;
+    await server.node.start();
+    await sites.join(worker, server.address);
+    await eventually("the route", () => reachesFirst(worker), waitMs);
+    const restart = async (host: Host, program: string) => {
+      await host.node.stop();
+      host.node.program = program;
+      await (host === server ? host.node.start() : host.node.join());
+    };
+
+    for (const host of sites.hosts) host.serve("ip monitor route >> /run/route-changes");
+    for (const host of sites.hosts) await restart(host, agentPath);
+    await showsPath(server, /m1 +m2 +routes +1500\nm2 +m1 +routes +1500/);
+    const changes = await server.sh("cat /run/route-changes");
+    expect(changes).toContain("table 8476");
+    expect(changes).not.toMatch(/10\.42\.\d\.0\/24/);
+
+    worker.flags.push("--pod-network", "wireguard");
+    await restart(worker, agentPath);
+    await showsPath(server, /m1 +m2 +wireguard/);
+    worker.flags.splice(-2);
+    await restart(worker, earlier);
+    await showsPath(server, /m1 +m2 +routes/);
+    await eventually("the route", () => reachesFirst(worker), waitMs);
+  });
+});
