@@ -203,6 +203,12 @@ const addresses = {
     description: "further name or address in the certificate of the API; repeatable",
     readList: read.certificateNames,
   },
+  podNetwork: {
+    flag: "--pod-network <way>",
+    description: "how the packets of pods reach other nodes",
+    default: "auto",
+    ...read.choice("auto", "routes", "vxlan", "wireguard"),
+  },
   apiPort: { flag: "--api-port <port>", description: "of the API server", default: "6443", read: read.port },
   peerPort: {
     flag: "--peer-port <port>",
@@ -234,12 +240,6 @@ const cluster = {
     description: "addresses of pods: IPv4, IPv6, or both with a comma",
     default: "10.42.0.0/16",
     read: read.cidrOfEachFamily([48, 112]),
-  },
-  podNetwork: {
-    flag: "--pod-network <way>",
-    description: "how the packets of pods reach other nodes",
-    default: "auto",
-    ...read.choice("auto", "routes", "vxlan", "wireguard"),
   },
   serviceCidr: {
     flag: "--service-cidr <cidr>",
