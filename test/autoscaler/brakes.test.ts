@@ -220,17 +220,20 @@ describe("a protected machine", () => {
     "its deletion is repeated": { state: "Deleting", node: node("m"), outcome: { verb: "delete", error: "no" } },
   };
   const annotation = "cluster-autoscaler.kubernetes.io/scale-down-disabled";
+  const label = "kubun.dev/keep-pods";
   const protections: Readonly<Record<string, Given>> = {
     PersistentVolume: { nodesWithVolumes: new Set(["m"]) },
     VolumeSnapshot: { nodesWithSnapshots: new Set(["m"]) },
     Backup: { nodesWithBackups: new Set(["m"]) },
     [reference]: { loadedImages: [imageOn("m")] },
     [annotation]: {},
+    [label]: {},
   };
 
   function run(path: Path, protection?: string): Site {
     const annotations: Record<string, string> = protection === annotation ? { [annotation]: "true" } : {};
-    const own = path.node ? [{ ...path.node, metadata: { ...path.node.metadata, annotations } }] : [];
+    const labels = { ...path.node?.metadata.labels, [label]: String(protection === label) };
+    const own = path.node ? [{ ...path.node, metadata: { ...path.node.metadata, annotations, labels } }] : [];
     const ageSeconds = path.outcome ? 0 : 601;
     const both = pool("a", path.spec, [machine("m", path.state, ageSeconds), machine("busy")]);
     const site = new Site(path.isPoolDeleted ? deleting(both) : both, {
@@ -245,8 +248,10 @@ describe("a protected machine", () => {
   test.each(Object.entries(paths))("stays when %s, and an unprotected one goes", (_, path) => {
     const isKept = (site: Site) => machinesOf(site.pool).some(({ name }) => name === "m");
     expect(isKept(run(path))).toBe(false);
-    // The annotation ends with its Node.
-    for (const protection of Object.keys(protections).filter((each) => path.node || each !== annotation)) {
+    // The annotation and the label end with their Node.
+    for (const protection of Object.keys(protections).filter(
+      (each) => path.node || ![annotation, label].includes(each),
+    )) {
       const site = run(path, protection);
       const isReported = site.messageOf("DeletionBlocked")?.includes(protection) ?? false;
       expect([protection, isKept(site), isReported]).toEqual([protection, true, path.isReported ?? false]);

@@ -264,7 +264,7 @@ export function formatStatus({ cluster, healthy, node, problem, problems, worker
     ...(cluster ? [formatCluster(cluster)] : []),
     ...(worker ? [formatWorker(worker, node?.agent?.components)] : []),
     formatPodPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
-    ...(problem === undefined ? [] : [line("API server", problem)]),
+    ...(problem === undefined ? [] : [line("API server", node?.agent?.isStarting ? "waits for a quorum" : problem)]),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
     ...(cluster?.ready && problems.length === 0 ? [formatAllClear(cluster)] : []),
