@@ -13,6 +13,7 @@ import type { Environment } from "./components/component.ts";
 import { handleUncaughtErrors } from "./components/escaped-errors.ts";
 import { ComponentRunner } from "./components/runner.ts";
 import { publicHosts } from "./config/addresses.ts";
+import { ConfigError } from "./config/config-error.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/node-file.ts";
 import { NodeIdentity } from "./config/node-identity.ts";
@@ -74,6 +75,11 @@ export async function startNode(
     // It is written before anything else is made, so that `agent reset` can undo an incomplete first start.
     writeNodeFile(paths.node, file);
     const { role, settings } = file.cluster;
+    if (role === "server" && given.isRemote) {
+      throw new ConfigError(
+        "--remote is for workers, and this node is a server; leave the flag out, or let the node leave and join again",
+      );
+    }
     const config = withPreferredAddresses({ ...given, ...settings }, file.cluster.servers);
     const runner = new ComponentRunner({ place: "agent", environment: { world, config, paths, print }, onFatal });
     stack.defer(() => runner.stop());

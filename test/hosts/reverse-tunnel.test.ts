@@ -125,7 +125,8 @@ describe.skipIf(cannotRun(obstacle))("reverse tunnels", () => {
   profile(
     "let a machine vote only when the servers reach it, and serve a worker that reaches only one",
     async (sites) => {
-      const [cloud, office] = [await sites.internet.site("cloud"), await sites.internet.site("office")];
+      const cloud = await sites.internet.site("cloud");
+      const office = await sites.internet.site("office");
       const home = await sites.internet.site("home", { network: 2 });
       await cloud.forward(cloud.machines[0]!);
       const first = sites.host(

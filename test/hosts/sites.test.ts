@@ -56,6 +56,9 @@ describe.skipIf(cannotRun(obstacle))("sites", () => {
       await sites.deploy();
       await sites.expectAll();
 
+      const { stdout } = await server.agent("status");
+      expect(stdout).toMatch(/servers reach home1 through reverse tunnels[^]*home1\s+can\s+serve\s+only\s+when/);
+
       const before = await identitiesOfPods(sites);
       for (const [round, upset] of [home.forgetConnections, home.router.changeAddress].entries()) {
         await upset();

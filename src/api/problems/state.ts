@@ -79,6 +79,7 @@ export interface StoreMember {
   readonly role: string;
   readonly isActive?: boolean;
   readonly lostEntries?: number;
+  readonly awaitsPeering?: true;
 }
 
 export interface CertificateWarning {

@@ -14,6 +14,8 @@ export const apiPort = defineComponent({
     const { servers } = identity.cluster;
     print("node", `${config.nodeName}, a worker`);
     print("data", paths.root);
+    if (config.tlsNames.length > 0)
+      world.log.warn("--tls-san has no effect while this node is a worker; give it to a server");
     const hostname = listenAddresses(config, chooseAddresses(config))[0]!;
     const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers, pace: paceOf(config) });
     print("API server", `${localServer(config)}, forwarded to ${servers.length} servers`);

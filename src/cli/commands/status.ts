@@ -10,6 +10,8 @@ import {
   type PodPath,
   podPathsOf,
   podSummary,
+  type ServerPath,
+  serverPathsOf,
 } from "#api/index.ts";
 import { type ClusterState, explainProblem, findProblems, type Problem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -64,6 +66,8 @@ export interface ClusterStatus {
   readonly isStale: boolean;
   /** `onlyVoter` is present if the cluster has several nodes, and the store depends on this one. */
   readonly onlyVoter?: string;
+  /** These workers can become servers only when they and all servers reach each other. */
+  readonly awaitingPeering?: readonly string[];
   readonly nodes: readonly NodeLine[];
   /** `unread` has the lists that could not be read, so that their problems are unknown. */
   readonly unread: readonly string[];
@@ -76,6 +80,8 @@ export interface NodeLine {
   readonly address: string;
   readonly version: string;
   readonly runtime: string;
+  /** `serverPaths` says how the node and each other server reach each other. */
+  readonly serverPaths?: readonly ServerPath[];
   /** `podNetwork` says how the pods of the node reach those of other nodes. It is absent on a node that is alone. */
   readonly podNetwork?: readonly PodPath[];
 }
@@ -207,6 +213,7 @@ async function clusterStatus(io: Io, options: ConnectionOptions) {
   if (errors.has("pods") && readyz.ready) throw errors.get("pods");
   const { members = [] } = state;
   const voters = members.filter(({ role }) => role === "leader" || role === "voter");
+  const awaitingPeering = members.filter(({ awaitsPeering }) => awaitsPeering).map(({ name }) => name);
   const cluster: ClusterStatus = {
     server,
     version: version.gitVersion,
@@ -214,6 +221,7 @@ async function clusterStatus(io: Io, options: ConnectionOptions) {
     failing: readyz.text.split("\n").filter((line) => line.startsWith("[-]")),
     isStale: isLeaderless,
     ...(voters.length === 1 && members.length > 1 && { onlyVoter: voters[0]!.name }),
+    ...(awaitingPeering.length > 0 && { awaitingPeering }),
     nodes: (state.nodes ?? []).map(nodeLine),
     // Other distributions of Kubernetes lack the paths of kubun.
     unread: [...errors].flatMap(([key, error]) => (isReason(error, "NotFound") ? [] : [key])),
@@ -224,12 +232,14 @@ async function clusterStatus(io: Io, options: ConnectionOptions) {
 
 function nodeLine(node: Node): NodeLine {
   const { status } = node;
+  const serverPaths = serverPathsOf(node);
   return {
     name: node.metadata.name ?? "",
     ready: isConditionTrue(status?.conditions, "Ready"),
     address: internalAddressOf(node) ?? "",
     version: status?.nodeInfo?.kubeletVersion ?? "",
     runtime: status?.nodeInfo?.containerRuntimeVersion ?? "",
+    ...(serverPaths.length > 0 && { serverPaths }),
     ...podNetworkOf(node),
   };
 }
@@ -272,10 +282,20 @@ export function formatStatus({ cluster, healthy, node, problem, problems, worker
   ].join("");
 }
 
-function formatAllClear({ onlyVoter, unread }: ClusterStatus): string {
+function formatAllClear({ awaitingPeering, onlyVoter, unread }: ClusterStatus): string {
   const verdict = unread.length > 0 ? "No problems in what could be read." : "No problems.";
   const risk = `The cluster is not highly available: while ${onlyVoter} is down, nothing can be changed, and no pod is replaced. With three servers, any one may fail.`;
-  return `\n${verdict}\n${onlyVoter === undefined ? "" : paragraph("", risk)}`;
+  const cause = awaitingPeering
+    ? ` ${formatNames(awaitingPeering)} can serve only when connections to port 2380/tcp pass to and from the servers; behind NAT, that also needs --node-external-ip.`
+    : "";
+  return `\n${verdict}\n${onlyVoter === undefined ? "" : paragraph("", risk + cause)}`;
+}
+
+const namesShownMax = 5;
+
+function formatNames(names: readonly string[]): string {
+  const more = names.length - namesShownMax;
+  return names.slice(0, namesShownMax).join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
 function formatNode(node: NodeStatus): string {
@@ -341,10 +361,14 @@ function formatCluster({ failing, isStale, nodes, pods, ready, server, version, 
     each.version,
     each.runtime,
   ]);
+  const tunnelled = nodes
+    .filter(({ serverPaths }) => serverPaths?.some(({ isDirect }) => !isDirect))
+    .map(({ name }) => name);
   return (
     line("API server", `${server}, ${version}, ${ready ? "ready" : "NOT READY"}`) +
     failing.map((each) => line("", each)).join("") +
     line("Pods", `${pods.running} of ${pods.total} running${isStale ? ", when this server last heard of them" : ""}`) +
+    (tunnelled.length > 0 ? line("Tunnels", `servers reach ${formatNames(tunnelled)} through reverse tunnels`) : "") +
     (unread.length > 0 ? line("Not read", unread.join(", ")) : "") +
     (rows.length > 0 ? `\n${formatTable(["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME"], rows)}` : "")
   );

@@ -7,7 +7,8 @@ import { DirectPaths } from "./direct-paths.ts";
 import { NodeDialer } from "./node-dialer.ts";
 import { DialError, type Endpoint } from "./protocol.ts";
 
-const [internal, external] = ["192.168.1.1", "203.0.113.9"];
+const internal = "192.168.1.1";
+const external = "203.0.113.9";
 const pod = { address: "10.42.1.5", port: 443 };
 
 function nodeReachedAt(reachedAt: string | undefined): Node {

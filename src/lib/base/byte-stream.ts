@@ -84,7 +84,8 @@ export async function joinStreams(first: ByteStream, second: ByteStream, signal?
   const readers = [first.readable.getReader(), second.readable.getReader()] as const;
   const writers = [second.writable.getWriter(), first.writable.getWriter()] as const;
   const copy = async (direction: 0 | 1): Promise<void> => {
-    const [reader, writer] = [readers[direction], writers[direction]];
+    const reader = readers[direction];
+    const writer = writers[direction];
     for (let next = await reader.read(); !next.done; next = await reader.read()) {
       await writer.write(next.value).catch(() => undefined);
     }

@@ -1,5 +1,5 @@
 import { useMemo } from "preact/hooks";
-import { ApiError, keyOf, type KubeList, podPathsOf } from "#api/index.ts";
+import { ApiError, keyOf, type KubeList, podPathsOf, serverPathsOf } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { drainPlan, specPatch } from "../../model/changes.ts";
 import { formatBytes, formatCores } from "../../model/format.ts";
@@ -139,11 +139,27 @@ function Summary({ object: node }: ViewProps<Node>) {
           />
         </Card>
       </div>
+      <ServerPaths node={node} />
       <PodPaths node={node} />
       <Card title={t.pods}>
         <PodTable list={pods} measurements={useMeasurements("pods", { namespace: "" })} without="node" />
       </Card>
     </>
+  );
+}
+
+function ServerPaths({ node }: { readonly node: Node }) {
+  const paths = serverPathsOf(node);
+  if (paths.length === 0) return null;
+  return (
+    <Card title={t.serverPaths}>
+      <Facts
+        facts={paths.map(({ server, address, seenAs, isDirect }) => [
+          server,
+          `${seenAs} → ${address} · ${isDirect ? t.reachedDirectly : t.reachedByTunnel}`,
+        ])}
+      />
+    </Card>
   );
 }
 

@@ -194,13 +194,22 @@ export class Exchange implements BodyEvents {
     const writer = writable.getWriter();
     const ignore = (): undefined => undefined;
     const abort = (): void => void writer.abort().catch(ignore);
+    // One read of the socket arrives in many pieces. A write for each would cost more than all the rest.
+    const pieces: Uint8Array[] = [];
+    const flush = (): void => {
+      if (pieces.length === 0) return;
+      const bytes = pieces.length === 1 ? pieces.pop()! : concatBytes(pieces.splice(0));
+      const consume = (): void => this.#stream.consume(bytes.length);
+      writer.write(bytes).then(consume, consume);
+    };
     this.#sink = {
-      write: (bytes) =>
-        void writer.write(bytes).then(
-          () => this.#stream.consume(bytes.length),
-          () => this.#stream.consume(bytes.length),
-        ),
-      end: () => void writer.close().catch(ignore),
+      write(bytes) {
+        if (pieces.push(bytes) === 1) queueMicrotask(flush);
+      },
+      end() {
+        flush();
+        writer.close().catch(ignore);
+      },
       abort,
     };
     const upgrade = headers.get("upgrade") ?? this.#head.upgrade;
