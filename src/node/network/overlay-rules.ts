@@ -183,6 +183,12 @@ function checkSources(table: Table, { devices }: OverlayLayout, own: Cidr, peers
     table.rule("arriving", loadPrefix(family, "source", length), isEncrypted, drop);
     table.rule("leaving", loadPrefix(family, "destination", length), isEncrypted, drop);
   }
+  const nodes = nodeAddressesOf(
+    family,
+    peers.filter((peer) => secretOf(peer).length > 0),
+  );
+  const toNode = [nft.loadAddress(family, "destination", 8), table.set("encrypted-nodes", ["address"], nodes)];
+  table.rule("leaving", nft.inNetwork("source", "==", own), toNode, drop);
 }
 
 function translateSources(table: Table, { devices }: OverlayLayout, cluster: Cidr, peers: readonly PeerRoute[]): void {
@@ -192,16 +198,11 @@ function translateSources(table: Table, { devices }: OverlayLayout, cluster: Cid
     table.rule("translate", isDevice("oifname", device), nft.inNetwork("source", "!=", cluster), nft.masquerade());
   }
   // The first translation holds, so this one keeps pods from being masqueraded on their way to a node behind NAT.
-  const addresses = peers.flatMap(({ nodeAddress }) => nodeAddress ?? []).filter((each) => familyOf(each) === family);
   table.rule(
     "translate",
     nft.inNetwork("source", "==", cluster),
     nft.loadAddress(family, "destination", 8),
-    table.set(
-      "behind-nat",
-      ["address"],
-      addresses.map((address) => [ipBytes(address)]),
-    ),
+    table.set("behind-nat", ["address"], nodeAddressesOf(family, peers)),
     nft.loadAddress(family, "source", 8),
     nft.sourceNat(family, 8),
   );
@@ -270,6 +271,9 @@ const loadPrefix = (family: IpFamily, side: Side, length: number) => [
   nft.loadAddress(family, side, 8),
   nft.truncateAddress(family, 8, length),
 ];
+
+const nodeAddressesOf = (family: IpFamily, peers: readonly PeerRoute[]) =>
+  peers.flatMap(({ nodeAddress }) => (nodeAddress && familyOf(nodeAddress) === family ? [[ipBytes(nodeAddress)]] : []));
 
 function rangesByLength(
   family: IpFamily,

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { kernelHasWireGuard } from "#lib/netlink/index.ts";
 import { NftPolicyTable } from "#node/policy/nft-policy-table.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
+import { UdpSocket } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
 import { Internet, type Site } from "../internet.ts";
@@ -30,7 +31,7 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${isInKernel ? "in the kernel" : "
     const best = isInKernel ? ({ wireguard: "kernel" } as const) : ({ mode: "wireguard" } as const);
     server = lab.add(internet.machine(), { ...best, isServer: true });
     homeSite = await internet.site("home");
-    const shopSite = await internet.site("shop");
+    const shopSite = await internet.site("shop", { network: 2 });
     home = lab.add(homeSite.machines[0]!, { ...best, site: homeSite });
     shop = lab.add(shopSite.machines[0]!, { mode: "wireguard", site: shopSite });
   }, testMs);
@@ -124,8 +125,14 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${isInKernel ? "in the kernel" : "
 
   step("sends nothing while its device and its rules are gone", async () => {
     await home.kill();
-    await sh(home.machine, "nft flush ruleset; ip link delete $(ip -o link | grep -o 'kub[0-9a-f]*-wg')");
+    using exporter = shop.machine.run(() => new UdpSocket(shop.machine.address, 0));
     using socket = home.pod.udp();
+    const toMachine = () => socket.send(secret, { address: shop.machine.address, port: exporter.port });
+    toMachine();
+    expect(exporter.receive().address).toBe(home.podAddresses[0]);
+    await sh(home.machine, "ip link delete $(ip -o link | grep -o 'kub[0-9a-f]*-wg')");
+    expect(capture(home.machine, toMachine)).not.toContain(secret);
+    await sh(home.machine, "nft flush ruleset");
     expect(
       capture(home.machine, () => socket.send(secret, { address: server.podAddresses[0], port: 53 })),
     ).not.toContain(secret);

@@ -35,7 +35,7 @@ export interface ProberOptions {
 /** Routers forget an idle flow of UDP after 30 s at the earliest. */
 const paces = {
   tunnel: { openMs: 4_000, lostMs: 4_000, mtuMs: 30_000 },
-  routes: { openMs: 15_000, lostMs: 15_000, mtuMs: 15_000 },
+  routes: { openMs: 15_000, lostMs: 4_000, mtuMs: 15_000 },
   metered: { openMs: 20_000, lostMs: 20_000, mtuMs: 3_600_000 },
   /** Two workers that do not reach each other have a relay, so they need not hurry. */
   meteredWorker: { openMs: 20_000, lostMs: 120_000, mtuMs: 3_600_000 },
@@ -92,7 +92,10 @@ export class PathProber {
               ...unused,
               answered: this.#sequence,
             };
-      if (!equalJson(session.target.candidates, target.candidates)) session.dueMs = 0;
+      // When a link returns, the news that it was lost can arrive before the next request is due.
+      const mayBeBack =
+        session.mtu === 0 && (targets.length > before.size || target.peer.isReady !== session.target.peer.isReady);
+      if (mayBeBack || !equalJson(session.target.candidates, target.candidates)) session.dueMs = 0;
       session.target = target;
       this.#sessions.set(key, session);
       this.#wakeAt(session.dueMs);
