@@ -1,5 +1,5 @@
 /** Follows the records of nodes and authorities, and passes all nodes on when one of these records has changed. */
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, within, type World } from "#lib/base/index.ts";
 import { authorityPrefix, nodePrefix, nodePrefixEnd, type NodeRecord, readNodes } from "#store/cluster/index.ts";
 import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
 
@@ -11,6 +11,8 @@ export interface NodeRecordWatcherOptions {
 }
 
 const retryMs = 1_000;
+/** A pass issues a certificate with the names of all nodes. While a fleet joins, one pass so serves many of them. */
+const pause = { nodesMin: 50, msForEachNode: 5 } as const;
 
 export class NodeRecordWatcher {
   readonly #options: NodeRecordWatcherOptions;
@@ -18,6 +20,7 @@ export class NodeRecordWatcher {
   #cancelRetry: Cancel | undefined;
   #isStopped = false;
   #isStale = true;
+  #endPause: (() => void) | undefined;
   #running: Promise<void> | undefined;
   #nodes: readonly NodeRecord[] = [];
 
@@ -51,6 +54,7 @@ export class NodeRecordWatcher {
     this.#isStopped = true;
     for (const watch of this.#watches) watch.cancel();
     this.#cancelRetry?.();
+    this.#endPause?.();
     await this.#running;
   }
 
@@ -72,6 +76,12 @@ export class NodeRecordWatcher {
         if (!this.#isStopped)
           this.#options.world.log.warn("a change of the records of nodes could not be processed", { error });
       }
+      if (this.#nodes.length >= pause.nodesMin && !this.#isStopped) await this.#pause();
     }
+  }
+
+  #pause(): Promise<void> {
+    const result = new Promise<void>((resolve) => (this.#endPause = resolve));
+    return within(this.#options.world.clock, this.#nodes.length * pause.msForEachNode, { result, late: undefined });
   }
 }
