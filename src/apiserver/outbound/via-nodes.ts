@@ -1,6 +1,6 @@
 /** Sends the requests for kubelets and pods where the `NodeDialer` says, because a node may be on another site. */
 import type { Node } from "#api/types/core.v1.ts";
-import { joinHostPort, splitHostPort } from "#lib/base/index.ts";
+import { errorMessage, joinHostPort, splitHostPort } from "#lib/base/index.ts";
 import type { KubeletConnector, KubeletTarget, NodeDialer } from "../types.ts";
 import type { OutboundRequest, Transport } from "./http-transport.ts";
 import type { Backends } from "./target.ts";
@@ -19,9 +19,17 @@ export interface ViaNodesOptions {
 
 export function viaNodes({ kubelet, transport }: Clients, { dialer, backends, findNode }: ViaNodesOptions): Clients {
   if (dialer === undefined) return { kubelet, transport };
-  const toKubelet = async (target: KubeletTarget): Promise<KubeletTarget> => {
+  const withKubelet = async <T>(target: KubeletTarget, send: (to: KubeletTarget) => Promise<T>): Promise<T> => {
     const node = findNode(target.nodeName);
-    return node === undefined ? target : { ...target, ...(await dialer.toKubelet(node)) };
+    if (node === undefined) return send(target);
+    const endpoint = await dialer.toKubelet(node);
+    return send({ ...target, ...endpoint }).catch((cause: unknown) => {
+      // The error of a port on the loopback address would explain nothing.
+      if (endpoint.port === target.port) throw cause;
+      throw new Error(`the connection through its reverse tunnel has failed (${errorMessage(cause)}); is it on-line?`, {
+        cause,
+      });
+    });
   };
   const toPort = async (request: OutboundRequest): Promise<OutboundRequest> => {
     const { host, port } = splitHostPort(request.address);
@@ -33,8 +41,8 @@ export function viaNodes({ kubelet, transport }: Clients, { dialer, backends, fi
   };
   return {
     kubelet: {
-      request: async (target, path, init) => kubelet.request(await toKubelet(target), path, init),
-      upgrade: async (target, path, headers) => kubelet.upgrade(await toKubelet(target), path, headers),
+      request: (target, path, init) => withKubelet(target, (to) => kubelet.request(to, path, init)),
+      upgrade: (target, path, headers) => withKubelet(target, (to) => kubelet.upgrade(to, path, headers)),
     },
     transport: {
       send: async (request) => transport.send(await toPort(request)),

@@ -5,6 +5,8 @@ import type { NodeConfig } from "./node-config.ts";
 export interface Pace extends TunnelPace {
   /** A worker checks in this interval whether its server is ready. */
   readonly checkMs: number;
+  /** A worker asks for the list of servers in this interval, and so also hears of an upgrade. */
+  readonly listMs: number;
   /** A server that is not known to be alive has this long to accept a connection. */
   readonly connectMs: number;
   /** An idle connection gets a keep-alive of TCP after this time, so that routers remember it. */
@@ -16,6 +18,7 @@ const usual: Pace = {
   measureMsMax: 30_000,
   retryMsMax: 2_000,
   checkMs: 2_000,
+  listMs: 10_000,
   connectMs: 1_000,
   keepAliveMs: 10_000,
 };
@@ -25,6 +28,7 @@ const sparing: Pace = {
   measureMsMax: 300_000,
   retryMsMax: 30_000,
   checkMs: 15_000,
+  listMs: 20_000,
   connectMs: 4_000,
   keepAliveMs: 25_000,
 };

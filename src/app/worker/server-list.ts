@@ -10,6 +10,7 @@ import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
 import { reverseTunnels } from "../common/reverse-tunnels.ts";
 import { upgradeFollower } from "../common/upgrade-follower.ts";
 import { defineComponent, started, whileRunning } from "../components/component.ts";
+import { paceOf } from "../config/pace.ts";
 import { apiPort, apiPortForPods } from "./api-port.ts";
 
 export const serverList = defineComponent({
@@ -62,6 +63,7 @@ export const serverList = defineComponent({
       world,
       client,
       nodeName: config.nodeName,
+      periodMs: paceOf(config).listMs,
       onServers: (listed, clusterId) => use(asReached(listed), clusterId),
       onUpgrade: () => upgrades.current()?.start(),
       onPromoted({ memberId, files, clusterId = identity.cluster.clusterId }) {

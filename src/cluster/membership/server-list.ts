@@ -9,6 +9,7 @@ import { rejoinAdvice } from "./join-client.ts";
 export interface ServerListOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly nodeName: string;
+  readonly periodMs: number;
   /** The client acts as this node. */
   readonly client: Client;
   /** Receives the servers after each answer, also when they are unchanged. */
@@ -18,7 +19,6 @@ export interface ServerListOptions {
   readonly onPromoted: (promotion: Promotion) => void;
 }
 
-const periodMs = 10_000;
 const removal = `the cluster does not know this node any more; ${rejoinAdvice}`;
 
 export class ServerListFollower {
@@ -28,7 +28,7 @@ export class ServerListFollower {
 
   constructor(options: ServerListOptions) {
     this.#options = options;
-    this.#cancel = repeat(options.world.clock, periodMs, () => this.#ask());
+    this.#cancel = repeat(options.world.clock, options.periodMs, () => this.#ask());
   }
 
   /** Says what to do while the servers refuse this node. */

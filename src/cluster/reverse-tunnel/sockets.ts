@@ -24,7 +24,10 @@ export interface ClientTls {
 
 /** The kernel repeats a lost SYN after one and after three seconds. */
 const connectMsMax = 4_000;
-/** A relay answers only when it has its own connection to the node. */
+/**
+ * A relay answers only when it has its own connection to the node. And a server that has restarted gets the handshakes of all
+ * nodes at once; it would never catch up if they gave up early.
+ */
 const upgradeMsMax = 15_000;
 /** Some routers forget a connection after half a minute of silence. */
 const keepAliveMs = 15_000;
@@ -44,14 +47,14 @@ async function inTime<T>(socket: Socket, ms: number, work: Promise<T>): Promise<
   }
 }
 
-async function connected(socket: Socket, event: "connect" | "secureConnect"): Promise<Socket> {
+async function connected(socket: Socket): Promise<Socket> {
   socket.on("error", () => socket.destroy());
-  await inTime(socket, connectMsMax, once(socket, event));
+  await inTime(socket, connectMsMax, once(socket, "connect"));
   return socket.setNoDelay(true);
 }
 
 export const connectTcp = async ({ address, port }: Endpoint): Promise<Socket> =>
-  connected(connect({ host: address, port }), "connect");
+  connected(connect({ host: address, port }));
 
 /** A context takes milliseconds to make. */
 const contexts = new Cache<string, SecureContext>({
@@ -69,10 +72,17 @@ export const serverItself = {
   checkServerIdentity: (_name, certificate) => checkServerIdentity("kubernetes", certificate),
 } satisfies ServerName;
 
-async function connectTls({ address, port }: Endpoint, name: ServerName, tls: ClientTls): Promise<Socket> {
+async function connectTls(
+  { address, port }: Endpoint,
+  name: ServerName,
+  tls: ClientTls,
+  handshakeMsMax = connectMsMax,
+): Promise<Socket> {
   const secureContext = contexts.getOrCreate(tls.ca + (tls.cert ?? ""), () => createSecureContext(tls));
   const options = { host: address, port, ...name, secureContext, ALPNProtocols: ["http/1.1"] };
-  return connected(connectSecurely({ ...options, rejectUnauthorized: true }), "secureConnect");
+  const socket = connectSecurely({ ...options, rejectUnauthorized: true });
+  await Promise.all([connected(socket), inTime(socket, handshakeMsMax, once(socket, "secureConnect"))]);
+  return socket;
 }
 
 const succeeds = (connecting: Promise<Socket>): Promise<boolean> =>
@@ -127,7 +137,7 @@ export class UpgradeRefusal extends Error {
 
 /** Opens a connection of a reverse tunnel to the API of a server. Rejects with UpgradeRefusal, or the error of the socket. */
 export async function upgradeAt(server: Endpoint, path: string, tls: ClientTls): Promise<UpgradedConnection> {
-  const socket = await connectTls(server, serverItself, tls);
+  const socket = await connectTls(server, serverItself, tls, upgradeMsMax);
   socket.setKeepAlive(true, keepAliveMs);
   const head = formatHead(`GET ${path} HTTP/1.1`, [
     ["host", joinHostPort(server.address, server.port)],

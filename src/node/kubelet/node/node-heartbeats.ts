@@ -89,7 +89,8 @@ export class NodeHeartbeats {
     const { [graceSecondsAnnotation]: _, ...others } = metadata.annotations ?? {};
     const annotations = hasHeartbeats ? { ...others, [graceSecondsAnnotation]: String(graceSeconds) } : others;
     return {
-      metadata: { ...metadata, annotations },
+      // The server keeps the managers of the fields, which would be half of the request.
+      metadata: { ...metadata, annotations, managedFields: undefined },
       spec: {
         ...spec,
         holderIdentity: metadata.name!,
