@@ -159,6 +159,7 @@ describe.skipIf(cannotRun(obstacle))("reverse tunnels", () => {
       await sites.join(sites.host(home.machines[0]!), second.address);
       await sites.deploy();
       for (const server of [first, second, third]) await sites.expectControl(server);
+      await sites.expectApplication();
       await isHealthy(first);
 
       await Promise.all([first, second, third].map(({ node }) => node.stop()));

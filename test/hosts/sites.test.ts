@@ -39,6 +39,13 @@ describe.skipIf(cannotRun(obstacle))("sites", () => {
       mustRun(["curl", "--silent", "--noproxy", "*", "--max-time", "3", `http://${outside}:8080/`]);
     expect(await eventually("the load balancer", balanced, waitMs)).toBe("m2\n");
 
+    await sites.kubectl("expose", "pod", "m2", "--name=thief", "--type=LoadBalancer", "--port=8475", "--protocol=UDP");
+    await eventually(
+      "the refusal",
+      async () => (await sites.kubectl("describe", "service/thief")).includes("the pod network"),
+      waitMs,
+    );
+
     await server.node.stop();
     server.flags.splice(-1, 1, "*.example.net");
     await server.node.start();

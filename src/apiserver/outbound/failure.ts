@@ -3,6 +3,9 @@
 /** `serverName` is the name that the certificate must be valid for. */
 export function describeFailure(error: unknown, of: { readonly address: string; readonly serverName: string }): string {
   const { code, message } = error as { readonly code?: unknown; readonly message?: string };
+  // A reverse tunnel knows more than that there is no route.
+  if (error instanceof Error && error.name === "DialError" && code === "EHOSTUNREACH")
+    return `dial tcp ${of.address}: ${error.message}`;
   switch (code) {
     case "ECONNREFUSED":
       return `dial tcp ${of.address}: connect: connection refused`;

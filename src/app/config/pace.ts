@@ -7,6 +7,8 @@ export interface Pace extends TunnelPace {
   readonly checkMs: number;
   /** A worker asks for the list of servers in this interval, and so also hears of an upgrade. */
   readonly listMs: number;
+  /** A worker asks in this interval whether there are new authorities. Each question has a handshake of its own. */
+  readonly certificatesMs: number;
   /** A server that is not known to be alive has this long to accept a connection. */
   readonly connectMs: number;
   /** An idle connection gets a keep-alive of TCP after this time, so that routers remember it. */
@@ -19,6 +21,7 @@ const usual: Pace = {
   retryMsMax: 2_000,
   checkMs: 2_000,
   listMs: 10_000,
+  certificatesMs: 15_000,
   connectMs: 1_000,
   keepAliveMs: 10_000,
 };
@@ -29,6 +32,7 @@ const sparing: Pace = {
   retryMsMax: 30_000,
   checkMs: 15_000,
   listMs: 20_000,
+  certificatesMs: 120_000,
   connectMs: 4_000,
   keepAliveMs: 25_000,
 };

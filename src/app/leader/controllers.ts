@@ -9,6 +9,7 @@ import {
 import { planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
 import { type Cidr, cidrsOf, followClockSteps, type World } from "#lib/base/index.ts";
 import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
+import { podNetworkPorts } from "#node/network/index.ts";
 import { LiveNodes, NodeProber } from "#store/cluster/index.ts";
 import { nodeConnections } from "../common/node-connections.ts";
 import { kubeletProcess, remoteImageCommands } from "../common/kubelet.ts";
@@ -156,6 +157,7 @@ function ingressOptions(world: World, config: NodeConfig): Pick<Options, "ingres
 function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {
   return {
     cluster: clusterPorts(config),
+    tunnels: podNetworkPorts,
     nodePorts: config.nodePorts,
     networks: new Map([
       ["the addresses of pods", config.podCidr],

@@ -10,6 +10,7 @@ import { autonomy } from "../common/autonomy.ts";
 import { endNode, nodeClient } from "../common/node.ts";
 import { defineComponent, started, stoppedBy } from "../components/component.ts";
 import { localServer } from "../config/addresses.ts";
+import { paceOf } from "../config/pace.ts";
 import { apiPort } from "./api-port.ts";
 
 /** `certificates` renews the certificates that have ended while the node was off. */
@@ -37,6 +38,12 @@ export const certificateRenewal = defineComponent({
   name: "renewal of certificates",
   runsIn: "agent",
   needs: { certificates, client: nodeClient, endNode },
-  start: ({ certificates, client, endNode }) =>
-    stoppedBy(keepWorkerCertificates(certificates, { client, onRenewed: () => endNode("renewed") })),
+  start: ({ config, certificates, client, endNode }) =>
+    stoppedBy(
+      keepWorkerCertificates(certificates, {
+        client,
+        periodMs: paceOf(config).certificatesMs,
+        onRenewed: () => endNode("renewed"),
+      }),
+    ),
 });

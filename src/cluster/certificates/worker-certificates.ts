@@ -24,9 +24,6 @@ import {
 import type { CertificateSource } from "./certificate-source.ts";
 import { describeNode } from "./node-certificates.ts";
 
-/** `workerPeriodMs` is the interval between checks, which also find out about new authorities. */
-const workerPeriodMs = 15_000;
-
 /** With these keys, a node asks the cluster to let it join. */
 export interface JoiningKeys {
   /** `keys` has the public keys. */
@@ -109,7 +106,11 @@ export async function renewWorkerCertificates(
 /** Renews the certificates of a running worker, and reports them to the cluster. The returned function ends it. */
 export function keepWorkerCertificates(
   worker: WorkerCertificates & { failedRenewals: number },
-  { client, onRenewed }: { readonly client: Client; readonly onRenewed: () => void },
+  {
+    client,
+    periodMs,
+    onRenewed,
+  }: { readonly client: Client; readonly periodMs: number; readonly onRenewed: () => void },
 ): Cancel {
   let reported = "";
   const check = async (): Promise<void> => {
@@ -122,7 +123,7 @@ export function keepWorkerCertificates(
     await client.raw(clusterPaths.nodeCertificates, { method: "POST", body: text });
     reported = text;
   };
-  return repeat(worker.world.clock, workerPeriodMs, () =>
+  return repeat(worker.world.clock, periodMs, () =>
     check().catch((error: unknown) => worker.world.log.debug("the certificates were not reported", { error })),
   );
 }

@@ -1,6 +1,6 @@
 export type { AttachRequest, PodNetwork } from "./types.ts";
 export { countFailures, type Failure, lastingFailures, neighboursOf } from "./probe-plan.ts";
 export { echoAddressOf } from "./ranges.ts";
-export { localPorts, overlayPort, routeProbePort } from "./overlay-port.ts";
+export { localPorts, overlayPort, podNetworkPorts, routeProbePort } from "./overlay-port.ts";
 export { isPrivateIp, type Member, parseRecord, shareSite } from "./paths/member.ts";
 export { byName, shareSegment } from "./paths/plan.ts";

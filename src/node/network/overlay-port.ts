@@ -9,3 +9,6 @@ export const localPorts = { wireguard: 8_474, probe: 8_475 } as const;
 
 /** The probes of plain routes use this UDP port, between addresses of the pod network. */
 export const routeProbePort = 8_476;
+
+/** No Service may take one of these UDP ports at the address of a node. */
+export const podNetworkPorts: readonly number[] = [overlayPort, ...Object.values(localPorts), routeProbePort];

@@ -34,12 +34,12 @@ export interface ProxyOptions {
   /**
    * `reserved` has the TCP ports by which nodes reach each other: API server, kubelet, members of the store. A Service
    * with a node's address as an external IP gets no rules for them, because those would cut the nodes off from each
-   * other. The same holds for the UDP port `tunnelPort`. The default is none.
+   * other. The same holds for the UDP ports `tunnelPorts`. The default is none.
    */
   readonly reserved?: {
     readonly nodes: Informer<Node>;
     readonly ports: readonly number[];
-    readonly tunnelPort?: number;
+    readonly tunnelPorts?: readonly number[];
   };
   /** `listenersOf` lists the sockets of the node. Without it, its own clients lose ports of programs to load balancers. */
   readonly listenersOf?: ListenersOf | undefined;
@@ -268,7 +268,9 @@ class ServiceProxy implements Proxy {
     const { services, endpointSlices, nodeName, reserved, healthChecks, measured } = this.#options;
     const isReserved = (address: string, port: number, protocol: string): boolean =>
       reserved !== undefined &&
-      (protocol === "TCP" ? reserved.ports.includes(port) : protocol === "UDP" && port === reserved.tunnelPort) &&
+      (protocol === "TCP"
+        ? reserved.ports.includes(port)
+        : protocol === "UDP" && (reserved.tunnelPorts ?? []).includes(port)) &&
       this.#nodeAddresses.has(address);
     const node = reserved?.nodes.get(nodeName);
     const nodeOf = (name: string) => reserved?.nodes.get(name);

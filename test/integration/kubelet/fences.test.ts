@@ -39,10 +39,15 @@ test("heartbeats extend the fence, and without them the pod is stopped", async (
   await pass(t, 3);
   expect(await running(t)).toBe(0);
   expect((await t.runtime.listContainers()).some(({ reason }) => reason === "Fenced")).toBe(true);
+  await pass(t, 60);
+  expect((await t.runtime.listContainers()).map(({ attempt }) => attempt)).toEqual([0]);
 
   t.isLost = nothing;
   const back = await t.until("db", (pod) => (pod?.status?.containerStatuses?.[0]?.restartCount ?? 0) > 0);
   expect(back.status?.phase).toBe("Running");
+  expect(back.status?.containerStatuses).toMatchObject([
+    { restartCount: 1, lastState: { terminated: { reason: "Fenced" } } },
+  ]);
 });
 
 test("a pod that was deleted during the silence is not started again", async () => {

@@ -156,6 +156,8 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   const isBackingOff = state?.waiting?.reason === "CrashLoopBackOff";
   // Runtimes give this reason to a container that has ended with its machine. Each boot adds to its restarts.
   if (reason === "Unknown" && !isBackingOff) return undefined;
+  // The silence of the node has stopped it, which is a problem of the node.
+  if (reason === "Fenced") return undefined;
   // Init containers and the containers of Jobs are meant to end.
   if (state?.terminated && exitCode === 0 && !mustKeepRunning(pod, status)) return undefined;
   if (!isBackingOff && !state?.terminated && context.ageMs(ended.finishedAt) >= recentMs) return undefined;

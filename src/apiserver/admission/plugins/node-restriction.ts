@@ -103,7 +103,7 @@ function podStatusProblem({ object, old }: AdmissionRequest, node: string): stri
   if ((old as Pod).spec?.nodeName !== node) {
     return `node ${quoted(node)} can only update pod status for pods with spec.nodeName set to itself`;
   }
-  if (!semanticallyEqual(object!.metadata.labels ?? {}, old!.metadata.labels ?? {})) {
+  if (!semanticallyEqual(object!.metadata.labels ?? {}, old!.metadata.labels ?? {}, "labels")) {
     return `node ${quoted(node)} cannot update labels through pod status`;
   }
   const claims = ({ status }: Pod) => [

@@ -8,7 +8,7 @@ import { listenersOf } from "#node/network/io.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
-import { overlayPort } from "#node/network/index.ts";
+import { podNetworkPorts } from "#node/network/index.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
 import { clusterPorts } from "../../config/cluster-ports.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
@@ -67,7 +67,7 @@ export const serviceProxy = defineComponent({
       // Without DNS of this node, the address may belong to a Service with another DNS server.
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
       healthChecks: new HealthCheckPorts(world.log),
-      reserved: { nodes, ports: clusterPorts(config), tunnelPort: overlayPort },
+      reserved: { nodes, ports: clusterPorts(config), tunnelPorts: podNetworkPorts },
       measured: { traffic: informers.informer(serviceTraffic), meters },
     });
     proxy.start();

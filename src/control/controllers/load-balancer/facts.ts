@@ -37,6 +37,8 @@ export interface PoolFacts {
 
 /** `ReservedPorts` holds ports of the nodes that no Service can have. */
 export interface ReservedPorts {
+  /** `tunnels` holds the UDP ports of the pod network. */
+  readonly tunnels?: readonly number[];
   /** `cluster` holds TCP ports by which the nodes reach each other. */
   readonly cluster: readonly number[];
   readonly nodePorts: { readonly first: number; readonly last: number };

@@ -76,9 +76,14 @@ function proxyOn(port: string, { service, held }: PortClaim, proxy: ProxyPorts |
   return `the Ingresses and Gateways; give the Service an Ingress or another port, or cut those off with "${command}"`;
 }
 
-function reservedFor({ cluster, nodePorts: { first, last } }: ReservedPorts): (port: string) => string | undefined {
+function reservedFor({
+  cluster,
+  tunnels = [],
+  nodePorts: { first, last },
+}: ReservedPorts): (port: string) => string | undefined {
   const byPort = new Map([
     ...cluster.map((port) => [`${port}/TCP`, "the cluster"] as const),
+    ...tunnels.map((port) => [`${port}/UDP`, "the pod network"] as const),
     [`${sshPort}/TCP`, "SSH"],
   ]);
   return (port) => {

@@ -118,7 +118,7 @@ export const claimBinder = defineController({
       }
       const requested = Object.fromEntries(provisionerAnnotations.map((name) => [name, provisioner]));
       const annotations = { ...claim.metadata.annotations, ...requested };
-      if (!semanticallyEqual(annotations, claim.metadata.annotations)) {
+      if (!semanticallyEqual(annotations, claim.metadata.annotations, "annotations")) {
         await client.update(claimResource, { ...claim, metadata: { ...claim.metadata, annotations } });
       }
       const message = `Waiting for a volume to be created either by the external provisioner '${provisioner}' or manually by the system administrator. If volume creation is delayed, please verify that the provisioner is running and correctly registered.`;

@@ -2,7 +2,7 @@
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { equalJson, type World } from "#lib/base/index.ts";
 import { newNode, type NodeFacts, nodeLabels, nodeStatus, significantNodeStatus } from "./node-status.ts";
 
 export interface NodeObjectOptions {
@@ -45,7 +45,8 @@ export class NodeObject {
 
   async #writeLabels({ metadata }: Node, facts: NodeFacts): Promise<void> {
     const labels = { ...metadata.labels, ...nodeLabels(facts) };
-    if (semanticallyEqual(labels, metadata.labels)) return;
+    // A label with an empty value, as that of a server, is not an absent one.
+    if (equalJson(labels, metadata.labels)) return;
     const patch = { metadata: { labels } };
     const name = { name: facts.nodeName };
     this.#node = await this.#options.client.patch(resourceReferences.nodes, name, patch, { type: "merge" });

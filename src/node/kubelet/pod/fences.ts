@@ -35,6 +35,11 @@ export class Fences {
     return Iterator.from(this.#options.pods()).some((pod) => fenceAfterMs(pod) !== undefined);
   }
 
+  holds(sandboxId: string): boolean {
+    const endMs = this.#ends.get(sandboxId);
+    return endMs !== undefined && endMs > this.#options.runtime.fenceClockMs();
+  }
+
   /** Call `heartbeat` when a heartbeat is sent, and the result when the API server has taken it. */
   heartbeat(): () => void {
     const { runtime, log } = this.#options;
@@ -57,8 +62,7 @@ export class Fences {
     try {
       // Computed before the pod is read: a heartbeat that is taken later proves nothing about the pod as it was read.
       const endMs = this.#heartbeatMs + afterMs;
-      const holds = (this.#ends.get(sandboxId) ?? Number.NEGATIVE_INFINITY) > runtime.fenceClockMs();
-      if (!holds && !(await this.#mayRun(pod))) return;
+      if (!this.holds(sandboxId) && !(await this.#mayRun(pod))) return;
       if (endMs <= runtime.fenceClockMs()) return;
       await runtime.extendFence(sandboxId, endMs);
       this.#ends.set(sandboxId, endMs);

@@ -16,7 +16,7 @@
  * The plan depends on states, not on events (level-triggered), so it may be made any number of times.
  */
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { containerOptionsOf, parseTime, staysDown } from "#api/index.ts";
+import { containerOptionsOf, fenceAfterMs, parseTime, staysDown } from "#api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import type { ResizeView } from "../resize/pod-resize.ts";
 import { roundOf } from "./rounds.ts";
@@ -35,12 +35,16 @@ import {
   specOf,
 } from "./pod-spec.ts";
 
+const fenceCheckMs = 1_000;
+
 export interface PodView {
   readonly nowMs: number;
   /** The pod has the sizes that are allocated. */
   readonly pod: Pod;
   /** The pod may be older than its containers, so a difference between them replaces none. */
   readonly isStale?: boolean;
+  /** The pod has a fence, and that of its newest sandbox has not ended. */
+  readonly holdsFence?: boolean;
   /** An earlier plan has found the pod finished. The exits of its sidecars change nothing about that. */
   readonly isFinished: boolean;
   /**
@@ -425,8 +429,15 @@ function planRestart(
   if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
   const ended = { ...latest, restarts: latest.attempt };
   if (!view.replaced.has(latest.id) && staysDown(containerOptionsOf(view.pod, container.name), ended)) return "wait";
+  // The container has not failed, and cannot start before a heartbeat has extended its fence.
+  const [sandbox] = view.sandboxes;
+  if (latest.reason === "Fenced" && sandbox?.state === "ready" && fenceAfterMs(view.pod) !== undefined) {
+    if (view.holdsFence) return previous ?? nextBackoff(undefined, latest.finishedAtMs);
+    builder.wakeAt(view.nowMs + fenceCheckMs);
+    return "wait";
+  }
   // After a reboot, the container has not failed.
-  if (!previous && latest.sandboxId !== view.sandboxes[0]?.id) return nextBackoff(undefined, latest.finishedAtMs);
+  if (!previous && latest.sandboxId !== sandbox?.id) return nextBackoff(undefined, latest.finishedAtMs);
   const decision = decideRestart(latest, previous, view.nowMs, view.restartDelayMsMax);
   if (decision.type === "restart") return decision.backoff;
   const delay = formatGoDuration(decision.delayMs);

@@ -68,6 +68,7 @@ export interface PodWorkerOptions {
   readonly runtimeHandlerOf: (pod: Pod) => Promise<string | undefined>;
   /** fences.ts explains fences. */
   readonly extendFence: (pod: Pod, sandboxId: string) => Promise<void>;
+  readonly holdsFence: (sandboxId: string) => boolean;
   /** Returns whether the pod is from the offline cache, and so may be older than its containers. */
   readonly isStale: (pod: Pod) => boolean;
   readonly logRoot: string;
@@ -357,6 +358,7 @@ export class PodWorker {
       restartDelayMsMax: this.#options.restartDelayMsMax,
       pod: this.#pod,
       isStale: this.#options.isStale(this.#pod),
+      holdsFence: this.#options.holdsFence(found.sandboxes[0]?.id ?? ""),
       isFinished: this.#isFinished,
       termination: this.#termination,
       sandboxes,

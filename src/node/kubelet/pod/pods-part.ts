@@ -129,6 +129,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     isStale: (pod) => isFromCache && !isStaticPod(pod),
     onStatus: (pod, status) => offline?.observe(pod, status),
     recordEnd: async (uid) => cache?.end(uid),
+    holdsFence: (sandboxId) => fences.holds(sandboxId),
     extendFence: (pod, sandboxId) => fences.extend(pod, sandboxId),
     staticPods: {
       report: (pod, status) => staticPods?.report(pod, status),
