@@ -168,6 +168,12 @@ const pods: readonly Attack[] = [
     patch(`${core}/pods/placed/status`, { metadata: { labels: { app: "api" } } }),
     [403, "cannot update labels through pod status"],
   ],
+  [
+    "gives its pod a label without a value",
+    "kubelet",
+    patch(`${core}/pods/placed/status`, { metadata: { labels: { trusted: "" } } }),
+    [403, "cannot update labels through pod status"],
+  ],
   ["changes the image of its pod", "kubelet", patch(`${core}/pods/placed`, { spec: {} }), 403],
   ["opens a shell in a pod", "kubelet", post(`${theirs}/pods/placed/exec?command=sh`, ""), 403],
   ["reads logs through the API server", "kubelet", get(`${theirs}/pods/placed/log`), 403],
