@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(obstacle))("a host with", () => {
       await host.node.stop();
       await host.sh(`${host.node.program} reset --yes --delete-volumes --data-dir ${host.node.dataDirectory}`);
       // The administrator has opened the ports of kubun.
-      const lines = (await host.sh(rules)).split("\n").filter((line) => !/6443|80, ?443/.test(line));
+      const lines = (await host.sh(rules)).split("\n").filter((line) => !/6443|8472|80, ?443/.test(line));
       expect(lines).toEqual(rulesBefore!.split("\n"));
     },
     600_000,
