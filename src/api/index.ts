@@ -9,6 +9,7 @@ export * from "./meta/fields.ts";
 export * from "./meta/hash.ts";
 export * from "./meta/heartbeats.ts";
 export * from "./meta/pod-paths.ts";
+export { type ServerPath, serverPathsAnnotation } from "./meta/server-paths.ts";
 export * from "./meta/sites.ts";
 export * from "./meta/intstr.ts";
 export * from "./meta/keep-pods.ts";

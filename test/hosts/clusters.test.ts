@@ -36,7 +36,9 @@ describe.skipIf(cannotRun(obstacle))("two hosts", () => {
       expect(object.name).toBe("m1");
       await problemOf(first, /cannot reach those of the node m1/);
       await first.sh(commandIn(detail));
-      await problemOf(first, /cannot reach the kubelet of the node m1.*"agent check --join 192.168.78.2" on m1/);
+      // The port of the kubelet is still closed, so the other server uses the reverse tunnel.
+      await isHealthy(first);
+      await eventually("the kubelet", () => hosts.second.node.must(["get", "--raw", "/api/v1/nodes/m1/proxy/healthz"]));
       await first.sh(
         commandIn((await first.check("--join", "192.168.78.2")).find(({ check }) => check === "firewall")?.message),
       );

@@ -42,6 +42,12 @@ describe.skipIf(cannotRun(obstacle))("the pod network", () => {
       await showsPath(server, /home1 +m1 +wireguard +1440/);
       await isHealthy(server);
       await eventually("the encrypted tunnel", () => reachesFirst(worker), waitMs);
+
+      // The first byte of each message of WireGuard is below 5.
+      await home.sh("nft add rule ip router through meta l4proto udp @th,64,8 lt 5 drop");
+      await problemOf(server, /WireGuard does not.*filters that protocol/);
+      await home.sh("nft flush chain ip router through");
+      await isHealthy(server);
       await worker.node.stop();
       await reachesFirst(worker);
     },

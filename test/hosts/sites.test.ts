@@ -8,8 +8,8 @@ import { kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { waitMs } from "./expectations.ts";
-import type { Host } from "./host.ts";
+import { isHealthy, problemOf, waitMs } from "./expectations.ts";
+import { type Host, podOf } from "./host.ts";
 import { profile, type Sites } from "./sites.ts";
 
 const identitiesOfPods = (sites: Sites) =>
@@ -89,6 +89,15 @@ describe.skipIf(cannotRun(obstacle))("sites", () => {
     expect(new Set(sites.hosts.map(({ address }) => address)).size).toBe(1);
     await sites.deploy();
     await sites.expectAll();
+    const onHost = podOf("on-host", "exec sleep 1000");
+    await sites.apply({
+      ...onHost,
+      metadata: { name: "on-host", labels: { app: "east1" } },
+      spec: { ...onHost.spec, hostNetwork: true },
+    });
+    await problemOf(sites.first, /cannot reach the pod on-host/);
+    await sites.kubectl("delete", "pod", "on-host");
+    await isHealthy(sites.first);
     const findings = await sites.first.check();
     expect(findings.filter(({ check, status }) => status === "failed" && /peers|network/.test(check))).toEqual([]);
   });

@@ -232,6 +232,14 @@ const examples: Record<keyof typeof problemTexts, object> = {
   },
   JobFailed: { jobs: [job("n-2", "Failed", 10), job("n-1", "Complete", 20), job("n-0", "Failed", 30)] },
   ServiceWithoutEndpoints: { services: [service({ selector: { app: "web", tier: "x" } })], pods: [healthy("a")] },
+  ServiceBehindNat: {
+    services: [service({ selector: { app: "web" } })],
+    pods: [pod("a", { state: { running: {} } }, { ready: true, spec: { hostNetwork: true } })],
+    nodes: ["n1", "n2"].map((name) => ({
+      metadata: { name, annotations: { "kubun.dev/server-paths": '[{"seenAs":"203.0.113.9"}]' } },
+      status: { conditions: [condition("Ready", "True")], addresses: [{ type: "InternalIP", address: "192.168.1.1" }] },
+    })),
+  },
   ServicePortUnknown: {
     services: [service({ selector: { app: "web" }, ports: [{ targetPort: "http" }] })],
     pods: [healthy("a")],

@@ -291,6 +291,11 @@ export const problemTexts = {
     what: "The Service has no endpoints, because no pod has the labels {selector}.",
     remedy: "Make its selector match the labels of the pods, or delete it.",
   },
+  ServiceBehindNat: {
+    what: "Other sites cannot reach the pod {pod} of this Service, because it has the address of the node {node}, which is behind NAT.",
+    remedy:
+      "Run the pod without hostNetwork. If only other pods call it, it is enough to give the sites different networks.",
+  },
   ServicePortUnknown: {
     what: "The Service sends requests to the port named {port}, which none of its pods has.",
     remedy: "Give a port of the container this name, or use a number as targetPort.",

@@ -285,6 +285,11 @@ const problemTexts: ProblemTexts = {
     what: "{selector} 레이블을 가진 파드가 없어 서비스에 엔드포인트가 없습니다.",
     remedy: "셀렉터를 파드의 레이블에 맞추거나 서비스를 삭제하세요.",
   },
+  ServiceBehindNat: {
+    what: "이 서비스의 {pod} 파드가 NAT 뒤에 있는 {node} 노드의 주소를 사용하므로, 다른 사이트에서 접근할 수 없습니다.",
+    remedy:
+      "hostNetwork 없이 파드를 실행하세요. 다른 파드만 호출한다면 사이트마다 서로 다른 네트워크를 쓰는 것으로 충분합니다.",
+  },
   ServicePortUnknown: {
     what: "서비스가 {port} 포트로 요청을 보내지만, 이 이름의 포트를 가진 파드가 없습니다.",
     remedy: "컨테이너 포트에 이 이름을 지정하거나 targetPort에 숫자를 사용하세요.",

@@ -99,6 +99,7 @@ async function refusal(work: Promise<unknown>): Promise<string> {
 describe("joining", () => {
   test.each([
     ["in the network of the servers", {}, "server"],
+    ["that calls in the other IP family", { seenAs: "2001:db8::9", dialled: "2001:db8::1" }, "server"],
     ["behind NAT", { seenAs: "203.0.113.7" }, "worker"],
     ["that reaches its server through NAT", { dialled: "203.0.113.1" }, "worker"],
     ["whose firewall drops the connections of Raft", { answers: false }, "worker"],

@@ -3,7 +3,7 @@
  * certificates. The record of the node is written before the answer is sent. A node that did not receive its answer can
  * ask again.
  */
-import { isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
+import { familyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import {
   type ClusterSettings,
@@ -112,9 +112,11 @@ export class JoinService {
     // A node of an earlier version names no address that it has dialled, and cannot measure.
     if (!this.#options.hasMembers || isLoopbackIp(seenAs) || dialled === undefined) return true;
     const servers = (await this.#records()).filter(({ role }) => role === "server");
-    const isOfServer = servers.some((each) => [each.address, each.endpoint].includes(dialled));
+    // Only IPv4 is translated. With IPv6 or both families, a machine has several addresses anyway.
+    const mayBeSame = (a: string, b: string): boolean => a === b || [a, b].some((each) => familyOf(each) === "IPv6");
+    const isOfServer = servers.some((each) => mayBeSame(each.address, dialled) || each.endpoint === dialled);
     const mayHaveSites = servers.length > 1 && servers.some(({ externalAddresses }) => externalAddresses !== undefined);
-    return seenAs === address && isOfServer && !mayHaveSites && this.#options.answersAt(peerAddress);
+    return mayBeSame(seenAs, address) && isOfServer && !mayHaveSites && this.#options.answersAt(peerAddress);
   }
 
   /** Tells a node whether it can start with the data directory that it has. */

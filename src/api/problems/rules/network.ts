@@ -1,6 +1,7 @@
 /** Problems of Services and Ingresses. A Service whose pods are unready has none: the problem of the pods explains it. */
 import { metricsRequestOf } from "../../meta/measured-components.ts";
-import type { Event, Pod, Service } from "../../types/core.v1.ts";
+import { uncheckedServerPathsOf } from "../../meta/server-paths.ts";
+import type { Event, Node, Pod, Service } from "../../types/core.v1.ts";
 import type { ObjectMeta } from "../../types/meta.v1.ts";
 import type { Ingress } from "../../types/networking.v1.ts";
 import { commandFor, described, type Finding, identityOf, lastSeen, type RuleContext, subjectOf } from "../problem.ts";
@@ -16,6 +17,12 @@ export function* serviceProblems(state: ClusterState, context: RuleContext): Ite
   const selectPods = labelIndex(live, ({ metadata }) => metadata.labels);
   // A workload without pods is scaled to zero, or has a problem of its own.
   const selectWorkloads = labelIndex([...deployments, ...statefulSets], ({ spec }) => spec?.template?.metadata?.labels);
+  const behindNat = nodesBehindNat(state.nodes ?? []);
+  const ofIngresses = new Set(
+    (behindNat.size === 0 ? [] : (state.ingresses ?? [])).flatMap((ingress) =>
+      Array.from(backendsOf(ingress), ({ name }) => `${ingress.metadata.namespace}/${name}`),
+    ),
+  );
   for (const service of services) {
     const { metadata, spec = {}, status } = service;
     const since = metadata.creationTimestamp;
@@ -32,11 +39,38 @@ export function* serviceProblems(state: ClusterState, context: RuleContext): Ite
       const selector = pairs.map((pair) => pair.join("=")).join(",");
       yield { code: "ServiceWithoutEndpoints", ...common, parameters: { selector } };
     }
+    const hidden = selected.find(({ spec: pod }) => {
+      const node = pod?.hostNetwork && behindNat.get(pod.nodeName);
+      return node && (node.sharesAddress || ofIngresses.has(keyOf(service)));
+    });
+    if (hidden && spec.internalTrafficPolicy !== "Local") {
+      yield {
+        code: "ServiceBehindNat",
+        ...common,
+        parameters: { pod: hidden.metadata.name!, node: hidden.spec!.nodeName! },
+      };
+    }
     for (const { targetPort: port } of selected.length === 0 ? [] : (spec.ports ?? [])) {
       if (typeof port !== "string" || selected.some((pod) => hasPort(pod, port))) continue;
       yield { code: "ServicePortUnknown", ...common, severity: "critical", part: port, parameters: { port } };
     }
   }
+}
+
+/** Pods on other sites reach the address of such a node only if no other node has it. The HTTP proxy never does. */
+function nodesBehindNat(nodes: readonly Node[]): ReadonlyMap<string | undefined, { readonly sharesAddress: boolean }> {
+  const addressOf = ({ status }: Node) => status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
+  const addresses = new Map(nodes.map((node) => [node.metadata.name, addressOf(node)]));
+  const differs = (name: string | undefined, address: unknown) =>
+    typeof address === "string" && address !== addresses.get(name) && !/^127\.|:/.test(address);
+  const names = nodes.flatMap((node) =>
+    uncheckedServerPathsOf(node).flatMap(({ server, address, seenAs, reachedAt }) => [
+      ...(differs(node.metadata.name, seenAs) && reachedAt !== addressOf(node) ? [node.metadata.name] : []),
+      ...(differs(server, address) ? [server] : []),
+    ]),
+  );
+  const byAddress = Map.groupBy(nodes, addressOf);
+  return new Map(names.map((name) => [name, { sharesAddress: (byAddress.get(addresses.get(name))?.length ?? 0) > 1 }]));
 }
 
 function hasPort({ spec }: Pod, name: string): boolean {

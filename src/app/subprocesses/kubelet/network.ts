@@ -36,8 +36,8 @@ export const peerRoutes = defineComponent({
   name: "routes to other nodes",
   runsIn: "kubelet",
   isEnabled: hasPodNetwork,
-  needs: { setup: kubeletSetup, runtime: containerRuntime, nodes: allNodes },
-  start({ world, config, paths, setup, runtime, nodes }) {
+  needs: { setup: kubeletSetup, cache: offlineCache, runtime: containerRuntime, nodes: allNodes },
+  start({ world, config, paths, setup, cache, runtime, nodes }) {
     const { nodeName, serviceCidr, podNetwork: mode } = config;
     const network = runtime.network!;
     const mesh = {
@@ -56,6 +56,7 @@ export const peerRoutes = defineComponent({
       nodeName,
       clusterCidrs: cidrsOf(config.podCidr),
       createMesh: (onChange) => new Mesh({ ...mesh, onChange }),
+      isAlone: () => cache.isAlone,
       removeRoutes: () => network.setPeers([]),
     });
     return started(routes, () => routes.stop());

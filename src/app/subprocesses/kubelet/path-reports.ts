@@ -45,11 +45,15 @@ async function explainClosedPath(self: Member, { peer, hops }: AppliedPath): Pro
   }
   const ports = [{ protocol: "udp", number: overlayPort }] as const;
   const address = peer.addresses[0]!;
-  const opening = await findOpening({
-    family: familyOf(address),
-    ports,
-    ...(shareSite(self, peer) && { from: address }),
-  });
+  // A worker behind NAT opens each flow itself, and its firewall admits the answers.
+  const onlyCalls = !self.isServer && self.publicAddresses.length > 0 && !shareSite(self, peer);
+  const opening =
+    !onlyCalls &&
+    (await findOpening({
+      family: familyOf(address),
+      ports,
+      ...(shareSite(self, peer) && { from: address }),
+    }));
   return (
     `${fault}: no UDP passes between the two machines, and no server can relay it. Allow outgoing UDP to port ${overlayPort} on both sites, ` +
     `and let port ${overlayPort}/udp reach a server through its router and firewall.` +

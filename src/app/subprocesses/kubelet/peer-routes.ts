@@ -28,6 +28,8 @@ export interface PeerRoutesOptions {
   readonly clusterCidrs: readonly Cidr[];
   /** A node that is alone never calls this, so it makes no keys and publishes nothing. */
   readonly createMesh: (onChange: () => void) => OwnMesh;
+  /** Returns whether the node works without its servers, which is a problem of its own. */
+  readonly isAlone?: () => boolean;
   /** Removes the routes that an earlier process has left. */
   readonly removeRoutes: () => void;
 }
@@ -79,10 +81,8 @@ export class PeerRoutes {
     const remedy = `This machine needs a route to the address of each node, and the UDP ports ${ports} for itself; "ss -ulpn" and "ip -d link show type vxlan" show the programs and devices that have them`;
     const cause = this.#failure ?? this.#applying.problem;
     const failure = cause && `${cause}. ${remedy}`;
-    return (
-      [failure, this.#publishing.problem, this.#mesh?.problem, ...this.#closedPaths].filter(Boolean).join("\n") ||
-      undefined
-    );
+    const unpublished = !this.#options.isAlone?.() && this.#publishing.problem;
+    return [failure, unpublished, this.#mesh?.problem, ...this.#closedPaths].filter(Boolean).join("\n") || undefined;
   }
 
   get self(): Member | undefined {

@@ -18,7 +18,7 @@ const neighboursMax = { round: 3, check: 16 } as const;
 /** While all is well, only one round in this many also tries the ways that cost more and break more rarely. */
 const thoroughEvery = 3;
 /** A way over a metered link is tried in one of this many rounds. */
-const meteredEvery = { open: 225, failed: 6 } as const;
+const meteredEvery = { open: 30, failed: 6 } as const;
 
 interface Effort {
   readonly peerCount: number;
@@ -106,6 +106,8 @@ export const podNetworkProbe = defineComponent({
       const effort = { peerCount: neighboursMax.check, isSuspect: true, isThorough: true, earlier: [] };
       const first = await tryWays(effort);
       const last = first.some(({ failure }) => failure) ? await tryWays(effort) : first;
+      // A way over a metered link would not be tried again for a while, and `agent status` must not contradict the check.
+      outcomes = last;
       const mtus = (neighbours ?? []).map(({ name }) => routes.pathTo(name)?.routes[0]?.mtu ?? Infinity);
       return asFindings(last, { config, packetBytes: Math.min(probe.packetBytes, ...mtus) });
     };

@@ -11,7 +11,7 @@ import { probeHost } from "#api/routing/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { addressAt, cidrsOf, familyOf, formatCidr, joinHostPort } from "#lib/base/index.ts";
 import { encodeQuery, recordTypes, responseCodeOf, responseCodes } from "#node/dns/index.ts";
-import { echoAddressOf, type Failure, overlayPort, shareSegment } from "#node/network/index.ts";
+import { echoAddressOf, type Failure, overlayPort } from "#node/network/index.ts";
 import { findOpening, type NodePodNetwork, type PodProbe } from "#node/network/io.ts";
 import { failed, type Finding, ok } from "../../checks/finding.ts";
 import type { Addresses } from "../../config/addresses.ts";
@@ -25,7 +25,7 @@ import type { PeerRoutes } from "./peer-routes.ts";
 export interface Round {
   readonly probe: PodProbe;
   readonly network: NodePodNetwork;
-  readonly routes: Pick<PeerRoutes, "self" | "pathTo">;
+  readonly routes: Pick<PeerRoutes, "pathTo">;
   readonly config: NodeConfig;
   readonly paths: DataPaths;
   readonly addresses: Addresses;
@@ -195,7 +195,6 @@ async function tryIngress(
 }
 
 async function tryPeer(round: Round, peer: Peer): Promise<Diagnosis | undefined> {
-  const { self } = round.routes;
   const path = round.routes.pathTo(peer.name);
   if (path && isClosed(path)) {
     return {
@@ -204,10 +203,10 @@ async function tryPeer(round: Round, peer: Peer): Promise<Diagnosis | undefined>
       isExplained: true,
     };
   }
-  // The servers reach the kubelet of a node in another network through connections that the node opens.
-  const isNear = self !== undefined && path !== undefined && shareSegment(self, path.peer);
+  // Only a node of an earlier version has no reverse tunnel, and needs an open port.
+  const needsPort = path !== undefined && path.peer.record === undefined;
   const ofPods = peer.echoAddresses.map((echoAddress) => tryPodsOfPeer(round, peer, echoAddress));
-  return (await Promise.all([...ofPods, round.isThorough && isNear ? tryKubelet(round, peer) : undefined])).find(
+  return (await Promise.all([...ofPods, round.isThorough && needsPort ? tryKubelet(round, peer) : undefined])).find(
     (failure) => failure !== undefined,
   );
 }
@@ -250,6 +249,12 @@ async function explainLoss(
     return (
       `If ${name} has no problem of its own, the network between ${addresses.node} and ${address} drops packets with the addresses of pods; ` +
       "in a cloud, turn off the check of source addresses, or start both nodes with --pod-network vxlan."
+    );
+  }
+  if (path?.hops[0].way === "wireguard") {
+    return (
+      `The probes pass on port ${overlayPort}/udp, but WireGuard does not. If ${name} has no problem of its own, a firewall between the machines ` +
+      "filters that protocol; allow it there, or start both nodes with --pod-network vxlan, which is not encrypted."
     );
   }
   const ports = [{ protocol: "udp", number: overlayPort }] as const;
