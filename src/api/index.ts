@@ -40,7 +40,7 @@ export type {
 } from "./kinds/resource-definition.ts";
 export { type RolloutGuard, rolloutGuardOf, rolloutSetting } from "./kinds/apps/v1/rollout-annotations.ts";
 export { defaultBehavior } from "./kinds/autoscaling/v2/horizontalpodautoscaler.ts";
-export { announcersAnnotation, announcersOf } from "./kinds/core/v1/service/announcers.ts";
+export * from "./kinds/core/v1/service/announcers.ts";
 export { podSummary } from "./kinds/core/v1/pod/columns.ts";
 export type { PodSummary } from "./kinds/core/v1/pod/columns.ts";
 export * from "./kinds/core/v1/pod/default-tolerations.ts";

@@ -66,6 +66,27 @@ describe.skipIf(cannotRun(obstacle))("sites", () => {
       const { stdout } = await server.agent("status");
       expect(stdout).toMatch(/servers reach home1 through reverse tunnels[^]*home1\s+can\s+serve\s+only\s+when/);
 
+      const spec = { addresses: ["192.168.1.200"] };
+      await sites.apply({ apiVersion: "kubun.dev/v1alpha1", kind: "AddressPool", metadata: { name: "home" }, spec });
+      await sites.kubectl(
+        "expose",
+        "pod",
+        "m1",
+        "--name=at-home",
+        "--type=LoadBalancer",
+        "--load-balancer-ip=192.168.1.200",
+        "--port=8080",
+      );
+      const announcers = () =>
+        sites.kubectl("get", "service/at-home", "-o", "jsonpath={.metadata.annotations.kubun\\.dev/announced-by}");
+      await eventually("an announcer at home, and no other", async () => (await announcers()) === "home1", waitMs);
+      const setPolicy = (externalTrafficPolicy: string) =>
+        sites.kubectl("patch", "service/at-home", "-p", JSON.stringify({ spec: { externalTrafficPolicy } }));
+      await setPolicy("Local");
+      await problemOf(server, /no node in the network of its address/);
+      await setPolicy("Cluster");
+      await isHealthy(server);
+
       const before = await identitiesOfPods(sites);
       for (const [round, upset] of [home.forgetConnections, home.router.changeAddress].entries()) {
         await upset();

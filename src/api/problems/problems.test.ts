@@ -245,6 +245,18 @@ const examples: Record<keyof typeof problemTexts, object> = {
     pods: [healthy("a")],
   },
   ServiceWithoutAddress: { services: [service({ type: "LoadBalancer" })] },
+  LoadBalancerImpaired: {
+    services: [
+      {
+        ...service({}),
+        status: {
+          conditions: [
+            { type: "kubun.dev/LoadBalancer", status: "True", reason: "Impaired", message: "", lastTransitionTime: "" },
+          ],
+        },
+      },
+    ],
+  },
   IngressServiceMissing: { ingresses: [ingress()], services: [] },
   IngressPortMissing: { ingresses: [ingress()], services: [service({ ports: [{ port: 8080 }] })] },
   IngressHostTaken: reported("HostConflict"),

@@ -304,6 +304,10 @@ export const problemTexts = {
     what: "The load balancer has no address.",
     remedy: "Check that no other Service has its ports, and that its address pool has a free address.",
   },
+  LoadBalancerImpaired: {
+    what: "The load balancer has an address, but some or all of its clients cannot reach it.",
+    remedy: "Give the Service ports and addresses that are free, and a ready node in the network of its address.",
+  },
   IngressServiceMissing: {
     what: "The Ingress leads to the Service {service}, which does not exist.",
     remedy: "Create the Service in the namespace {namespace}, or correct the Ingress.",

@@ -31,6 +31,10 @@ export function* serviceProblems(state: ClusterState, context: RuleContext): Ite
     if (spec.type === "LoadBalancer" && !status?.loadBalancer?.ingress?.length) {
       yield { code: "ServiceWithoutAddress", ...common, since, detail: context.warningOf(metadata)?.message };
     }
+    const impaired = status?.conditions?.find(
+      ({ type, reason }) => type === "kubun.dev/LoadBalancer" && reason === "Impaired",
+    );
+    if (impaired) yield { code: "LoadBalancerImpaired", ...common, detail: impaired.message };
     const pairs = Object.entries(spec.selector ?? {});
     // The endpoints of a Service for the metrics of a component are nodes.
     if (pods === undefined || pairs.length === 0 || metricsRequestOf(service)) continue;

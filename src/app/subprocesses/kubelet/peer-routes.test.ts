@@ -60,7 +60,14 @@ test("routes are set after a change and now and then, also while the API takes n
     nodes,
     nodeName: "own",
     clusterCidrs,
-    createMesh: () => ({ apply, record: () => record, paths: new Map(), problem: undefined, async stop() {} }),
+    createMesh: () => ({
+      apply,
+      record: () => record,
+      segments: () => [],
+      paths: new Map(),
+      problem: undefined,
+      async stop() {},
+    }),
     removeRoutes: () => void calls.push("alone"),
   });
   for (const name of ["own", "b", "b", "c"]) {

@@ -1,6 +1,6 @@
 /** Connects the mesh of this node to the API: it gets the members from the Nodes, and its record goes into the own Node. */
 import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
-import { podNetworkAnnotation, podPathsAnnotation } from "#api/index.ts";
+import { podNetworkAnnotation, podPathsAnnotation, segmentsAnnotation, segmentsMax } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import {
   ApplyLoop,
@@ -120,6 +120,7 @@ export class PeerRoutes {
       this.#failure = errorMessageWithCauses(error);
     }
     this.#annotate(podNetworkAnnotation, JSON.stringify(mesh.record()));
+    this.#annotate(segmentsAnnotation, mesh.segments().slice(0, segmentsMax).join());
     await this.#report([...mesh.paths.values()]);
   }
 

@@ -1,6 +1,6 @@
 /** Services with an address in each of their IP families, from the address pools. Pure. */
-import { canonicalIp, familyOf, ipFamilies, type IpFamily } from "#lib/base/index.ts";
-import { announcersOf, familiesOf, keyOf } from "#api/index.ts";
+import { canonicalIp, cidrContains, familyOf, ipFamilies, type IpFamily, parseIp } from "#lib/base/index.ts";
+import { announcersOf, familiesOf, keyOf, segmentsOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { chooseAnnouncers } from "./announcers.ts";
 import { type Balance, type BalancerFacts, type Balances, ingressOf, nodesFor, noNodes } from "./facts.ts";
@@ -9,6 +9,9 @@ import { groupByAddress, obstacleToSharing, sharingKeyOf } from "./sharing.ts";
 
 /** MetalLB's annotation has a present and a former name. It may list an address for each IP family. */
 const addressAnnotations = ["metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs"];
+
+const noNearNodes =
+  "no node in the network of its address is available; with externalTrafficPolicy Local, one of these nodes needs a ready pod";
 
 export function balanceFromPools(services: readonly Service[], facts: BalancerFacts): Balances {
   const byFamily = new Map(ipFamilies.map((family) => [family, grantsOf(family, services, facts)]));
@@ -23,6 +26,8 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
   const all = namesOf(facts.eligible);
   // Two nodes that announce one address would take it from each other.
   const groups = groupByAddress(served, (service) => outcomeOf(service).ingress.map(({ ip }) => ip!));
+  const nodesFarFrom = distantNodes(facts.nodes);
+  const unheard = new Set<Service>();
   const ofGroups = chooseAnnouncers(
     groups.map((group) => {
       const [candidates = all, ...others] = group
@@ -30,7 +35,10 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
         .flatMap((nodes) => (nodes === facts.eligible ? [] : [namesOf(nodes)]));
       const common = others.reduce((a, b) => a.intersection(b), candidates);
       const present = group.map(announcersOf).find((each) => each.length > 0) ?? [];
-      return { service: keyOf(group[0]!), present, candidates: common.size > 0 ? common : candidates };
+      const able = common.size > 0 ? common : candidates;
+      const near = able.difference(nodesFarFrom(outcomeOf(group[0]!).ingress[0]!.ip!));
+      if (able.size > 0 && near.size === 0) for (const service of group) unheard.add(service);
+      return { service: keyOf(group[0]!), present, candidates: near };
     }),
   );
   const announcers = new Map(
@@ -41,8 +49,25 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
     const outcome = outcomeOf(service);
     const chosen = announcers.get(key);
     if (chosen === undefined) return [key, outcome];
+    if (unheard.has(service)) return [key, { ...outcome, announcers: chosen, problem: noNearNodes }];
     return [key, chosen.length === 0 ? { ...outcome, problem: noNodes } : { ...outcome, announcers: chosen }];
   });
+}
+
+/**
+ * Returns a function that names the nodes whose announcements of an address would reach no client, such as those of other sites.
+ * It names none if the address is in the network of no node: a router may know more.
+ */
+function distantNodes(nodes: readonly Node[]): (address: string) => ReadonlySet<string> {
+  const known = nodes.flatMap((node) => {
+    const segments = segmentsOf(node);
+    return segments ? [{ name: node.metadata.name!, segments }] : [];
+  });
+  return (address) => {
+    const ip = parseIp(address)!;
+    const distant = known.filter(({ segments }) => !segments.some((segment) => cidrContains(segment, ip)));
+    return new Set(distant.length < known.length ? distant.map(({ name }) => name) : []);
+  };
 }
 
 /** Returns the grants by key of the Service, for those that have this family. */

@@ -1,5 +1,5 @@
 /** The addresses of nodes that load balancing uses. Pure. */
-import { nodeAddressOf } from "#api/index.ts";
+import { nodeAddressOf, segmentsAnnotation } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { InformerChange } from "#api/client/index.ts";
 import { equalJson, ipFamilies, type IpFamily } from "#lib/base/index.ts";
@@ -16,7 +16,11 @@ export function isEligible(node: Node): boolean {
 
 /** Returns whether a change concerns load balancing. Heartbeats change nodes all the time. */
 export function concernsAddresses(change: InformerChange<Node>): boolean {
-  const usedOf = (node: Node) => [isEligible(node), addressesOf([node])];
+  const usedOf = (node: Node) => [
+    isEligible(node),
+    addressesOf([node]),
+    node.metadata.annotations?.[segmentsAnnotation],
+  ];
   return change.type !== "updated" || !equalJson(usedOf(change.old), usedOf(change.object));
 }
 

@@ -70,6 +70,22 @@ describe("addresses", () => {
     ]);
   });
 
+  test("from a pool are announced only in their own network, if any node is there", () => {
+    const nodes = Object.entries({ cloud: "203.0.113.0/24", home: "100.64.0.0/10,192.168.1.0/24" }).map(
+      ([name, segments]) => ({
+        ...node(name, "100.64.0.1"),
+        metadata: { name, annotations: { "kubun.dev/segments": segments } },
+      }),
+    );
+    const plan = (address: string, spec: Partial<ServiceSpec> = {}) =>
+      balance([balancer("a", [80], spec)], nodes, ["cloud"], {
+        pools: { ranges: [parseRange(address)!], since: "" },
+      })[0]!;
+    expect(plan("192.168.1.200").announcers).toEqual(["home"]);
+    expect(plan("192.168.2.200").announcers).toEqual(["cloud", "home"]);
+    expect(plan("192.168.1.200", { externalTrafficPolicy: "Local" }).problem).toContain("no node in the network");
+  });
+
   test("external ones first, and each node once", () => {
     expect(addresses([balancer("a", [80])])).toEqual(["203.0.113.2", "10.0.0.1", "10.0.0.3"]);
   });

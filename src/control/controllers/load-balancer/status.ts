@@ -32,7 +32,7 @@ export function planStatus(service: Service, balance: Balance, nowMs: number): S
   const condition = {
     type: conditionType,
     ...(ingress.length > 0
-      ? ({ status: "True", reason: "Balanced" } as const)
+      ? ({ status: "True", reason: problem === undefined ? "Balanced" : "Impaired" } as const)
       : ({ status: "False", reason: "Pending" } as const)),
     message: problem ?? "the Service has its addresses",
     lastTransitionTime: at,

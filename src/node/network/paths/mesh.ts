@@ -9,7 +9,18 @@
  * need no agreement, and are followed at once.
  */
 import { join } from "node:path";
-import { type Cancel, cidrHas, cidrOf, cidrsOf, familyOf, formatCidr, getKey, type World } from "#lib/base/index.ts";
+import {
+  type Cancel,
+  cidrHas,
+  cidrOf,
+  cidrSize,
+  cidrsOf,
+  familyOf,
+  formatCidr,
+  getKey,
+  isLoopbackIp,
+  type World,
+} from "#lib/base/index.ts";
 import { RouteSocket, RTPROT_KUBUN } from "#lib/netlink/index.ts";
 import type { NodePodNetwork } from "../network.ts";
 import type { PeerRoute } from "../types.ts";
@@ -107,6 +118,16 @@ export class Mesh {
       wireguard: implementation && { key, proof, isInKernel: implementation === "kernel" },
       ...this.#measured,
     };
+  }
+
+  /** Returns the networks in which this machine has an address and can have neighbours, the oldest device first. */
+  segments(): readonly string[] {
+    const networks = this.#options.network.podCidrs
+      .flatMap((range) => this.#route.addresses(familyOf(range)))
+      .filter(({ address }) => !isLoopbackIp(address) && !address.startsWith("fe80:"))
+      .sort((a, b) => a.interfaceIndex - b.interfaceIndex)
+      .map(({ address }) => cidrOf(address));
+    return [...new Set(networks.filter((each) => cidrSize(each) > 1n).map(formatCidr))];
   }
 
   /** Calls must not overlap. Rejects if a part has failed; all other parts are in force then. */
