@@ -83,6 +83,18 @@ export function planForwarding(facts: ForwardingFacts, paths: readonly Path[]): 
   return { routes, wireguard };
 }
 
+/**
+ * A machine without a network is no member, and measures nothing. It can still have the nodes of a local pool behind a bridge,
+ * and their default route leads back to it.
+ */
+export const routesToOwnGuests = (peers: readonly Member[], isOnLink: PlanFacts["isOnLink"]): readonly PeerRoute[] =>
+  peers.flatMap((peer) =>
+    peer.podCidrs.flatMap((podCidr) => {
+      const address = addressIn(familyOf(podCidr), peer);
+      return address !== undefined && isOnLink(address) ? { podCidr, address, way: "routes" as const } : [];
+    }),
+  );
+
 export const destinationsOf = ({ podCidr, nodeAddress }: PeerRoute): readonly string[] =>
   nodeAddress === undefined ? [podCidr] : [podCidr, hostCidr(nodeAddress)];
 

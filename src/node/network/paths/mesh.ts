@@ -24,7 +24,7 @@ import {
 import { RouteSocket, RTPROT_KUBUN } from "#lib/netlink/index.ts";
 import type { NodePodNetwork } from "../network.ts";
 import type { PeerRoute } from "../types.ts";
-import { planForwarding } from "./forwarding.ts";
+import { planForwarding, routesToOwnGuests } from "./forwarding.ts";
 import { type KeyPair, sharedSecret, withoutCopiedKeys } from "./keys.ts";
 import {
   type Endpoint,
@@ -132,12 +132,18 @@ export class Mesh {
 
   /** Calls must not overlap. Rejects if a part has failed; all other parts are in force then. */
   async apply(members: readonly Member[]): Promise<void> {
-    const { network, nodeName, mode } = this.#options;
+    const { network, nodeName, mode, address } = this.#options;
     const all = withoutCopiedKeys(members);
     const self = all.find(({ name }) => name === nodeName);
-    if (self === undefined) return;
+    const isOnLink = (to: string) => this.#isOnLink(to);
+    if (self === undefined) {
+      if (!isLoopbackIp(address)) return;
+      if (mode === "wireguard")
+        throw new Error("WireGuard needs an address, and this node has started without a network");
+      return network.setPeers(routesToOwnGuests(all, isOnLink));
+    }
     const peers = all.filter((member) => member !== self);
-    const facts = { self, peers, mustEncrypt: mode === "wireguard", isOnLink: (to: string) => this.#isOnLink(to) };
+    const facts = { self, peers, mustEncrypt: mode === "wireguard", isOnLink };
     const paths = planPaths(facts);
     this.#neighbours = neighboursInCircle(self, peers);
     const targets = planTargets(facts, paths, this.#neighbours);
