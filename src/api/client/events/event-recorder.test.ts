@@ -31,7 +31,7 @@ function setUp(failures: unknown[] = []) {
   };
   const recorder = createEventRecorder({ client: server as Client, world, component: "tester", host: "n1" });
   const report = (message: string) => recorder.event(pod, { type: "Warning", reason: "Failed", message });
-  return { world, events, recorder, report };
+  return { world, events, recorder, report, client: server as Client };
 }
 
 test("an event has its reason, object and source; a repeated event is counted", async () => {
@@ -77,4 +77,13 @@ test("after several failures the event is dropped and logged, and the next ones 
   await recorder.flush();
   expect([...events.values()].map((each) => each.message)).toEqual(["late"]);
   expect(world.logs.filter((each) => each.message === "dropped an event").length).toBe(1);
+});
+
+test("two recorders that report in the same millisecond choose different names", async () => {
+  const { world, events, recorder, report, client } = setUp();
+  const other = createEventRecorder({ client, world, component: "scheduler" });
+  report("it broke");
+  other.event(pod, { type: "Normal", reason: "Scheduled", message: "" });
+  await Promise.all([recorder.flush(), other.flush()]);
+  expect(events.size).toBe(2);
 });

@@ -47,7 +47,8 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
   const log = world.log.with({ recorder: component });
   const memory = new EventMemory();
   const waiting: { readonly reference: ObjectReference; readonly report: EventReport; readonly nowMs: number }[] = [];
-  let sequence = 0;
+  // Two recorders may report on one object in the same millisecond, so each begins elsewhere.
+  let sequence = Math.floor(options.world.random.float() * 1_000_000);
   let dropped = 0;
   let running: Promise<void> | undefined;
   let stopped = false;
