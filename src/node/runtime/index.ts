@@ -1,6 +1,6 @@
 /** What runs anywhere. Runtimes that need a Linux machine or a daemon are in `io.ts`. */
 export * from "./types.ts";
-export type { ContainerScript, ExecAnswer, PullScript, SimulatedRuntimeOptions } from "./simulated/scripts.ts";
+export type * from "./simulated/scripts.ts";
 export { createSimulatedRuntime, type SimulatedRuntime } from "./simulated/simulated-runtime.ts";
 export { parseNetDev } from "./usage/parse-net-dev.ts";
 export type * from "./usage/types.ts";

@@ -1,7 +1,7 @@
 /** One simulated container: its status, its log, and the timers of its exit. */
 import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { ContainerConfig, ContainerStatus, LogOptions, LogRecord } from "../types.ts";
-import type { ContainerScript } from "./scripts.ts";
+import type { ContainerScript, ProcessEvents } from "./scripts.ts";
 
 interface Exit {
   readonly code: number;
@@ -11,12 +11,20 @@ interface Exit {
 
 export const killed: Exit = { code: 137, signal: 9 };
 
+/** A log keeps its newest records up to this size, in which each counts `recordBytes` more than its text. */
+const logBytesMax = 1024 * 1024;
+const recordBytes = 100;
+
 export class SimulatedContainer {
   /** The configuration has the resources of the last update. */
   config: ContainerConfig;
   readonly script: ContainerScript;
-  readonly records: LogRecord[] = [];
   status: ContainerStatus;
+  /** The keys count all records of the log, also the dropped ones. */
+  readonly #records = new Map<number, LogRecord>();
+  #recordCount = 0;
+  #logBytes = 0;
+  #events: ProcessEvents | undefined;
   readonly #clock: Clock;
   readonly #onChange: () => void;
   /** The watchers are called after each log record and at the exit. */
@@ -66,13 +74,19 @@ export class SimulatedContainer {
     return this.status.state === "running";
   }
 
-  start(): void {
+  start(address: string | undefined): void {
     this.status = { ...this.status, state: "running", startedAtMs: this.#clock.now() };
     const { output = [], exitAfterMs, exitCode = 0, exitReason } = this.script;
     for (const line of output) this.log(line, "stdout");
     if (exitAfterMs !== undefined) {
       this.#cancelExit = this.#clock.after(exitAfterMs, () => this.exit({ code: exitCode, reason: exitReason }));
     }
+    this.#events = this.script.run?.({
+      id: this.status.id,
+      address,
+      log: (line, stream) => this.log(line, stream),
+      exit: (code, reason) => this.exit({ code, reason }),
+    });
     this.#onChange();
   }
 
@@ -90,13 +104,15 @@ export class SimulatedContainer {
     this.#cancelEnd();
     const finishedAtMs = this.#clock.now();
     this.status = { ...this.status, state: "exited", finishedAtMs, exitCode: code, signal, reason };
+    this.#events?.onExit();
     this.#wakeWatchers();
     this.#onChange();
   }
 
   /** Sends SIGTERM, and SIGKILL after the grace period. Resolves when the process has ended. */
   async stop(graceMs: number): Promise<void> {
-    const { stopDelayMs = 0, stopExitCode = 143 } = this.script;
+    const isFirst = this.#endAtMs === Infinity;
+    const { stopDelayMs = this.#events ? Infinity : 0, stopExitCode = 143 } = this.script;
     const nowMs = this.#clock.now();
     const endAtMs = nowMs + Math.min(stopDelayMs, graceMs);
     if (endAtMs < this.#endAtMs) {
@@ -106,6 +122,7 @@ export class SimulatedContainer {
       if (endAtMs <= nowMs) end();
       else this.#cancelEnd = this.#clock.after(endAtMs - nowMs, end);
     }
+    if (isFirst && this.isRunning) this.#events?.onTerminate();
     await this.exited();
   }
 
@@ -125,15 +142,33 @@ export class SimulatedContainer {
 
   log(line: string, stream: "stdout" | "stderr"): void {
     const time = new Date(this.#clock.now()).toISOString().replace("Z", "000000Z");
-    this.records.push({ time, stream, content: new TextEncoder().encode(line), partial: false });
+    const content = new TextEncoder().encode(line);
+    this.#records.set(this.#recordCount++, { time, stream, content, partial: false });
+    this.#logBytes += content.length + recordBytes;
+    while (this.#logBytes > logBytesMax && this.#records.size > 1) {
+      const oldest = this.#recordCount - this.#records.size;
+      this.#logBytes -= this.#records.get(oldest)!.content.length + recordBytes;
+      this.#records.delete(oldest);
+    }
     this.#wakeWatchers();
   }
 
+  /** Returns a function that yields the records which it has not yielded yet. It begins with the last `tailLines`. */
+  logCursor(tailLines = Infinity): () => Generator<LogRecord> {
+    let index = this.#recordCount - tailLines;
+    const next = (): LogRecord | undefined => {
+      index = Math.max(index, this.#recordCount - this.#records.size);
+      return index < this.#recordCount ? this.#records.get(index++) : undefined;
+    };
+    return function* () {
+      for (let record = next(); record; record = next()) yield record;
+    };
+  }
+
   async *readLog({ follow, tailLines, sinceMs, signal }: LogOptions): AsyncGenerator<LogRecord> {
-    let index = tailLines === undefined ? 0 : Math.max(0, this.records.length - tailLines);
+    const unread = this.logCursor(tailLines);
     while (!signal?.aborted) {
-      for (; index < this.records.length; index++) {
-        const record = this.records[index]!;
+      for (const record of unread()) {
         if (sinceMs === undefined || Date.parse(record.time.slice(0, 23) + "Z") >= sinceMs) yield record;
       }
       if (!follow || !this.isRunning) return;

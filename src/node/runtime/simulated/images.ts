@@ -19,7 +19,7 @@ export class SimulatedImages implements ImageService {
   }
 
   async pull(reference: string, { auth }: Parameters<ImageService["pull"]>[1]): Promise<string> {
-    if (!/^[a-z0-9./:@_-]+$/.test(reference)) {
+    if (!/^[a-z0-9./:@_-]+$/.test(reference.replace(/:\w[\w.-]*(?=@|$)/, ""))) {
       throw new RuntimeError("InvalidImageName", `invalid reference format: ${reference}`);
     }
     const script = this.#registry?.(reference, auth && `${auth.username}:${auth.password}`) ?? {};

@@ -14,9 +14,28 @@ export interface SimulatedRuntimeOptions {
   readonly images?: readonly string[];
   /** `addressPrefix` has the first two numbers of pod addresses; the last two count up. The default is `10.42`. */
   readonly addressPrefix?: string;
+  /** Returns the node's range of pod addresses, which then replaces `addressPrefix`. Free addresses are used again. */
+  readonly podCidr?: () => string | undefined;
+}
+
+/** A script controls its running container with these methods. */
+export interface ScriptedProcess {
+  readonly id: string;
+  /** A pod in the network of its node has no address. */
+  readonly address: string | undefined;
+  log(line: string, stream: "stdout" | "stderr"): void;
+  exit(code: number, reason?: string): void;
+}
+
+export interface ProcessEvents {
+  /** The process has got SIGTERM. It is killed after the grace period unless it exits. */
+  onTerminate(): void;
+  onExit(): void;
 }
 
 export interface ContainerScript {
+  /** `run` is called when the container has started. Its result replaces `stopDelayMs`. */
+  readonly run?: (process: ScriptedProcess) => ProcessEvents;
   readonly createError?: string;
   readonly startDelayMs?: number;
   readonly startError?: string;

@@ -51,14 +51,12 @@ export function simulatedProcess(
 
 /** Shows what the container logs from now on. */
 export function attachedProcess(container: SimulatedContainer): ProcessSession {
-  let next = container.records.length;
+  const unread = container.logCursor(0);
   let unwatch = () => undefined as void;
   const stdout = new ReadableStream<Uint8Array>({
     start(controller) {
       unwatch = container.watch(() => {
-        for (; next < container.records.length; next++) {
-          controller.enqueue(concatBytes([container.records[next]!.content, newline]));
-        }
+        for (const { content } of unread()) controller.enqueue(concatBytes([content, newline]));
         if (container.isRunning) return;
         unwatch();
         controller.close();

@@ -2,7 +2,7 @@
  * A runtime without containers: sandboxes and containers are records in memory, time is the World's. Kubelet tests run
  * on it with a fake clock; benchmarks and simulation run thousands of nodes on it in one process.
  */
-import type { World } from "#lib/base/index.ts";
+import { addressAt, cidrOf, cidrSize, type World } from "#lib/base/index.ts";
 import {
   type ByteStream,
   type CgroupResources,
@@ -25,7 +25,7 @@ import type { SandboxUsage } from "../usage/types.ts";
 import { killed, SimulatedContainer } from "./container.ts";
 import { SimulatedImages } from "./images.ts";
 import type { SimulatedRuntimeOptions } from "./scripts.ts";
-import { type SimulatedUse, simulatedUsage } from "./usage.ts";
+import { type CurrentUse, type SimulatedUse, simulatedUsage } from "./usage.ts";
 import { answeringStream, attachedProcess, simulatedProcess } from "./sessions.ts";
 
 export interface SimulatedRuntime extends Runtime {
@@ -33,6 +33,8 @@ export interface SimulatedRuntime extends Runtime {
   exit(containerId: string, exitCode: number, reason?: string): void;
   /** The sandbox dies with all its containers, as after a reboot. */
   killSandbox(sandboxId: string): void;
+  /** Does to all sandboxes what `killSandbox` does. */
+  losePower(): void;
   log(containerId: string, line: string, stream?: "stdout" | "stderr"): void;
   /** Returns the configuration that the container was created with, and the resources of its last update. */
   configOf(containerId: string): ContainerConfig;
@@ -80,7 +82,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
   readonly #containers = new Map<string, SimulatedContainer>();
   readonly #listeners = new Set<(sandboxId: string) => void>();
   readonly #available: Partial<Record<EvictionSignal, number>> = {};
-  readonly #usage = new Map<string, SimulatedUse>();
+  readonly #usage = new Map<string, CurrentUse>();
   #idCount = 0;
   #addressCount = 0;
 
@@ -221,7 +223,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
       throw new RuntimeError("StartFailed", error);
     }
     if (sandbox.status.state !== "ready") throw new RuntimeError("NotRunning", "the sandbox is not ready");
-    container.start();
+    container.start(sandbox.status.ips[0]);
   }
 
   async updateContainerResources(id: string, resources: CgroupResources): Promise<void> {
@@ -264,7 +266,9 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
   }
 
   setUsage(id: string, usage: SimulatedUse): void {
-    this.#usage.set(id, { ...this.#usage.get(id), ...usage });
+    const before = this.#usage.get(id);
+    const { atMs: untilMs, cpu } = simulatedUsage(this.#container(id), this.#world.clock.now(), before);
+    this.#usage.set(id, { ...before, ...usage, counted: { untilMs, totalNs: cpu.totalNs } });
   }
 
   async exec(id: string, { command, stdin: hasInput }: ExecOptions): Promise<ProcessSession> {
@@ -298,6 +302,11 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
     if (sandbox.status.state === "notReady") return;
     sandbox.status = { ...sandbox.status, state: "notReady" };
     this.#notify(id);
+  }
+
+  losePower(): void {
+    this.#listeners.clear();
+    for (const id of this.#sandboxes.keys()) this.killSandbox(id);
   }
 
   log(id: string, line: string, stream: "stdout" | "stderr" = "stdout"): void {
@@ -363,7 +372,23 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
     return (++this.#idCount).toString(16).padStart(4, "0") + random.join("");
   }
 
+  #freeAddressIn(podCidr: string | undefined): string {
+    if (podCidr === undefined) throw new RuntimeError("CreateFailed", "the node has no range of pod addresses yet");
+    const range = cidrOf(podCidr);
+    const used = new Set(
+      this.#sandboxes.values().flatMap(({ status }) => (status.state === "ready" ? status.ips : [])),
+    );
+    // The first two addresses and the last one are those of the network, the gateway and broadcasts.
+    const count = Number(cidrSize(range)) - 3;
+    for (let attempt = 0; attempt < count; attempt++) {
+      const address = addressAt(range, 2 + (this.#addressCount++ % count));
+      if (!used.has(address)) return address;
+    }
+    throw new RuntimeError("CreateFailed", `no address of ${podCidr} is free`);
+  }
+
   #newAddress(): string {
+    if (this.#options.podCidr) return this.#freeAddressIn(this.#options.podCidr());
     const number = ++this.#addressCount;
     return `${this.#options.addressPrefix ?? "10.42"}.${number >> 8}.${number & 255}`;
   }

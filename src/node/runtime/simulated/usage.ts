@@ -4,6 +4,7 @@ import type { SimulatedContainer } from "./container.ts";
 
 /** A test or a simulation sets this use, which takes precedence over the script. */
 export interface SimulatedUse {
+  readonly cpus?: number;
   readonly memoryBytes?: number;
   readonly processes?: number;
   /** `bytes` is the size of files and logs on the disk. */
@@ -11,14 +12,20 @@ export interface SimulatedUse {
   readonly inodes?: number;
 }
 
+/** `counted` has the processor time until the last change of the use. */
+export interface CurrentUse extends SimulatedUse {
+  readonly counted?: { readonly untilMs: number; readonly totalNs: number };
+}
+
 export function simulatedUsage(
   { status, script }: SimulatedContainer,
   nowMs: number,
-  set: SimulatedUse = {},
+  set: CurrentUse = {},
 ): ContainerUsage {
   const { cpus = 0, memoryBytes = 0 } = { ...script.usage, ...set };
   const processes = set.processes ?? 1;
-  const totalNs = Math.round(cpus * (nowMs - status.startedAtMs) * 1e6);
+  const { counted = { untilMs: status.startedAtMs, totalNs: 0 } } = set;
+  const totalNs = counted.totalNs + Math.round(cpus * (nowMs - counted.untilMs) * 1e6);
   return {
     atMs: nowMs,
     cgroup: `/kubepods/${status.sandboxId}/${status.id}`,
