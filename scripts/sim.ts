@@ -11,6 +11,7 @@ const { values } = parseArgs({
     seconds: { type: "string" },
     jobs: { type: "string" },
     messages: { type: "boolean" },
+    cluster: { type: "boolean" },
     worker: { type: "boolean" },
   },
 });

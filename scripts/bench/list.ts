@@ -133,6 +133,13 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "library",
+    title: "A cluster in a test",
+    about:
+      "Node starts and stops 100 clusters of three nodes with `@kubun/cluster`. The first start includes the import.",
+    goals: [{ title: "start after the first one, median, ms", figure: ["startP50Ms"], atMost: 300 }],
+  },
+  {
     name: "volumes",
     title: "Snapshots and moves of a volume",
     about:

@@ -81,11 +81,13 @@ export const table: readonly Row[] = [
   ["src/lib/restic/restic", "full", "shared", "restic"],
   ["test/{docs,support}/browser", "full", "shared", "chromium"],
   ["test/release/*", "full", "shared", "nfpm", "skopeo", "rpm"],
+  ["test/library/package", "full", "shared", "deno", "node", "chromium", "kubectl"],
   ["test/portable/*", "full", "shared", "deno", "node"],
   ["test/integration/apiserver/sample-apiserver", "full", "shared", "kubectl", "etcd"],
 
   // Long computations.
   ["test/sim/mutations-found", "full", "shared"],
+  ["test/sim/cluster-mutations-found", "full", "shared"],
   ["test/sim/churn", "full", "shared"],
   ["test/{sim/scenarios,integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
   ["test/{attack/overload,fuzz/time/time,fuzz/api}", "full", "shared"],

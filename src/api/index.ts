@@ -119,3 +119,4 @@ export {
   probeComponent,
 } from "./meta/node-health.ts";
 export { isPlaceholder, placeholderVersion, placeholderWarnings } from "./kinds/apiextensions/v1/placeholder.ts";
+export * from "./meta/component-users.ts";

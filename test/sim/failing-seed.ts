@@ -9,6 +9,7 @@ import { mutate, type Mutation } from "./mutations.ts";
 export async function findFailingSeed(
   mutation: Mutation | undefined,
   seedsMax: number,
+  flags: readonly string[] = [],
 ): Promise<{ readonly seed: number; readonly error: string } | undefined> {
   const copy = mkdtempSync(join(tmpdir(), "kubun-mutation-"));
   try {
@@ -17,7 +18,7 @@ export async function findFailingSeed(
     }
     symlinkSync(join(process.cwd(), "node_modules"), join(copy, "node_modules"));
     for (const [file, text] of mutation ? mutate(mutation) : []) writeFileSync(join(copy, file), text);
-    return await firstFailure(copy, seedsMax);
+    return await firstFailure(copy, ["--seeds", `${seedsMax}`, ...flags]);
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
@@ -25,9 +26,9 @@ export async function findFailingSeed(
 
 async function firstFailure(
   copy: string,
-  seeds: number,
+  flags: readonly string[],
 ): Promise<{ readonly seed: number; readonly error: string } | undefined> {
-  const command = [process.execPath, "scripts/sim.ts", "--worker", "--seeds", `${seeds}`];
+  const command = [process.execPath, "scripts/sim.ts", "--worker", ...flags];
   const child = Bun.spawn(command, { cwd: copy, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const decoder = new TextDecoder();
   let rest = "";

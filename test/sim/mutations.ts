@@ -20,7 +20,7 @@ interface Edit {
   readonly to: string;
 }
 
-const edit = (file: string, from: string, to: string): Edit => ({ file, from, to });
+export const edit = (file: string, from: string, to: string): Edit => ({ file, from, to });
 
 /** Runs with frequent pauses, partitions, membership changes and leadership transfers. */
 const restless = [

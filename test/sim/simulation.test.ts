@@ -22,6 +22,7 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
   const isGood = await runSimulations(
     { from: Number(FROM ?? firstSeed), seeds, seconds: 6 },
     {
+      simulate,
       self: [process.execPath, "scripts/sim.ts"],
       command: "npm run sim -- --seconds 6",
       commit: "this commit",

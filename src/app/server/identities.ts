@@ -1,34 +1,14 @@
-/** The users as which the components of a server call its API server. ARCHITECTURE.md lists all identities. */
+/** The clients with which the components of a server call its API server. */
 import type { Client, RequestMetrics } from "#api/client/index.ts";
 import { createLocalClient } from "#api/client/io.ts";
-import { awaitedAs } from "#api/index.ts";
+import { administrator, awaitedAs } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { ApiServer, UserInfo } from "#apiserver/index.ts";
-import { informerIdentity } from "#control/controllers/index.ts";
 import type { NodeState } from "#store/cluster/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { userAgentOf } from "../config/version.ts";
 
-export const administrator: UserInfo = { username: "system:admin", groups: ["system:masters", "system:authenticated"] };
-
-export function systemUser(username: string): UserInfo {
-  return { username, groups: ["system:authenticated"] };
-}
-
-export const controllerManager = systemUser("system:kube-controller-manager");
-
-export function nodeUser(nodeName: string): UserInfo {
-  return { username: `system:node:${nodeName}`, groups: ["system:nodes", "kubun:servers", "system:authenticated"] };
-}
-
-/**
- * Each controller has the ServiceAccount that it has upstream. The informers that they share act as the controller
- * manager.
- */
-export function controllerUser(name: string): UserInfo {
-  if (name === informerIdentity) return controllerManager;
-  return { username: `system:serviceaccount:kube-system:${name}`, groups: ["system:authenticated"] };
-}
+export { administrator, controllerManager, controllerUser, nodeUser, systemUser } from "#api/index.ts";
 
 /**
  * Returns a client of the API server in this process. Its requests pass authorization and admission like all others.

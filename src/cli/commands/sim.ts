@@ -1,7 +1,14 @@
-/** `agent sim run`: the deterministic simulation of src/lab/sim. */
+/** `agent sim run`: the deterministic simulations of src/lab/sim and src/lab/cluster-sim. */
 import { gitCommit } from "#app/index.ts";
-import { type RunEnvironment, runSimulations, type SimulationRun } from "#lab/sim/index.ts";
+import {
+  type RunEnvironment,
+  runSimulations,
+  simulate as simulateStore,
+  type SimulationRun,
+  type Simulator,
+} from "#lab/sim/index.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
+import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 
@@ -12,6 +19,7 @@ export interface SimOptions {
   readonly seconds?: string;
   readonly jobs?: string;
   readonly messages?: boolean;
+  readonly cluster?: boolean;
   readonly worker?: boolean;
 }
 
@@ -30,9 +38,18 @@ const reportMs = 10_000;
 /** Runs the simulator and resolves with the exit code. `npm run sim` calls it, too. */
 export async function simulate(
   io: Io,
-  run: SimulationRun,
+  { cluster, ...run }: SimulationRun & Pick<SimOptions, "cluster">,
   program: Pick<RunEnvironment, "self" | "command" | "commit">,
 ): Promise<number> {
+  if (cluster && run.messages)
+    throw new UsageError("--messages is for the simulation of the store; leave out --cluster");
+  const subject = cluster
+    ? {
+        simulate: await loadClusterSimulator(),
+        self: [...program.self, "--cluster"],
+        command: `${program.command} --cluster`,
+      }
+    : { simulate: simulateStore };
   // Workers share the terminal with their parent, and one seed prints its trace.
   const interactive = io.interactive && !run.worker && run.seed === undefined;
   let reportedMs = performance.now();
@@ -43,7 +60,13 @@ export async function simulate(
       reportedMs = performance.now();
       io.error(`${done} of ${seeds} seeds\n`);
     };
-    return runSimulations(run, { ...program, out, onProgress, signal: io.signal });
+    return runSimulations(run, { ...program, ...subject, out, onProgress, signal: io.signal });
   });
   return hasPassed ? 0 : 1;
+}
+
+async function loadClusterSimulator(): Promise<Simulator> {
+  const { simulateCluster } = await import("#lab/cluster-sim/index.ts");
+  const { nodePlatform } = await import("#lab/library/io.ts");
+  return (options) => simulateCluster(nodePlatform, options);
 }

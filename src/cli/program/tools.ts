@@ -102,6 +102,7 @@ function defineSim(program: AgentCommand, io: Io): void {
       "Run the store's own code in a simulated world: clusters of one, three or five members, with crashes, partitions, " +
         "broken disks and wrong clocks. One number, the seed, decides everything. All answers to clients are checked.",
     )
+    .option("--cluster", "simulate whole clusters, with API servers, controllers, scheduler and kubelets")
     .option("--seed <number>", "run this seed and print a log of events")
     .option("--messages", "also print the messages between members")
     .option("--seeds <number>", "number of seeds to run (default: 100)")
@@ -109,7 +110,7 @@ function defineSim(program: AgentCommand, io: Io): void {
     .option("--seconds <number>", "duration of the faults in simulated time (default: the seed decides)")
     .option("--jobs <number>", "parallel processes (default: 2)")
     .addOption(sim.createOption("--worker").hideHelp())
-    .examples("agent sim run --seeds 500", "agent sim run --seed 7")
+    .examples("agent sim run --seeds 500", "agent sim run --seed 7", "agent sim run --cluster --seeds 20")
     .runs(async (_words, options) => (await import("../commands/sim.ts")).runSim(io, options));
 }
 

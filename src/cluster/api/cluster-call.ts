@@ -56,7 +56,7 @@ export async function readJson({ request }: ClusterCall): Promise<Record<string,
 }
 
 /** Returns the name of the node that calls, or undefined if the caller is no node. */
-export function callingNode({ request }: ClusterCall): string | undefined {
+export function callingNode({ request }: Pick<ClusterCall, "request">): string | undefined {
   return /^system:node:(.+)$/.exec(request.user.username)?.[1];
 }
 

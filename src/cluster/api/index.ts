@@ -2,3 +2,4 @@ export { isAccepted } from "./revocation.ts";
 export { type ClusterApiOptions, createClusterApi } from "./routes.ts";
 export type { TokenInfo } from "./token-handlers.ts";
 export type { UpgradeStatus } from "./upgrade-handlers.ts";
+export { takeHeartbeat } from "./heartbeat-handler.ts";

@@ -1,4 +1,5 @@
 /** Runs controllers. They share informers; each has its own queue and identity. */
+import { informerIdentity } from "#api/index.ts";
 import type { KeepRunning, Running, World } from "#lib/base/index.ts";
 import {
   createEventRecorder,
@@ -10,9 +11,6 @@ import {
 } from "#api/client/index.ts";
 import type { ControllerDescriptor, ControllerOptions } from "./controller.ts";
 import { createServedKinds } from "./shared/served-kinds.ts";
-
-/** `informerIdentity` is the identity of the shared informers. It only lists and watches. */
-export const informerIdentity = "kube-controller-manager";
 
 export interface StartControllersOptions {
   /** Returns a client that acts as the named identity of a controller, or as `kube-controller-manager`. */

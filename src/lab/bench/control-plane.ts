@@ -5,14 +5,9 @@
 import { join } from "node:path";
 import { createLocalClient } from "#api/client/io.ts";
 import { type Client, createClient } from "#api/client/index.ts";
-import { resources } from "#api/index.ts";
+import { administrator, controllerUser, resources, systemUser } from "#api/index.ts";
 import { type ApiServer, createApiServer, type Limits, type UserInfo } from "#apiserver/index.ts";
-import {
-  controllerPermissions,
-  type Controllers,
-  informerIdentity,
-  startControllers,
-} from "#control/controllers/index.ts";
+import { controllerPermissions, type Controllers, startControllers } from "#control/controllers/index.ts";
 import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createAuthority, createKey, issueCertificate } from "#lib/pki/index.ts";
@@ -57,11 +52,7 @@ export interface ControlPlane {
   close(): Promise<void>;
 }
 
-const administrator: UserInfo = { username: "system:admin", groups: ["system:masters", "system:authenticated"] };
 const kubelets: UserInfo = { ...administrator, username: "system:kubelets" };
-const component = (username: string): UserInfo => ({ username, groups: ["system:authenticated"] });
-const controllerUser = (name: string): UserInfo =>
-  component(name === informerIdentity ? "system:kube-controller-manager" : `system:serviceaccount:kube-system:${name}`);
 
 /** The range has enough addresses for 65,536 nodes with 254 pods each. */
 const clusterCidr = "10.0.0.0/8";
@@ -117,7 +108,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
           options: { rootCa: "", clusterCidr },
         }),
       ),
-    startScheduler: () => started(startScheduler({ world, client: clientAs(component("system:kube-scheduler")) })),
+    startScheduler: () => started(startScheduler({ world, client: clientAs(systemUser("system:kube-scheduler")) })),
     async close() {
       for (const part of parts.reverse()) await part.stop();
       await apiServer.close();

@@ -12,6 +12,8 @@ export interface ProcessOptions {
   readonly random: SeededRandom;
   /** `clockRate` is the speed of its clock: seconds counted per second. */
   readonly clockRate: number;
+  /** `startMs` is the wall time at the beginning of the timeline. The default is the beginning of 2026. */
+  readonly startMs?: number;
   readonly onLog: (level: string, message: string, fields: LogFields) => void;
 }
 
@@ -23,15 +25,16 @@ export class SimProcess {
   readonly #timeline: Timeline;
   readonly #rate: number;
   readonly #bornMs: number;
-  /** `#skewMs` is the error of the wall clock. */
-  #skewMs = 0;
+  /** `#skewMs` is what the wall clock shows more than `epochMs` and the timeline say. */
+  #skewMs: number;
   #isDead = false;
   #isPaused = false;
   /** `#backlog` has the input that arrived while the process was paused. */
   readonly #backlog: (() => void)[] = [];
   readonly #onDeath: (() => void)[] = [];
 
-  constructor({ timeline, random, clockRate, onLog }: ProcessOptions) {
+  constructor({ timeline, random, clockRate, startMs = epochMs, onLog }: ProcessOptions) {
+    this.#skewMs = startMs - epochMs;
     this.#timeline = timeline;
     this.#rate = clockRate;
     this.#bornMs = timeline.nowMs;

@@ -2,8 +2,7 @@
  * Runs simulations: one seed with its trace, or many seeds on several processes. Those run this program with `--worker`
  * and write a line of JSON for each seed.
  */
-import { simulate } from "./simulate.ts";
-import type { Report } from "./simulation.ts";
+import type { Report, SimulationOptions } from "./simulation.ts";
 
 export interface SimulationRun {
   /** Runs only this seed, with a trace. */
@@ -19,7 +18,15 @@ export interface SimulationRun {
   readonly worker?: boolean;
 }
 
+/** A Simulator runs one seed, and throws or rejects at a violation. */
+export type Simulator = (
+  options: Pick<SimulationOptions, "seed" | "seconds" | "trace" | "traceMessages">,
+) => Outcome | Promise<Outcome>;
+
+type Outcome = Pick<Report, "simulatedMs" | "counts">;
+
 export interface RunEnvironment {
+  readonly simulate: Simulator;
   /** `self` is the command that starts this program; flags are appended. */
   readonly self: readonly string[];
   /** `command` is the command that a user types. */
@@ -32,7 +39,7 @@ export interface RunEnvironment {
 }
 
 export type SeedResult =
-  { readonly seed: number; readonly report: Report } | { readonly seed: number; readonly error: string };
+  { readonly seed: number; readonly report: Outcome } | { readonly seed: number; readonly error: string };
 
 interface Totals {
   good: number;
@@ -51,19 +58,23 @@ export async function runSimulations(run: SimulationRun, environment: RunEnviron
 }
 
 /** Runs one seed. The result can be written as JSON. */
-export function runSeed(seed: number, seconds?: number): SeedResult {
+async function runSeed(simulate: Simulator, seed: number, seconds?: number): Promise<SeedResult> {
   try {
-    return { seed, report: simulate({ seed, ...(seconds === undefined ? {} : { seconds }) }) };
+    return { seed, report: await simulate({ seed, ...(seconds === undefined ? {} : { seconds }) }) };
   } catch (error) {
     return { seed, error: describeError(error) };
   }
 }
 
-function replay(seed: number, { seconds, messages = false }: SimulationRun, { out }: RunEnvironment): boolean {
+async function replay(
+  seed: number,
+  { seconds, messages = false }: SimulationRun,
+  { simulate, out }: RunEnvironment,
+): Promise<boolean> {
   const trace = (atMs: number, text: string): void => out(`${(atMs / 1000).toFixed(4).padStart(9)}  ${text}\n`);
   try {
     const length = seconds === undefined ? {} : { seconds };
-    const report = simulate({ seed, ...length, trace, traceMessages: messages });
+    const report = await simulate({ seed, ...length, trace, traceMessages: messages });
     out(`\nseed ${seed}: no violation\n${tableOf(new Map(Object.entries(report.counts)))}`);
     return true;
   } catch (error) {
@@ -74,10 +85,10 @@ function replay(seed: number, { seconds, messages = false }: SimulationRun, { ou
 
 async function work(
   { from = 1, seeds = 1, seconds }: SimulationRun,
-  { out, signal }: RunEnvironment,
+  { simulate, out, signal }: RunEnvironment,
 ): Promise<boolean> {
   for (let seed = from; seed < from + seeds && !signal.aborted; seed++) {
-    out(`${JSON.stringify(runSeed(seed, seconds))}\n`);
+    out(`${JSON.stringify(await runSeed(simulate, seed, seconds))}\n`);
     // An unhandled rejection ends the process here.
     await new Promise((resolve) => setImmediate(resolve));
   }

@@ -55,24 +55,34 @@ export class Timeline {
   run(untilMs: number): void {
     this.#settle();
     this.#throwFailure();
-    for (;;) {
-      const next = this.#heap[0];
-      if (next === undefined || next.atMs > untilMs) {
-        this.#nowMs = Math.max(this.#nowMs, untilMs);
-        return;
-      }
-      this.#pop();
-      if (next.action === undefined) continue;
-      this.#nowMs = next.atMs;
-      this.#turns++;
-      try {
-        next.action();
-        this.#settle();
-      } catch (error) {
-        this.fail(error);
-      }
-      this.#throwFailure();
+    while (this.step(untilMs));
+  }
+
+  /** Returns the time of the next action, or Infinity. */
+  get nextMs(): number {
+    while (this.#heap.length > 0 && this.#heap[0]!.action === undefined) this.#pop();
+    return this.#heap[0]?.atMs ?? Infinity;
+  }
+
+  /** Runs the next action if it is due by `untilMs`. Otherwise the time becomes `untilMs`, and the result is false. */
+  step(untilMs: number): boolean {
+    this.#throwFailure();
+    if (this.nextMs > untilMs || this.#heap.length === 0) {
+      this.#nowMs = Math.max(this.#nowMs, untilMs);
+      return false;
     }
+    const { atMs, action } = this.#heap[0]!;
+    this.#pop();
+    this.#nowMs = atMs;
+    this.#turns++;
+    try {
+      action!();
+      this.#settle();
+    } catch (error) {
+      this.fail(error);
+    }
+    this.#throwFailure();
+    return true;
   }
 
   #throwFailure(): void {

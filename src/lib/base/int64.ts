@@ -8,15 +8,39 @@ export type Int64 = number | bigint;
 
 const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
 
-// This is the hook that the language has for it. Every `JSON.stringify` then writes all digits, at no cost for other values.
-// eslint-disable-next-line no-extend-native
-Object.defineProperty(BigInt.prototype, "toJSON", {
-  configurable: true,
-  value(this: bigint) {
-    // Older browsers can only round.
-    return rawJSON ? rawJSON(String(this)) : Number(this);
-  },
-});
+/** scripts/library/bundle.ts sets this. A library must not change how its host writes JSON. */
+declare const KUBUN_IS_LIBRARY: true | undefined;
+
+/** This is the hook that the language has for it. Every `JSON.stringify` then writes all digits, at no cost for other values. */
+function defineToJson(): void {
+  // eslint-disable-next-line no-extend-native
+  Object.defineProperty(BigInt.prototype, "toJSON", {
+    configurable: true,
+    value(this: bigint) {
+      // Older runtimes can only round.
+      return rawJSON ? rawJSON(String(this)) : Number(this);
+    },
+  });
+}
+
+if (typeof KUBUN_IS_LIBRARY === "undefined") defineToJson();
+
+/** Returns a variant of `write` that has the hook only while a bigint needs it. The library writes all JSON that way. */
+export const withInt64 =
+  <A extends unknown[], R>(write: (...values: A) => R) =>
+  (...values: A): R => {
+    try {
+      return write(...values);
+    } catch (error) {
+      if ("toJSON" in BigInt.prototype) throw error;
+    }
+    defineToJson();
+    try {
+      return write(...values);
+    } finally {
+      Reflect.deleteProperty(BigInt.prototype, "toJSON");
+    }
+  };
 
 export const isNumeric = (value: unknown): value is number | bigint =>
   typeof value === "number" || typeof value === "bigint";

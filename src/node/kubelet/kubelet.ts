@@ -3,7 +3,7 @@
  * file joins the parts. What to do about a pod is decided in pod/plan.ts.
  */
 import { createEventRecorder, createInformer, type Informer, resourceReferences } from "#api/client/index.ts";
-import type { Node, Service } from "#api/types/core.v1.ts";
+import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { LocalPod } from "#node/autonomy/index.ts";
 import { KeptRepositories } from "./backup/kept-repositories.ts";
 import { VolumeBackups } from "./backup/volume-backups.ts";
@@ -39,6 +39,8 @@ export interface Kubelet {
   problems(): readonly string[];
   /** Returns the pods as they are now, which the API may not know. */
   readonly localPods: () => readonly LocalPod[];
+  /** Returns the pods that the node is to run. */
+  readonly pods: () => readonly Pod[];
   /** `node` is the Node as last read or written. */
   readonly node: Node | undefined;
   /** `services` has synced before the first pod of the API starts. */
@@ -197,6 +199,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     },
     problems: () => [...pods.workers.problems, ...volumes.problems()],
     localPods: () => pods.offline?.list() ?? [],
+    pods: pods.list,
     services: containers.services,
     get node() {
       return node.object;

@@ -1,6 +1,6 @@
 /** Seeds that have failed once, on the commit that mended what they found. What they found has a test of its own beside the code. */
 import { expect, test } from "bun:test";
-import { runSeed } from "#lab/sim/index.ts";
+import { simulate } from "#lab/sim/index.ts";
 
 const past: readonly (readonly [seed: number, what: string])[] = [
   [12, "writes and a compaction of one of them in one batch ended every member"],
@@ -19,7 +19,7 @@ const past: readonly (readonly [seed: number, what: string])[] = [
 test.each(past)(
   "seed %i: %s",
   (seed) => {
-    expect(runSeed(seed)).toMatchObject({ seed, report: { seed } });
+    expect(simulate({ seed })).toMatchObject({ seed });
   },
   60_000,
 );

@@ -4,10 +4,9 @@
  */
 import type { World } from "#lib/base/index.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
-import type { Tunnel } from "#lib/http/index.ts";
 import type { Peer } from "./access/gate.ts";
 import type { KubeletApi } from "./routes.ts";
-import type { Session } from "./session.ts";
+import { tunnelOf } from "./session.ts";
 
 /** The command of an exec is in the URL. The API server takes 64 KiB, which can grow when it encodes them again. */
 const headBytesMax = 256 * 1024;
@@ -89,15 +88,4 @@ async function withLength(refusal: Response): Promise<Response> {
   const body = await refusal.bytes();
   const headers = { "content-type": "text/plain; charset=utf-8", "content-length": String(body.length) };
   return new Response(body, { status: refusal.status, headers });
-}
-
-function tunnelOf(session: Session): Tunnel {
-  const fromClient = new TransformStream<Uint8Array>();
-  let end: (() => void) | undefined;
-  const toClient = new TransformStream<Uint8Array>({
-    start: (controller) => void (end = () => controller.terminate()),
-  });
-  // The connection ends with the session, also if the session still has the lock of the stream.
-  void session.serve({ readable: fromClient.readable, writable: toClient.writable }).then(() => end?.());
-  return { headers: session.headers, stream: { readable: toClient.readable, writable: fromClient.writable } };
 }

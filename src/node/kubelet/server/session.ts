@@ -1,5 +1,6 @@
 /** Upgrades of HTTP requests to sessions: exec, attach and port-forward over WebSocket or SPDY. */
 import type { World } from "#lib/base/index.ts";
+import type { Tunnel } from "#lib/http/index.ts";
 import { acceptKeyOf } from "#lib/websocket/index.ts";
 import type { ByteStream } from "#node/runtime/index.ts";
 import { RequestError } from "./request-error.ts";
@@ -55,4 +56,16 @@ export async function acceptSession(
         world.log.debug("session ended", { path: new URL(request.url).pathname, error }),
       ),
   };
+}
+
+/** Starts the session, and returns the end of its connection that belongs to the client. */
+export function tunnelOf(session: Session): Tunnel {
+  const fromClient = new TransformStream<Uint8Array>();
+  let end: (() => void) | undefined;
+  const toClient = new TransformStream<Uint8Array>({
+    start: (controller) => void (end = () => controller.terminate()),
+  });
+  // The connection ends with the session, also if the session still has the lock of the stream.
+  void session.serve({ readable: fromClient.readable, writable: toClient.writable }).then(() => end?.());
+  return { headers: session.headers, stream: { readable: toClient.readable, writable: fromClient.writable } };
 }

@@ -1,0 +1,17 @@
+/**
+ * What the package `@kubun/cluster` costs in Node: its start, a jump of its clock, and what 100 stopped clusters leave behind.
+ *
+ *   bun bench/library.ts [--clusters 100] [-o json]
+ */
+import { resolve } from "node:path";
+import { buildLibrary } from "#scripts/library/package.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureRuntime } from "#scripts/tools.ts";
+import { printFigures } from "./support/agent.ts";
+import { numberFlag } from "./support/flags.ts";
+
+await buildLibrary("dist/library");
+const node = [await ensureRuntime("node"), "--expose-gc", "bench/support/library-in-node.mjs"];
+printFigures(
+  JSON.parse(await mustRun([...node, resolve("dist/library/node.js"), String(numberFlag("--clusters", 100))])),
+);

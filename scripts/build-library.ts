@@ -1,0 +1,10 @@
+/** `npm run build:library` builds the package `@kubun/cluster` in dist/library. */
+import { resolve } from "node:path";
+import { buildLibrary } from "./library/package.ts";
+import { mustRun } from "./run.ts";
+
+const folder = "dist/library";
+console.log(`building ${folder}`);
+await mustRun([process.execPath, "scripts/build-descriptions.ts"]);
+await buildLibrary(folder);
+console.log(`\nNext, in your project:\n  npm install --save-dev ${resolve(folder)}`);

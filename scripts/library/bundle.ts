@@ -1,0 +1,70 @@
+/** Bundles the library for one platform. */
+import { existsSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import type { BunPlugin } from "bun";
+
+export type Target = "node" | "browser";
+
+const sources = resolve(import.meta.dir, "../../src");
+
+/** Returns one module. Throws if it would import what the platform lacks. */
+export async function bundleLibrary(target: Target): Promise<string> {
+  const { outputs } = await Bun.build({
+    entrypoints: [join(sources, `lab/library/platforms/${target}.ts`)],
+    target,
+    // Stack traces in tests should be readable.
+    minify: target === "browser" || { syntax: true },
+    define: { KUBUN_IS_LIBRARY: "true" },
+    banner: 'import "./polyfills.js";',
+    plugins: [adaptSources(target)],
+  });
+  const code = await outputs[0]!.text();
+  const lacking = new Bun.Transpiler({ loader: "js" })
+    .scanImports(code)
+    .map(({ path }) => path)
+    .filter((path) => (target === "node" ? /^bun\b/ : /^[^.]/).test(path));
+  if (lacking.length > 0) throw new Error(`the library for ${target} imports ${[...new Set(lacking)].join(", ")}`);
+  return code;
+}
+
+export async function bundlePolyfills(): Promise<string> {
+  const { outputs } = await Bun.build({ entrypoints: [join(import.meta.dir, "polyfills.js")], minify: true });
+  return outputs[0]!.text();
+}
+
+/**
+ * Index files also name modules that need Linux or Bun. No module does anything when it is imported, so the bundler may
+ * drop them. For browsers, a file `x.browser.ts` takes the place of `x.ts`.
+ */
+const adaptSources = (target: Target): BunPlugin => ({
+  name: "sources of the library",
+  setup(build) {
+    build.onResolve({ filter: /^(node:|bun\b)/ }, ({ path }) => {
+      if (target === "browser" && ["node:path", "node:buffer"].includes(path)) return undefined;
+      return { path, external: true, sideEffects: false };
+    });
+    build.onResolve({ filter: /^[.#].*\.ts$/ }, ({ importer, path }) => {
+      const file = path.startsWith("#") ? join(sources, path.slice(1)) : resolve(dirname(importer), path);
+      const variant = file.replace(/\.ts$/, `.${target}.ts`);
+      return { path: existsSync(variant) ? variant : file, sideEffects: false };
+    });
+    build.onLoad({ filter: new RegExp(`^${RegExp.escape(sources)}.*\\.ts$`) }, async ({ path }) => {
+      const text = withOwnJson(await Bun.file(path).text());
+      return { contents: target === "browser" ? withPolyfillsOfNode(text) : text, loader: "ts" };
+    });
+  },
+});
+
+function withOwnJson(text: string): string {
+  const changed = text
+    .replaceAll(/\bJSON\.stringify\(/g, "json$.stringifyJson(")
+    .replaceAll(/\bResponse\.json\(/g, "json$.jsonResponse(");
+  return changed === text
+    ? text
+    : `${changed}import * as json$ from ${JSON.stringify(join(import.meta.dir, "json.ts"))};`;
+}
+
+/** The bundler has versions of these two modules for browsers. */
+const withPolyfillsOfNode = (text: string): string =>
+  text.replace('"node:path/posix"', '"node:path"') +
+  (/\bBuffer\./.test(text) ? 'import { Buffer } from "node:buffer";' : "");

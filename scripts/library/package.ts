@@ -1,0 +1,42 @@
+/** The npm package `@kubun/cluster`. It has no dependencies, and no install script. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { engines, license, version } from "../../package.json";
+import { bundleLibrary, bundlePolyfills } from "./bundle.ts";
+import { declarationsOf } from "./declarations.ts";
+
+const manifest = {
+  name: "@kubun/cluster",
+  version,
+  description: "A Kubernetes cluster with simulated containers, in a test or in a browser tab",
+  license,
+  engines,
+  type: "module",
+  exports: { types: "./index.d.ts", browser: "./browser.js", default: "./node.js" },
+};
+
+const entryTypes = `/// <reference lib="esnext" />
+import type { Cluster, ClusterOptions } from "./types/lab/library/public.js";
+
+export * from "./types/lab/library/public.js";
+
+/** Starts a cluster in this process, and resolves when all of its nodes take pods. Its containers are simulated. */
+export function startCluster(options?: ClusterOptions): Promise<Cluster>;
+`;
+
+/** Replaces the folder. */
+export async function buildLibrary(folder: string): Promise<void> {
+  const types = await declarationsOf("lab/library/public.ts");
+  const files = {
+    "package.json": `${JSON.stringify(manifest, null, 2)}\n`,
+    "README.md": await Bun.file("docs/library.md").text(),
+    LICENSE: await Bun.file("LICENSE").text(),
+    "node.js": await bundleLibrary("node"),
+    "browser.js": await bundleLibrary("browser"),
+    "polyfills.js": await bundlePolyfills(),
+    "index.d.ts": entryTypes,
+    ...Object.fromEntries(types.entries().map(([path, text]) => [`types/${path}`, text])),
+  };
+  rmSync(folder, { recursive: true, force: true });
+  for (const [name, text] of Object.entries(files)) await Bun.write(join(folder, name), text);
+}

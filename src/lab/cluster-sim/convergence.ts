@@ -1,0 +1,50 @@
+/** What must hold when a cluster has been left in peace for a while. */
+import { isConditionTrue } from "#api/index.ts";
+import { type Cluster, type Container, resources } from "#lab/library/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { port, type Wish, type Workload } from "./workloads.ts";
+
+/** Resolves with true if wishes, running containers, pods and Services agree. Rejects with the first difference. */
+export async function checkConverged(
+  cluster: Cluster,
+  wishes: ReadonlyMap<Workload, Wish>,
+  running: ReadonlySet<Container>,
+): Promise<true> {
+  const wanted = [...wishes].flatMap(([{ name }, { replicas, version }]) =>
+    Array.from({ length: replicas }, () => `${name}:${version}`),
+  );
+  expectSame(
+    "the running images",
+    Array.from(running, ({ image }) => image),
+    wanted,
+  );
+
+  const { items: pods } = await cluster.client.list(resources.pods);
+  expectSame(
+    "the pods",
+    pods.map(({ metadata, status }) => {
+      const isReady = !metadata.deletionTimestamp && isConditionTrue(status?.conditions, "Ready");
+      return `${metadata.name} ${isReady ? status?.podIP : "(not ready)"}`;
+    }),
+    Array.from(running, ({ pod }) => `${pod.name} ${pod.address}`),
+  );
+
+  const { items: slices } = await cluster.client.list(resources.endpointSlices, { namespace: "default" });
+  const endpoints = slices.flatMap((slice) => slice.endpoints ?? []).filter(({ targetRef }) => targetRef);
+  expectSame(
+    "the endpoints",
+    endpoints.flatMap(({ addresses }) => addresses),
+    Array.from(running, ({ pod }) => pod.address),
+  );
+
+  for (const [{ name }, { version }] of wishes) {
+    const response = await cluster.visit(`http://${name}:${port}`);
+    expectSame(`the answers of the Service ${name}`, [await response.text()], [`${name}:${version}`]);
+  }
+  return true;
+}
+
+function expectSame(what: string, found: readonly string[], wanted: readonly string[]): void {
+  if (equalJson(found.toSorted(), wanted.toSorted())) return;
+  throw new Error(`${what} are ${found.toSorted().join(", ")}, and should be ${wanted.toSorted().join(", ")}`);
+}

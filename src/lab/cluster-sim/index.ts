@@ -1,0 +1,1 @@
+export { simulateCluster } from "./simulation.ts";

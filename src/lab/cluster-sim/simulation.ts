@@ -1,0 +1,175 @@
+/** One run: a cluster gets its workloads, suffers faults while an administrator changes it, is healed, and must converge. */
+import { type Cluster, type ClusterNode, type Platform, resources, startClusterOn } from "#lab/library/index.ts";
+import { type NetworkProfile, SeededRandom, type Simulator, Violation } from "#lab/sim/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { checkConverged } from "./convergence.ts";
+import { Witness } from "./witness.ts";
+import { fixturesOf, manifestOf, type Wish, type Workload, workloads } from "./workloads.ts";
+
+const startTime = new Date(Date.UTC(2026, 0, 1));
+/** A container that has ended often waits five minutes for its next start, and a StatefulSet starts one after the other. */
+const convergence = { timeout: "20m" };
+
+/** Rejects with a Violation, or with the error of a component. */
+export async function simulateCluster(platform: Platform, { seed, seconds, trace }: Parameters<Simulator>[0]) {
+  const random = new SeededRandom(seed).fork("faults");
+  const counts: Record<string, number> = {};
+  let nowMs = () => 0;
+  const note = (what: string, detail: string): void => {
+    counts[what] = (counts[what] ?? 0) + 1;
+    trace?.(nowMs(), `${what}: ${detail}`);
+  };
+  const witness = new Witness(random.fork("containers"), note);
+  const servers = random.pick([1, 3, 3, 3]);
+  await using cluster = await startClusterOn(
+    platform,
+    {
+      seed,
+      startTime,
+      servers,
+      nodes: 3 + random.integer(3),
+      paused: true,
+      images: Object.fromEntries(workloads.map((each) => [each.name, witness.imageOf(each)])),
+      onLog({ level, node, message, fields: { error } }) {
+        if (level !== "debug") trace?.(nowMs(), `${node} ${level}: ${message} ${error ? errorMessage(error) : ""}`);
+      },
+    },
+    raftProfileOf(random),
+  );
+  nowMs = () => cluster.clock.now().getTime() - startTime.getTime();
+  const run = new Run({ cluster, random, witness, note });
+  await cluster.waitFor(() => cluster.apply(workloads.flatMap(fixturesOf)));
+  await run.converge();
+  const endMs = nowMs() + (seconds ?? random.between(30, 120)) * 1000;
+  while (nowMs() < endMs) await run.disturb();
+  await run.converge();
+  return { simulatedMs: nowMs(), counts };
+}
+
+const raftProfileOf = (random: SeededRandom): NetworkProfile => ({
+  delayMs: random.skewed(0.1, 10),
+  lossChance: random.pick([0, 0, 0.005]),
+  doubleChance: random.pick([0, 0.01]),
+  lateChance: random.pick([0, 0.01]),
+  lateMs: 300,
+  resetChance: 0.5,
+  breakSnapshotChance: 0.01,
+});
+
+interface RunOptions {
+  readonly cluster: Cluster;
+  readonly random: SeededRandom;
+  readonly witness: Witness;
+  readonly note: (what: string, detail: string) => void;
+}
+
+class Run {
+  readonly #options: RunOptions;
+  readonly #wishes = new Map<Workload, Wish>(
+    workloads.map((each) => [each, { replicas: each.replicasMax, version: 1 }]),
+  );
+  /** The API has confirmed the creation of these ConfigMaps. */
+  readonly #acknowledged: string[] = [];
+  #openRequests = 0;
+
+  constructor(options: RunOptions) {
+    this.#options = options;
+  }
+
+  /** Does one thing, and lets some time pass. The pause is often short, so that the next fault meets work in progress. */
+  async disturb(): Promise<void> {
+    const { cluster, random } = this.#options;
+    random.pick([
+      this.#changeNode,
+      this.#changeNode,
+      this.#changeWorkload,
+      this.#deletePod,
+      this.#crashContainer,
+      this.#write,
+    ])();
+    await cluster.clock.advance(random.skewed(1, 15_000));
+    this.#checkSafety();
+  }
+
+  async converge(): Promise<void> {
+    const { cluster, witness } = this.#options;
+    for (const node of cluster.nodes) this.#heal(node);
+    await cluster.waitFor(() => this.#openRequests === 0);
+    // A request that has failed may still take effect, until the store has given it up.
+    await cluster.clock.advance("10s");
+    await cluster.waitFor(() => cluster.apply(Array.from(this.#wishes, (each) => manifestOf(...each))));
+    const isOver = () => witness.violation ?? checkConverged(cluster, this.#wishes, witness.running);
+    await cluster.waitFor<unknown>(isOver, convergence).catch((error: Error) => {
+      throw error.cause ? new Violation(`the cluster does not converge: ${errorMessage(error.cause)}`) : error;
+    });
+    this.#checkSafety();
+    const { items } = await cluster.waitFor(() => cluster.client.list(resources.configMaps, { namespace: "default" }));
+    const lost = this.#acknowledged.find((name) => !items.some(({ metadata }) => metadata.name === name));
+    if (lost !== undefined) throw new Violation(`the acknowledged ConfigMap ${lost} is lost`);
+  }
+
+  #checkSafety(): void {
+    const { violation } = this.#options.witness;
+    if (violation !== undefined) throw new Violation(violation);
+  }
+
+  /** The more nodes are broken, the likelier is a repair. So the quorum is lost sometimes, but not for most of the run. */
+  readonly #changeNode = (): void => {
+    const { cluster, random, note } = this.#options;
+    const broken = cluster.nodes.filter(isBroken);
+    if (random.chance(broken.length * 0.4)) return this.#heal(random.pick(broken));
+    const { leader } = cluster;
+    const node = leader && random.chance(0.3) ? leader : random.pick(cluster.nodes.filter(({ isUp }) => isUp));
+    const fault = random.pick(["kill", "cutOff"] as const);
+    note(`${node === leader ? "leader" : "node"} ${fault === "kill" ? "loses power" : "is cut off"}`, node.name);
+    node[fault]();
+  };
+
+  #heal(node: ClusterNode): void {
+    if (isBroken(node)) this.#options.note("node comes back", node.name);
+    node.reconnect();
+    node.start();
+  }
+
+  readonly #changeWorkload = (): void => {
+    const { cluster, random, note } = this.#options;
+    const [workload, before] = random.pick([...this.#wishes]);
+    const wish = { replicas: 1 + random.integer(workload.replicasMax), version: before.version + random.integer(2) };
+    note("workload changes", `${wish.replicas} × ${workload.name}:${wish.version}`);
+    this.#wishes.set(workload, wish);
+    this.#send(cluster.apply(manifestOf(workload, wish)));
+  };
+
+  readonly #deletePod = (): void => {
+    const { cluster, random, witness, note } = this.#options;
+    if (witness.running.size === 0) return;
+    const { pod } = random.pick([...witness.running]);
+    note("pod is deleted", pod.name);
+    this.#send(cluster.client.delete(resources.pods, pod));
+  };
+
+  readonly #crashContainer = (): void => {
+    const { random, witness, note } = this.#options;
+    if (witness.running.size === 0) return;
+    const container = random.pick([...witness.running]);
+    note("container crashes", container.pod.name);
+    container.exit(1);
+  };
+
+  readonly #write = (): void => {
+    const { cluster, random } = this.#options;
+    const metadata = { namespace: "default", name: random.uuid() };
+    this.#send(
+      cluster.client.create(resources.configMaps, { metadata }).then(() => this.#acknowledged.push(metadata.name)),
+    );
+  };
+
+  #send(request: Promise<unknown>): void {
+    this.#openRequests++;
+    void request
+      .catch((error: unknown) => this.#options.note("request fails", errorMessage(error)))
+      .finally(() => this.#openRequests--);
+  }
+}
+
+const isBroken = ({ isUp, isCutOff }: ClusterNode): boolean => !isUp || isCutOff;

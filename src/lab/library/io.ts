@@ -1,0 +1,1 @@
+export { nodePlatform } from "./platforms/node-platform.ts";

@@ -1,0 +1,37 @@
+/** The files that a container sees: those of its volumes, which the kubelet has on its host, and its own. */
+import { resolve } from "node:path/posix";
+import { isWithin } from "#lib/base/index.ts";
+import type { MemoryHost } from "#node/kubelet/index.ts";
+import type { ContainerConfig } from "#node/runtime/index.ts";
+import type { Container } from "../types.ts";
+
+export function containerFiles(host: MemoryHost, config: ContainerConfig): Pick<Container, "readFile" | "writeFile"> {
+  const own = new Map<string, string>();
+  const mounts = config.mounts
+    .map((mount) => ({ ...mount, containerPath: resolve("/", mount.containerPath) }))
+    .sort((a, b) => b.containerPath.length - a.containerPath.length);
+  const locate = (given: string) => {
+    const path = resolve("/", config.workingDirectory, given);
+    const mount = mounts.find(({ containerPath }) => isWithin(path, containerPath));
+    return { mount, path: mount ? mount.hostPath + path.slice(mount.containerPath.length) : path };
+  };
+  return {
+    readFile(given) {
+      const { mount, path } = locate(given);
+      return mount ? (host.files.get(path) ?? readProjected(host, path)) : own.get(path);
+    },
+    writeFile(given, text) {
+      const { mount, path } = locate(given);
+      if (mount ? mount.readOnly : config.security.readOnlyRootFilesystem)
+        throw new Error(`${given}: read-only file system`);
+      if (mount) host.put(path, text);
+      else own.set(path, text);
+    },
+  };
+}
+
+function readProjected({ volumes }: MemoryHost, path: string): string | undefined {
+  const [directory, files] = volumes.entries().find(([each]) => isWithin(path, each)) ?? [];
+  const file = files?.find((each) => `${directory}/${each.path}` === path);
+  return file && new TextDecoder().decode(file.content);
+}

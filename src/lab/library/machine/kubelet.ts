@@ -1,0 +1,95 @@
+/** The kubelet of a machine. Its probes go through the simulated network. */
+import type { Client } from "#api/client/index.ts";
+import { serverLabel } from "#api/index.ts";
+import { within } from "#lib/base/index.ts";
+import { createKubelet, type Kubelet, type KubeletHost, testMachine } from "#node/kubelet/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
+import type { NodeOptions } from "../types.ts";
+import type { Boot } from "./boot.ts";
+import { portOfUrl } from "./routing.ts";
+import { simulatedVersion } from "./server.ts";
+import { settings } from "./surroundings.ts";
+
+export interface KubeletParts {
+  readonly options: NodeOptions;
+  readonly client: Client;
+  readonly host: KubeletHost;
+  readonly runtime: Runtime;
+}
+
+const grpcServing = 1;
+
+export function createSimulatedKubelet(boot: Boot, parts: KubeletParts): Promise<Kubelet> {
+  const { world, machine } = boot;
+  const { options, client, runtime } = parts;
+  return createKubelet({
+    world,
+    client,
+    runtime,
+    host: hostOf(boot, parts),
+    nodeName: machine.name,
+    directory: "/var/lib/kubun/kubelet",
+    addresses: [
+      { type: "InternalIP", address: machine.address },
+      { type: "Hostname", address: machine.name },
+    ],
+    labels: { ...(machine.isServer && { [serverLabel]: "" }), ...options.labels },
+    clusterDns: [settings.dnsAddress],
+    clusterDomain: settings.clusterDomain,
+    version: simulatedVersion,
+    port: settings.kubeletPort,
+    leaseDurationSeconds: 4,
+  });
+}
+
+function hostOf({ world, machine, network }: Boot, { options, host, runtime }: KubeletParts): KubeletHost {
+  const { cpus = testMachine.cpus, memoryBytes = testMachine.memoryBytes } = options;
+  const bootId = world.random.uuid();
+  const machineId = machine.id.toString(16).padStart(32, "0");
+  const connectTcp: KubeletHost["connectTcp"] = async (target) =>
+    void network.connect(machine, target.host, target.port);
+  return {
+    ...host,
+    machine: async () => ({ ...testMachine, cpus, memoryBytes, bootId, machineId }),
+    connectTcp,
+    checkGrpc: (target) => connectTcp(target).then(() => grpcServing),
+    async httpGet({ url, headers, timeoutMs }) {
+      const parsed = new URL(url);
+      const giveUp = new AbortController();
+      const request = new Request(url, {
+        headers: headers.map(({ name, value }) => [name, value]),
+        signal: giveUp.signal,
+      });
+      const result = network.connect(machine, parsed.hostname, portOfUrl(parsed))(request);
+      const response = await within(world.clock, timeoutMs, { result, late: undefined });
+      if (response)
+        return {
+          status: response.status,
+          body: await response.text(),
+          location: response.headers.get("location") ?? undefined,
+        };
+      giveUp.abort();
+      throw new Error("context deadline exceeded");
+    },
+    usage: usageMeter(world, host, runtime),
+  };
+}
+
+/** A machine uses what its containers use. */
+function usageMeter({ clock }: Boot["world"], host: KubeletHost, runtime: Runtime): KubeletHost["usage"] {
+  const bootedAtMs = clock.now();
+  let counted = new Map<string, number>();
+  let totalNs = 0;
+  return async () => {
+    const idle = await host.usage();
+    const containers = (await runtime.usage()).flatMap((sandbox) => [...sandbox.containers]);
+    let bytes = 0;
+    for (const [id, { cpu, memory }] of containers) {
+      totalNs += cpu.totalNs - (counted.get(id) ?? 0);
+      bytes += memory.workingSetBytes;
+    }
+    counted = new Map(containers.map(([id, { cpu }]) => [id, cpu.totalNs]));
+    const memory = { ...idle.memory, usageBytes: bytes, workingSetBytes: bytes, rssBytes: bytes, cacheBytes: 0 };
+    return { ...idle, atMs: clock.now(), bootedAtMs, cpu: { totalNs, userNs: totalNs, systemNs: 0 }, memory };
+  };
+}

@@ -1,0 +1,212 @@
+/** A simulated machine. Its disk and the records of its containers last; all else belongs to one run of its agent. */
+import { type Client, createClient, type Transport } from "#api/client/index.ts";
+import { nodeUser } from "#api/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { SimProcess } from "#lab/sim/index.ts";
+import { addressAt, cidrOf } from "#lib/base/index.ts";
+import { createMemoryHost, type Kubelet } from "#node/kubelet/index.ts";
+import { FaultyDisk } from "#store/member/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
+import type { Handler, NodeOptions } from "../types.ts";
+import type { Boot } from "./boot.ts";
+import { createSimulatedKubelet } from "./kubelet.ts";
+import type { Network } from "./network.ts";
+import { Programs } from "./programs.ts";
+import { NodeRouting } from "./routing.ts";
+import { type Server, startServer } from "./server.ts";
+import { never, type Peer, settings, type Surroundings } from "./surroundings.ts";
+
+export interface MachineOptions extends NodeOptions {
+  readonly id: number;
+  readonly name: string;
+  readonly isServer: boolean;
+}
+
+/** The fields are set as the components start. */
+interface Run {
+  readonly process: SimProcess;
+  server?: Server;
+  routing?: NodeRouting;
+  kubelet?: Kubelet;
+}
+
+/** An agent that has failed to start tries again after this time, as its unit of systemd does. */
+const restartMs = 1_000;
+
+export class Machine implements Peer {
+  readonly id: number;
+  readonly name: string;
+  readonly address: string;
+  readonly isServer: boolean;
+  /** The controllers of this machine have done their first work. */
+  hasSettled = false;
+  /** The agent has failed to start with this error, most recently. */
+  failure: unknown;
+  readonly #options: MachineOptions;
+  readonly #surroundings: Surroundings;
+  readonly #network: Network;
+  readonly #host = createMemoryHost();
+  readonly #programs: Programs;
+  #disk: FaultyDisk;
+  #run: Run | undefined;
+  #runCount = 0;
+  #isCutOff = false;
+
+  constructor(surroundings: Surroundings, network: Network, options: MachineOptions) {
+    this.#surroundings = surroundings;
+    this.#network = network;
+    this.#options = options;
+    this.id = options.id;
+    this.name = options.name;
+    this.isServer = options.isServer;
+    this.address = addressAt(cidrOf(settings.nodeCidr), options.id);
+    const { world } = this.#newProcess("kernel");
+    this.#disk = new FaultyDisk({ random: () => world.random.float() });
+    this.#programs = new Programs({
+      world,
+      images: surroundings.images,
+      otherImages: surroundings.otherImages,
+      host: this.#host,
+      node: this,
+      podCidr: () => this.routing?.nodes.get(this.name)?.spec?.podCIDR,
+      findPod: (uid) => this.#run?.kubelet?.pods().find(({ metadata }) => metadata.uid === uid),
+      routing: () => this.routing!,
+    });
+  }
+
+  get isUp(): boolean {
+    return this.#run !== undefined;
+  }
+
+  get isCutOff(): boolean {
+    return this.#isCutOff;
+  }
+
+  get server(): Server | undefined {
+    return this.#run?.server;
+  }
+
+  get kubelet(): Peer["kubelet"] {
+    return this.#run?.kubelet?.api;
+  }
+
+  get routing(): NodeRouting | undefined {
+    return this.#run?.routing;
+  }
+
+  start(): void {
+    if (this.isUp) return;
+    const run: Run = { process: this.#newProcess(`agent ${++this.#runCount}`) };
+    this.#run = run;
+    this.#boot(run).catch((error: unknown) => {
+      this.failure = error;
+      run.process.world.log.error("the agent cannot start, and tries again", { error });
+      run.process.after(restartMs, () => {
+        this.kill();
+        this.start();
+      });
+    });
+  }
+
+  kill(): void {
+    if (this.#run === undefined) return;
+    const { process } = this.#run;
+    this.#run = undefined;
+    process.kill();
+    this.#disk = this.#disk.crash();
+    this.#programs.runtime.losePower();
+    if (this.isServer) this.#surroundings.raftNetwork.died(this.id, process);
+    this.#network.breakLostConnections();
+  }
+
+  cutOff(): void {
+    this.#setLink(true);
+  }
+
+  reconnect(): void {
+    this.#setLink(false);
+  }
+
+  listenerAt(address: string, port: number): Handler | undefined {
+    const ofNode = address === this.address ? this.#listenerOfNode(port) : undefined;
+    return this.#programs.listenerAt(address, port) ?? ofNode ?? this.#programs.listenerAt(address, "any");
+  }
+
+  #listenerOfNode(port: number): Handler | undefined {
+    const { server, routing } = this;
+    return server && port === settings.apiPort ? (request) => server.api.handle(request) : routing?.listenerAt(port);
+  }
+
+  #setLink(isCutOff: boolean): void {
+    const { machines, raftNetwork } = this.#surroundings;
+    this.#isCutOff = isCutOff;
+    for (const other of machines) {
+      const change = isCutOff || other.isCutOff ? "cut" : "mend";
+      raftNetwork[change](this.id, other.id);
+      raftNetwork[change](other.id, this.id);
+    }
+    this.#network.breakLostConnections();
+  }
+
+  async #boot(run: Run): Promise<void> {
+    const { process } = run;
+    const surroundings = this.#surroundings;
+    const boot: Boot = {
+      world: process.world,
+      machine: this,
+      surroundings,
+      network: this.#network,
+      clientFor: (user, userAgent, leaderKey) => this.#clientFor(run, user, userAgent, leaderKey),
+    };
+    if (this.isServer) {
+      run.server = await startServer(boot, this.#disk, surroundings.raftNetwork.transport(this.id, process));
+      run.server.campaign(() => (this.hasSettled = true));
+    }
+    const user = nodeUser(this.name);
+    run.routing = new NodeRouting(boot);
+    run.kubelet = await createSimulatedKubelet(boot, {
+      options: this.#options,
+      client: boot.clientFor(
+        this.isServer ? user : { ...user, groups: ["system:nodes", "system:authenticated"] },
+        "kubelet",
+      ),
+      host: this.#host,
+      runtime: whileAlive(process, this.#programs.runtime),
+    });
+    await run.kubelet.start();
+  }
+
+  #clientFor({ process, server }: Run, user: UserInfo, userAgent: string, leaderKey: LeaderKey | undefined): Client {
+    const send: Transport = server
+      ? (request) => server.api.handle(request, user, leaderKey)
+      : this.#network.transportToApi(this, user);
+    return createClient({
+      userAgent,
+      transport: (request) => (process.isDead ? never() : send(request)),
+      batches: leaderKey && ((callback) => void process.after(0, callback)),
+    });
+  }
+
+  #newProcess(name: string): SimProcess {
+    const { timeline, random, startMs, onLog } = this.#surroundings;
+    const process: SimProcess = new SimProcess({
+      timeline,
+      startMs,
+      random: random.fork(`${this.name} ${name}`),
+      clockRate: 1,
+      onLog: (level, message, fields) => process.isDead || onLog({ level, node: this.name, message, fields }),
+    });
+    return process;
+  }
+}
+
+/** The promise callbacks of a killed agent still run. They must not start containers on a machine without power. */
+function whileAlive<T extends object>(process: SimProcess, target: T): T {
+  return new Proxy(target, {
+    get(_, name) {
+      const value: unknown = Reflect.get(target, name);
+      if (typeof value !== "function") return value;
+      return (...values: unknown[]) => (process.isDead ? never() : value.apply(target, values));
+    },
+  });
+}

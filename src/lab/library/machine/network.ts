@@ -1,0 +1,115 @@
+/** The requests between machines. They take no time, and break with the machines and links that they use. */
+import type { Transport } from "#api/client/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { joinHostPort, untilAborted } from "#lib/base/index.ts";
+import type { Handler } from "../types.ts";
+import { type Peer, reaches, type Surroundings } from "./surroundings.ts";
+
+/** `fetch` rejects with a TypeError, too. The message has the words of Go, which the kubelet puts into Events. */
+export class NetworkError extends TypeError {}
+
+interface Connection {
+  readonly isIntact: () => boolean;
+  readonly breakOff: (error: Error) => void;
+}
+
+/** Workers leave a server without a quorum at this pace, as those of `agent join` do. */
+const checkMs = 2_000;
+
+export class Network {
+  readonly #machines: readonly Peer[];
+  readonly #connections = new Set<Connection>();
+
+  constructor({ machines, timeline }: Pick<Surroundings, "machines" | "timeline">) {
+    this.#machines = machines;
+    const check = (): void => {
+      this.breakLostConnections();
+      timeline.after(checkMs, check);
+    };
+    check();
+  }
+
+  breakLostConnections(): void {
+    for (const connection of this.#connections) {
+      if (connection.isIntact()) continue;
+      this.#connections.delete(connection);
+      connection.breakOff(new NetworkError("connection reset by peer"));
+    }
+  }
+
+  /** Returns a server that `from` reaches, if possible one that knows a leader. Throws a NetworkError if there is none. */
+  serverFor(from: Peer | undefined): Peer {
+    const servers = this.#serversOf(from);
+    if (servers.length === 0) throw new NetworkError("no server of the cluster can be reached");
+    return servers[(from?.id ?? 0) % servers.length]!;
+  }
+
+  /** Without a user, the token of each request decides. */
+  transportToApi(from: Peer | undefined, user: UserInfo | undefined): Transport {
+    return async (request) => {
+      const to = this.serverFor(from);
+      return this.#carry(request, to.server!.api.handle(request, user), () => this.#serversOf(from).includes(to));
+    };
+  }
+
+  /** Returns the program at an address of a machine or a pod. Throws a NetworkError if `from` cannot connect to it. */
+  connect(from: Peer, address: string, port: number): Transport {
+    for (const to of this.#machines) {
+      const listener = reaches(from, to) ? to.listenerAt(address, port) : undefined;
+      if (listener) return (request) => this.send(from, to, listener, request);
+    }
+    throw new NetworkError(`dial tcp ${joinHostPort(address, port)}: connect: connection refused`);
+  }
+
+  async send(from: Peer, to: Peer, handler: Handler, request: Request): Promise<Response> {
+    return this.#carry(request, Promise.resolve(handler(request)), () => reaches(from, to));
+  }
+
+  #serversOf(from: Peer | undefined): readonly Peer[] {
+    const reached = this.#machines.filter((each) => each.server && reaches(from, each));
+    if (reached.length < 2) return reached;
+    const led = reached.filter(({ server }) => server!.member.status().leader !== 0);
+    return led.length > 0 ? led : reached;
+  }
+
+  async #carry(request: Request, answer: Promise<Response>, isIntact: () => boolean): Promise<Response> {
+    const broken = Promise.withResolvers<never>();
+    const connection = { isIntact, breakOff: broken.reject };
+    this.#connections.add(connection);
+    try {
+      const response = await untilAborted(Promise.race([answer, broken.promise]), request.signal);
+      const isLasting = /[?&](watch|follow)=(true|1)\b|\/watch\//.test(request.url);
+      return isLasting && response.body ? new Response(this.#carryStream(response.body, isIntact), response) : response;
+    } finally {
+      this.#connections.delete(connection);
+    }
+  }
+
+  #carryStream<T>(source: ReadableStream<T>, isIntact: () => boolean): ReadableStream<T> {
+    const reader = source.getReader();
+    let connection: Connection;
+    const release = (): void => {
+      this.#connections.delete(connection);
+      reader.cancel().catch(() => undefined);
+    };
+    return new ReadableStream<T>({
+      start: (controller) => {
+        const breakOff = (error: unknown): void => {
+          controller.error(error);
+          release();
+        };
+        connection = { isIntact, breakOff };
+        this.#connections.add(connection);
+        reader.closed.catch(breakOff);
+      },
+      pull: async (controller) => {
+        const { done, value } = await reader.read();
+        if (!this.#connections.has(connection)) return;
+        if (!done) return controller.enqueue(value);
+        release();
+        controller.close();
+      },
+      cancel: release,
+    });
+  }
+}

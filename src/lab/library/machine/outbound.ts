@@ -1,0 +1,47 @@
+/** The calls of an API server to kubelets, pods and webhooks. */
+import type { KubeletConnector, KubeletTarget, OutboundTransport } from "#apiserver/index.ts";
+import { splitHostPort } from "#lib/base/index.ts";
+import { tunnelOf } from "#node/kubelet/index.ts";
+import type { Boot } from "./boot.ts";
+import { NetworkError } from "./network.ts";
+import { type Peer, reaches } from "./surroundings.ts";
+
+const asApiServer = { type: "apiServer" } as const;
+
+export function kubeletConnector({ machine, surroundings, network }: Boot): KubeletConnector {
+  const find = ({ address, port }: KubeletTarget): Peer => {
+    const found = surroundings.machines.find((each) => each.address === address);
+    if (found?.kubelet && reaches(machine, found)) return found;
+    throw new NetworkError(`dial tcp ${address}:${port}: connect: no route to host`);
+  };
+  return {
+    async request(target, path, init) {
+      const to = find(target);
+      const request = new Request(`https://${to.address}${path}`, { ...init, duplex: "half" } as RequestInit);
+      return network.send(machine, to, (sent) => to.kubelet!.handle(sent, asApiServer), request);
+    },
+    async upgrade(target, path, headers) {
+      const { address, kubelet } = find(target);
+      const answer = await kubelet!.upgrade(new Request(`https://${address}${path}`, { headers }), asApiServer);
+      return "serve" in answer ? tunnelOf(answer) : answer;
+    },
+  };
+}
+
+/** Services and pods are simulated, without TLS. A URL leads out of the cluster, to a webhook that a test runs. */
+export function outboundTransport({ machine, surroundings: { outside }, network }: Boot): OutboundTransport {
+  return {
+    async send(request) {
+      const { address, target, query, method, headers, body, trust, signal } = request;
+      if (target.service === undefined && target.nodeName === undefined) {
+        if (outside) return outside.send(request);
+        throw new NetworkError(`${target.host} is outside of the simulated cluster`);
+      }
+      const { host, port } = splitHostPort(address);
+      const url = `${trust ? "https" : "http"}://${target.host}${target.path}${query}`;
+      const init = { method, headers: headers as [string, string][], body, signal, duplex: "half" } as RequestInit;
+      return network.connect(machine, host, Number(port))(new Request(url, init));
+    },
+    upgrade: () => Promise.reject(new NetworkError("a simulated container answers only plain HTTP requests")),
+  };
+}

@@ -1,0 +1,123 @@
+/** The DNS, the Service proxy and the HTTP proxy of a node. A table takes the place of the kernel's rules. */
+import { createInformerSet, type Informer, resourceReferences, type Transport } from "#api/client/index.ts";
+import { systemUser } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { isIp } from "#lib/base/index.ts";
+import { createLiveZone, type LiveZone, recordTypes, resolveName } from "#node/dns/index.ts";
+import { createProxy, type Dataplane, EndpointChooser, type Frontend } from "#node/proxy/index.ts";
+import type { Boot } from "./boot.ts";
+import { type HttpProxy, startHttpProxy } from "./http-proxy.ts";
+import { NetworkError } from "./network.ts";
+import { settings } from "./surroundings.ts";
+
+interface Rule {
+  readonly frontend: Frontend;
+  readonly chooser: EndpointChooser;
+}
+
+/** A chain of ExternalName Services may be this long. */
+const aliasesMax = 8;
+
+export class NodeRouting {
+  readonly nodes: Informer<Node>;
+  readonly #boot: Boot;
+  readonly #rules = new Map<string, Rule>();
+  readonly #startHttpProxy: () => Promise<HttpProxy>;
+  readonly #zone: LiveZone;
+  #httpProxy: Promise<HttpProxy> | undefined;
+
+  constructor(boot: Boot) {
+    const { world, machine, clientFor, surroundings } = boot;
+    const { dnsAddress: address, clusterDomain: domain } = settings;
+    this.#boot = boot;
+    const client = clientFor(systemUser("system:kube-proxy"), "kube-proxy");
+    const informers = createInformerSet({ world, client });
+    this.#startHttpProxy = () => startHttpProxy(boot, client, informers);
+    this.nodes = informers.informer(resourceReferences.nodes);
+    const services = informers.informer(resourceReferences.services);
+    const endpointSlices = informers.informer(resourceReferences.endpointSlices);
+    this.#zone = createLiveZone({ clock: world.clock, services, endpointSlices, domain, address, networks: [] });
+    createProxy({
+      world,
+      services,
+      endpointSlices,
+      nodeName: machine.name,
+      dataplanes: [this.#dataplane()],
+      servedAddresses: [address],
+      reserved: { nodes: this.nodes, ports: [settings.apiPort, settings.kubeletPort] },
+    }).start();
+    informers
+      .informer(resourceReferences.networkPolicies)
+      .subscribe(() =>
+        surroundings.warn("NetworkPolicies are stored, but the simulated network does not enforce them."),
+      );
+  }
+
+  /** Returns an address of the host, as a resolver with these search domains finds it. */
+  resolve(host: string, searches: readonly string[], depth = 0): string | undefined {
+    if (isIp(host)) return host;
+    const names = host.endsWith(".") ? [host.slice(0, -1)] : [...searches.map((each) => `${host}.${each}`), host];
+    for (const name of names) {
+      const found = resolveName({ name, type: recordTypes.A }, this.#zone);
+      if (found.type === "alias" && depth < aliasesMax) return this.resolve(found.target, [], depth + 1);
+      const record = found.type === "answer" ? found.answers[0] : undefined;
+      if (record?.type === "A") return record.address;
+    }
+    return undefined;
+  }
+
+  /** Connects a program of this node, which has the address `client`. Throws a NetworkError. */
+  connect(client: string, address: string, port: number): Transport {
+    const { machine, network } = this.#boot;
+    const rule = this.#rules.get(`${address}/TCP/${port}`);
+    return rule ? this.#follow(rule, client) : network.connect(machine, address, port);
+  }
+
+  /** Returns what serves a port of the node itself: a node port, a load balancer, or the HTTP proxy. */
+  listenerAt(port: number): Transport | undefined {
+    const rule = this.#rules.get(`${this.#boot.machine.address}/TCP/${port}`) ?? this.#rules.get(`/TCP/${port}`);
+    if (rule) return async (request) => this.#follow(rule, undefined)(request);
+    if (!settings.ingress.ports.includes(port)) return undefined;
+    return async (request) => (await (this.#httpProxy ??= this.#startHttpProxy()))(request, port);
+  }
+
+  /** A client without an address comes from outside of the node. */
+  #follow({ frontend, chooser }: Rule, client: string | undefined): Transport {
+    const { world, machine, network } = this.#boot;
+    const endpoint = chooser.choose({
+      target: (client && frontend.internalTarget) || frontend.target,
+      affinitySeconds: frontend.affinitySeconds,
+      client: client ?? "",
+      nowMs: world.clock.monotonicMs(),
+      chance: world.random.float(),
+    });
+    if (endpoint) return network.connect(machine, endpoint.address, endpoint.port);
+    throw new NetworkError(`connection refused: the Service ${frontend.servicePort} has no ready endpoint`);
+  }
+
+  #dataplane(): Dataplane {
+    const rules = this.#rules;
+    const set = (frontend: Frontend) =>
+      rules.set(frontend.key, { frontend, chooser: rules.get(frontend.key)?.chooser ?? new EndpointChooser() });
+    return {
+      name: "userspace",
+      family: "IPv4",
+      description: "Services are simulated.",
+      async replace(frontends) {
+        rules.clear();
+        for (const frontend of frontends) set(frontend);
+      },
+      async update(changes) {
+        for (const { before, after } of changes) {
+          if (after) set(after);
+          else rules.delete(before!.key);
+        }
+      },
+      isIntact: async () => true,
+      close: () => undefined,
+      destroy: async () => rules.clear(),
+    };
+  }
+}
+
+export const portOfUrl = ({ port, protocol }: URL): number => Number(port || (protocol === "https:" ? 443 : 80));

@@ -1,0 +1,117 @@
+/** A port for kubectl, Helm and operators. The listener of `agent up` needs Bun, so this one uses `node:https`. */
+import { randomUUID, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Duplex, Writable } from "node:stream";
+import { administrator, dumpYaml } from "#api/index.ts";
+import type { ApiServer, Tunnel } from "#apiserver/index.ts";
+import { type ByteStream, joinStreams, streamOf } from "#lib/base/index.ts";
+import { issueCertificate, type KeyPair } from "#lib/pki/index.ts";
+import type { Listener } from "../types.ts";
+
+const host = "127.0.0.1";
+
+/** A request that no server answers loses its connection, as it would at a dead machine. */
+export async function listenWithTls(
+  api: Pick<ApiServer, "handle" | "upgrade">,
+  port: number,
+  authority: KeyPair,
+): Promise<Listener & AsyncDisposable> {
+  const { certificate: cert, key } = await issueCertificate(authority, {
+    commonName: "kube-apiserver",
+    dnsNames: ["localhost"],
+    ipAddresses: [host],
+    usages: ["server"],
+    nowMs: Date.now(),
+    validDays: 365,
+  });
+  const token = randomUUID();
+  const expected = Buffer.from(`Bearer ${token}`);
+  const read = (message: IncomingMessage, connection: Duplex | ServerResponse) => {
+    const request = requestOf(message, connection);
+    const shown = Buffer.from(message.headers.authorization ?? "");
+    const isAdministrator = shown.length === expected.length && timingSafeEqual(shown, expected);
+    if (isAdministrator) request.headers.delete("authorization");
+    return [request, isAdministrator ? administrator : undefined] as const;
+  };
+
+  const sockets = new Set<Duplex>();
+  const keep = (socket: Duplex) => void sockets.add(socket.once("close", () => sockets.delete(socket)));
+  const server = createServer({ cert, key, keepAliveTimeout: 120_000 }).on("connection", keep);
+  server.on("request", async (message, response) => {
+    try {
+      await respond(response, await api.handle(...read(message, response)));
+    } catch {
+      response.destroy();
+    }
+  });
+  server.on("upgrade", async (message, socket, head) => {
+    keep(socket.on("error", () => socket.destroy()));
+    try {
+      if (head.length > 0) socket.unshift(head);
+      await switchProtocols(socket, await api.upgrade(...read(message, socket)));
+    } catch {
+      socket.destroy();
+    }
+  });
+
+  await using stack = new AsyncDisposableStack();
+  await once(server.listen(port, host), "listening");
+  stack.defer(async () => {
+    const closed = new Promise((resolve) => server.close(resolve));
+    for (const socket of sockets) socket.destroy();
+    server.closeAllConnections();
+    await closed;
+  });
+  const url = `https://${host}:${(server.address() as AddressInfo).port}`;
+  const kubeconfig = kubeconfigOf(url, authority.certificate, token);
+  const folder = await mkdtemp(join(tmpdir(), "kubun-cluster-"));
+  stack.defer(() => rm(folder, { recursive: true, force: true }));
+  const kubeconfigPath = join(folder, "kubeconfig");
+  await writeFile(kubeconfigPath, kubeconfig, { mode: 0o600 });
+  const opened = stack.move();
+  return { url, kubeconfig, kubeconfigPath, [Symbol.asyncDispose]: () => opened.disposeAsync() };
+}
+
+function requestOf(message: IncomingMessage, connection: Duplex | ServerResponse): Request {
+  const { method = "GET", url, rawHeaders } = message;
+  const headers = new Headers();
+  for (let at = 0; at < rawHeaders.length; at += 2) headers.append(rawHeaders[at]!, rawHeaders[at + 1]!);
+  const hasBody = method !== "GET" && method !== "HEAD" && !headers.has("upgrade");
+  const closing = new AbortController();
+  const init = { method, headers, body: hasBody ? streamOf(message) : null, duplex: "half", signal: closing.signal };
+  const request = new Request(`https://${host}${url}`, init as RequestInit);
+  // Node forwards the abort only while something refers to the request.
+  connection.once("close", () => closing.abort(new Error(`the client has left ${request.url}`)));
+  return request;
+}
+
+async function respond(response: ServerResponse, { status, headers, body }: Response): Promise<void> {
+  response.writeHead(status, Object.fromEntries(headers)).flushHeaders();
+  if (body) await body.pipeTo(Writable.toWeb(response));
+  else response.end();
+}
+
+async function switchProtocols(socket: Duplex, answer: Response | Tunnel): Promise<void> {
+  const headOf = (status: number) =>
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${[...answer.headers].map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`;
+  if (answer instanceof Response) return void socket.end(headOf(answer.status) + (await answer.text()));
+  socket.write(headOf(101));
+  const client: ByteStream = { readable: streamOf(socket), writable: Writable.toWeb(socket) };
+  await joinStreams(client, answer.stream);
+}
+
+const kubeconfigOf = (server: string, ca: string, token: string): string =>
+  dumpYaml({
+    apiVersion: "v1",
+    kind: "Config",
+    clusters: [{ name: "simulated", cluster: { server, "certificate-authority-data": btoa(ca) } }],
+    users: [{ name: "administrator", user: { token } }],
+    contexts: [{ name: "simulated", context: { cluster: "simulated", user: "administrator" } }],
+    "current-context": "simulated",
+  });

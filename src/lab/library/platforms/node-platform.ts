@@ -1,0 +1,31 @@
+/** Node, Bun and Deno have the same modules, so they are one platform. */
+import timers from "node:timers";
+import { httpTransport } from "#apiserver/index.ts";
+import { createAuthority, createKey, type KeyPair, signCertificateRequest } from "#lib/pki/index.ts";
+import type { Platform } from "../platform.ts";
+import { listenWithTls } from "./https-listener.ts";
+import { webParts } from "./web-parts.ts";
+
+// A test may replace the timers with fake ones later.
+const { setImmediate } = timers;
+
+/** All clusters of a process have one authority. No port accepts its client certificates. */
+let authority: Promise<KeyPair> | undefined;
+const ownAuthority = () =>
+  (authority ??= createAuthority({ commonName: "kubun simulated", nowMs: Date.now(), validDays: 3650 }));
+
+export const nodePlatform: Platform = {
+  ...webParts,
+  nextTurn: (callback) => void setImmediate(callback),
+  outside: httpTransport,
+  listen: async (api, port) => listenWithTls(api, port, await ownAuthority()),
+  async createCredentials() {
+    const ca = await ownAuthority();
+    const { key: privateKeyPem, publicKey: publicKeyPem } = createKey();
+    return {
+      rootCa: ca.certificate,
+      tokenKeys: { privateKeyPem, publicKeyPem },
+      certificateSigner: { sign: (request, options) => signCertificateRequest(ca, request, options) },
+    };
+  },
+};

@@ -1,0 +1,2 @@
+/** The library for browsers reaches no drivers. */
+export const connectGrpc = (): Promise<never> => Promise.reject(new Error("a browser has no sockets"));

@@ -1,0 +1,29 @@
+/** Each file `x.browser.ts` does what its `x.ts` does. */
+import { expect, test } from "bun:test";
+import * as portableSignature from "#apiserver/authn/token-signature.browser.ts";
+import { createTokenSignature } from "#apiserver/authn/token-signature.ts";
+import * as portableHash from "#apiserver/discovery/storage-version-hash.browser.ts";
+import { storageVersionHash } from "#apiserver/discovery/storage-version-hash.ts";
+import { gzip } from "#apiserver/gzip.browser.ts";
+import * as portableCrc from "#lib/base/crc32.browser.ts";
+import { crc32 } from "#lib/base/index.ts";
+import { createKey } from "#lib/pki/index.ts";
+
+const bytes = Uint8Array.from({ length: 1_000 }, (_, at) => at * 7);
+
+test("checksums, hashes and compression agree", async () => {
+  for (const data of [bytes, "한글"]) expect(portableCrc.crc32(data, 0xdead_beef)).toBe(crc32(data, 0xdead_beef));
+  expect(portableHash.storageVersionHash("/v1/Pod")).toBe(storageVersionHash("/v1/Pod"));
+  expect(Bun.gunzipSync(new Uint8Array(await gzip(bytes)))).toEqual(bytes);
+});
+
+test("each signature accepts the tokens of the other, and no forgery", () => {
+  const { key: privateKeyPem, publicKey: publicKeyPem } = createKey();
+  const native = createTokenSignature({ issuer: "", privateKeyPem, publicKeyPem });
+  const portable = portableSignature.createTokenSignature({ issuer: "", privateKeyPem, publicKeyPem });
+  expect(portable.publicJwks).toEqual(native.publicJwks);
+  expect(native.verify(bytes, portable.sign(bytes))).toBe(true);
+  expect(portable.verify(bytes, native.sign(bytes))).toBe(true);
+  for (const forged of [native.sign(bytes.subarray(1)), new Uint8Array(64), bytes])
+    expect(portable.verify(bytes, forged)).toBe(false);
+});

@@ -1,0 +1,254 @@
+import { describe, expect, test } from "bun:test";
+import { type ClusterOptions, type Image, resources, startCluster } from "#lab/library/platforms/node.ts";
+import { eventually } from "../support/eventually.ts";
+import { deploymentOf, logOf, podOf, podsOf, readyPods, serviceOf, templateOf, textOf } from "./objects.ts";
+
+const start = (options: ClusterOptions = {}) => startCluster({ paused: true, seed: 1, ...options });
+const web: Image = ({ serve, pod }) => serve(8080, async (request) => new Response(pod.name + (await request.text())));
+const inDefault = (name: string) => ({ namespace: "default", name });
+
+describe("objects", () => {
+  test("a Deployment runs on all nodes, its garbage is collected, and a namespace is deleted", async () => {
+    const complaints: unknown[] = [];
+    await using cluster = await start({
+      nodes: 3,
+      onLog: (record) => /warn|error/.test(record.level) && complaints.push(record),
+    });
+    const { client } = cluster;
+    await cluster.apply(deploymentOf(3, "web"));
+    const pods = await readyPods(cluster, 3);
+    expect(pods.map(({ spec }) => spec!.nodeName).sort()).toEqual(["node-1", "node-2", "node-3"]);
+    await client.delete(resources.deployments, inDefault("web"));
+    await cluster.apply([{ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } }, podOf("a")], {
+      namespace: "team",
+    });
+    await client.delete(resources.namespaces, { name: "team" });
+    await cluster.waitFor(async () => (await cluster.fetch("/api/v1/namespaces/team")).status === 404);
+    expect(await podsOf(cluster)).toEqual([]);
+    expect(complaints).toEqual([]);
+  });
+
+  test("mistakes are named", async () => {
+    await expect(start({ node: 3 } as ClusterOptions)).rejects.toThrow("no option node");
+    await expect(start({ nodes: 1, servers: 3 })).rejects.toThrow("cannot include");
+    await expect(start({ nodes: [{ name: "Not a name" }] })).rejects.toThrow("Not a name");
+    await using cluster = await start();
+    await expect(cluster.apply({ ...podOf("a"), spek: {} })).rejects.toThrow("spek");
+    await expect(cluster.apply("kind: Pod")).rejects.toThrow("needs apiVersion");
+    await expect(cluster.apply({ ...podOf("a"), kind: "Pot" })).rejects.toThrow("no kind Pot");
+    await expect(cluster.clock.advance("soon")).rejects.toThrow("not a duration");
+    const missing = () => cluster.client.get(resources.pods, inDefault("a"));
+    await expect(cluster.waitFor(missing, { timeout: "3s" })).rejects.toThrow(/after 3 s.*"a" not found/);
+    await cluster.stop();
+    await expect(missing()).rejects.toThrow("has been stopped");
+  });
+
+  test("a change of an answer does not reach the cluster", async () => {
+    await using cluster = await start();
+    const made = await cluster.client.create(resources.configMaps, { metadata: inDefault("a"), data: { a: "1" } });
+    made.data!["a"] = "2";
+    await cluster.client.patch(resources.configMaps, inDefault("a"), { data: { b: "1" } }, { type: "merge" });
+    expect((await cluster.client.get(resources.configMaps, inDefault("a"))).data).toEqual({ a: "1", b: "1" });
+  });
+
+  test("the same seed gives the same objects", async () => {
+    const run = async (seed: number) => {
+      await using cluster = await start({ nodes: 3, servers: 3, seed, startTime: new Date(2030, 0) });
+      await cluster.apply(deploymentOf(3, "web"));
+      return await readyPods(cluster, 3);
+    };
+    const first = await run(1);
+    expect(await run(1)).toEqual(first);
+    expect(await run(2)).not.toEqual(first);
+  });
+});
+
+describe("the clock", () => {
+  test("jumps through each run of a CronJob", async () => {
+    const runs: string[] = [];
+    const tick: Image = ({ now }) => void runs.push(now().toISOString().slice(11, 16));
+    await using cluster = await start({ images: { tick }, startTime: new Date("2030-01-01T00:00:10Z") });
+    const jobTemplate = { spec: { template: templateOf("tick", {}, { restartPolicy: "Never" }) } };
+    await cluster.apply({
+      apiVersion: "batch/v1",
+      kind: "CronJob",
+      metadata: { name: "tick" },
+      spec: { schedule: "*/3 * * * *", jobTemplate },
+    });
+    const before = cluster.clock.now().getTime();
+    await cluster.clock.advance("10m");
+    expect(cluster.clock.now().getTime() - before).toBe(600_000);
+    expect(runs).toEqual(["00:03", "00:06", "00:09"]);
+  });
+
+  test("runs by itself", async () => {
+    await using cluster = await start({ images: { slow: ({ sleep }) => sleep("20s") } });
+    await cluster.apply(podOf("slow", {}, { restartPolicy: "Never" }));
+    cluster.clock.run(100);
+    await eventually("the end", async () => (await podsOf(cluster))[0]!.status!.phase === "Succeeded");
+  });
+});
+
+describe("containers", () => {
+  test("log, crash, back off, and run out of memory", async () => {
+    const images: Record<string, Image> = {
+      crash({ log, env }) {
+        log(`I am ${env["HOSTNAME"]}`);
+        throw new Error("no database");
+      },
+      hungry: ({ use }) => use({ memoryBytes: 2 ** 30 }),
+    };
+    await using cluster = await start({ images, otherImages: "missing" });
+    const limited = { resources: { limits: { memory: "1Mi" } } };
+    await cluster.apply([
+      podOf("crash", { image: "crash:RC1" }),
+      podOf("hungry", limited, { restartPolicy: "Never" }),
+      podOf("typo"),
+    ]);
+    await cluster.clock.advance("1m");
+    expect((await podsOf(cluster)).map(({ status }) => status!.containerStatuses![0]!.state)).toMatchObject([
+      { waiting: { reason: "CrashLoopBackOff" } },
+      { terminated: { reason: "OOMKilled" } },
+      { waiting: { reason: expect.stringContaining("ImagePull") } },
+    ]);
+    expect(await logOf(cluster, "crash")).toStartWith("I am crash\nError: no database");
+  });
+
+  test("keep only the end of a long log", async () => {
+    const loud: Image = ({ log }) =>
+      Array.from({ length: 3_000 }).forEach((_, line) => log(String(line).padStart(1_000)));
+    await using cluster = await start({ images: { loud } });
+    await cluster.apply(podOf("loud", {}, { restartPolicy: "Never" }));
+    await cluster.clock.advance("1s");
+    const text = await logOf(cluster, "loud");
+    expect(text).toEndWith(" 2999\n");
+    expect(text.length).toBeLessThan(2 ** 20);
+  });
+
+  test("get their grace period, and no more", async () => {
+    let seconds = 0;
+    const stubborn: Image = ({ onTerminate, sleep }) => {
+      onTerminate(async () => {
+        for (await sleep(500); ; await sleep("1s")) seconds++;
+      });
+      return sleep(Infinity);
+    };
+    await using cluster = await start({ images: { stubborn } });
+    await cluster.apply(podOf("stubborn", {}, { initContainers: [{ name: "init", image: "unknown" }] }));
+    await readyPods(cluster, 1);
+    await cluster.client.delete(resources.pods, inDefault("stubborn"), { gracePeriodSeconds: 5 });
+    await cluster.clock.advance("1m");
+    expect(seconds).toBe(5);
+  });
+
+  test("call the API with their token, under RBAC", async () => {
+    const curious: Image = async ({ fetch, readFile, log }) => {
+      const authorization = `Bearer ${readFile("/var/run/secrets/kubernetes.io/serviceaccount/token")}`;
+      log(await textOf(fetch("https://kubernetes.default/api/v1/secrets", { headers: { authorization } })));
+    };
+    await using cluster = await start({ images: { curious } });
+    await cluster.apply(podOf("curious", {}, { restartPolicy: "Never" }));
+    await cluster.clock.advance("1s");
+    expect(await logOf(cluster, "curious")).toMatch(/system:serviceaccount:default:default.* cannot list/);
+  });
+
+  test("are scaled by their load", async () => {
+    const busy: Image = ({ use, sleep }) => {
+      use({ cpus: 0.5 });
+      return sleep(Infinity);
+    };
+    await using cluster = await start({ images: { busy } });
+    const spec = { scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "busy" }, maxReplicas: 4 };
+    await cluster.apply([
+      deploymentOf(1, "busy", { resources: { requests: { cpu: "100m" } } }),
+      { apiVersion: "autoscaling/v2", kind: "HorizontalPodAutoscaler", metadata: { name: "busy" }, spec },
+    ]);
+    await readyPods(cluster, 4);
+  });
+});
+
+describe("the network", () => {
+  test("leads through DNS, Services, node ports and Ingresses to ready pods", async () => {
+    await using cluster = await start({ nodes: 2, images: { web } });
+    const backend = { service: { name: "web", port: { number: 80 } } };
+    const rules = [{ host: "shop.example", http: { paths: [{ path: "/cart", pathType: "Prefix", backend }] } }];
+    await cluster.apply([
+      serviceOf("web", { type: "NodePort", ports: [{ port: 80, targetPort: 8080, nodePort: 30080 }] }),
+      { apiVersion: "networking.k8s.io/v1", kind: "Ingress", metadata: { name: "web" }, spec: { rules } },
+      podOf("web", { readinessProbe: { httpGet: { port: 9 } } }),
+    ]);
+    await cluster.clock.advance("5s");
+    await expect(cluster.visit("http://web")).rejects.toThrow("no ready endpoint");
+    await cluster.apply(deploymentOf(2, "web", { readinessProbe: { httpGet: { port: 8080 } } }));
+    const names = (await readyPods(cluster, 2)).map(({ metadata }) => `${metadata.name}!`);
+    for (const url of ["http://web", "http://web.default.svc", "http://node-2:30080", "http://shop.example/cart"]) {
+      const answers = Array.from({ length: 20 }, () => textOf(cluster.visit(url, { method: "POST", body: "!" })));
+      expect(new Set(await Promise.all(answers))).toEqual(new Set(names));
+    }
+    expect((await cluster.visit("http://shop.example/other")).status).toBe(404);
+  });
+
+  test("says once that it enforces no policy", async () => {
+    const messages: string[] = [];
+    await using cluster = await start({
+      nodes: 2,
+      onLog: ({ level, message }) => level === "warn" && messages.push(message),
+    });
+    await cluster.apply({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: "a" },
+      spec: {},
+    });
+    await cluster.clock.advance("1s");
+    expect(messages).toEqual([expect.stringContaining("does not enforce")]);
+  });
+});
+
+describe("nodes", () => {
+  test.each(["kill", "cutOff"] as const)("after %s of the leader, another one moves its pods", async (fault) => {
+    await using cluster = await start({ nodes: 4, servers: 3 });
+    await cluster.apply(deploymentOf(4, "web"));
+    await readyPods(cluster, 4);
+    const former = cluster.leader!;
+    former[fault]();
+    await readyPods(cluster, 4, ({ spec }) => spec!.nodeName !== former.name);
+    expect(cluster.leader!.name).not.toBe(former.name);
+    former.start();
+    former.reconnect();
+    await cluster.apply(podOf("back", {}, { nodeSelector: { "kubernetes.io/hostname": former.name } }));
+    await readyPods(cluster, 5);
+  });
+
+  test("objects and volumes outlive a loss of power, and watches do not", async () => {
+    const counter: Image = ({ readFile, writeFile, serve }) => {
+      for (const path of ["/data/starts", "/tmp/starts"]) writeFile(path, `${readFile(path) ?? ""}x`);
+      serve(8080, () => new Response(`${readFile("/data/starts")} ${readFile("/tmp/starts")}`));
+    };
+    await using cluster = await start({ images: { counter } });
+    const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+    await cluster.apply([
+      { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "data" }, spec },
+      podOf(
+        "counter",
+        { volumeMounts: [{ name: "data", mountPath: "/data" }] },
+        { volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] },
+      ),
+      serviceOf("counter"),
+    ]);
+    await readyPods(cluster, 1);
+    const watch = await cluster.fetch("/api/v1/pods?watch=true");
+    cluster.node("node-1").kill();
+    await expect(watch.text()).rejects.toThrow("connection reset");
+    await expect(podsOf(cluster)).rejects.toThrow("no server");
+    cluster.node("node-1").start();
+    expect(await cluster.waitFor(() => textOf(cluster.visit("http://counter")))).toBe("xx x");
+  });
+
+  test("a new one takes the pod that fitted nowhere", async () => {
+    await using cluster = await start();
+    await cluster.apply(podOf("large", { resources: { requests: { cpu: "10" } } }));
+    await cluster.addNode({ name: "big", cpus: 16 });
+    expect((await readyPods(cluster, 1))[0]!.spec!.nodeName).toBe("big");
+  });
+});

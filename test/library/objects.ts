@@ -1,0 +1,48 @@
+/** Objects and waits that the tests of the library share. */
+import { isConditionTrue } from "#api/index.ts";
+import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
+import { type Cluster, resources } from "#lab/library/public.ts";
+
+export const templateOf = (name: string, container: Partial<Container> = {}, spec: Partial<PodSpec> = {}) => ({
+  metadata: { labels: { app: name } },
+  spec: { containers: [{ name, image: name, ...container }], ...spec },
+});
+
+export const podOf = (...[name, ...rest]: Parameters<typeof templateOf>) => ({
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name, labels: { app: name } },
+  spec: templateOf(name, ...rest).spec,
+});
+
+export const deploymentOf = (replicas: number, ...template: Parameters<typeof templateOf>) => ({
+  apiVersion: "apps/v1",
+  kind: "Deployment",
+  metadata: { name: template[0] },
+  spec: { replicas, selector: { matchLabels: { app: template[0] } }, template: templateOf(...template) },
+});
+
+export const serviceOf = (name: string, spec: object = {}) => ({
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { name },
+  spec: { selector: { app: name }, ports: [{ port: 80, targetPort: 8080 }], ...spec },
+});
+
+export const podsOf = async ({ client }: Cluster): Promise<Pod[]> => (await client.list(resources.pods)).items;
+
+/** Resolves when exactly `count` pods are ready, and `accepts` takes them all. */
+export const readyPods = (
+  cluster: Cluster,
+  count: number,
+  accepts: (pod: Pod) => boolean = () => true,
+): Promise<Pod[]> =>
+  cluster.waitFor(async () => {
+    const ready = (await podsOf(cluster)).filter(({ status }) => isConditionTrue(status?.conditions, "Ready"));
+    return ready.length === count && ready.every(accepts) ? ready : undefined;
+  });
+
+export const textOf = async (response: Promise<Response>): Promise<string> => (await response).text();
+
+export const logOf = (cluster: Cluster, pod: string, query = ""): Promise<string> =>
+  textOf(cluster.fetch(`/api/v1/namespaces/default/pods/${pod}/log${query}`));

@@ -1,0 +1,14 @@
+import { expect, test } from "bun:test";
+import { clusterMutations } from "./cluster-mutations.ts";
+import { findFailingSeed } from "./failing-seed.ts";
+
+/** A change of the source changes the run of each seed, so the limit is far above the usual need. */
+const seedsMax = 100;
+
+test.each([...clusterMutations])(
+  "the simulation of a cluster finds: $name",
+  async (mutation) => {
+    expect((await findFailingSeed(mutation, seedsMax, ["--cluster"]))?.error).toMatch(mutation.finding);
+  },
+  1_200_000,
+);
