@@ -38,7 +38,7 @@ export const clusterMutations: readonly (Mutation & { readonly finding: RegExp }
       edit(
         "src/control/controllers/replicaset/controller.ts",
         "watch(pods, ownedPods.keysFor)",
-        "watch(pods, (pod) => (pod.metadata.deletionTimestamp ? [] : ownedPods.keysFor(pod)))",
+        "watch(pods, (pod) => (pod.status?.startTime ? [] : ownedPods.keysFor(pod)))",
       ),
     ],
   },
