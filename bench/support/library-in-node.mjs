@@ -3,7 +3,10 @@ const [path, count] = process.argv.slice(2);
 
 async function heapMegabytes() {
   // Node releases aborted requests in finalizers, which run between collections.
-  for (let round = 0; round < 4; round++) await globalThis.gc({ execution: "async" });
+  for (let round = 0; round < 4; round++) {
+    await new Promise(setImmediate);
+    globalThis.gc();
+  }
   return process.memoryUsage().heapUsed / 1e6;
 }
 

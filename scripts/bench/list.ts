@@ -137,7 +137,10 @@ export const benchmarks: readonly Benchmark[] = [
     title: "A cluster in a test",
     about:
       "Node starts and stops 100 clusters of three nodes with `@kubun/cluster`. The first start includes the import.",
-    goals: [{ title: "start after the first one, median, ms", figure: ["startP50Ms"], atMost: 300 }],
+    goals: [
+      { title: "start after the first one, median, ms", figure: ["startP50Ms"], atMost: 300 },
+      { title: "growth of the heap after 100 clusters, MB", figure: ["heapGrowthMegabytes"], atMost: 20 },
+    ],
   },
   {
     name: "volumes",

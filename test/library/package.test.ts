@@ -67,6 +67,21 @@ test(
 );
 
 test(
+  "Node collects stopped clusters",
+  async () => {
+    const script = [
+      resolve("bench/support/library-in-node.mjs"),
+      join(cwd, "node_modules/@kubun/cluster/node.js"),
+      "10",
+    ];
+    const figures = JSON.parse(await mustRun([await ensureRuntime("node"), "--expose-gc", ...script]));
+    // Each cluster that stayed would have 6 MB.
+    expect(figures.heapGrowthMegabytes).toBeLessThan(20);
+  },
+  timeoutMs,
+);
+
+test(
   "the example tests its operator",
   async () => {
     expect(await mustRun([await ensureRuntime("node"), "--test", "--test-reporter=tap"], { cwd })).toContain(

@@ -168,14 +168,25 @@ async function* watchEvents<T extends KubeObject>(
     collectionPath(resource, watch.namespace) +
     query({ watch: "true", ...listParameters(watch), allowWatchBookmarks, sendInitialEvents, timeoutSeconds });
   const headers: Record<string, string> = watch.metadataOnly ? { Accept: metadataOf("PartialObjectMetadata") } : {};
-  const response = await send(path, { headers, signal }, {});
+  // Node keeps the signal of a request, and all that its listeners refer to, until the request is collected. The listener
+  // below leads to the request if the server is in this process. So the request gets a signal of its own.
+  const ofRequest = new AbortController();
+  const forward = () => ofRequest.abort(signal!.reason);
+  if (signal?.aborted) forward();
+  signal?.addEventListener("abort", forward);
+  const response = await send(path, { headers, signal: ofRequest.signal }, {}).finally(() =>
+    signal?.removeEventListener("abort", forward),
+  );
   if (!response.body) return;
 
   // From a server in the same process, events arrive as objects, after a first chunk of bytes.
   const reader = (response.body as ReadableStream<Uint8Array | readonly LocalEvent[]>).getReader();
   const decoder = createWatchDecoder<T>();
   // Not every stream ends with the signal of its request. Cancelling it here makes sure that an abort ends the loop.
-  const abort = () => void reader.cancel().catch(() => undefined);
+  const abort = (): void => {
+    if (signal?.aborted) forward();
+    reader.cancel().catch(() => undefined);
+  };
   signal?.addEventListener("abort", abort, { once: true });
   try {
     if (signal?.aborted) return;
