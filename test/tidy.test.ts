@@ -171,6 +171,7 @@ const layers: Record<string, readonly string[]> = {
   "lab/chaos": ["lab/sim", "store/etcd", "store/mvcc", "lib/linux", "lib/netlink", "lib/pack", "lib/base"],
   "lab/hollow": ["api/client", "api", "lib/base"],
   "lab/library": [
+    "lib/cache",
     "lab/sim",
     "cluster/api",
     "cluster/membership",

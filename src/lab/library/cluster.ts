@@ -5,6 +5,7 @@ import type { UserInfo } from "#apiserver/index.ts";
 import { type NetworkProfile, SeededRandom } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { applyManifests } from "./apply.ts";
+import { ageCachesWith } from "./cache-ageing.ts";
 import { DrivenTimeline } from "./driven-timeline.ts";
 import { millisecondsOf } from "./duration.ts";
 import type { Machine } from "./machine/machine.ts";
@@ -77,6 +78,7 @@ class SimulatedCluster implements Cluster {
         else platform.warn(message);
       },
     });
+    ageCachesWith(timeline);
     timeline.ended.addEventListener("abort", () => this.#machines.all.forEach((machine) => machine.kill()));
   }
 

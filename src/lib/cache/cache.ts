@@ -30,7 +30,7 @@ let interval = 1;
 const intervalClock = { now: () => interval };
 
 /** A cache joins this set with its first entry. The references are weak, so that a cache needs no closing. */
-const caches = new Set<WeakRef<Pick<Cache<{}, {}>, "name" | "bytes" | "expire">>>();
+const caches = new Set<WeakRef<Pick<Cache<{}, {}>, "name" | "bytes" | "expire" | "clear">>>();
 
 export class Cache<K extends {}, V extends {}> {
   readonly #options: CacheOptions<K, V>;
@@ -144,6 +144,11 @@ const keyBytes = (key: unknown): number => (typeof key === "string" ? 2 * key.le
 export function expireCaches(): void {
   interval += 1;
   for (const cache of liveCaches()) cache.expire();
+}
+
+/** Empties all caches of this thread. */
+export function clearCaches(): void {
+  for (const cache of liveCaches()) cache.clear();
 }
 
 /** Returns the estimated memory of the caches of this thread. A cache appears with its first entry. */

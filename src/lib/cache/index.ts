@@ -1,3 +1,3 @@
-export { Cache, expireCaches, expiryIntervalMs } from "./cache.ts";
+export { Cache, clearCaches, expireCaches, expiryIntervalMs } from "./cache.ts";
 export { LoadingCache } from "./loading-cache.ts";
 export { formatCacheMetrics } from "./metrics.ts";
