@@ -3,7 +3,8 @@ import { type ClusterOptions, type Image, resources, startCluster } from "#lab/l
 import { eventually } from "../support/eventually.ts";
 import { deploymentOf, logOf, podOf, podsOf, readyPods, serviceOf, templateOf, textOf } from "./objects.ts";
 
-const start = (options: ClusterOptions = {}) => startCluster({ paused: true, seed: 1, ...options });
+const start = (options: ClusterOptions = {}) =>
+  startCluster({ paused: true, seed: 1, startTime: new Date("2030-01-01"), ...options });
 const web: Image = ({ serve, pod }) => serve(8080, async (request) => new Response(pod.name + (await request.text())));
 const inDefault = (name: string) => ({ namespace: "default", name });
 
