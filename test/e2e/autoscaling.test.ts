@@ -80,6 +80,15 @@ describe.skipIf(cannotRun(obstacle))("autoscaling", () => {
       );
       expect(await agent("plan", "--scale")).toContain(name);
       expect(await answer).toBe(200);
+
+      // With a second node, the first one stops sending packets for unknown pods to its router, which is the server here.
+      const keepNodes = (minNodes: number) =>
+        cluster.must(["patch", "nodepool/local", "--type=merge", "-p", JSON.stringify({ spec: { minNodes } })]);
+      await keepNodes(2);
+      const paths = () => get(`node/${name}`, ".metadata.annotations.kubun\\.dev/pod-paths");
+      await eventually("a path between the nodes", async () => (await paths()).includes("local-"), 60_000, 200);
+      expect(await ask("127.0.0.1")).toBe(200);
+      await keepNodes(0);
       await becomeIdle();
       await eventually(
         "no machine",

@@ -51,3 +51,12 @@ export function memberOf(node: Node, clusterCidrs: readonly Cidr[]): Member | un
     record: text === undefined ? undefined : parseRecord(text),
   };
 }
+
+/** Returns the pod ranges of a server that has only an address of its pod network. Only the nodes of its local pools reach it. */
+export function rangesOfHostIn(node: Node): readonly string[] {
+  if (node.metadata.labels?.[serverLabel] === undefined) return [];
+  const ranges = node.spec?.podCIDRs ?? [];
+  const addresses = ipFamilies.flatMap((family) => nodeAddressOf(node, "InternalIP", family) ?? []);
+  const isOfPods = (address: string) => ranges.some((range) => cidrHas(cidrOf(range), address));
+  return addresses.length > 0 && addresses.every(isOfPods) ? ranges : [];
+}

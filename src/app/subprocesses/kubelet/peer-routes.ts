@@ -15,7 +15,7 @@ import {
 } from "#lib/base/index.ts";
 import { byName, localPorts, type Member, overlayPort, routeProbePort } from "#node/network/index.ts";
 import type { AppliedPath, Mesh } from "#node/network/io.ts";
-import { memberOf } from "./members.ts";
+import { memberOf, rangesOfHostIn } from "./members.ts";
 import { explainClosedPaths, summarisePaths } from "./path-reports.ts";
 
 type OwnMesh = Pick<Mesh, keyof Mesh>;
@@ -111,7 +111,7 @@ export class PeerRoutes {
     if (isAlone && this.#mesh === undefined && !this.self?.record) return removeRoutes();
     const mesh = (this.#mesh ??= createMesh(() => this.#applying.request()));
     try {
-      await mesh.apply(members);
+      await mesh.apply(members, all.flatMap(rangesOfHostIn));
       this.#failure = undefined;
     } catch (error) {
       // The loop would pause after a rejection, and one node with a bad address would delay the changes of all others.

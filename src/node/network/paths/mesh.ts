@@ -130,8 +130,11 @@ export class Mesh {
     return [...new Set(networks.filter((each) => cidrSize(each) > 1n).map(formatCidr))];
   }
 
-  /** Calls must not overlap. Rejects if a part has failed; all other parts are in force then. */
-  async apply(members: readonly Member[]): Promise<void> {
+  /**
+   * Calls must not overlap. Rejects if a part has failed; all other parts are in force then. `rangesOfHost` are the pod ranges
+   * of a server without a network, on whose machine this node runs.
+   */
+  async apply(members: readonly Member[], rangesOfHost: readonly string[] = []): Promise<void> {
     const { network, nodeName, mode, address } = this.#options;
     const all = withoutCopiedKeys(members);
     const self = all.find(({ name }) => name === nodeName);
@@ -157,15 +160,23 @@ export class Mesh {
     const trials = targets.flatMap(({ candidates, gateway }) =>
       gateway ? { address: candidates[0]!.address, gateway } : [],
     );
+    const toHost = facts.mustEncrypt ? [] : rangesOfHost.flatMap((podCidr) => this.#byDefaultRoute(podCidr));
     const steps = [
       () => wireguard.length > 0 && this.#wireguard.create(),
-      () => network.setPeers([...routes.values()].flat(), { trials, probesTunnels: carriers.has("tunnel") }),
+      () => network.setPeers([...routes.values(), toHost].flat(), { trials, probesTunnels: carriers.has("tunnel") }),
       () => wireguard.length > 0 && this.#wireguard.configure(privateKey, wireguard),
       () => this.#sockets.retain(carriers),
     ];
     const errors: unknown[] = [];
     for (const step of steps) await Promise.try<unknown, []>(step).catch((error: unknown) => errors.push(error));
     if (errors.length > 0) throw errors[0];
+  }
+
+  #byDefaultRoute(podCidr: string): readonly PeerRoute[] {
+    const found = this.#route
+      .routes(familyOf(podCidr))
+      .find(({ destination }) => cidrOf(destination).prefixLength === 0);
+    return found?.gateway ? [{ podCidr, way: "routes", address: found.gateway }] : [];
   }
 
   /** Routes and tunnels stay in force. */
