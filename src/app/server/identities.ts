@@ -1,7 +1,7 @@
 /** The clients with which the components of a server call its API server. */
 import type { Client, RequestMetrics } from "#api/client/index.ts";
 import { createLocalClient } from "#api/client/io.ts";
-import { administrator, awaitedAs } from "#api/index.ts";
+import { administrator, awaitedAs, isConditionTrue } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { ApiServer, UserInfo } from "#apiserver/index.ts";
 import type { NodeState } from "#store/cluster/index.ts";
@@ -43,6 +43,5 @@ export async function nodeState(apiServer: Pick<ApiServer, "handle">, name: stri
 export function stateOfNode(node: Node | undefined): NodeState {
   if (node === undefined) return "absent";
   if (awaitedAs(node) !== undefined) return "not ready";
-  const isReady = node.status?.conditions?.some((each) => each.type === "Ready" && each.status === "True");
-  return isReady ? "ready" : "not ready";
+  return isConditionTrue(node.status?.conditions, "Ready") ? "ready" : "not ready";
 }

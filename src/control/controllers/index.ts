@@ -39,5 +39,4 @@ export type { BackupEngine } from "./backup/engine.ts";
 export { kubeletServingSigner } from "./certificates/plan.ts";
 export type { ControllerDescriptor, ControllerOptions, LoadBalancerOptions, PolicyRule } from "./controller.ts";
 export type { ChallengeQuestion, HostCertificateIssuer, IssuedCertificate } from "./ingress/host-certificates.ts";
-export { informerIdentity } from "#api/index.ts";
 export type { Controllers } from "./run.ts";

@@ -51,9 +51,8 @@ export function overlayBatch(family: IpFamily, layout: OverlayLayout, peers: rea
   const ofVxlan = peers.filter(({ way }) => way === "vxlan");
   sharePort(table);
   checkSenders(table, ofVxlan);
-  const [own, all] = [layout.podCidrs, layout.clusterCidrs].map((ranges) =>
-    ranges.find((each) => each.family === family),
-  );
+  const own = layout.podCidrs.find((each) => each.family === family);
+  const all = layout.clusterCidrs.find((each) => each.family === family);
   if (!own || !all) return table.batch;
 
   // Another node may have further addresses, which this one does not know. So pods reach this port only at other pods.

@@ -2,7 +2,7 @@
  * A control plane in memory: the real API server, controllers and scheduler, each with its identity of a real cluster.
  * The test simulates nodes and their kubelets.
  */
-import { formatTime, setCondition, type KubeObject } from "#api/index.ts";
+import { controllerUser as userOfController, formatTime, setCondition, type KubeObject } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { UserInfo } from "#apiserver/index.ts";
@@ -19,7 +19,6 @@ import {
 } from "#api/client/index.ts";
 import {
   controllerPermissions,
-  informerIdentity,
   startControllers,
   type ControllerOptions,
   type Controllers,
@@ -141,8 +140,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
 }
 
 /** With this identity, a request that the permissions of the component do not allow is refused. */
-const controllerUser = (name: string): string =>
-  name === informerIdentity ? "system:kube-controller-manager" : `system:serviceaccount:kube-system:${name}`;
+const controllerUser = (name: string): string => userOfController(name).username;
 
 export function until<T>(check: () => T | undefined | false, informers: readonly Changing[]): Promise<T> {
   return new Promise((resolve, reject) => {

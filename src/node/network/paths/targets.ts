@@ -49,7 +49,8 @@ export function planTargets(
     const isMetered = self.isRemote || peer.isRemote;
     const routes = peer.podCidrs.flatMap((podCidr) => {
       const carrier = familyOf(podCidr);
-      const [own, gateway] = [self, peer].map((end) => addressIn(carrier, end));
+      const own = addressIn(carrier, self);
+      const gateway = addressIn(carrier, peer);
       if (!allowsRoutes(self, peer) || !own || !gateway || own === gateway || !isOnLink(gateway)) return [];
       const candidates = [{ address: formatIp(cidrOf(podCidr)), port: routeProbePort }];
       return [{ peer, carrier, candidates, gateway, isMetered }];
