@@ -29,7 +29,7 @@ export class Machines {
 
   constructor({ raftProfile: profile = flawless, ...options }: MachinesOptions) {
     const { timeline, random } = options;
-    const raftNetwork = new SimNetwork({ timeline, random: random.fork("raft"), profile, onSend: () => undefined });
+    const raftNetwork = new SimNetwork({ timeline, random: random.fork("raft"), profile });
     this.#surroundings = { ...options, raftNetwork, machines: this.all };
     this.network = new Network(this.#surroundings);
   }

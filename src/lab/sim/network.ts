@@ -15,7 +15,7 @@ export interface NetworkOptions {
   readonly random: SeededRandom;
   readonly profile: NetworkProfile;
   /** `onSend` is called for every message that a living process sends. */
-  readonly onSend: (from: MemberId, to: MemberId, message: PeerMessage | undefined) => void;
+  readonly onSend?: (from: MemberId, to: MemberId, message: PeerMessage | undefined) => void;
 }
 
 interface Endpoint {
@@ -126,7 +126,7 @@ export class SimNetwork {
   #send(from: Endpoint, to: MemberId, bytes: Uint8Array): void {
     const { random, profile, onSend } = this.#options;
     const copy = bytes.slice();
-    onSend(from.id, to, decodePeerMessage(copy));
+    onSend?.(from.id, to, decodePeerMessage(copy));
     if (!from.known.has(to)) return;
     this.counts.sent++;
     if (!this.#isCalm && random.chance(profile.lossChance)) {

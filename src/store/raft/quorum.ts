@@ -47,6 +47,12 @@ export function isMember(configuration: Configuration, id: MemberId): boolean {
   return isVoter(configuration, id) || configuration.learners.includes(id);
 }
 
+/** Returns whether `id` votes, and no other member exists. Every turn of a member asks this. */
+export function isSoleVoter(configuration: Configuration, id: MemberId): boolean {
+  const hasNoOther = (list: readonly MemberId[]) => list.every((each) => each === id);
+  return configuration.voters.every(hasNoOther) && hasNoOther(configuration.learners) && isVoter(configuration, id);
+}
+
 /** Returns all members, ascending, each once. */
 export function members(configuration: Configuration): readonly MemberId[] {
   return [...new Set([...configuration.voters.flat(), ...configuration.learners])].sort((left, right) => left - right);

@@ -24,7 +24,7 @@ import { RaftLog } from "./log.ts";
 import type { ChangeRefusal, Membership } from "./membership.ts";
 import { none } from "./messages.ts";
 import type { Configuration, Entry, HardState, Loss, MemberId, Message, SnapshotMeta } from "./messages.ts";
-import { isVoter, members } from "./quorum.ts";
+import { isSoleVoter } from "./quorum.ts";
 import { beginRecovery, handleRecovery, handleRecoveryResponse, isAsking, tickRecovery } from "./recovery.ts";
 import { becomeFollower, hardStateOf, restartElectionTimer, send } from "./state.ts";
 import type { RaftOptions, RaftState, ReadState, Role } from "./state.ts";
@@ -178,7 +178,7 @@ export class Raft {
   /** This member is the only one, and a voter. */
   get isAlone(): boolean {
     const { log, options } = this.#state;
-    return members(log.configuration).every((id) => id === options.id) && isVoter(log.configuration, options.id);
+    return isSoleVoter(log.configuration, options.id);
   }
 
   /** Returns false for a leader without other members: it has no timeouts. */

@@ -286,10 +286,17 @@ function afterCrash(inode: Inode, random: () => number): Uint8Array {
 }
 
 function overlay(bytes: Uint8Array, offset: number, patch: Uint8Array): Uint8Array {
-  const size = Math.max(bytes.length, offset + patch.length);
-  const result = size === bytes.length ? bytes : new Uint8Array(size);
-  if (result !== bytes) result.set(bytes);
+  const result = grown(bytes, offset + patch.length);
   result.set(patch, offset);
+  return result;
+}
+
+/** The buffer of a file has zeros to spare behind its end, so that an append does not copy the file. */
+function grown(bytes: Uint8Array, size: number): Uint8Array {
+  if (size <= bytes.length) return bytes;
+  if (size <= bytes.buffer.byteLength) return new Uint8Array(bytes.buffer, 0, size);
+  const result = new Uint8Array(new ArrayBuffer(Math.max(size, 2 * bytes.length)), 0, size);
+  result.set(bytes);
   return result;
 }
 
