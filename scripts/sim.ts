@@ -1,7 +1,7 @@
 /** Deterministic simulation: `npm run sim -- --seed 7`, `npm run sim -- --seeds 500`; see src/lab/sim/README.md. */
 import { parseArgs } from "node:util";
 import { simulate } from "#cli/commands/sim.ts";
-import { processIo } from "#cli/terminal/io.ts";
+import { processIo } from "#cli/system/process-io.ts";
 
 const { values } = parseArgs({
   options: {

@@ -5,6 +5,12 @@ export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
+export class MissingPath extends UsageError {
+  constructor(path: string) {
+    super(`the path ${JSON.stringify(path)} does not exist; check its spelling`);
+  }
+}
+
 /** The command failed for several objects. It may have succeeded for others. */
 export class SeveralErrors extends Error {
   override readonly name = "SeveralErrors";

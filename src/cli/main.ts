@@ -1,33 +1,14 @@
-/** Runs one command. This is the only place that prints errors of commands and chooses the exit code. */
-import { CommanderError } from "commander";
-import { describeError } from "./errors.ts";
+/** Runs one command as a process. */
 import { createProgram } from "./program.ts";
-import { processIo } from "./terminal/io.ts";
-
-/** `exitCodeInterrupted` is the exit code that shells report for a program that SIGINT ended. */
-const exitCodeInterrupted = 130;
+import { runProgram } from "./program/root.ts";
+import { processIo } from "./system/process-io.ts";
 
 /** Ends the process explicitly, because idle connections of finished requests would keep it running. */
 export async function main(argv: readonly string[]): Promise<never> {
   const io = processIo();
-  let code: number;
-  try {
-    code = await run(argv);
-  } catch (error) {
-    code = 1;
-    if (error instanceof CommanderError) code = error.exitCode;
-    else if (!io.signal.aborted) io.error(`${describeError(error)}\n`);
-  }
+  const code = await runProgram(io, createProgram(io), argv);
   await flush();
-  return process.exit(io.signal.aborted && code <= 1 ? exitCodeInterrupted : code);
-
-  async function run(words: readonly string[]): Promise<number> {
-    let exitCode = 0;
-    const program = createProgram(io, (result) => (exitCode = result));
-    if (words.length === 0) program.outputHelp();
-    else await program.parseAsync([...words], { from: "user" });
-    return exitCode;
-  }
+  return process.exit(code);
 }
 
 async function flush(): Promise<void> {

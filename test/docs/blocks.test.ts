@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { readBlocks, replaceBlocks } from "#scripts/docs/blocks.ts";
 import { programsOf, readScript, readTranscript } from "#scripts/docs/shell.ts";
 import { createProgram } from "#cli/program.ts";
-import { processIo } from "#cli/terminal/io.ts";
+import { processIo } from "#cli/system/process-io.ts";
 import { hasCommands, invocationsOf, pages, stepsOf } from "./pages.ts";
 import { isShownOutput } from "./shown-output.ts";
 
@@ -34,7 +34,7 @@ describe("blocks", () => {
 });
 
 describe("commands of agent", () => {
-  const program = createProgram(processIo(), () => undefined);
+  const program = createProgram(processIo());
   const mistakes = (command: string) =>
     invocationsOf(command).flatMap(([name, ...words]) => (name === "agent" ? unknownWords(program, words) : []));
 

@@ -1,6 +1,4 @@
 /** Reads objects from the files, folders and URLs that `-f` names. */
-import { readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
@@ -17,8 +15,12 @@ export interface ManifestOptions {
  */
 export async function readManifests(io: Io, options: ManifestOptions): Promise<readonly KubeObject[]> {
   const objects: KubeObject[] = [];
-  for (const path of options.filename.flatMap((each) => expandPath(each, options.recursive === true))) {
-    objects.push(...parseManifest(path === "-" ? "standard input" : path, await readText(io, path)));
+  for (const given of options.filename) {
+    if (given === "-") objects.push(...parseManifest("standard input", await io.readStdin()));
+    else {
+      for (const path of await io.files.manifestsAt(given, options.recursive === true))
+        objects.push(...parseManifest(path, await io.files.readText(path, io.signal)));
+    }
   }
   if (objects.length === 0) {
     throw new UsageError(`no objects in ${options.filename.join(", ")}; name files that end in .yaml, .yml or .json`);
@@ -51,35 +53,4 @@ function flatten(source: string, document: unknown): readonly KubeObject[] {
   const { name, generateName } = object.metadata ?? {};
   if (!name && !generateName) throw new UsageError(`${source}: a ${object.kind} has no metadata.name; add it`);
   return [object];
-}
-
-async function readText(io: Io, path: string): Promise<string> {
-  if (path === "-") return io.readStdin();
-  if (isUrl(path)) {
-    const response = await fetch(path, { signal: io.signal }).catch((error: Error) => {
-      throw new UsageError(`${path} cannot be read: ${error.message}; check the URL`, { cause: error });
-    });
-    if (!response.ok) {
-      throw new UsageError(`${path}: the server answered ${response.status} ${response.statusText}; check the URL`);
-    }
-    return response.text();
-  }
-  return Bun.file(path).text();
-}
-
-function expandPath(path: string, recursive: boolean): readonly string[] {
-  if (path === "-" || isUrl(path)) return [path];
-  const stat = statSync(path, { throwIfNoEntry: false });
-  if (!stat) throw new UsageError(`the path ${JSON.stringify(path)} does not exist; check its spelling`);
-  if (!stat.isDirectory()) return [path];
-  const entries = readdirSync(path, { withFileTypes: true }).sort((a, b) => (a.name < b.name ? -1 : 1));
-  return entries.flatMap((entry) => {
-    const inner = join(path, entry.name);
-    if (entry.isDirectory()) return recursive ? expandPath(inner, true) : [];
-    return /\.(json|ya?ml)$/.test(entry.name) ? [inner] : [];
-  });
-}
-
-function isUrl(path: string): boolean {
-  return /^https?:\/\//.test(path);
 }

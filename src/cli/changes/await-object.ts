@@ -1,6 +1,7 @@
 /** Waits for work that the cluster does. The wait outlasts a change of the leader, and a restart of the server. */
 import { type Client, ifFound, type ResourceReference } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
+import { sleep } from "#lib/base/index.ts";
 import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
@@ -26,7 +27,7 @@ export function awaitObject<T extends KubeObject>(
 ): Promise<T | undefined> {
   return withProgress(io, activity, async ({ update, error: print }) => {
     let hasWarned = false;
-    for (let answeredMs = performance.now(); ; await Bun.sleep(pollMs)) {
+    for (let answeredMs = performance.now(); ; await sleep(io.clock, pollMs)) {
       try {
         const object = await ifFound(client.get(resource, { name }));
         if (object === undefined || object.metadata.uid !== uid) return undefined;

@@ -1,5 +1,6 @@
 /** Shows the progress of VolumeMoves. The cluster does the work, so Ctrl-C only ends the display. */
 import { hasMoveEnded, type VolumeMove, type VolumeMoveStatus } from "#api/index.ts";
+import { sleep } from "#lib/base/index.ts";
 import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
@@ -38,7 +39,7 @@ export function followMoves(
       if (active === undefined) break;
       const { phase = "Pending", message } = active.status ?? {};
       update(`moving ${active.spec.volumeName}: ${oneLine(message ?? activities[phase] ?? "choosing a node")}`);
-      await Bun.sleep(pollMs);
+      await sleep(io.clock, pollMs);
     }
     return haveSucceeded;
   });

@@ -20,7 +20,7 @@ export async function describe(io: Io, words: readonly string[], options: Descri
     try {
       for (const object of await fetchObjects(session, target, options)) {
         const [events, related] = await Promise.all([eventsOf(session, object), relatedTo(session, object)]);
-        io.out(`${printed > 0 ? "\n\n" : ""}${describeObject(object, related, events, Date.now())}`);
+        io.out(`${printed > 0 ? "\n\n" : ""}${describeObject(object, related, events, io.clock.now())}`);
         printed += 1;
       }
     } catch (error) {

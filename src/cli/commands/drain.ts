@@ -3,6 +3,7 @@ import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, keyOf, parseTime, usesVolume, volumeMoves } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { findMovableVolumes, startMove } from "#cluster/membership/index.ts";
+import { sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import type { ChosenObject } from "../arguments/targets.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
@@ -58,7 +59,8 @@ export async function drain(io: Io, words: readonly string[], options: DrainOpti
   const timeoutMs = parseDuration(options.timeout ?? "0") || Infinity;
   const skipMs =
     1000 * parseWholeNumber("--skip-wait-for-delete-timeout", options.skipWaitForDeleteTimeout ?? "0") || Infinity;
-  const isAwaited = ({ metadata }: Pod) => Date.now() - (parseTime(metadata.deletionTimestamp) ?? Infinity) < skipMs;
+  const isAwaited = ({ metadata }: Pod) =>
+    io.clock.now() - (parseTime(metadata.deletionTimestamp) ?? Infinity) < skipMs;
   const session = await openSession(io, options);
   const nodes = await nodesOf(io, session, words, options);
   await setUnschedulable(io, session, nodes, options, true);
@@ -123,7 +125,7 @@ async function evictAll(io: Io, { node, pods, listPods, evict, timeoutMs, verb }
   const left = new Map(pods.map((pod) => [pod.metadata.uid, pod]));
   const blocked = new Set<string | undefined>();
   await withProgress(io, `draining ${node}`, async ({ out, error: warn, update }) => {
-    for (; ; await Bun.sleep(roundMs)) {
+    for (; ; await sleep(io.clock, roundMs)) {
       const present = new Map((await listPods()).map((pod) => [pod.metadata.uid, pod]));
       for (const [uid, pod] of left) {
         if (!present.has(uid)) {

@@ -36,7 +36,7 @@ export async function events(io: Io, options: EventsOptions): Promise<void> {
   }
   const printer = new EventPrinter(options);
   if (found.length === 0 && !options.watch) io.error(noneFound(session, options));
-  else if (!isDataFormat(options.output)) io.out(printer.format(found));
+  else if (!isDataFormat(options.output)) io.out(printer.format(found, io.clock.now()));
   if (!options.watch) return;
   let resourceVersion = list.metadata.resourceVersion ?? "";
   while (!io.signal.aborted) {
@@ -44,7 +44,9 @@ export async function events(io: Io, options: EventsOptions): Promise<void> {
     for await (const { type, object } of session.client.watch(resourceReferences.events, watch)) {
       resourceVersion = object.metadata.resourceVersion ?? resourceVersion;
       if (type === "BOOKMARK" || type === "DELETED" || !matches(object)) continue;
-      io.out(isDataFormat(options.output) ? formatObject(object, options.output) : printer.format([object]));
+      io.out(
+        isDataFormat(options.output) ? formatObject(object, options.output) : printer.format([object], io.clock.now()),
+      );
     }
   }
 }
@@ -69,7 +71,7 @@ class EventPrinter {
     this.#showHead = options.headers !== false;
   }
 
-  format(list: readonly Event[]): string {
+  format(list: readonly Event[], nowMs: number): string {
     const { allNamespaces } = this.#options;
     const head = [...(allNamespaces ? ["NAMESPACE"] : []), "LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"];
     const rows = list.map((event) => {
@@ -77,7 +79,7 @@ class EventPrinter {
       const times = (event.count ?? 1) > 1 ? ` (x${event.count})` : "";
       return [
         ...(allNamespaces ? [event.metadata.namespace ?? ""] : []),
-        formatHumanDuration(Date.now() - eventTimeMs(event)) + times,
+        formatHumanDuration(nowMs - eventTimeMs(event)) + times,
         event.type ?? "",
         event.reason ?? "",
         `${kind.toLowerCase()}/${name}`,

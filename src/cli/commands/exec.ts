@@ -24,7 +24,7 @@ export async function exec(io: Io, words: readonly string[], options: ExecComman
   const stdin = options.stdin === true;
   const tty = usesTerminal(io, options);
   const path = podStreamPath(pod, "exec", { container, command, stdin, tty });
-  return runRemoteCommand(io, session, path, { input: stdin ? Bun.stdin.stream() : undefined, tty });
+  return runRemoteCommand(io, session, path, { input: stdin ? io.streamStdin() : undefined, tty });
 }
 
 export async function attach(io: Io, [target]: readonly string[], options: ExecCommandOptions): Promise<number> {
@@ -47,14 +47,14 @@ export function attachTo(io: Io, session: Session, pod: Pod, options: ExecComman
     );
   }
   const path = podStreamPath(pod, "attach", { container, stdin, tty });
-  return runRemoteCommand(io, session, path, { input: stdin ? Bun.stdin.stream() : undefined, tty });
+  return runRemoteCommand(io, session, path, { input: stdin ? io.streamStdin() : undefined, tty });
 }
 
 function usesTerminal(io: Io, { stdin, tty }: ExecCommandOptions): boolean {
   if (!tty) return false;
   if (!stdin) io.error("Unable to use a TTY without -i; use -it\n");
-  else if (!process.stdin.isTTY) io.error("Unable to use a TTY - input is not a terminal or the right kind of file\n");
-  return stdin === true && process.stdin.isTTY === true;
+  else if (!io.enterRawMode) io.error("Unable to use a TTY - input is not a terminal or the right kind of file\n");
+  return stdin === true && io.enterRawMode !== undefined;
 }
 
 function checkPhase(pod: Pod, verb: string): void {

@@ -207,7 +207,10 @@ async function watchLive(io: Io, session: Session, target: Target, options: GetO
   const withAge = (row: TableRow) =>
     ageColumn < 0
       ? row
-      : { ...row, cells: row.cells.with(ageColumn, formatAge(objectOf(row).metadata.creationTimestamp, Date.now())) };
+      : {
+          ...row,
+          cells: row.cells.with(ageColumn, formatAge(objectOf(row).metadata.creationTimestamp, io.clock.now())),
+        };
   const view = new LiveView(io.out);
   const draw = () => {
     const size = io.screen!();

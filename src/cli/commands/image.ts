@@ -9,13 +9,14 @@ import { applyChanges, fullName } from "#node/runtime/images/index.ts";
 import type { ImageStatus } from "#node/runtime/index.ts";
 import { writeFileDurably } from "#store/backup/index.ts";
 import { findDataDirectory, listedKubeconfig, writerOf } from "../connection/local-node.ts";
-import { type ConnectionOptions, findKubeconfig, openSession } from "../connection/session.ts";
+import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import { sendArchive } from "../images/send-archive.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
 import { asTyped } from "../output/text.ts";
+import { findKubeconfig } from "../system/kubeconfig.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 

@@ -1,5 +1,4 @@
 /** `agent patch`: changes single fields of objects. */
-import { readFileSync } from "node:fs";
 import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import { type Change, type ChangeOptions, changeObjects, objectsToChange } from "../changes/change-objects.ts";
@@ -14,7 +13,7 @@ export interface PatchOptions extends ChangeOptions {
 }
 
 export async function patchObjects(io: Io, words: readonly string[], options: PatchOptions): Promise<void> {
-  const patch = readPatch(options);
+  const patch = await readPatch(io, options);
   const session = await openSession(io, options);
   const objects = await objectsToChange(io, session, words, options);
   const decide = (object: KubeObject): Change => ({
@@ -25,12 +24,12 @@ export async function patchObjects(io: Io, words: readonly string[], options: Pa
   await changeObjects(io, session, { objects, options, manager: "kubectl-patch", decide });
 }
 
-function readPatch({ patch, patchFile }: PatchOptions): unknown {
+async function readPatch(io: Io, { patch, patchFile }: PatchOptions): Promise<unknown> {
   if ((patch === undefined) === (patchFile === undefined)) {
     throw new UsageError(`give the patch with either -p or --patch-file, as in: -p '{"spec":{"replicas":2}}'`);
   }
   try {
-    const [document, ...more] = parseYamlDocuments(patch ?? readFileSync(patchFile!, "utf8"));
+    const [document, ...more] = parseYamlDocuments(patch ?? (await io.files.readText(patchFile!, io.signal)));
     if (typeof document === "object" && document !== null && more.length === 0) return document;
   } catch (error) {
     throw new UsageError(`the patch cannot be read: ${errorMessage(error)}`, { cause: error });

@@ -10,7 +10,6 @@ import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { SpdyConnection } from "#lib/spdy/index.ts";
 import { podOf } from "../arguments/pod-target.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
-import { openStream } from "../connection/remote-command.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
 import { describeError, UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
@@ -113,7 +112,7 @@ async function listenOn(list: string, wanted: number, serve: (socket: Socket, po
 
 async function forward(io: Io, session: Session, socket: Socket, { pod, port }: { pod: Pod; port: number }) {
   const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}/portforward`;
-  const tunnel = await openStream(io, session, path, "SPDY/3.1+portforward.k8s.io");
+  const tunnel = await session.openSocket(path, "SPDY/3.1+portforward.k8s.io", io.signal);
   socket.once("close", tunnel.close);
   try {
     if (socket.destroyed) return;

@@ -106,7 +106,7 @@ export async function rolloutRestart(io: Io, words: readonly string[], options: 
     if (spec?.paused) {
       throw new UsageError(pausedMessage(name));
     }
-    const annotations = { "kubectl.kubernetes.io/restartedAt": new Date(Date.now()).toISOString() };
+    const annotations = { "kubectl.kubernetes.io/restartedAt": new Date(io.clock.now()).toISOString() };
     const patch = { spec: { template: { metadata: { annotations } } } };
     await session.client.patch(deployments, name, patch, { type: "strategic" });
     io.out(`deployment.apps/${name.name} restarted\n`);

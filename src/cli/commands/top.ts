@@ -20,6 +20,11 @@ export interface TopOptions extends ConnectionOptions {
 /** A point has the time in ms since 1970, the cores and the bytes. */
 type Point = readonly [number, number, number];
 
+interface Period {
+  readonly sinceMs: number;
+  readonly nowMs: number;
+}
+
 /** The key is the name of a node, or `namespace/name` of a pod. */
 type Usages = Map<string, readonly Point[]>;
 
@@ -32,7 +37,8 @@ export async function top(io: Io, [kind = "nodes"]: readonly string[], options: 
   const isOfPods = ["pods", "pod", "po"].includes(kind);
   if (!isOfPods && !["nodes", "node", "no"].includes(kind))
     throw new UsageError(`top shows nodes or pods, not ${kind}`);
-  const sinceMs = options.since === undefined ? undefined : Date.now() - parseDuration(options.since);
+  const nowMs = io.clock.now();
+  const sinceMs = options.since === undefined ? undefined : nowMs - parseDuration(options.since);
   const session = await openSession(io, options);
   const scope = isOfPods ? (options.allNamespaces ? "" : session.namespace) : undefined;
   const usages = await withProgress(io, "asking the nodes", () =>
@@ -53,8 +59,8 @@ export async function top(io: Io, [kind = "nodes"]: readonly string[], options: 
   }
   const cells = rows.map(([key, points]) => [
     nameOf(key),
-    ...course(points, 1, sinceMs),
-    ...course(points, 2, sinceMs),
+    ...course(points, 1, { sinceMs, nowMs }),
+    ...course(points, 2, { sinceMs, nowMs }),
   ]);
   io.out(formatTable(["NAME", "CPU", "MEAN", "MAX", "MEMORY", "MEAN", "MAX"], cells));
 }
@@ -98,9 +104,9 @@ async function usageSince(io: Io, { client }: Session, scope: Scope, sinceMs: nu
 }
 
 /** Returns the chart, the mean and the maximum. Each bar shows the highest value of its time. */
-function course(points: readonly Point[], field: 1 | 2, sinceMs: number): readonly string[] {
-  const columnMs = Math.max(60_000, (Date.now() - sinceMs) / chartColumns);
-  const columns = Array<number | undefined>(Math.ceil((Date.now() - sinceMs) / columnMs)).fill(undefined);
+function course(points: readonly Point[], field: 1 | 2, { sinceMs, nowMs }: Period): readonly string[] {
+  const columnMs = Math.max(60_000, (nowMs - sinceMs) / chartColumns);
+  const columns = Array<number | undefined>(Math.ceil((nowMs - sinceMs) / columnMs)).fill(undefined);
   for (const point of points) {
     const at = Math.min(columns.length - 1, Math.floor((point[0] - sinceMs) / columnMs));
     columns[at] = Math.max(columns[at] ?? 0, point[field]);

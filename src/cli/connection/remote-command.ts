@@ -1,13 +1,9 @@
 /** The protocol v5.channel.k8s.io over a WebSocket: the first byte of each message is the channel. */
-import { ApiError } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { UsageError } from "../errors.ts";
-import type { Io } from "../terminal/io.ts";
-import { enterRawMode } from "../terminal/raw-mode.ts";
-import { explainFailure, explainRefusal } from "./connection-errors.ts";
+import type { Io, ScreenSize } from "../terminal/io.ts";
 import type { Session } from "./session.ts";
-import { openWebSocket, UpgradeRefused, type WebSocketConnection } from "./websocket.ts";
 
 const channel = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const;
 const frameBytesMax = 32 * 1024;
@@ -29,15 +25,6 @@ export function podStreamPath({ metadata }: Pod, verb: "exec" | "attach", reques
   return `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}/${verb}?${query}`;
 }
 
-export function openStream(io: Io, session: Session, path: string, protocol: string): Promise<WebSocketConnection> {
-  const url = session.server.replace(/\/+$/, "") + path;
-  return openWebSocket({ url, protocol, credentials: session.credentials, signal: io.signal }).catch(
-    (error: unknown) => {
-      throw explainUpgrade(error, session);
-    },
-  );
-}
-
 interface ExecOptions {
   readonly input: AsyncIterable<Uint8Array> | undefined;
   readonly tty: boolean;
@@ -45,11 +32,11 @@ interface ExecOptions {
 
 /** Resolves with the exit code of the remote process. */
 export async function runRemoteCommand(io: Io, session: Session, path: string, options: ExecOptions): Promise<number> {
-  const connection = await openStream(io, session, path, "v5.channel.k8s.io");
+  const connection = await session.openSocket(path, "v5.channel.k8s.io", io.signal);
   const send = (id: number, bytes: Uint8Array) => connection.send(concat(id, bytes));
-  const resize = (columns: number, rows: number) =>
+  const resize = ({ columns, rows }: ScreenSize) =>
     void send(channel.resize, new TextEncoder().encode(JSON.stringify({ Width: columns, Height: rows })));
-  const restore = options.tty ? useRawTerminal(resize) : () => undefined;
+  const restore = options.tty ? io.enterRawMode?.(resize) : undefined;
   try {
     const received = receive(io, connection.messages);
     // The command can end before its input does. An input that cannot be read ends the session.
@@ -57,25 +44,8 @@ export async function runRemoteCommand(io: Io, session: Session, path: string, o
       ? Promise.race([received, sendInput(options.input, send).then(() => received)])
       : received);
   } finally {
-    restore();
+    restore?.();
     connection.close();
-  }
-}
-
-/** Returns the error that the server sent, if it sent one. */
-function explainUpgrade(error: unknown, session: Session): unknown {
-  if (!(error instanceof UpgradeRefused)) return explainFailure(error, session);
-  if (error.status === 401) return explainRefusal(session);
-  const status = parseStatus(error.body);
-  return status ? new ApiError(status) : error;
-}
-
-function parseStatus(text: string): Status | undefined {
-  try {
-    const parsed = JSON.parse(text) as Status | null;
-    return parsed?.kind === "Status" ? parsed : undefined;
-  } catch {
-    return undefined; // for example the HTML page of a proxy
   }
 }
 
@@ -123,17 +93,4 @@ function readExit(io: Io, text: string): number {
   }
   io.error(`error: ${status.message ?? "the command could not be run"}\n`);
   return 1;
-}
-
-/** Sets raw mode, and reports the size of the terminal now and after each change. Returns a function that ends both. */
-function useRawTerminal(onSize: (columns: number, rows: number) => void): () => void {
-  const { stdin, stdout } = process;
-  const report = () => onSize(stdout.columns ?? 80, stdout.rows ?? 24);
-  const restore = enterRawMode(stdin);
-  stdout.on("resize", report);
-  report();
-  return () => {
-    stdout.off("resize", report);
-    restore();
-  };
 }

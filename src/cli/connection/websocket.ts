@@ -9,6 +9,7 @@ import type { HttpsTransportOptions } from "#api/client/index.ts";
 import { createByteReader } from "#lib/base/index.ts";
 import { formatHead, sendUpgrade } from "#lib/http/http1/index.ts";
 import { acceptKeyOf, createWebSocket } from "#lib/websocket/index.ts";
+import type { WebSocketConnection } from "./connection.ts";
 
 export interface WebSocketOptions {
   /** The form is `https://host:port/path?query`. */
@@ -28,17 +29,6 @@ export class UpgradeRefused extends Error {
     this.status = status;
     this.body = body;
   }
-}
-
-export interface WebSocketConnection {
-  /**
-   * The messages come in order, until the server closes the connection. While the caller takes none, the
-   * server cannot send more.
-   */
-  readonly messages: AsyncIterable<Uint8Array>;
-  /** Resolves when the socket accepts more data. Does nothing after the connection has ended. */
-  send(message: Uint8Array): Promise<void>;
-  close(): void;
 }
 
 /** The body of a refusal is a Status or a line of text, so more is cut off. */

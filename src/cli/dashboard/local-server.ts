@@ -8,7 +8,8 @@ import { createHttpsTransport } from "#api/client/io.ts";
 import type { HttpsTransportOptions, Transport } from "#api/client/index.ts";
 import { type ApiError, badRequest, offeredProtocols, serviceUnavailable, unauthorized } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { openWebSocket, UpgradeRefused, type WebSocketConnection } from "../connection/websocket.ts";
+import type { WebSocketConnection } from "../connection/connection.ts";
+import { openWebSocket, UpgradeRefused } from "../connection/websocket.ts";
 import { SignIns } from "./sign-ins.ts";
 
 export interface LocalServerOptions {

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { askAgent, type NodeFile, probePort, type WorkerConnection } from "#app/index.ts";
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
-import { findKubeconfig } from "../connection/session.ts";
+import { findKubeconfig } from "../system/kubeconfig.ts";
 import { listedKubeconfig } from "../connection/local-node.ts";
 
 export interface ServerLine {

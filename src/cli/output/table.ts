@@ -1,5 +1,6 @@
 /** Tables as kubectl prints them: upper-case headings, columns three spaces apart, no borders. */
 import { oneLine } from "./text.ts";
+import { widthOf } from "./width.ts";
 
 export interface TableOptions {
   /** The default is true. */
@@ -24,7 +25,7 @@ export class TablePrinter {
     const { showHead = true, indent = "" } = options;
     const lines = (showHead ? [head, ...rows] : rows).map((line) => line.map(oneLine));
     const widths = head.map((_, column) =>
-      Math.max(this.#widths[column] ?? 0, ...lines.map((line) => Bun.stringWidth(line[column] ?? ""))),
+      Math.max(this.#widths[column] ?? 0, ...lines.map((line) => widthOf(line[column] ?? ""))),
     );
     this.#widths = widths;
     return lines.map((line) => `${indent}${formatLine(line, widths)}\n`).join("");
@@ -34,7 +35,7 @@ export class TablePrinter {
 function formatLine(line: readonly string[], widths: readonly number[]): string {
   const cells = widths.map((width, column) => {
     const cell = line[column] ?? "";
-    return column === widths.length - 1 ? cell : cell + " ".repeat(width - Bun.stringWidth(cell) + 3);
+    return column === widths.length - 1 ? cell : cell + " ".repeat(width - widthOf(cell) + 3);
   });
   return cells.join("").trimEnd();
 }

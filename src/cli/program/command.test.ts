@@ -6,7 +6,7 @@ import { AgentCommand } from "./command.ts";
 /** Returns the arguments and flags that the command receives. */
 async function parse(line: string): Promise<{ readonly words: readonly string[]; readonly options: object }> {
   const { io } = bufferIo();
-  const program = createProgram(io, () => undefined);
+  const program = createProgram(io);
   const argv = line.split(" ");
   let seen: { words: readonly string[]; options: object } | undefined;
   for (const command of allCommands(program)) {
@@ -77,7 +77,7 @@ describe("arguments in kubectl's notation", () => {
 
 describe("the program", () => {
   const { io, text } = bufferIo();
-  const program = createProgram(io, () => undefined);
+  const program = createProgram(io);
   const visible = allCommands(program).filter((command) => command.name() !== "__complete");
 
   test("every command has a summary of one line, and an example", () => {

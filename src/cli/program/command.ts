@@ -5,16 +5,12 @@
 import { Command, type Option } from "commander";
 import { UsageError } from "../errors.ts";
 
-export type ReportExit = (code: number) => void;
-
 export class AgentCommand extends Command {
-  /** `reportExit` is called with the exit code, if the action of the command returns one. */
-  reportExit: ReportExit = () => undefined;
+  /** The root has the exit code that the action of a command has returned. */
+  exitCode = 0;
 
   override createCommand(name?: string): AgentCommand {
-    const command = new AgentCommand(name);
-    command.reportExit = this.reportExit;
-    return command;
+    return new AgentCommand(name);
   }
 
   override parseOptions(argv: string[]): { operands: string[]; unknown: string[] } {
@@ -74,7 +70,8 @@ export class AgentCommand extends Command {
 
   examples(...lines: readonly string[]): this {
     const title = lines.length === 1 ? "Example" : "Examples";
-    return this.addHelpText("after", `\n${title}:\n${lines.map((line) => `  ${line}`).join("\n")}`);
+    const text = lines.map((line) => `  ${line.replace(/(?<=^|\| )agent(?= )/g, this.#root().name())}`).join("\n");
+    return this.addHelpText("after", `\n${title}:\n${text}`);
   }
 
   /**
@@ -87,8 +84,12 @@ export class AgentCommand extends Command {
       const words = this.args;
       const options = this.#flags() as never;
       const code = await action(words, options);
-      if (typeof code === "number") this.reportExit(code);
+      if (typeof code === "number") this.#root().exitCode = code;
     });
+  }
+
+  #root(): AgentCommand {
+    return this.parent instanceof AgentCommand ? this.parent.#root() : this;
   }
 
   /** A flag wins over the same flag of a command before it. */

@@ -1,4 +1,7 @@
-/** Standard input, output and error of a command. Tests use buffers instead. */
+/** What a command knows of the world. `system/` has that of a process; tests and the playground have their own. */
+import type { Clock } from "#lib/base/index.ts";
+import type { Connection, ConnectionOptions } from "../connection/connection.ts";
+
 export interface Io {
   readonly out: (text: string) => void;
   readonly error: (text: string) => void;
@@ -13,61 +16,31 @@ export interface Io {
   /** Resolves with one line of input, without the line end. */
   readonly ask: (question: string) => Promise<string>;
   readonly readStdin: () => Promise<string>;
+  readonly streamStdin: () => AsyncIterable<Uint8Array>;
+  /**
+   * `enterRawMode` is present if standard input is a terminal. It reports the size of the screen now and after each change,
+   * and returns a function that ends both.
+   */
+  readonly enterRawMode?: (onSize: (size: ScreenSize) => void) => () => void;
   /** After this call, a closed pipe on standard output does not end the process. Servers need this. */
   readonly detach: () => void;
   /** `signal` aborts at the first Ctrl-C. The second one ends the process. */
   readonly signal: AbortSignal;
+  /** Ages are counted on this clock. */
+  readonly clock: Clock;
+  readonly files: Files;
+  /** Rejects with a UsageError if the options name no cluster. */
+  readonly connect: (options: ConnectionOptions) => Promise<Connection>;
+}
+
+/** Both methods reject with a UsageError if the path does not exist. */
+export interface Files {
+  /** Returns the path of a file or URL as it is, and for a folder the paths of its manifests, by name. */
+  manifestsAt(path: string, isRecursive: boolean): Promise<readonly string[]>;
+  readText(path: string, signal: AbortSignal): Promise<string>;
 }
 
 export interface ScreenSize {
   readonly rows: number;
   readonly columns: number;
-}
-
-/** `exitCodeBrokenPipe` is the exit code that shells report for a program that SIGPIPE ended. */
-const exitCodeBrokenPipe = 141;
-
-export function processIo(): Io {
-  const abort = new AbortController();
-  let detached = false;
-  process.once("SIGINT", () => abort.abort());
-  for (const stream of [process.stdout, process.stderr]) {
-    stream.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code !== "EPIPE") throw error;
-      if (!detached) process.exit(exitCodeBrokenPipe); // `agent get pods | head -1`
-    });
-  }
-  return {
-    out: (text) => void process.stdout.write(text),
-    error: (text) => void process.stderr.write(text),
-    write: (bytes, to = "stdout") => writeFully(process[to], bytes),
-    interactive: process.stderr.isTTY === true,
-    ...(process.stdout.isTTY && process.env["TERM"] !== "dumb" && { screen }),
-    canAsk: process.stdin.isTTY === true && process.stderr.isTTY === true,
-    ask,
-    detach: () => void (detached = true),
-    readStdin: () => Bun.stdin.text(),
-    signal: abort.signal,
-  };
-}
-
-const screen = (): ScreenSize => ({ rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 });
-
-const draining = new WeakMap<NodeJS.WriteStream, Promise<void>>();
-
-function writeFully(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void> {
-  if (bytes.length === 0 || stream.write(bytes)) return Promise.resolve();
-  // Several writers can wait for the same stream, with one listener.
-  let drained = draining.get(stream);
-  if (!drained) {
-    drained = new Promise<void>((resolve) => stream.once("drain", resolve)).finally(() => draining.delete(stream));
-    draining.set(stream, drained);
-  }
-  return drained;
-}
-
-async function ask(question: string): Promise<string> {
-  process.stderr.write(question);
-  for await (const line of console) return line;
-  return "";
 }

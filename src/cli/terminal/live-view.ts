@@ -1,4 +1,5 @@
 /** Lines that are drawn again in place. They stay on the screen when the command ends. */
+import { widthOf } from "../output/width.ts";
 import type { Io, ScreenSize } from "./io.ts";
 
 export class LiveView {
@@ -27,6 +28,6 @@ export class LiveView {
 
 function cut(line: string, width: number): string {
   let kept = line.slice(0, width);
-  while (Bun.stringWidth(kept) > width) kept = kept.slice(0, -1);
+  while (widthOf(kept) > width) kept = kept.slice(0, -1);
   return kept;
 }

@@ -1,4 +1,5 @@
 /** An `Io` that writes to buffers, for tests. */
+import { systemAccess } from "../system/process-io.ts";
 import type { Io } from "./io.ts";
 
 export interface BufferIo {
@@ -25,6 +26,8 @@ export function bufferIo(given: Partial<Io> = {}): BufferIo {
     readStdin: async () => "",
     detach: () => undefined,
     signal: new AbortController().signal,
+    async *streamStdin() {},
+    ...systemAccess,
     ...given,
   };
   return { io, text: () => text, errors: () => errors };

@@ -1,0 +1,51 @@
+/** What the programs `agent` and `kubectl` share: the global flags, the help, and the way in which a command ends. */
+import { CommanderError } from "commander";
+import { describeError } from "../errors.ts";
+import type { Io } from "../terminal/io.ts";
+import { AgentCommand } from "./command.ts";
+import { helpLayout } from "./help.ts";
+
+type Define = (program: AgentCommand, io: Io) => void;
+
+export interface ProgramDefinition {
+  readonly name: string;
+  readonly description: string;
+  readonly groups: readonly (readonly [heading: string, definitions: readonly Define[]])[];
+}
+
+export function createRoot(io: Io, { name, description, groups }: ProgramDefinition): AgentCommand {
+  const program = new AgentCommand(name);
+  program
+    .description(description)
+    .usage("<command> [flags]")
+    .option("-n, --namespace <name>", "namespace of the objects")
+    .option("--kubeconfig <file>", "kubeconfig to use")
+    .option("--context <name>", "context of the kubeconfig")
+    .enablePositionalOptions()
+    .exitOverride()
+    .configureHelp(helpLayout)
+    .configureOutput({ writeOut: io.out, writeErr: io.error })
+    .showHelpAfterError(`Run "${name} --help" for the list of commands.`)
+    .addHelpText("after", `\nRun "${name} <command> --help" for the flags of a command, and an example.`);
+  for (const [heading, definitions] of groups) {
+    program.commandsGroup(heading);
+    for (const define of definitions) define(program, io);
+  }
+  program.helpCommand("help [command]", "show the help of a command");
+  return program;
+}
+
+/** `exitCodeInterrupted` is the exit code that shells report for a program that SIGINT ended. */
+const exitCodeInterrupted = 130;
+
+/** Runs one command. This is the only place that prints errors of commands and chooses the exit code. */
+export async function runProgram(io: Io, program: AgentCommand, words: readonly string[]): Promise<number> {
+  try {
+    if (words.length === 0) program.outputHelp();
+    else await program.parseAsync([...words], { from: "user" });
+  } catch (error) {
+    program.exitCode = error instanceof CommanderError ? error.exitCode : 1;
+    if (!(error instanceof CommanderError) && !io.signal.aborted) io.error(`${describeError(error)}\n`);
+  }
+  return io.signal.aborted && program.exitCode <= 1 ? exitCodeInterrupted : program.exitCode;
+}

@@ -1,0 +1,102 @@
+/** Finds the kubeconfig of a command, and connects to its server. */
+import { accessSync, constants, existsSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { loadKubeconfig } from "#api/client/index.ts";
+import { ApiError } from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
+import { dataPaths, defaultDataDirectory, userAgent } from "#app/index.ts";
+import { type Endpoint, explainFailure, explainRefusal } from "../connection/connection-errors.ts";
+import type { Connection, ConnectionOptions } from "../connection/connection.ts";
+import { listedKubeconfig, onlyRunningNode } from "../connection/local-node.ts";
+import { openWebSocket, UpgradeRefused } from "../connection/websocket.ts";
+import { UsageError } from "../errors.ts";
+
+export async function connectByKubeconfig(options: ConnectionOptions): Promise<Connection> {
+  const kubeconfig = findKubeconfig(options.kubeconfig);
+  const loaded = await loadKubeconfig(kubeconfig, options.context ? { context: options.context } : {});
+  const { connection, credentials } = loaded;
+  const { server, namespace } = connection;
+  if (!/^https?:\/\//.test(server) || !URL.canParse(server)) {
+    throw new UsageError(
+      `the server in ${kubeconfig} is ${JSON.stringify(server)}; write a URL such as https://host:6443`,
+    );
+  }
+  const endpoint = { server, kubeconfig, credentials };
+  return {
+    ...endpoint,
+    namespace,
+    userAgent,
+    async transport(request) {
+      const response = await loaded.transport(request).catch((error: unknown) => {
+        throw request.signal.aborted ? error : explainFailure(error, endpoint);
+      });
+      if (response.status === 401 || (response.status === 403 && (await isAnonymous(response)))) {
+        throw explainRefusal(endpoint);
+      }
+      return response;
+    },
+    openSocket: (path, protocol, signal) =>
+      openWebSocket({ url: server.replace(/\/+$/, "") + path, protocol, credentials, signal }).catch(
+        (error: unknown) => {
+          throw explainUpgrade(error, endpoint);
+        },
+      ),
+  };
+}
+
+/** Returns the error that the server sent, if it sent one. */
+function explainUpgrade(error: unknown, endpoint: Endpoint): unknown {
+  if (!(error instanceof UpgradeRefused)) return explainFailure(error, endpoint);
+  if (error.status === 401) return explainRefusal(endpoint);
+  const status = parseStatus(error.body);
+  return status ? new ApiError(status) : error;
+}
+
+function parseStatus(text: string): Status | undefined {
+  try {
+    const parsed = JSON.parse(text) as Status | null;
+    return parsed?.kind === "Status" ? parsed : undefined;
+  } catch {
+    return undefined; // for example the HTML page of a proxy
+  }
+}
+
+/** A request without accepted credentials is served as the user `system:anonymous`, which has almost no permissions. */
+async function isAnonymous(response: Response): Promise<boolean> {
+  return (await response.clone().text()).includes('User \\"system:anonymous\\"');
+}
+
+const rootDataDirectory = "/var/lib/kubun";
+
+/**
+ * Tries --kubeconfig, the first existing file of $KUBECONFIG, the admin kubeconfig in the default data directory,
+ * ~/.kube/config, and the admin kubeconfig of the only node that runs on this machine.
+ */
+export function findKubeconfig(explicit: string | undefined): string {
+  const chosen = explicit || listedKubeconfig();
+  if (chosen) return readable(chosen);
+  const candidates = [dataPaths(defaultDataDirectory()).kubeconfig, join(homedir(), ".kube", "config")];
+  const found = candidates.find((path) => existsSync(path));
+  if (found) return readable(found);
+  const running = onlyRunningNode();
+  if (running && existsSync(dataPaths(running).kubeconfig)) return readable(dataPaths(running).kubeconfig);
+  const belongsToRoot = defaultDataDirectory() !== rootDataDirectory && existsSync(rootDataDirectory);
+  const hint = belongsToRoot
+    ? `the cluster in ${rootDataDirectory} belongs to root; use sudo`
+    : `start a cluster with "agent up", or pass --kubeconfig`;
+  throw new UsageError(`no kubeconfig: neither ${candidates.join(" nor ")} exists; ${hint}`);
+}
+
+function readable(path: string): string {
+  try {
+    accessSync(path, constants.R_OK);
+    return path;
+  } catch (error) {
+    const denied = (error as NodeJS.ErrnoException).code === "EACCES";
+    const problem = denied
+      ? "cannot be read by this user; use sudo, or another kubeconfig"
+      : "does not exist; check --kubeconfig and $KUBECONFIG";
+    throw new UsageError(`the kubeconfig ${path} ${problem}`, { cause: error });
+  }
+}

@@ -1,0 +1,75 @@
+/** The `Io` of a process. */
+import { systemClock } from "#lib/base/io.ts";
+import type { Io, ScreenSize } from "../terminal/io.ts";
+import { systemFiles } from "./files.ts";
+import { enterRawMode } from "./raw-mode.ts";
+
+/** The API's client is loaded only by the commands that connect. */
+export const systemAccess: Pick<Io, "clock" | "files" | "connect"> = {
+  clock: systemClock,
+  files: systemFiles,
+  connect: async (options) => (await import("./kubeconfig.ts")).connectByKubeconfig(options),
+};
+
+/** `exitCodeBrokenPipe` is the exit code that shells report for a program that SIGPIPE ended. */
+const exitCodeBrokenPipe = 141;
+
+export function processIo(): Io {
+  const abort = new AbortController();
+  let detached = false;
+  process.once("SIGINT", () => abort.abort());
+  for (const stream of [process.stdout, process.stderr]) {
+    stream.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code !== "EPIPE") throw error;
+      if (!detached) process.exit(exitCodeBrokenPipe); // `agent get pods | head -1`
+    });
+  }
+  return {
+    out: (text) => void process.stdout.write(text),
+    error: (text) => void process.stderr.write(text),
+    write: (bytes, to = "stdout") => writeFully(process[to], bytes),
+    interactive: process.stderr.isTTY === true,
+    ...(process.stdout.isTTY && process.env["TERM"] !== "dumb" && { screen }),
+    canAsk: process.stdin.isTTY === true && process.stderr.isTTY === true,
+    ask,
+    detach: () => void (detached = true),
+    readStdin: () => Bun.stdin.text(),
+    streamStdin: () => Bun.stdin.stream(),
+    ...(process.stdin.isTTY && { enterRawMode: useRawTerminal }),
+    signal: abort.signal,
+    ...systemAccess,
+  };
+}
+
+const screen = (): ScreenSize => ({ rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 });
+
+const draining = new WeakMap<NodeJS.WriteStream, Promise<void>>();
+
+function writeFully(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void> {
+  if (bytes.length === 0 || stream.write(bytes)) return Promise.resolve();
+  // Several writers can wait for the same stream, with one listener.
+  let drained = draining.get(stream);
+  if (!drained) {
+    drained = new Promise<void>((resolve) => stream.once("drain", resolve)).finally(() => draining.delete(stream));
+    draining.set(stream, drained);
+  }
+  return drained;
+}
+
+async function ask(question: string): Promise<string> {
+  process.stderr.write(question);
+  for await (const line of console) return line;
+  return "";
+}
+
+function useRawTerminal(onSize: (size: ScreenSize) => void): () => void {
+  const { stdin, stdout } = process;
+  const report = () => onSize(screen());
+  const restore = enterRawMode(stdin);
+  stdout.on("resize", report);
+  report();
+  return () => {
+    stdout.off("resize", report);
+    restore();
+  };
+}
