@@ -189,6 +189,7 @@ const layers: Record<string, readonly string[]> = {
     "store/member",
     "store/mvcc",
     "lib/http",
+    "lib/websocket",
     "lib/pki",
     "lib/base",
   ],

@@ -50,7 +50,7 @@ const adaptSources = (target: Target): BunPlugin => ({
     });
     build.onLoad({ filter: new RegExp(`^${RegExp.escape(sources)}.*\\.ts$`) }, async ({ path }) => {
       const text = withOwnJson(await Bun.file(path).text());
-      return { contents: target === "browser" ? withPolyfillsOfNode(text) : text, loader: "ts" };
+      return { contents: target === "browser" ? withOpenRequest(withPolyfillsOfNode(text)) : text, loader: "ts" };
     });
   },
 });
@@ -63,6 +63,11 @@ function withOwnJson(text: string): string {
     ? text
     : `${changed}import * as json$ from ${JSON.stringify(join(import.meta.dir, "json.ts"))};`;
 }
+
+const withOpenRequest = (text: string): string =>
+  text.includes("new Request(")
+    ? `${text}import { Request } from ${JSON.stringify(join(import.meta.dir, "open-request.ts"))};`
+    : text;
 
 /** The bundler has versions of these two modules for browsers. */
 const withPolyfillsOfNode = (text: string): string =>

@@ -28,5 +28,6 @@ export { workerGroup, workerOf } from "./authn/worker-group.ts";
 export type { JwtIssuer } from "./authn/jwt/issuer.ts";
 export { allAlgorithms as jwtAlgorithms } from "./authn/jwt/algorithms.ts";
 export { type AuthorizationConfiguration, authorizationConfiguration } from "./authz/configuration.ts";
-export { kubeletKeysClaim } from "./registry/keys.ts";
+export { requestInfo } from "./request-info.ts";
+export { kubeletKeysClaim, registryPrefix } from "./registry/keys.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";

@@ -73,7 +73,7 @@ export function createClient(options: ClientOptions): Client {
     } finally {
       count?.(request.method, response?.status ?? 0);
     }
-    if (!response.ok && response.status !== 101) throw await errorFrom(response);
+    if (!response.ok && response.status !== 101) throw await errorOfResponse(response);
     return response;
   }
 
@@ -209,7 +209,8 @@ async function* watchEvents<T extends KubeObject>(
   }
 }
 
-async function errorFrom(response: Response): Promise<ApiError> {
+/** Reads the body of a response that is no success. */
+export async function errorOfResponse(response: Response): Promise<ApiError> {
   const text = await response.text();
   const status = parseStatus(text);
   if (status) return new ApiError({ ...status, code: status.code ?? response.status });

@@ -1,5 +1,13 @@
 export type * from "./types.ts";
-export { clientForPod, collectionPath, createClient, isAlone, objectPath, type ClientOptions } from "./client.ts";
+export {
+  clientForPod,
+  collectionPath,
+  createClient,
+  errorOfResponse,
+  isAlone,
+  objectPath,
+  type ClientOptions,
+} from "./client.ts";
 export { discoverResources, type DiscoveredResource, type Discovery } from "./discovery.ts";
 export { createClientFromKubeconfig, loadKubeconfig, type HttpsTransportOptions, type LoadedKubeconfig } from "./io.ts";
 export {

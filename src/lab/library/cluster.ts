@@ -9,12 +9,14 @@ import { ageCachesWith } from "./cache-ageing.ts";
 import { DrivenTimeline } from "./driven-timeline.ts";
 import { millisecondsOf } from "./duration.ts";
 import type { Machine } from "./machine/machine.ts";
+import { observeRequests } from "./machine/messages.ts";
 import { NetworkError } from "./machine/network.ts";
 import { portOfUrl } from "./machine/routing.ts";
 import { reaches, settings } from "./machine/surroundings.ts";
 import { Machines, type MachinesOptions } from "./machines.ts";
 import { checkNodeOptions, nodesOf } from "./options.ts";
 import type { Platform } from "./platform.ts";
+import { openSocket } from "./socket.ts";
 import type { Cluster, ClusterClock, ClusterOptions, Duration, Fetch, NodeOptions } from "./types.ts";
 
 /** Resolves when all nodes take pods. */
@@ -49,6 +51,7 @@ class SimulatedCluster implements Cluster {
   readonly #platform: Platform;
   readonly #timeline: DrivenTimeline;
   readonly #machines: Machines;
+  readonly #onMessage: ClusterOptions["onMessage"];
   readonly #listeners = new AsyncDisposableStack();
 
   constructor(platform: Platform, options: ClusterOptions, more: Pick<MachinesOptions, "credentials" | "raftProfile">) {
@@ -59,6 +62,7 @@ class SimulatedCluster implements Cluster {
     const warned = new Set<string>();
     this.#platform = platform;
     this.#timeline = timeline;
+    this.#onMessage = options.onMessage;
     this.seed = options.seed ?? platform.randomSeed();
     this.clock = clockOf(timeline, startMs);
     this.client = createClient({ userAgent: "kubun", transport: (request) => this.fetch(request) });
@@ -69,6 +73,7 @@ class SimulatedCluster implements Cluster {
       random: new SeededRandom(this.seed),
       images: options.images,
       otherImages: options.otherImages,
+      onMessage: options.onMessage,
       outside: outside && { ...outside, send: (request) => timeline.hold(outside.send(request).then(buffered)) },
       onLog: onLog ?? (() => undefined),
       warn(message) {
@@ -113,6 +118,12 @@ class SimulatedCluster implements Cluster {
   readonly fetch: Fetch = async (input, init) => {
     const request = new Request((input instanceof Request ? input : new URL(input, apiUrl)) as unknown as string, init);
     return this.#send(request, request.headers.has("authorization") ? undefined : administrator);
+  };
+
+  readonly openSocket: Cluster["openSocket"] = async (path, options) => {
+    this.#timeline.ended.throwIfAborted();
+    const upgrade = (request: Request) => this.#machines.network.upgradeAtApi(request, administrator);
+    return openSocket(upgrade, new URL(path, apiUrl).href, options);
   };
 
   readonly visit: Fetch = async (input, init) => {
@@ -171,8 +182,7 @@ class SimulatedCluster implements Cluster {
     const listener = await listen(
       {
         handle: (request, user) => this.#send(request, user),
-        upgrade: async (request, user) =>
-          this.#machines.network.serverFor(undefined).server!.api.upgrade(request, user),
+        upgrade: (request, user) => this.#machines.network.upgradeAtApi(request, user),
       },
       port,
     );
@@ -192,7 +202,15 @@ class SimulatedCluster implements Cluster {
 
   async #send(request: Request, user: UserInfo | undefined): Promise<Response> {
     this.#timeline.ended.throwIfAborted();
-    return this.#machines.network.transportToApi(undefined, user)(request);
+    const { network } = this.#machines;
+    const send = network.transportToApi(undefined, user);
+    if (this.#onMessage === undefined) return send(request);
+    const client = { component: "user", node: "", username: user?.username } as const;
+    return observeRequests(
+      send,
+      { client, serverName: () => network.serverFor(undefined).name },
+      this.#onMessage,
+    )(request);
   }
 
   async #join(machines: readonly Machine[]): Promise<void> {

@@ -36,10 +36,8 @@ export class Machines {
 
   /** A leader that is cut off believes in its office for a moment. The one of the highest term counts. */
   get leader(): Machine | undefined {
-    const termOf = ({ server }: Machine) => server!.member.status().term;
-    return this.all
-      .filter(({ server }) => server?.member.status().role === "leader")
-      .sort((a, b) => termOf(b) - termOf(a))[0];
+    const termOf = ({ raft }: Machine) => raft!.term;
+    return this.all.filter(({ raft }) => raft?.role === "leader").sort((a, b) => termOf(b) - termOf(a))[0];
   }
 
   /** The machine is not started. All servers must be added before the first one starts. */

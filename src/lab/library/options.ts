@@ -10,6 +10,7 @@ const clusterKeys: readonly (keyof ClusterOptions)[] = [
   "startTime",
   "seed",
   "onLog",
+  "onMessage",
 ];
 const nodeKeys: readonly (keyof NodeOptions)[] = ["name", "labels", "cpus", "memoryBytes"];
 

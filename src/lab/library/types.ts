@@ -10,8 +10,8 @@ export interface ClusterOptions {
   readonly nodes?: number | readonly NodeOptions[];
   /** The first nodes are servers, which run Raft and the API server beside their pods. The default is 1. */
   readonly servers?: number;
-  /** The key is a reference as pods write it, or one without its tag, which then stands for all tags. */
-  readonly images?: Readonly<Record<string, Image>>;
+  /** The key is a reference as pods write it, or one without its tag, which then stands for all tags. `missing` cannot be pulled. */
+  readonly images?: Readonly<Record<string, Image | "missing">>;
   /**
    * Other images get a stand-in by default, which answers on every port until it is stopped. As an init container or in a
    * Job, it succeeds after a second. With `missing`, they cannot be pulled.
@@ -25,6 +25,36 @@ export interface ClusterOptions {
   readonly seed?: number;
   /** `onLog` gets the log of all components. By default, only warnings about what is not simulated go to the console. */
   readonly onLog?: (record: LogRecord) => void;
+  /** `onMessage` sees each message between the components. If it returns a promise, the message waits for that. */
+  readonly onMessage?: (message: Message) => void | Promise<void>;
+}
+
+/**
+ * A Message changes an object, or reports a change. Reads are left out. The verbs are:
+ * - `create`, `update`, `patch`, `delete` and `deletecollection` for a request to an API server;
+ * - `put` and `remove` for a write to the store, and `committed` for its answer;
+ * - `ADDED`, `MODIFIED` and `DELETED` for an event of a watch;
+ * - `start` and `stop` for a container of the named pod.
+ */
+export interface Message {
+  readonly from: Party;
+  readonly to: Party;
+  readonly verb: string;
+  /** The form is `pods`, or `pods/binding` for a subresource. */
+  readonly resource: string;
+  readonly namespace: string;
+  /** The name is empty in a request that creates an object. */
+  readonly name: string;
+  /** Only events have a version. */
+  readonly resourceVersion?: string | undefined;
+}
+
+export interface Party {
+  readonly component: "user" | "apiserver" | "store" | "controller" | "scheduler" | "kubelet" | "proxy" | "runtime";
+  /** `node` is empty for the user of the library. */
+  readonly node: string;
+  /** A request has the name under which its sender is known to the API server. */
+  readonly username?: string | undefined;
 }
 
 export interface NodeOptions {
@@ -56,6 +86,11 @@ export interface Cluster extends AsyncDisposable {
    * Rejects with a TypeError if no program listens there.
    */
   readonly visit: Fetch;
+  /**
+   * Opens a WebSocket to the API as the administrator, for exec, attach, logs and watches. `path` includes the query. Rejects
+   * with an ApiError if the server refuses it.
+   */
+  openSocket(path: string, options: { readonly protocol: string; readonly signal?: AbortSignal }): Promise<Socket>;
   readonly clock: ClusterClock;
   readonly nodes: readonly ClusterNode[];
   /** `leader` runs the controllers and the scheduler. It is undefined during an election. */
@@ -84,6 +119,14 @@ export interface Cluster extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
+export interface Socket {
+  /** The messages can be iterated once. They end with the connection. */
+  readonly messages: AsyncIterable<Uint8Array>;
+  /** Resolves when the server has taken the message, or the connection has ended. */
+  send(message: Uint8Array): Promise<void>;
+  close(): void;
+}
+
 export interface Listener {
   readonly url: string;
   /** The kubeconfig has the credentials of the administrator. Its file is removed when the cluster stops. */
@@ -109,6 +152,8 @@ export interface ClusterNode {
   readonly isServer: boolean;
   readonly isUp: boolean;
   readonly isCutOff: boolean;
+  /** A server that is up has a member of Raft. Its role is `leader`, `follower`, or that of a candidate. */
+  readonly raft: { readonly role: string; readonly term: number; readonly committedIndex: number } | undefined;
   /** The machine loses its power. Its volumes stay, and so does what its store has synced. */
   kill(): void;
   /** The machine boots, unless it is up. */
@@ -139,6 +184,8 @@ export interface Container {
   readonly signal: AbortSignal;
   /** Sends a request through the DNS and the Services of the node. Nothing leaves the cluster. */
   readonly fetch: Fetch;
+  /** Returns the address that the DNS of the cluster has for a name, as this pod searches it. */
+  lookup(host: string): string | undefined;
   now(): Date;
   /** Waits on the clock of the cluster. `Infinity` keeps the container running. */
   sleep(duration: Duration): Promise<void>;
@@ -146,11 +193,13 @@ export interface Container {
   /** Answers requests and probes. An error of the handler is logged, and gives the status 500. Throws if the port is taken. */
   serve(port: number | "any", handler: Handler): void;
   /** Answers `kubectl exec`, and probes and hooks of that type. Without a handler, every command exits with 127. */
-  onExec(handler: (command: readonly string[], stdin: string) => ExecResult): void;
+  onExec(handler: (command: readonly string[], stdin: string) => ExecResult | Promise<ExecResult>): void;
   /** After SIGTERM, the container exits with 0 when the handler has finished. Without a handler, it exits at once with 143. */
   onTerminate(handler: () => void | Promise<void>): void;
   /** Returns undefined for a missing file. Files outside of volumes last as long as the container. */
   readFile(path: string): string | undefined;
+  /** Returns the names of the files and folders in a folder, sorted. */
+  listFiles(path: string): readonly string[];
   /** Throws if the volume is read-only. */
   writeFile(path: string, text: string): void;
   /** Sets what metrics and autoscalers see from now on. A container that exceeds its limit of memory is killed. */

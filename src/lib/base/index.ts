@@ -13,6 +13,7 @@ export { concatBytes } from "./bytes.ts";
 export { Counts } from "./counts.ts";
 export { Connections } from "./connections.ts";
 export { crc32 } from "./crc32.ts";
+export { digestOf } from "./digest.ts";
 export { parseDuration } from "./duration.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
 export { formatConflicts, formats, type FormatTable, refuseNewerFormat } from "./formats.ts";

@@ -2,7 +2,7 @@
  * One end of a WebSocket (RFC 6455) on a byte stream, after the handshake. The next message is read only when the
  * iterator asks for it, and `send` waits until the byte stream has taken the message.
  */
-import { type ByteStream, concatBytes, createByteReader } from "#lib/base/index.ts";
+import { type ByteStream, concatBytes, createByteReader, digestOf } from "#lib/base/index.ts";
 import { closeCodes, controlBytesMax, encodeFrame, opcodes, readFrame, violation, WebSocketError } from "./frames.ts";
 
 export interface WebSocketConnection {
@@ -103,6 +103,5 @@ const acceptGuid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
 /** Returns the `Sec-WebSocket-Accept` that answers a `Sec-WebSocket-Key` (RFC 6455 §4.2.2). */
 export async function acceptKeyOf(key: string): Promise<string> {
-  const digest = await crypto.subtle.digest("SHA-1", new TextEncoder().encode(key + acceptGuid));
-  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+  return (await digestOf("SHA-1", key + acceptGuid)).toBase64();
 }

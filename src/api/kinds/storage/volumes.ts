@@ -1,4 +1,5 @@
 /** What controllers, kubelets and the API server must agree on about persistent volumes. */
+import { digestOf } from "#lib/base/index.ts";
 import { parseQuantity, quantityValue } from "../../meta/quantity.ts";
 import type { CSIPersistentVolumeSource, PersistentVolume, PersistentVolumeClaim } from "../../types/core.v1.ts";
 import type { CSIDriver } from "../../types/storage.v1.ts";
@@ -28,5 +29,4 @@ export const attachmentName = async ({ driver, volumeHandle }: CsiVolume, nodeNa
   `csi-${await csiDigest(volumeHandle + driver + nodeName)}`;
 
 /** Returns SHA-256 as hexadecimal digits, as in the names and paths of CSI volumes. */
-export const csiDigest = async (text: string): Promise<string> =>
-  new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text))).toHex();
+export const csiDigest = async (text: string): Promise<string> => (await digestOf("SHA-256", text)).toHex();

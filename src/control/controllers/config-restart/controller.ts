@@ -2,7 +2,7 @@
 import { type Client, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import { canonicalJson, formatMicroTime, keyOf, type KubeObject, rolloutSetting } from "#api/index.ts";
 import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
-import { equalJson } from "#lib/base/index.ts";
+import { equalJson, digestOf } from "#lib/base/index.ts";
 import { type ControllerDescriptor, defineController, eventPermission, watch } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 import { checksumsAnnotation, compareChecksums, parseChecksums, sourcesOf } from "./plan.ts";
@@ -80,9 +80,6 @@ async function checksumOf(client: Client, { metadata }: Workload, source: string
   if (found === undefined) return undefined;
   const { data, binaryData } = found as ConfigMap;
   const salt = kind === "Secret" ? found.metadata.uid : "";
-  const digest = await crypto.subtle.digest(
-    "SHA-256",
-    new TextEncoder().encode(canonicalJson([salt, data, binaryData])),
-  );
-  return new DataView(digest).getUint32(0).toString(16);
+  const digest = await digestOf("SHA-256", canonicalJson([salt, data, binaryData]));
+  return new DataView(digest.buffer).getUint32(0).toString(16);
 }

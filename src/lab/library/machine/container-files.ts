@@ -5,7 +5,10 @@ import type { MemoryHost } from "#node/kubelet/index.ts";
 import type { ContainerConfig } from "#node/runtime/index.ts";
 import type { Container } from "../types.ts";
 
-export function containerFiles(host: MemoryHost, config: ContainerConfig): Pick<Container, "readFile" | "writeFile"> {
+export function containerFiles(
+  host: MemoryHost,
+  config: ContainerConfig,
+): Pick<Container, "readFile" | "listFiles" | "writeFile"> {
   const own = new Map<string, string>();
   const mounts = config.mounts
     .map((mount) => ({ ...mount, containerPath: resolve("/", mount.containerPath) }))
@@ -19,6 +22,19 @@ export function containerFiles(host: MemoryHost, config: ContainerConfig): Pick<
     readFile(given) {
       const { mount, path } = locate(given);
       return mount ? (host.files.get(path) ?? readProjected(host, path)) : own.get(path);
+    },
+    listFiles(given) {
+      const { mount, path } = locate(given);
+      const projected = () =>
+        host.volumes.entries().flatMap(([folder, files]) => files.map((each) => `${folder}/${each.path}`));
+      const paths = mount
+        ? [...host.files.keys(), ...projected()]
+        : [...own.keys(), ...mounts.map((each) => each.containerPath)];
+      const prefix = path.replace(/\/?$/, "/");
+      const names = paths
+        .filter((each) => each.startsWith(prefix))
+        .map((each) => each.slice(prefix.length).split("/")[0]!);
+      return [...new Set(names)].sort();
     },
     writeFile(given, text) {
       const { mount, path } = locate(given);

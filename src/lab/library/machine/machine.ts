@@ -7,9 +7,10 @@ import { addressAt, cidrOf } from "#lib/base/index.ts";
 import { createMemoryHost, type Kubelet } from "#node/kubelet/index.ts";
 import { FaultyDisk } from "#store/member/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
-import type { Handler, NodeOptions } from "../types.ts";
+import type { Handler, NodeOptions, Party } from "../types.ts";
 import type { Boot } from "./boot.ts";
 import { createSimulatedKubelet } from "./kubelet.ts";
+import { observeRequests, type Parties } from "./messages.ts";
 import type { Network } from "./network.ts";
 import { Programs } from "./programs.ts";
 import { NodeRouting } from "./routing.ts";
@@ -32,6 +33,14 @@ interface Run {
 
 /** An agent that has failed to start tries again after this time, as its unit of systemd does. */
 const restartMs = 1_000;
+
+/** The keys are user agents. */
+const components: Readonly<Record<string, Party["component"]>> = {
+  "kube-controller-manager": "controller",
+  "kube-scheduler": "scheduler",
+  "kube-proxy": "proxy",
+  kubelet: "kubelet",
+};
 
 export class Machine implements Peer {
   readonly id: number;
@@ -66,6 +75,7 @@ export class Machine implements Peer {
       world,
       images: surroundings.images,
       otherImages: surroundings.otherImages,
+      onMessage: surroundings.onMessage,
       host: this.#host,
       node: this,
       podCidr: () => this.routing?.nodes.get(this.name)?.spec?.podCIDR,
@@ -84,6 +94,11 @@ export class Machine implements Peer {
 
   get server(): Server | undefined {
     return this.#run?.server;
+  }
+
+  get raft(): Peer["raft"] {
+    const status = this.server?.member.status();
+    return status && { role: status.role, term: status.term, committedIndex: status.committedIndex };
   }
 
   get kubelet(): Peer["kubelet"] {
@@ -171,7 +186,7 @@ export class Machine implements Peer {
         "kubelet",
       ),
       host: this.#host,
-      runtime: whileAlive(process, this.#programs.runtime),
+      runtime: this.#programs.observed(whileAlive(process, this.#programs.runtime)),
     });
     await run.kubelet.start();
   }
@@ -180,11 +195,21 @@ export class Machine implements Peer {
     const send: Transport = server
       ? (request) => server.api.handle(request, user, leaderKey)
       : this.#network.transportToApi(this, user);
-    return createClient({
-      userAgent,
-      transport: (request) => (process.isDead ? never() : send(request)),
-      batches: leaderKey && ((callback) => void process.after(0, callback)),
-    });
+    const transport: Transport = (request) => (process.isDead ? never() : send(request));
+    const { onMessage } = this.#surroundings;
+    if (onMessage === undefined)
+      return createClient({
+        userAgent,
+        transport,
+        batches: leaderKey && ((callback) => void process.after(0, callback)),
+      });
+    // Without batches, each write is a message of its own.
+    const parties: Parties = {
+      client: { component: components[userAgent]!, node: this.name, username: user.username },
+      serverName: () => (server ? this : this.#network.serverFor(this)).name,
+    };
+    const observed = observeRequests(transport, parties, onMessage);
+    return createClient({ userAgent, transport: (request) => (process.isDead ? never() : observed(request)) });
   }
 
   #newProcess(name: string): SimProcess {

@@ -1,6 +1,6 @@
 /** The requests between machines. They take no time, and break with the machines and links that they use. */
 import type { Transport } from "#api/client/index.ts";
-import type { UserInfo } from "#apiserver/index.ts";
+import type { Tunnel, UserInfo } from "#apiserver/index.ts";
 import { joinHostPort, untilAborted } from "#lib/base/index.ts";
 import type { Handler } from "../types.ts";
 import { type Peer, reaches, type Surroundings } from "./surroundings.ts";
@@ -50,6 +50,17 @@ export class Network {
       const to = this.serverFor(from);
       return this.#carry(request, to.server!.api.handle(request, user), () => this.#serversOf(from).includes(to));
     };
+  }
+
+  /** Sends a request that switches protocols, from the user of the library. The stream breaks with its server. */
+  async upgradeAtApi(request: Request, user: UserInfo | undefined): Promise<Response | Tunnel> {
+    const to = this.serverFor(undefined);
+    const { server } = to;
+    const answer = await server!.api.upgrade(request, user);
+    if (answer instanceof Response) return answer;
+    const { readable, writable } = answer.stream;
+    const isIntact = () => to.server === server && reaches(undefined, to);
+    return { ...answer, stream: { readable: this.#carryStream(readable, isIntact), writable } };
   }
 
   /** Returns the program at an address of a machine or a pod. Throws a NetworkError if `from` cannot connect to it. */

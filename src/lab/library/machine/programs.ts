@@ -6,6 +6,7 @@ import {
   type ContainerConfig,
   type ContainerScript,
   createSimulatedRuntime,
+  type Runtime,
   type ScriptedProcess,
   type SandboxConfig,
   type SimulatedRuntime,
@@ -13,11 +14,12 @@ import {
 import { millisecondsOf } from "../duration.ts";
 import type { ClusterOptions, Container, Handler, Image } from "../types.ts";
 import { containerFiles } from "./container-files.ts";
+import { replacing } from "./messages.ts";
 import { NetworkError } from "./network.ts";
 import { type NodeRouting, portOfUrl } from "./routing.ts";
 import { never } from "./surroundings.ts";
 
-export interface ProgramsOptions extends Pick<ClusterOptions, "images" | "otherImages"> {
+export interface ProgramsOptions extends Pick<ClusterOptions, "images" | "otherImages" | "onMessage"> {
   readonly world: World;
   readonly host: MemoryHost;
   readonly node: { readonly name: string; readonly address: string };
@@ -46,6 +48,7 @@ export class Programs {
   readonly #options: ProgramsOptions;
   /** The key is `address:port`. Only the port `any` can have several listeners. */
   readonly #listeners = new Map<string, Set<Handler>>();
+  readonly #sandboxes = new WeakMap<ContainerConfig, SandboxConfig>();
 
   constructor(options: ProgramsOptions) {
     this.#options = options;
@@ -61,11 +64,26 @@ export class Programs {
     return this.#listeners.get(joinHostPort(address, port))?.values().next().value;
   }
 
+  /** Shows the starts and stops of containers to `onMessage`. */
+  observed(runtime: Runtime): Runtime {
+    const { onMessage, node } = this.#options;
+    if (onMessage === undefined) return runtime;
+    const announce = async (verb: string, id: string) => {
+      const { podNamespace: namespace, podName: name } = this.#sandboxes.get(this.runtime.configOf(id))!;
+      const from = { component: "kubelet", node: node.name } as const;
+      await onMessage({ from, to: { ...from, component: "runtime" }, verb, resource: "pods", namespace, name });
+    };
+    return replacing(runtime, {
+      startContainer: (id) => announce("start", id).then(() => runtime.startContainer(id)),
+      stopContainer: (id, graceSeconds) => announce("stop", id).then(() => runtime.stopContainer(id, graceSeconds)),
+    });
+  }
+
   #imageOf(reference: string): Image | undefined {
     const { images = {}, otherImages = this.#standIn } = this.#options;
     const name = reference.replace(/(:[^/@]*)?(@.*)?$/, "");
-    const found = (getKey(images, reference) ?? getKey(images, name)) as Image | undefined;
-    return found ?? (otherImages === "missing" ? undefined : otherImages);
+    const found = (getKey(images, reference) ?? getKey(images, name) ?? otherImages) as Image | "missing";
+    return found === "missing" ? undefined : found;
   }
 
   readonly #standIn: Image = async (container) => {
@@ -86,8 +104,13 @@ export class Programs {
       exec: ([name]) => ({ exitCode: 127, stderr: `${name}: not found\n` }),
       isServing: false,
     };
+    this.#sandboxes.set(config, sandbox);
     return {
-      exec: (command, stdin) => handlers.exec(command, stdin),
+      exec: (command, stdin) =>
+        Promise.try(handlers.exec, command, stdin).catch((error: unknown) => ({
+          exitCode: 1,
+          stderr: `${errorMessage(error)}\n`,
+        })),
       run: (process) => {
         const ending = new AbortController();
         const container = this.#containerOf({ config, sandbox, process, handlers, signal: ending.signal });
@@ -140,10 +163,14 @@ export class Programs {
       signal,
       log,
       readFile: files.readFile,
+      listFiles: files.listFiles,
+      lookup: (name) => this.#options.routing()?.resolve(name, sandbox.dns.searches),
       writeFile: whileAlive(files.writeFile),
       now: () => new Date(world.clock.now()),
       exit: (code) => process.exit(code),
-      onExec: (handler) => void (handlers.exec = handler),
+      onExec(handler) {
+        handlers.exec = (...values) => untilAborted(Promise.try(handler, ...values), signal);
+      },
       onTerminate: (handler) => void (handlers.terminate = handler),
       sleep: (duration) =>
         new Promise((resolve) => {

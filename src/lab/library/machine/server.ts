@@ -28,6 +28,7 @@ import {
 import { type Disk, type Member, openMember, type PeerTransport } from "#store/member/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { Boot } from "./boot.ts";
+import { observeWrites } from "./messages.ts";
 import { kubeletConnector, outboundTransport } from "./outbound.ts";
 import { type Peer, reaches, settings } from "./surroundings.ts";
 
@@ -94,7 +95,8 @@ const register = (machine: Peer, { storage }: Member) =>
 
 function serveApi(boot: Boot, member: Member): Promise<ApiServer> {
   const { world, machine, surroundings } = boot;
-  const { storage } = member;
+  const { onMessage } = surroundings;
+  const storage = onMessage ? observeWrites(member.storage, machine.name, onMessage) : member.storage;
   const { clusterDomain: domain } = settings;
   return createApiServer({
     world,

@@ -19,7 +19,7 @@ export const settings = {
   nodePorts: { first: 30_000, last: 32_767 },
 };
 
-export interface Surroundings extends Pick<ClusterOptions, "images" | "otherImages"> {
+export interface Surroundings extends Pick<ClusterOptions, "images" | "otherImages" | "onMessage"> {
   readonly timeline: Timeline;
   readonly startMs: number;
   readonly random: SeededRandom;

@@ -1,7 +1,8 @@
 /** The entry of the package for pages and their workers. */
 import { startClusterOn } from "../cluster.ts";
-import type { Credentials, Platform } from "../platform.ts";
+import type { Platform } from "../platform.ts";
 import type { Cluster, ClusterOptions } from "../types.ts";
+import { createTokenKeys } from "./token-keys.ts";
 import { webParts } from "./web-parts.ts";
 
 export * from "../public.ts";
@@ -16,21 +17,9 @@ port1.start();
 
 const platform: Platform = {
   ...webParts,
-  createCredentials,
+  createCredentials: async () => ({ rootCa: "", tokenKeys: createTokenKeys() }),
   nextTurn(callback) {
     waiting.push(callback);
     port2.postMessage(undefined);
   },
 };
-
-async function createCredentials(): Promise<Credentials> {
-  const { subtle } = crypto;
-  if (subtle === undefined) throw new Error("a cluster needs WebCrypto; serve the page with HTTPS, or from localhost");
-  const { privateKey, publicKey } = await subtle.generateKey({ name: "ECDSA", namedCurve: "P-256" }, true, ["sign"]);
-  const privateKeyPem = pemOf("PRIVATE KEY", await subtle.exportKey("pkcs8", privateKey));
-  const publicKeyPem = pemOf("PUBLIC KEY", await subtle.exportKey("spki", publicKey));
-  return { rootCa: "", tokenKeys: { privateKeyPem, publicKeyPem } };
-}
-
-const pemOf = (label: string, der: ArrayBuffer): string =>
-  `-----BEGIN ${label}-----\n${new Uint8Array(der).toBase64()}\n-----END ${label}-----\n`;

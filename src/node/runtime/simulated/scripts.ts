@@ -51,7 +51,7 @@ export interface ContainerScript {
   /** The container uses this much while it runs. By default it uses nothing. */
   readonly usage?: { readonly cpus: number; readonly memoryBytes: number };
   /** Answers exec. The default is exit code 0, no output. */
-  readonly exec?: (command: readonly string[], stdin: string) => ExecAnswer;
+  readonly exec?: (command: readonly string[], stdin: string) => ExecAnswer | Promise<ExecAnswer>;
   /** The function of a port answers `dial`. Other ports refuse the connection. */
   readonly listen?: Readonly<Record<number, (request: Uint8Array) => Uint8Array>>;
 }

@@ -10,7 +10,7 @@ const newline = Uint8Array.of(10);
 export function simulatedProcess(
   clock: Clock,
   hasInput: boolean,
-  answer: (stdin: string) => ExecAnswer,
+  answer: (stdin: string) => ExecAnswer | Promise<ExecAnswer>,
 ): ProcessSession {
   const stdout = new TransformStream<Uint8Array, Uint8Array>();
   const stderr = new TransformStream<Uint8Array, Uint8Array>();
@@ -18,10 +18,7 @@ export function simulatedProcess(
   let stdin = "";
   let isStarted = false;
   let isClosed = false;
-  const run = () => {
-    if (isStarted) return;
-    isStarted = true;
-    const { exitCode, stdout: out = "", stderr: errors = "", delayMs = 0 } = answer(stdin);
+  const finish = ({ exitCode, stdout: out = "", stderr: errors = "", delayMs = 0 }: ExecAnswer) => {
     const end = () => {
       if (isClosed) return;
       void writeAll(stdout.writable, out);
@@ -30,6 +27,13 @@ export function simulatedProcess(
     };
     if (delayMs > 0) clock.after(delayMs, end);
     else end();
+  };
+  const run = () => {
+    if (isStarted) return;
+    isStarted = true;
+    const answered = answer(stdin);
+    if (answered instanceof Promise) void answered.then(finish);
+    else finish(answered);
   };
   if (!hasInput) run();
   return {

@@ -1,0 +1,1 @@
+export { startCluster } from "./platforms/browser.ts";

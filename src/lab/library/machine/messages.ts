@@ -1,0 +1,89 @@
+/** Shows the messages between components to `onMessage`, and holds each one as long as that wants. */
+import type { Transport } from "#api/client/index.ts";
+import type { LocalEvent } from "#api/index.ts";
+import { registryPrefix, requestInfo } from "#apiserver/index.ts";
+import type { Op, Storage } from "#store/mvcc/index.ts";
+import type { ClusterOptions, Message, Party } from "../types.ts";
+
+type OnMessage = NonNullable<ClusterOptions["onMessage"]>;
+
+export interface Parties {
+  readonly client: Party;
+  /** Returns the node of the API server that the client uses now. */
+  readonly serverName: () => string;
+}
+
+export function observeRequests(send: Transport, { client, serverName }: Parties, onMessage: OnMessage): Transport {
+  return async (request) => {
+    const info = requestInfo(request.method, new URL(request.url));
+    if (info?.type !== "resource" || info.verb === "get" || info.verb === "list") return send(request);
+    const { verb, namespace, name, subresource } = info;
+    const resource = subresource ? `${info.resource}/${subresource}` : info.resource;
+    const server: Party = { component: "apiserver", node: serverName() };
+    if (verb !== "watch") {
+      await onMessage({ from: client, to: server, verb, resource, namespace, name });
+      return send(request);
+    }
+    const response = await send(request);
+    if (!response.ok || !response.body) return response;
+    const onEvent = ({ type, object: { metadata } }: LocalEvent) => {
+      if (type === "BOOKMARK" || type === "ERROR") return undefined;
+      const { namespace = "", name = "", resourceVersion } = metadata;
+      return onMessage({ from: server, to: client, verb: type, resource, namespace, name, resourceVersion });
+    };
+    return new Response(observeEvents(response.body, onEvent), response);
+  };
+}
+
+/** Components get their events as objects. The user of the library gets bytes, which pass unseen. */
+function observeEvents(body: ReadableStream, onEvent: (event: LocalEvent) => unknown): ReadableStream {
+  return body.pipeThrough(
+    new TransformStream<Uint8Array | readonly LocalEvent[]>({
+      async transform(chunk, controller) {
+        if (chunk instanceof Uint8Array) return controller.enqueue(chunk);
+        for (const event of chunk) {
+          await onEvent(event);
+          controller.enqueue([event]);
+        }
+      },
+    }),
+  );
+}
+
+export function observeWrites(storage: Storage, node: string, onMessage: OnMessage): Storage {
+  const server: Party = { component: "apiserver", node };
+  const store: Party = { component: "store", node };
+  return replacing(storage, {
+    async txn(request) {
+      const writes = request.success.flatMap(writesOf);
+      for (const write of writes) await onMessage({ from: server, to: store, ...write });
+      const response = await storage.txn(request);
+      if (response.succeeded)
+        for (const write of writes) void onMessage({ from: store, to: server, ...write, verb: "committed" });
+      return response;
+    },
+  });
+}
+
+/** Keys have the form `/registry/[GROUP/]RESOURCE/[NAMESPACE/]NAME`. */
+function writesOf(operation: Op): Pick<Message, "verb" | "resource" | "namespace" | "name">[] {
+  if (operation.type === "txn") return operation.success.flatMap(writesOf);
+  if (operation.type === "range" || !operation.key.startsWith(registryPrefix)) return [];
+  const segments = operation.key.slice(registryPrefix.length).split("/");
+  if (isGroup(segments[0]!)) segments.shift();
+  const verb = operation.type === "put" ? "put" : "remove";
+  return [{ verb, resource: segments[0]!, namespace: segments.length > 2 ? segments[1]! : "", name: segments.at(-1)! }];
+}
+
+const isGroup = (segment: string): boolean =>
+  segment.includes(".") || ["apps", "batch", "autoscaling", "policy"].includes(segment);
+
+/** Returns an object that behaves as `target`, but for these methods. */
+export function replacing<T extends object>(target: T, methods: Partial<T>): T {
+  return new Proxy(target, {
+    get(_, name) {
+      const value: unknown = Reflect.get(methods, name) ?? Reflect.get(target, name);
+      return typeof value === "function" ? value.bind(target) : value;
+    },
+  });
+}
