@@ -1,7 +1,7 @@
 /** Bundles src/dashboard for browsers. scripts/sites.ts puts the result into the binary. */
 import { basename, dirname, resolve } from "node:path";
 import type { BuildConfig, BunPlugin } from "bun";
-import { logoSvg } from "#dashboard/model/logo.ts";
+import { logoUrl } from "#dashboard/model/logo.ts";
 import type { Site } from "#lib/sites/index.ts";
 
 const sources = resolve(import.meta.dir, "../src");
@@ -94,7 +94,7 @@ function indexPage([script, ...chunks]: readonly string[], styles: string): stri
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>kubun</title>
-<link rel="icon" href="data:image/svg+xml,${encodeURIComponent(logoSvg)}">
+<link rel="icon" href="${logoUrl}">
 <link rel="stylesheet" href="${assets}${styles}">
 ${chunks.map((name) => `<link rel="modulepreload" href="${assets}${name}">\n`).join("")}<script type="module" src="${assets}${script}"></script>
 <div id="app"></div>

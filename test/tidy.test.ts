@@ -286,7 +286,7 @@ const filesWithIo: readonly string[] = [
   "lab/library/platforms/**",
   "lab/sim/{run,simulate}.ts",
   "lib/acme/dns-update.ts",
-  "lib/base/{crc32,io,private-file,proxy-option,reopen-listener}.ts",
+  "lib/base/{crc32,io,private-file,proxy-option,quiet-world,reopen-listener}.ts",
   "lib/grpc/sockets/**",
   "lib/http/gzip.ts",
   "lib/http/sockets/**",

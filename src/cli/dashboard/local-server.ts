@@ -35,7 +35,7 @@ interface Relay {
 
 /** Other names can be those of an attacker whose DNS server answers with 127.0.0.1. */
 const ownHosts = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
-const publicPaths = /^\/(ui|docs)(\/|$)/;
+const publicPaths = /^\/(ui|docs|play)(\/|$)/;
 const forwardedHeaders = ["accept", "content-type", "if-none-match", "user-agent"];
 /** `fetch` has decompressed the body. Cookies would reach all other servers on 127.0.0.1. */
 const droppedHeaders = ["content-encoding", "content-length", "transfer-encoding", "connection", "set-cookie"];

@@ -48,6 +48,7 @@ export const english = {
   localVolumes: "Local volumes",
   allKinds: "All kinds",
   documentation: "Documentation",
+  playground: "Playground",
   allNamespaces: "All namespaces",
   language: "Language",
   lightTheme: "Light colours",

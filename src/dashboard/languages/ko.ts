@@ -405,6 +405,7 @@ export const korean: Texts = {
   localVolumes: "로컬 볼륨",
   allKinds: "모든 리소스",
   documentation: "문서",
+  playground: "플레이그라운드",
   allNamespaces: "모든 네임스페이스",
   language: "언어",
   lightTheme: "밝은 테마",

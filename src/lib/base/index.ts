@@ -31,6 +31,7 @@ export * from "./process-usage.ts";
 export { freezeShared, shared, type DeepReadonly } from "./readonly.ts";
 export { mapValues } from "./map-values.ts";
 export { type ListenAddress, reopenListener } from "./reopen-listener.ts";
+export { quietWorld } from "./quiet-world.ts";
 export { repeat } from "./repeat.ts";
 export { firstIndexes, repeatsIn } from "./repeats.ts";
 export { canonicalDomain, parseResolvConf } from "./resolv-conf.ts";

@@ -19,13 +19,16 @@ interface EditorProps {
   readonly onChange?: ((text: string) => void) | undefined;
   /** `onSubmit` is called at Ctrl+Enter and Ctrl+S. */
   readonly onSubmit: () => void;
+  /** A text that is not YAML has this name, and gets no colours and no assistance. */
+  readonly plainName?: string | undefined;
 }
 
 export function Editor(props: EditorProps) {
   const latest = useRef(props);
   latest.current = props;
+  const { plainName } = props;
   const isWritable = props.onChange !== undefined;
-  const { holder, view } = useView(props.text, "YAML", [isWritable], () => {
+  const { holder, view } = useView(props.text, plainName ?? "YAML", [isWritable, plainName], () => {
     const submit = () => (latest.current.onSubmit(), true);
     const own = [
       { key: "Mod-Enter", run: submit },
@@ -39,7 +42,8 @@ export function Editor(props: EditorProps) {
       EditorState.readOnly.of(!isWritable),
       // Tab does not indent, so the keyboard can leave the editor. Ctrl+] does.
       keymap.of([...own, ...defaultKeymap, ...historyKeymap, ...searchKeymap, ...lintKeymap]),
-      isWritable ? [assistance(), lintGutter()] : [],
+      plainName ? [] : yaml(),
+      isWritable && !plainName ? [assistance(), lintGutter()] : [],
       EditorView.updateListener.of(({ docChanged, state }) => {
         if (docChanged && state.doc.toString() !== latest.current.text) latest.current.onChange?.(state.doc.toString());
       }),
@@ -64,6 +68,7 @@ function smallestChange(before: string, after: string) {
 
 export function Difference({ before, after }: { readonly before: string; readonly after: string }) {
   const { holder } = useView(after, t.differences, [before, after], () => [
+    yaml(),
     EditorState.readOnly.of(true),
     EditorState.phrases.of({ "$ unchanged lines": t.unchangedLines }),
     unifiedMergeView({
@@ -83,7 +88,6 @@ function useView(doc: string, label: string, inputs: readonly unknown[], extensi
     const shared = [
       lineNumbers(),
       EditorView.lineWrapping,
-      yaml(),
       syntaxHighlighting(classHighlighter),
       EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
     ];

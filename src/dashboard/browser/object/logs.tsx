@@ -5,7 +5,7 @@ import { highlighted, type LogLine, type LogSource, logSources, withLines } from
 import { known } from "../../model/resources.ts";
 import { Button, Empty, Failure, Filter, Loading, Notice, Select } from "../components/basics.tsx";
 import { useWindow } from "../components/window.ts";
-import { clock } from "../state/clock.ts";
+import { saveFile } from "../state/save-file.ts";
 import { type Selection, useObjects } from "../state/lists.ts";
 import { route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
@@ -132,7 +132,8 @@ function Line({
 }
 
 function download(name: string, lines: readonly LogLine[]): void {
-  const href = URL.createObjectURL(new Blob(lines.map(({ time, source, text }) => `${time} ${source} ${text}\n`)));
-  Object.assign(document.createElement("a"), { href, download: name }).click();
-  clock.after(10_000, () => URL.revokeObjectURL(href));
+  saveFile(
+    name,
+    lines.map(({ time, source, text }) => `${time} ${source} ${text}\n`),
+  );
 }

@@ -8,6 +8,7 @@ import { formatRoute, type ObjectPlace, type TabName } from "../../model/routes.
 import { Age, Card, chips, Empty, Facts, Failure, lazy, Loading, ObjectLink, Page } from "../components/basics.tsx";
 import { Icon } from "../components/icon.tsx";
 import { EventList } from "../components/object-tables.tsx";
+import { host } from "../state/host.ts";
 import { useObjects } from "../state/lists.ts";
 import { hrefOf, isPast, listOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
@@ -16,7 +17,7 @@ import { Logs } from "./logs.tsx";
 import type { ViewProps } from "./view.ts";
 import { tabsOf, viewOf } from "./views.ts";
 
-const Terminal = lazy(async () => (await import("./terminal.tsx")).Terminal);
+const Terminal = lazy(() => host.loadTerminal());
 const Edit = lazy(async () => (await import("../editor/edit.tsx")).Edit);
 const History = lazy(async () => (await import("../editor/history.tsx")).History);
 

@@ -3,7 +3,7 @@ import { createClient, type Transport } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { explainPod, type PodExplanation, takeSnapshot } from "#control/scheduler/index.ts";
-import { errorMessage, type Logger, type World } from "#lib/base/index.ts";
+import { errorMessage, quietWorld } from "#lib/base/index.ts";
 import { clock } from "../state/clock.ts";
 
 export interface PlacementQuestion {
@@ -13,17 +13,7 @@ export interface PlacementQuestion {
 
 export type PlacementAnswer = PodExplanation | { readonly error: string };
 
-const ignore = () => undefined;
-const log: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, with: () => log };
-const world: World = {
-  clock,
-  log,
-  random: {
-    float: Math.random,
-    bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
-    uuid: () => crypto.randomUUID(),
-  },
-};
+const world = quietWorld(clock);
 
 addEventListener("message", ({ data }: MessageEvent<PlacementQuestion>) => {
   explain(data).then(answer, (error: unknown) => answer({ error: errorMessage(error) }));
@@ -36,7 +26,7 @@ async function explain({ pod, token }: PlacementQuestion): Promise<PodExplanatio
   const failure = Promise.withResolvers<never>();
   const transport: Transport = async (request) => {
     // A snapshot needs no changes, and watches would take all connections of the browser.
-    if (new URL(request.url).searchParams.has("watch")) return new Promise(ignore);
+    if (new URL(request.url).searchParams.has("watch")) return new Promise(() => undefined);
     const headers = { accept: request.headers.get("accept")!, ...(token ? { authorization: `Bearer ${token}` } : {}) };
     try {
       const response = await fetch(request.url, { headers, cache: "no-store", redirect: "error" });

@@ -1,21 +1,19 @@
 /** Why a pod is pending, node by node. A worker runs the scheduler's own code, as `agent plan` does. */
 import { useState } from "preact/hooks";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { NodeExplanation, PodExplanation } from "#control/scheduler/index.ts";
+import type { NodeExplanation } from "#control/scheduler/index.ts";
 import { Button, Card, Failure, Loading, ObjectLink, Status } from "../components/basics.tsx";
-import { token } from "../state/api.ts";
+import { host } from "../state/host.ts";
 import { useLoaded } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
-import type { PlacementAnswer, PlacementQuestion } from "./placement-worker.ts";
-
-/** The build sets this constant. */
-declare const PLACEMENT_WORKER: string;
 
 const nodesMax = 100;
 
 export function Placement({ pod }: { readonly pod: Pod }) {
   const [round, setRound] = useState(0);
-  const { value, error } = useLoaded(`${pod.metadata.resourceVersion} ${round}`, (ended) => explain(pod, ended));
+  const { value, error } = useLoaded(`${pod.metadata.resourceVersion} ${round}`, (ended) =>
+    host.explainPod(pod, ended),
+  );
   return (
     <Card
       title={t.nodeByNode}
@@ -53,15 +51,4 @@ function NodeEntry({ node, failures }: NodeExplanation) {
       </div>
     </li>
   );
-}
-
-function explain(pod: Pod, ended: AbortSignal): Promise<PodExplanation> {
-  const worker = new Worker(PLACEMENT_WORKER, { type: "module" });
-  return new Promise<PodExplanation>((resolve, reject) => {
-    ended.addEventListener("abort", () => reject(ended.reason));
-    worker.onerror = () => reject(new Error(t.partMissing));
-    worker.onmessage = ({ data }: MessageEvent<PlacementAnswer>) =>
-      "error" in data ? reject(new Error(data.error)) : resolve(data);
-    worker.postMessage({ pod, token: token.peek() } satisfies PlacementQuestion);
-  }).finally(() => worker.terminate());
 }

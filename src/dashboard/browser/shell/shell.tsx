@@ -1,22 +1,22 @@
 /** What surrounds every page: the menu, the bar at the top, and the keys that work everywhere. */
+import type { ComponentChildren } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { known } from "../../model/resources.ts";
 import { formatRoute, isNamespace, type Place } from "../../model/routes.ts";
 import { Button, Failure, Notice, type Parent, Select } from "../components/basics.tsx";
 import { Messages, Questions } from "../components/dialogs.tsx";
 import { Icon, Logo } from "../components/icon.tsx";
-import { Preferences } from "../components/preferences.tsx";
 import { PageAt } from "../pages/page-at.tsx";
 import { discover } from "../state/discovery.ts";
 import { isInterrupted, useObjects } from "../state/lists.ts";
 import { adjust, go, hrefOf, isPast, namespace, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { signOut } from "../state/session.ts";
 import { menu } from "./destinations.ts";
 import { Palette } from "./palette.tsx";
 import { TimeBar } from "./time-bar.tsx";
 
-export function Shell({ user }: { readonly user: string }) {
+/** `account` is the end of the menu. */
+export function Shell({ account }: { readonly account?: ComponentChildren }) {
   const { place } = route.value;
   const page = pageKey(place);
   const [isSearching, setSearching] = useState(false);
@@ -71,7 +71,7 @@ export function Shell({ user }: { readonly user: string }) {
           <span class="wordy">{t.deploy}</span>
         </Button>
       </header>
-      <Menu user={user} />
+      <Menu>{account}</Menu>
       {hasTimeBar && <TimeBar onClose={closeTimeBar} />}
       <main id="main" ref={main} tabIndex={-1}>
         {isInterrupted.value && <Notice tone="busy">{t.interrupted}</Notice>}
@@ -114,7 +114,7 @@ function useKeys(search: () => void): void {
   }, []);
 }
 
-function Menu({ user }: { readonly user: string }) {
+function Menu({ children }: Parent) {
   const { place } = route.value;
   const section = pageKey(sectionOf(place));
   return (
@@ -131,20 +131,7 @@ function Menu({ user }: { readonly user: string }) {
           ))}
         </ul>
       ))}
-      <div class="menu-end">
-        <a href="/docs/" target="_blank" rel="noopener">
-          <Icon name="docs" />
-          {t.documentation}
-        </a>
-        <div class="user" title={user}>
-          <span class="hidden">{t.signedInAs} </span>
-          {user}
-        </div>
-        <div class="actions">
-          <Preferences />
-          <Button look="quiet" icon="signOut" label={t.signOut} onClick={signOut} />
-        </div>
-      </div>
+      {children}
     </nav>
   );
 }

@@ -1,11 +1,12 @@
 /** Requests to the API server. Each carries the user's token; there are no cookies. */
 import { signal } from "@preact/signals";
-import { ApiError, type KubeList, type KubeObject, tokenProtocol } from "#api/index.ts";
+import { ApiError, type KubeList, type KubeObject } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
 import type { Patch } from "../../model/changes.ts";
 import { warningsIn } from "../../model/format.ts";
 import { followServerTime } from "./clock.ts";
+import { host, type SocketOptions } from "./host.ts";
 import { tell } from "./messages.ts";
 
 /**
@@ -32,14 +33,11 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   const headers = new Headers({ accept });
   if (token.peek() !== "") headers.set("authorization", `Bearer ${token.peek()}`);
   if (body !== undefined) headers.set("content-type", contentType);
-  const response = await fetch(path, {
+  const response = await host.fetch(path, {
     method,
     headers,
     body: JSON.stringify(body),
     signal: options.signal ?? null,
-    // Answers must not reach the disk, and a redirect must not take the token elsewhere.
-    cache: "no-store",
-    redirect: "error",
   });
   followServerTime(response.headers.get("date"));
   if (method !== "GET") for (const text of warningsIn(response.headers.get("warning"))) tell(text, "busy");
@@ -89,13 +87,6 @@ export function create<T>(path: string, body: T, options: WriteOptions = {}): Pr
   return requestJson(forWriting(path, options), { method: "POST", body });
 }
 
-export interface SocketOptions {
-  readonly protocol?: string;
-  readonly signal: AbortSignal;
-  readonly onOpen?: (send: (message: Uint8Array<ArrayBuffer>) => void) => void;
-  readonly onMessage: (message: string | ArrayBuffer) => void;
-}
-
 /** The server has refused a WebSocket or is not there. Browsers do not tell which. */
 export class SocketError extends Error {}
 
@@ -103,27 +94,8 @@ export class SocketError extends Error {}
  * Resolves when the socket has been open and is closed, or when the signal aborts. Streams use WebSockets because a browser
  * opens only six HTTP/1.1 connections to a server.
  */
-export function runSocket(path: string, options: SocketOptions): Promise<void> {
-  const { protocol = "binary.k8s.io", signal: ended, onOpen, onMessage } = options;
-  if (ended.aborted) return Promise.resolve();
-  const protocols = token.peek() === "" ? [protocol] : [protocol, tokenProtocol(token.peek())];
-  const socket = new WebSocket(location.origin.replace(/^http/, "ws") + path, protocols);
-  socket.binaryType = "arraybuffer";
-  return new Promise((resolve, reject) => {
-    let hasOpened = false;
-    const end = () => {
-      ended.removeEventListener("abort", end);
-      socket.onmessage = null;
-      socket.close();
-      if (hasOpened || ended.aborted) resolve();
-      else reject(new SocketError());
-    };
-    ended.addEventListener("abort", end);
-    socket.onclose = end;
-    socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => onMessage(data);
-    socket.onopen = () => {
-      hasOpened = true;
-      onOpen?.((message) => socket.readyState === WebSocket.OPEN && socket.send(message));
-    };
-  });
+export async function runSocket(path: string, options: Optional<SocketOptions, "protocol">): Promise<void> {
+  if (!options.signal.aborted) await host.runSocket(path, { protocol: "binary.k8s.io", ...options });
 }
+
+type Optional<T, Key extends keyof T> = Omit<T, Key> & Partial<Pick<T, Key>>;

@@ -2,19 +2,16 @@
 import type { Transport } from "#api/client/index.ts";
 import type { Site } from "#api/compose/index.ts";
 import { ApiError } from "#api/index.ts";
-import type * as Engine from "../compose-engine.ts";
 import { request } from "./api.ts";
 import { clock } from "./clock.ts";
-
-/** scripts/dashboard.ts sets the path. */
-declare const COMPOSE_ENGINE: string;
+import { host } from "./host.ts";
 
 /** The work goes on when the user leaves the page, and ends after this time. */
 const workMsMax = 15 * 60_000;
 
 export async function loadCompose() {
-  const engine = (await import(new URL(COMPOSE_ENGINE, location.origin).href)) as typeof Engine;
-  const client = engine.createClient({ userAgent: "kubun-dashboard", baseUrl: location.origin, transport });
+  const engine = await host.loadCompose();
+  const client = engine.createClient({ userAgent: "kubun-dashboard", transport });
   const siteOf = (place: Pick<Site, "project" | "namespace"> & Partial<Pick<Site, "report" | "warn">>): Site => ({
     client,
     clock,

@@ -13,16 +13,12 @@ import {
   loadingList,
 } from "../../model/live-list.ts";
 import type { Resource } from "../../model/resources.ts";
+import type { Selection } from "../../model/selection.ts";
 import { requestList, runSocket, withQuery } from "./api.ts";
 import { clock } from "./clock.ts";
 import { at, namespace as chosenNamespace } from "./navigation.ts";
 
-export interface Selection {
-  /** The default is the namespace that the user has chosen. An empty string selects all. */
-  readonly namespace?: string | undefined;
-  readonly labelSelector?: string;
-  readonly fieldSelector?: string;
-}
+export type { Selection };
 
 export function pathOf(
   resource: Resource,

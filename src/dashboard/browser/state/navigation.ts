@@ -4,10 +4,11 @@ import type { KubeObject } from "#api/index.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
 import { base, formatRoute, type ObjectPlace, parseRoute, type Place, type Route } from "../../model/routes.ts";
 import { clock, tick } from "./clock.ts";
+import { host } from "./host.ts";
 
-const current = () => parseRoute(new URL(location.href));
+const current = () => parseRoute(host.address.current());
 
-export const route = signal(current());
+export const route = signal<Route>({ place: undefined, namespace: "", at: "", filter: "" });
 export const namespace = computed(() => route.value.namespace);
 export const at = computed(() => route.value.at);
 export const isPast = computed(() => at.value !== "");
@@ -30,7 +31,8 @@ export function placeOf(resource: Resource, { namespace: own, name = "" }: KubeO
 }
 
 export function go(href: string): void {
-  if (href !== location.pathname + location.search) history.pushState(null, "", href);
+  const { pathname, search } = host.address.current();
+  if (href !== pathname + search) host.address.push(href);
   route.value = current();
 }
 
@@ -40,19 +42,22 @@ let cancelWrite: (() => void) | undefined;
 export function adjust(changes: Partial<Route>): void {
   const next = (route.value = { ...route.peek(), ...changes });
   cancelWrite?.();
-  cancelWrite = clock.after(150, () => route.peek() === next && history.replaceState(null, "", formatRoute(next)));
+  cancelWrite = clock.after(150, () => route.peek() === next && host.address.replace(formatRoute(next)));
 }
 
 /** `mayLeave` is set while an editor has changes. It returns false if the user wants to stay. */
 export const mayLeave = signal<(() => boolean) | undefined>(undefined);
 
-addEventListener("popstate", () => (route.value = current()));
-addEventListener("beforeunload", (event) => mayLeave.peek() && event.preventDefault());
+export function startNavigation(): void {
+  route.value = current();
+  addEventListener("popstate", () => (route.value = current()));
+  addEventListener("beforeunload", (event) => mayLeave.peek() && event.preventDefault());
 
-// Links are ordinary elements, so they open in new tabs, too.
-document.addEventListener("click", (event) => {
-  const href = (event.target as Element).closest("a")?.getAttribute("href");
-  if (!href?.startsWith(base) || event.button !== 0 || event.metaKey || event.ctrlKey || event.shiftKey) return;
-  event.preventDefault();
-  if (mayLeave.peek()?.() !== false) go(href);
-});
+  // Links are ordinary elements, so they open in new tabs, too.
+  document.addEventListener("click", (event) => {
+    const href = (event.target as Element).closest("a")?.getAttribute("href");
+    if (!href?.startsWith(base) || event.button !== 0 || event.metaKey || event.ctrlKey || event.shiftKey) return;
+    event.preventDefault();
+    if (mayLeave.peek()?.() !== false) go(href);
+  });
+}

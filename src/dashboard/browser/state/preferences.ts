@@ -18,6 +18,14 @@ export async function chooseLanguage(chosen: Language): Promise<void> {
   await loadLanguage(chosen);
 }
 
+/** Follows the choices that other tabs and frames of this origin make. */
+export function followPreferences(): void {
+  addEventListener("storage", () => {
+    void startLanguage();
+    isDark.value = initialTheme() === "dark";
+  });
+}
+
 async function loadLanguage(chosen: Language): Promise<void> {
   t = await languages[chosen].load();
   document.documentElement.lang = language.value = chosen;

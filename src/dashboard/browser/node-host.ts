@@ -1,0 +1,61 @@
+/** The dashboard as a node or `agent dashboard` serves it: the API is at the origin of the page. */
+import { tokenProtocol } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodExplanation } from "#control/scheduler/index.ts";
+import type { PlacementAnswer, PlacementQuestion } from "./object/placement-worker.ts";
+import { SocketError, token } from "./state/api.ts";
+import type { Host, SocketOptions } from "./state/host.ts";
+import { t } from "./state/preferences.ts";
+
+/** scripts/dashboard.ts sets these paths. */
+declare const PLACEMENT_WORKER: string;
+declare const COMPOSE_ENGINE: string;
+
+export const nodeHost: Host = {
+  // Answers must not reach the disk, and a redirect must not take the token elsewhere.
+  fetch: (path, init) => fetch(path, { ...init, cache: "no-store", redirect: "error" }),
+  runSocket,
+  address: {
+    current: () => new URL(location.href),
+    push: (href) => history.pushState(null, "", href),
+    replace: (href) => history.replaceState(null, "", href),
+  },
+  explainPod,
+  loadCompose: () => import(new URL(COMPOSE_ENGINE, location.origin).href),
+  loadTerminal: async () => (await import("./object/terminal.tsx")).Terminal,
+};
+
+function runSocket(path: string, options: SocketOptions): Promise<void> {
+  const { protocol, signal: ended, onOpen, onMessage } = options;
+  const protocols = token.peek() === "" ? [protocol] : [protocol, tokenProtocol(token.peek())];
+  const socket = new WebSocket(location.origin.replace(/^http/, "ws") + path, protocols);
+  socket.binaryType = "arraybuffer";
+  return new Promise((resolve, reject) => {
+    let hasOpened = false;
+    const end = () => {
+      ended.removeEventListener("abort", end);
+      socket.onmessage = null;
+      socket.close();
+      if (hasOpened || ended.aborted) resolve();
+      else reject(new SocketError());
+    };
+    ended.addEventListener("abort", end);
+    socket.onclose = end;
+    socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => onMessage(data);
+    socket.onopen = () => {
+      hasOpened = true;
+      onOpen?.((message) => socket.readyState === WebSocket.OPEN && socket.send(message));
+    };
+  });
+}
+
+function explainPod(pod: Pod, ended: AbortSignal): Promise<PodExplanation> {
+  const worker = new Worker(PLACEMENT_WORKER, { type: "module" });
+  return new Promise<PodExplanation>((resolve, reject) => {
+    ended.addEventListener("abort", () => reject(ended.reason));
+    worker.onerror = () => reject(new Error(t.partMissing));
+    worker.onmessage = ({ data }: MessageEvent<PlacementAnswer>) =>
+      "error" in data ? reject(new Error(data.error)) : resolve(data);
+    worker.postMessage({ pod, token: token.peek() } satisfies PlacementQuestion);
+  }).finally(() => worker.terminate());
+}

@@ -1,0 +1,37 @@
+/** The dashboard runs on a node (`node-host.ts`) and inside of the playground. All that differs between them is here. */
+import type { ComponentType } from "preact";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodExplanation } from "#control/scheduler/index.ts";
+import type { Selection } from "../../model/selection.ts";
+import type * as ComposeEngine from "../compose-engine.ts";
+
+export interface Host {
+  /** Rejects with a TypeError if there is no answer. */
+  fetch(path: string, init: RequestInit): Promise<Response>;
+  /** Rejects with a SocketError if the socket never opens. */
+  runSocket(path: string, options: SocketOptions): Promise<void>;
+  readonly address: Address;
+  explainPod(pod: Pod, ended: AbortSignal): Promise<PodExplanation>;
+  loadCompose(): Promise<typeof ComposeEngine>;
+  loadTerminal(): Promise<ComponentType<{ readonly selection: Selection }>>;
+}
+
+export interface Address {
+  current(): URL;
+  push(href: string): void;
+  replace(href: string): void;
+}
+
+export interface SocketOptions {
+  readonly protocol: string;
+  readonly signal: AbortSignal;
+  readonly onOpen?: (send: (message: Uint8Array<ArrayBuffer>) => void) => void;
+  readonly onMessage: (message: string | ArrayBuffer) => void;
+}
+
+/** The entry of the bundle calls `setHost` before anything is drawn. */
+export let host: Host;
+
+export function setHost(chosen: Host): void {
+  host = chosen;
+}
