@@ -120,3 +120,4 @@ export {
 } from "./meta/node-health.ts";
 export { isPlaceholder, placeholderVersion, placeholderWarnings } from "./kinds/apiextensions/v1/placeholder.ts";
 export * from "./meta/component-users.ts";
+export { serviceNameLabel } from "./meta/service-name-label.ts";

@@ -5,14 +5,13 @@
  *
  *     waiting ──a change or a timeout──► reconciling ──► waiting
  */
-import { formatTime, isConditionTrue, setCondition, type ResourceDefinition } from "#api/index.ts";
+import { formatTime, isConditionTrue, setCondition, type ResourceDefinition, serviceNameLabel } from "#api/index.ts";
 import type { APIService, APIServiceCondition, ServiceReference } from "#api/types/apiregistration.v1.ts";
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { formatLabels, type Registry as MetricRegistry } from "#lib/metrics/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
-import { serviceNameLabel } from "../outbound/backends.ts";
 import type { Backends } from "../outbound/target.ts";
 import { onCopy } from "../registry/copy.ts";
 import { statusStrategy } from "../registry/update-strategy.ts";

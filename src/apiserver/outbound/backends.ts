@@ -1,12 +1,11 @@
 /** Services and their EndpointSlices, from the watch cache. */
+import { serviceNameLabel } from "#api/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { objectKey } from "../registry/keys.ts";
 import type { Versions } from "../registry/versions.ts";
 import type { Backends } from "./target.ts";
-
-export const serviceNameLabel = "kubernetes.io/service-name";
 
 export function createBackends(cache: WatchCache, versions: Versions): Backends {
   const cacheOf = (group: string, resource: string) => {

@@ -17,7 +17,7 @@
  * the right one; those questions must not leave this machine.
  */
 import { canonicalIp, type Cidr, cidrHas, familyOf, formatIpBytes, isIp, parseIp } from "#lib/base/index.ts";
-import { readyFirstAnnotation } from "#api/index.ts";
+import { readyFirstAnnotation, serviceNameLabel } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { recordTypes, type Answer, type DnsRecord } from "./wire.ts";
@@ -276,8 +276,6 @@ function endpointHosts(slice: EndpointSlice, address: string, zone: Zone): strin
     .filter((endpoint) => canonicalIp(endpoint.addresses[0] ?? "") === address)
     .map((endpoint) => `${hostNameOf(endpoint)}.${serviceHost(service, zone)}`);
 }
-
-export const serviceNameLabel = "kubernetes.io/service-name";
 
 function isHeadless(service: Service): boolean {
   return service.spec?.clusterIP === "None" || service.spec?.clusterIPs?.[0] === "None";

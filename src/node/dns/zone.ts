@@ -1,10 +1,10 @@
 /** The cluster's zone, read from informers. */
 import { canonicalIp, type Cidr, type Clock, ipFamilies } from "#lib/base/index.ts";
-import { aliasesOf, nodeAddressOf } from "#api/index.ts";
+import { aliasesOf, nodeAddressOf, serviceNameLabel } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Informer } from "#api/client/index.ts";
-import { clusterIps, serviceNameLabel, type Zone } from "./answers.ts";
+import { clusterIps, type Zone } from "./answers.ts";
 import type { NodeNames } from "./custom-names.ts";
 
 export interface LiveZoneOptions {

@@ -75,7 +75,6 @@ export interface PlanOptions {
   readonly holdsConnections?: boolean;
 }
 
-export const serviceNameLabel = "kubernetes.io/service-name";
 const proxyNameLabel = "service.kubernetes.io/service-proxy-name";
 const defaultAffinitySeconds = 10_800;
 /**

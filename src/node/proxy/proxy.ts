@@ -8,7 +8,7 @@
  */
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
-import { keyOf, serverPathsAnnotation, type ServiceTraffic } from "#api/index.ts";
+import { keyOf, serverPathsAnnotation, type ServiceTraffic, serviceNameLabel } from "#api/index.ts";
 import { ApplyLoop, canonicalIp, equalJson, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
 import type { Informer, InformerChange } from "#api/client/index.ts";
 import { apiServiceKey, reachableApiSlices } from "./api-endpoints.ts";
@@ -16,7 +16,7 @@ import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
 import { HostPrograms, type ListenersOf } from "./host-programs.ts";
-import { planService, serviceNameLabel } from "./plan.ts";
+import { planService } from "./plan.ts";
 import { RuleTable } from "./rule-table.ts";
 import { StaleAttempts } from "./stale-attempts.ts";
 import { ProxyMetrics } from "./metrics.ts";

@@ -1,5 +1,5 @@
 /** Keeps the EndpointSlices of Services that have a selector. */
-import { isNamespaceTerminating, isReason, keyOf } from "#api/index.ts";
+import { isNamespaceTerminating, isReason, keyOf, serviceNameLabel } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
@@ -9,7 +9,7 @@ import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
-import { managedBy, managedByLabel, planSlices, serviceNameLabel } from "./plan.ts";
+import { managedBy, managedByLabel, planSlices } from "./plan.ts";
 import { wantsTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
 import { writeSlices } from "./write-slices.ts";
 import { metricsEndpointsOf, watchMetricsPorts } from "../shared/metrics-endpoints.ts";

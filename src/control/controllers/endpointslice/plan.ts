@@ -1,5 +1,5 @@
 /** The EndpointSlices of a Service, made from its pods. Pure. */
-import { familiesOf, newControllerRef } from "#api/index.ts";
+import { familiesOf, newControllerRef, serviceNameLabel } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { familyOf } from "#lib/base/index.ts";
@@ -11,7 +11,6 @@ import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from 
 import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
 
 export type { SlicePlan } from "./slices.ts";
-export const serviceNameLabel = "kubernetes.io/service-name";
 export const managedByLabel = "endpointslice.kubernetes.io/managed-by";
 export const managedBy = "endpointslice-controller.k8s.io";
 

@@ -2,11 +2,11 @@
  * Mirrors the Endpoints of Services without selector into EndpointSlices, from which Service proxies and DNS read. Slices
  * that users write themselves are not touched.
  */
-import { isNamespaceTerminating, keyOf } from "#api/index.ts";
+import { isNamespaceTerminating, keyOf, serviceNameLabel } from "#api/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { managedByLabel, serviceNameLabel } from "../endpointslice/plan.ts";
+import { managedByLabel } from "../endpointslice/plan.ts";
 import { writeSlices } from "../endpointslice/write-slices.ts";
 import { isMirrored, mirroredBy, planMirror } from "./plan.ts";
 

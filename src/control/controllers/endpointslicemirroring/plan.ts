@@ -1,9 +1,9 @@
 /** EndpointSlices with the content of an Endpoints object that a user manages. Pure. */
 import { familyOf } from "#lib/base/index.ts";
-import { newControllerRef } from "#api/index.ts";
+import { newControllerRef, serviceNameLabel } from "#api/index.ts";
 import type { EndpointAddress, Endpoints, Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
-import { managedByLabel, serviceNameLabel } from "../endpointslice/plan.ts";
+import { managedByLabel } from "../endpointslice/plan.ts";
 import { distribute, endpointId, type Group, groupKey, type SlicePlan } from "../endpointslice/slices.ts";
 
 export const mirroredBy = "endpointslicemirroring-controller.k8s.io";

@@ -2,13 +2,12 @@
  * Gives Services of type LoadBalancer their addresses. They share the ports of the nodes, so all of them are planned
  * together, from one state.
  */
-import { addressPools } from "#api/index.ts";
+import { addressPools, serviceNameLabel } from "#api/index.ts";
 import { settingsOf } from "#api/routing/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
-import { serviceNameLabel } from "../endpointslice/plan.ts";
 import { followRouting } from "../shared/routing.ts";
 import { unlessChanged, writeAll } from "../shared/writes.ts";
 import type { PoolFacts, ProxyPorts } from "./facts.ts";
