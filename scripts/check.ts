@@ -9,8 +9,9 @@ interface Step {
 export const checkSteps: readonly Step[] = [
   { name: "format", command: ["bun", "fmt", "--no-script", "--check", "src", "cmd", "test", "bench", "scripts"] },
   { name: "types", command: ["bun", "check", "--no-script"] },
-  // Only this folder knows the types of the DOM.
+  // Only these folders know the types of the DOM.
   { name: "page types", command: ["bun", "check", "--no-script", "--project", "src/dashboard/browser"] },
+  { name: "play types", command: ["bun", "check", "--no-script", "--project", "src/playground/browser"] },
   { name: "lint", command: ["oxlint", "--deny-warnings", "src", "cmd", "test", "bench", "scripts"] },
   { name: "dead code", command: ["knip", "--no-progress"] },
   { name: "layers", command: ["bun", "test", "test/tidy.test.ts"] },

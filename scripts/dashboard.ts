@@ -1,8 +1,9 @@
 /** Bundles src/dashboard for browsers. scripts/sites.ts puts the result into the binary. */
-import { basename, dirname, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import type { BuildConfig, BunPlugin } from "bun";
 import { logoUrl } from "#dashboard/model/logo.ts";
 import type { Site } from "#lib/sites/index.ts";
+import { bundleForBrowser, firstChunks } from "./browser-bundle.ts";
 
 const sources = resolve(import.meta.dir, "../src");
 const assets = "/ui/assets/";
@@ -35,29 +36,16 @@ export async function buildDashboard(): Promise<Site> {
     [...each.files].map(([name, text]) => [`assets/${name}`, text] as const),
   );
   return {
-    files: new Map([["index.html", indexPage(firstChunks(page), styles.entry)], ...files]),
+    files: new Map([["index.html", indexPage(firstChunks(page.files, page.entry), styles.entry)], ...files]),
     contentSecurityPolicy,
     fallback: { file: "index.html", status: 200 },
   };
 }
 
-interface Bundle {
-  readonly entry: string;
-  readonly files: ReadonlyMap<string, string>;
-}
-
-async function bundle(entry: string, options: Partial<BuildConfig> = {}): Promise<Bundle> {
-  const { outputs } = await Bun.build({
-    entrypoints: [resolve(sources, "dashboard/browser", entry)],
-    target: "browser",
-    minify: true,
-    plugins: [onlyWhatIsUsed],
-    jsx: { runtime: "automatic", importSource: "preact", development: false },
-    naming: { entry: "[name]-[hash].[ext]", chunk: "[name]-[hash].[ext]" },
-    ...options,
-  });
-  const files = await Promise.all(outputs.map(async (each) => [basename(each.path), await each.text()] as const));
-  return { entry: files[0]![0], files: new Map(files) };
+async function bundle(entry: string, options: Partial<BuildConfig> = {}) {
+  const path = resolve(sources, "dashboard/browser", entry);
+  const { entries, files } = await bundleForBrowser([path], { plugins: [onlyWhatIsUsed], ...options });
+  return { entry: entries[0]!, files };
 }
 
 /**
@@ -77,16 +65,6 @@ const onlyWhatIsUsed: BunPlugin = {
     });
   },
 };
-
-/** The entry and all that it imports at once. */
-function firstChunks({ entry, files }: Bundle): readonly string[] {
-  const chunks = new Set([entry]);
-  for (const name of chunks) {
-    const imports = new Bun.Transpiler({ loader: "js" }).scanImports(files.get(name)!);
-    for (const { kind, path } of imports) if (kind === "import-statement") chunks.add(basename(path));
-  }
-  return [...chunks];
-}
 
 function indexPage([script, ...chunks]: readonly string[], styles: string): string {
   return `<!doctype html>

@@ -239,6 +239,8 @@ const layers: Record<string, readonly string[]> = {
     "lib/websocket",
     "lib/base",
   ],
+
+  playground: ["cli", "dashboard", "lab/library", "control/scheduler", "api/client", "api", "lib/rpc", "lib/base"],
 };
 
 /** The folders of src/app. Each may import only those above it. The files directly in src/app come last. */
@@ -323,6 +325,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/streams/dial.ts",
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",
   "node/runtime/{node-stats,seccomp-profile}.ts",
+  "playground/{browser/**,cluster-worker.ts}",
   "store/backup/location.ts",
   "store/etcd/snapshot/sha256.ts",
   "store/history/archive/**",
@@ -422,8 +425,8 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("other folders are only imported through index.ts, io.ts, entry.ts or generated types", () => {
-    const publicFiles = /\/(index|io|entry)\.ts$|^src\/api\/types\//;
+  test("other folders are only imported through index.ts, io.ts, entry.ts, public.ts or generated types", () => {
+    const publicFiles = /\/(index|io|entry|public)\.ts$|^src\/api\/types\//;
     const wrong = production.flatMap((file) =>
       file.imports
         .filter((target) => folderOf(target) !== file.folder && !publicFiles.test(target))

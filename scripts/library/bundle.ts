@@ -36,11 +36,11 @@ export async function bundlePolyfills(): Promise<string> {
  * Index files also name modules that need Linux or Bun. No module does anything when it is imported, so the bundler may
  * drop them. For browsers, a file `x.browser.ts` takes the place of `x.ts`.
  */
-const adaptSources = (target: Target): BunPlugin => ({
+export const adaptSources = (target: Target): BunPlugin => ({
   name: "sources of the library",
   setup(build) {
     build.onResolve({ filter: /^(node:|bun\b)/ }, ({ path }) => {
-      if (target === "browser" && ["node:path", "node:buffer"].includes(path)) return undefined;
+      if (target === "browser" && ["node:path", "node:buffer", "node:events"].includes(path)) return undefined;
       return { path, external: true, sideEffects: false };
     });
     build.onResolve({ filter: /^[.#].*\.ts$/ }, ({ importer, path }) => {

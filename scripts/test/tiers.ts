@@ -79,7 +79,7 @@ export const table: readonly Row[] = [
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
   ["test/peers/*", "full", "shared", "nginx", "go", "python"],
   ["src/lib/restic/restic", "full", "shared", "restic"],
-  ["test/{docs,support}/browser", "full", "shared", "chromium"],
+  ["test/{docs,playground,support}/browser", "full", "shared", "chromium"],
   ["test/release/*", "full", "shared", "nfpm", "skopeo", "rpm"],
   ["test/library/package", "full", "shared", "deno", "node", "chromium", "kubectl"],
   ["test/portable/*", "full", "shared", "deno", "node"],

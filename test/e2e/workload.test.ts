@@ -44,7 +44,8 @@ describe.skipIf(cannotRun(obstacle))("workload", () => {
   });
 
   test("the program has its dashboard and its documentation", async () => {
-    for (const site of ["/ui/", "/docs/"]) expect(await cluster.must(["get", "--raw", site])).toContain("<html");
+    for (const site of ["/ui/", "/docs/", "/play/"])
+      expect(await cluster.must(["get", "--raw", site])).toContain("<html");
   });
 
   test("ClusterIP answers from the host", async () => {

@@ -9,7 +9,7 @@ import { debianArchitecture } from "#scripts/tools.ts";
 export type { Browser, Page };
 
 /** `executablePath` is that of the tool `chromium`. The browser has the same fonts on every machine. */
-export function launchBrowser(executablePath: string): Promise<Browser> {
+export function launchBrowser(executablePath: string, flags: readonly string[] = []): Promise<Browser> {
   const root = resolve(executablePath, "../../../..");
   const folders = ["lib", "usr/lib"].map((folder) => join(folder, debianArchitecture));
   // The machine's libraries come first, because its libc must match its loader.
@@ -22,7 +22,7 @@ export function launchBrowser(executablePath: string): Promise<Browser> {
   return chromium.launch({
     executablePath,
     env: { ...process.env, LD_LIBRARY_PATH: libraries.join(":"), FONTCONFIG_FILE: fonts },
-    args: ["--disable-gpu", "--font-render-hinting=none", "--disable-lcd-text"],
+    args: ["--disable-gpu", "--font-render-hinting=none", "--disable-lcd-text", ...flags],
   });
 }
 

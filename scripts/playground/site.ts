@@ -1,0 +1,83 @@
+/** Bundles src/playground for browsers. All addresses are relative, so the files work below any path of any web server. */
+import { basename, join, resolve } from "node:path";
+import type { BunPlugin } from "bun";
+import { logoUrl } from "#dashboard/model/logo.ts";
+import type { Site } from "#lib/sites/index.ts";
+import { sandboxScript } from "#playground/sandbox-document.ts";
+import { bundleForBrowser, firstChunks } from "../browser-bundle.ts";
+import { adaptSources } from "../library/bundle.ts";
+
+const sources = resolve(import.meta.dir, "../../src");
+const entries = ["browser/main.tsx", "cluster-worker.ts", "browser/dashboard-frame.tsx"].map((name) =>
+  join(sources, "playground", name),
+);
+
+/** Without `connect-src`, the page can send no request at all: neither to the cluster that serves it, nor to another host. */
+const policy = [
+  "default-src 'none'",
+  `script-src 'self' 'sha256-${Bun.SHA256.hash(sandboxScript, "base64")}'`,
+  "worker-src 'self' blob:",
+  "img-src data:",
+  "style-src 'self' 'unsafe-inline'",
+  "base-uri 'none'",
+  "form-action 'none'",
+].join("; ");
+
+export async function buildPlayground(): Promise<Site> {
+  // The page and the worker share their chunks, so the browser downloads each module once.
+  const scripts = await bundleForBrowser(entries, {
+    splitting: true,
+    define: {
+      KUBUN_IS_LIBRARY: "true",
+      "process.argv0": '"agent"',
+      "process.env": "{}",
+      "process.platform": '"browser"',
+    },
+    plugins: [withoutSystem, adaptSources("browser")],
+  });
+  const styles = await bundleForBrowser([
+    join(sources, "playground/browser/styles.css"),
+    join(sources, "dashboard/browser/styles/index.css"),
+  ]);
+  const [main, worker, dashboardScript] = scripts.entries.map(addressOf);
+  const [ownStyles, dashboardStyles] = styles.entries.map(addressOf);
+  const preloads = firstChunks(scripts.files, scripts.entries[0]!).map(addressOf);
+  const page = `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta http-equiv="Content-Security-Policy" content="${policy}">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>kubun Playground</title>
+<link rel="icon" href="${logoUrl}">
+<link rel="stylesheet" href="${ownStyles}">
+${preloads.map((each) => `<link rel="modulepreload" href="${each}">\n`).join("")}<script type="module" src="${main}"></script>
+<div id="app" data-worker="${worker}" data-dashboard-script="${dashboardScript}" data-dashboard-styles="${dashboardStyles}"></div>
+<noscript>The playground needs JavaScript.</noscript>
+</html>
+`;
+  const assets = [...scripts.files, ...styles.files].map(([name, text]) => [addressOf(name), text] as const);
+  return {
+    files: new Map([["index.html", page], ...assets]),
+    contentSecurityPolicy: `${policy}; frame-ancestors 'none'`,
+  };
+}
+
+export const compressedScriptBytes = ({ files }: Site): number =>
+  files
+    .entries()
+    .reduce((sum, [name, text]) => sum + (name.endsWith(".js") ? Bun.gzipSync(text as string).length : 0), 0);
+
+const addressOf = (name: string): string => `assets/${name}`;
+
+const withoutSystem: BunPlugin = {
+  name: "without a system",
+  setup(build) {
+    build.onResolve({ filter: /^node:(child_process|fs|process|util)$/ }, ({ importer }) =>
+      importer.includes("/commander/") ? { path: join(import.meta.dir, "no-system.js") } : undefined,
+    );
+    build.onLoad({ filter: new RegExp(`^(${entries.map(RegExp.escape).join("|")})$`) }, async ({ path }) => ({
+      contents: `import ${JSON.stringify(join(import.meta.dir, "../library/polyfills.js"))};${await Bun.file(path).text()}`,
+      loader: basename(path).endsWith("x") ? "tsx" : "ts",
+    }));
+  },
+};

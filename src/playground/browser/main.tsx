@@ -1,0 +1,33 @@
+/** The entry of the page. */
+import { signal } from "@preact/signals";
+import { render } from "preact";
+import { startLanguage, tell } from "#dashboard/browser/index.ts";
+import { type Scenario, scenarioOf } from "../scenario.ts";
+import { App } from "./views/app.tsx";
+import { Visit } from "./visit.ts";
+import { words } from "./words.ts";
+
+const root = document.getElementById("app")!;
+/** scripts/playground.ts writes the addresses of the other entries into the page. */
+const { worker, dashboardScript, dashboardStyles } = root.dataset as Record<string, string>;
+const dashboardDocument = `<!doctype html><link rel="stylesheet" href="${dashboardStyles}">
+<script type="module" src="${dashboardScript}"></script><div id="app"></div>`;
+
+const languageReady = startLanguage().catch(() => undefined);
+const current = signal(new Visit(scenarioOfAddress(), worker!));
+
+function scenarioOfAddress(): Scenario {
+  const scenario = scenarioOf(location.hash);
+  if (scenario === undefined) void languageReady.then(() => tell(words().badLink, "bad"));
+  return scenario ?? { lesson: "" };
+}
+
+function restart(): void {
+  current.value.close();
+  current.value = new Visit(scenarioOfAddress(), worker!);
+}
+
+addEventListener("hashchange", restart);
+
+const Page = () => <App visit={current.value} dashboardDocument={dashboardDocument} onRestart={restart} />;
+void languageReady.then(() => render(<Page />, root));

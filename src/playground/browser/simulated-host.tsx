@@ -1,0 +1,43 @@
+/** Leads the requests of the dashboard and of the editor to the cluster in the worker. */
+import { type Host, loadCompose, Notice, SocketError } from "#dashboard/browser/index.ts";
+import type { ApiClient, ApiService } from "../engine/index.ts";
+import { channelOn } from "../port-channel.ts";
+import { words } from "./words.ts";
+
+export function simulatedHost(port: MessagePort): Host {
+  const sockets = new Map<number, (message: Uint8Array | undefined) => void>();
+  const client: ApiClient = { onSocket: (id, message) => sockets.get(id)?.(message) };
+  const api = channelOn<Pick<ApiService, keyof ApiService>>(port, client);
+  let socketCount = 0;
+  let address = new URL("https://playground.invalid/ui/");
+  const go = (href: string) => void (address = new URL(href, address));
+  return {
+    async fetch(path, { method = "GET", headers, body }) {
+      const sent = { method, headers: [...new Headers(headers)], body: body as string | undefined };
+      const answer = await api.call("request", path, sent).catch((cause: unknown) => {
+        throw new TypeError("no server answers", { cause });
+      });
+      return new Response(answer.body || null, answer);
+    },
+    async runSocket(path, { protocol, signal, onOpen, onMessage }) {
+      const id = ++socketCount;
+      let hasOpened = false;
+      const close = () => void (sockets.delete(id), api.call("closeSocket", id));
+      signal.addEventListener("abort", close);
+      sockets.set(id, (message) => {
+        hasOpened = true;
+        if (message) onMessage(message.buffer as ArrayBuffer);
+        else onOpen?.(() => undefined);
+      });
+      // As with a real WebSocket, only a failure to open is an error.
+      await api.call("runSocket", id, path, protocol).catch(() => undefined);
+      signal.removeEventListener("abort", close);
+      sockets.delete(id);
+      if (!hasOpened && !signal.aborted) throw new SocketError();
+    },
+    address: { current: () => address, push: go, replace: go },
+    explainPod: (pod) => api.call("explainPod", pod),
+    loadCompose,
+    loadTerminal: async () => () => <Notice tone="idle">{words().noShell}</Notice>,
+  };
+}

@@ -1,0 +1,86 @@
+/** The frame of the page. A wide window shows the lesson, the cluster, the editor and the terminal; a phone shows one of them. */
+import { useEffect, useState } from "preact/hooks";
+import { Button, language, Logo, Messages, Notice, Preferences, Select, tell } from "#dashboard/browser/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { lessons } from "../../lessons/index.ts";
+import { fragmentOf } from "../../scenario.ts";
+import type { Visit } from "../visit.ts";
+import { words } from "../words.ts";
+import { ClusterView } from "./cluster.tsx";
+import { DashboardView } from "./dashboard.tsx";
+import { EditorView } from "./editor.tsx";
+import { LessonView } from "./lesson.tsx";
+import { TerminalView } from "./terminal.tsx";
+
+const viewNames = ["lesson", "cluster", "editor", "terminal", "dashboard"] as const;
+type ViewName = (typeof viewNames)[number];
+
+interface AppProps {
+  readonly visit: Visit;
+  readonly dashboardDocument: string;
+  readonly onRestart: () => void;
+}
+
+export function App({ visit, dashboardDocument, onRestart }: AppProps) {
+  const t = words();
+  const [view, setView] = useState<ViewName>("lesson");
+  const title = `${visit.lesson.title[language.value]} · kubun ${t.title}`;
+  useEffect(() => void (document.title = title), [title]);
+  useEffect(() => setView("lesson"), [visit]);
+  const run = (line: string) => {
+    setView("terminal");
+    void visit.run(line);
+  };
+  const options = lessons.map(({ id, title: name }, index) => [id, `${index + 1}. ${name[language.value]}`] as const);
+  return (
+    <div class="playground" data-view={view}>
+      <header>
+        <h1>
+          <Logo />
+          <span class="wide-only">kubun {t.title}</span>
+        </h1>
+        <Select label={t.lesson} value={visit.lesson.id} options={options} onChange={(id) => (location.hash = id)} />
+        <p class="simulated">{t.simulated}</p>
+        <div class="actions">
+          <Button look="quiet" icon="restart" label={t.restart} onClick={onRestart} />
+          <Button icon="services" onClick={() => share(visit)}>
+            <span class="wide-only">{t.share}</span>
+          </Button>
+          <Preferences />
+        </div>
+      </header>
+      <nav class="views" aria-label={t.views}>
+        {viewNames.map((name) => (
+          <button type="button" data-name={name} aria-pressed={name === view} onClick={() => setView(name)}>
+            {t[name]}
+          </button>
+        ))}
+      </nav>
+      <main key={visit}>
+        {visit.failure.value && <Notice tone="bad">{t.failed(visit.failure.value)}</Notice>}
+        <LessonView visit={visit} onRun={run} />
+        <ClusterView visit={visit} />
+        <EditorView visit={visit} onRun={run} />
+        <TerminalView visit={visit} />
+        <DashboardView visit={visit} source={dashboardDocument} isShown={view === "dashboard"} />
+      </main>
+      <Messages />
+    </div>
+  );
+}
+
+async function share(visit: Visit): Promise<void> {
+  const t = words();
+  try {
+    const fragment = fragmentOf(await visit.share());
+    if (fragment === undefined) return tell(t.tooLarge, "bad");
+    history.replaceState(null, "", fragment);
+  } catch (error) {
+    return tell(errorMessage(error), "bad");
+  }
+  // A page that is served over plain HTTP has no clipboard.
+  await Promise.try(() => navigator.clipboard.writeText(location.href)).then(
+    () => tell(t.copied),
+    () => tell(t.linkReady),
+  );
+}

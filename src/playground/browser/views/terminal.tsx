@@ -1,0 +1,56 @@
+/** The terminal is a log and a field, not a grid of characters. So it works with screen readers, phones and input methods. */
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { Button } from "#dashboard/browser/index.ts";
+import type { Visit } from "../visit.ts";
+import { words } from "../words.ts";
+
+export function TerminalView({ visit }: { readonly visit: Visit }) {
+  const t = words();
+  const transcript = visit.transcript.value;
+  const log = useRef<HTMLDivElement>(null);
+  const field = useRef<HTMLInputElement>(null);
+  /** `depth` counts the steps that the arrow keys have gone back among the commands. */
+  const depth = useRef(0);
+  useLayoutEffect(() => log.current!.scrollTo(0, log.current!.scrollHeight), [transcript]);
+  const interrupt = () => visit.act({ type: "interrupt" });
+  const submit = (event: Event) => {
+    event.preventDefault();
+    const line = field.current!.value.trim();
+    field.current!.value = "";
+    depth.current = 0;
+    if (line === "clear") visit.transcript.value = [];
+    else if (line !== "") void visit.run(line);
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const input = field.current!;
+    if (event.key === "c" && event.ctrlKey && input.selectionStart === input.selectionEnd) void interrupt();
+    if (event.key !== "ArrowUp" && event.key !== "ArrowDown") return;
+    event.preventDefault();
+    const commands = transcript.filter(({ type }) => type === "typed");
+    depth.current = Math.min(Math.max(depth.current + (event.key === "ArrowUp" ? 1 : -1), 0), commands.length);
+    input.value = commands[commands.length - depth.current]?.text ?? "";
+  };
+  return (
+    <section class="console" aria-label={t.terminal} data-busy={visit.isBusy.value}>
+      <div ref={log} role="log" lang="en" tabIndex={0}>
+        {transcript.map(({ type, text }) => (
+          <pre class={type}>{text}</pre>
+        ))}
+      </div>
+      <form onSubmit={submit}>
+        <span aria-hidden="true">$</span>
+        <input
+          ref={field}
+          aria-label={t.command}
+          placeholder={t.prompt}
+          autocapitalize="off"
+          autocomplete="off"
+          spellcheck={false}
+          enterkeyhint="send"
+          onKeyDown={onKeyDown}
+        />
+        {visit.isBusy.value && <Button onClick={interrupt}>{t.stop}</Button>}
+      </form>
+    </section>
+  );
+}

@@ -1,0 +1,111 @@
+/** The page's side of one session: a worker, and what it has told so far, as signals. */
+import { signal } from "@preact/signals";
+import { discover, setHost, tell } from "#dashboard/browser/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import type { Action, Engine, Page, Picture, Steps } from "../engine/index.ts";
+import { type Lesson, lessonWithId } from "../lessons/index.ts";
+import type { Files, Scenario } from "../scenario.ts";
+import { type Output, withOutput } from "../transcript.ts";
+import { channelOn } from "../port-channel.ts";
+import { openSandbox, type Sandbox } from "./sandbox.ts";
+import { simulatedHost } from "./simulated-host.tsx";
+
+export class Visit {
+  readonly scenario: Scenario;
+  readonly lesson: Lesson;
+  readonly picture = signal<Picture | undefined>(undefined);
+  /** `steps` is undefined unless the slow motion is on. */
+  readonly steps = signal<Steps | undefined>(undefined);
+  readonly metCount = signal(0);
+  /** Each answer has an object of its own, so that the same pod can light up twice. */
+  readonly answer = signal<{ readonly podUid: string } | undefined>(undefined);
+  readonly files = signal<Files>({});
+  readonly transcript = signal<readonly Output[]>([]);
+  /** A command of the terminal runs. */
+  readonly isBusy = signal(false);
+  /** So many actions have not ended. */
+  readonly actionCount = signal(0);
+  readonly scriptName = signal<string | undefined>(undefined);
+  readonly failure = signal<string | undefined>(undefined);
+  readonly #worker: Worker;
+  readonly #engine;
+  #sandbox: Sandbox | undefined;
+  #commandCount = 0;
+
+  constructor(scenario: Scenario, workerUrl: string) {
+    this.scenario = scenario;
+    this.lesson = lessonWithId(scenario.lesson);
+    this.files.value = scenario.files ?? this.lesson.files ?? {};
+    this.#worker = new Worker(workerUrl, { type: "module" });
+    this.#worker.addEventListener(
+      "error",
+      ({ message }) => (this.failure.value = message ?? "a script cannot be loaded"),
+    );
+    this.#engine = channelOn<Engine>(this.#worker, this.#page());
+    const { port1, port2 } = new MessageChannel();
+    this.serveApi(port2);
+    setHost(simulatedHost(port1));
+    this.#engine.call("start", scenario).then(discover, (error: unknown) => (this.failure.value = errorMessage(error)));
+  }
+
+  serveApi(port: MessagePort): void {
+    this.#worker.postMessage("api", [port]);
+  }
+
+  /** Runs a line in the terminal. A command that still runs is interrupted. */
+  async run(line: string): Promise<void> {
+    const number = ++this.#commandCount;
+    this.#print(line, "typed");
+    this.isBusy.value = true;
+    await this.#engine.call("run", line, this.files.value);
+    if (number === this.#commandCount) this.isBusy.value = false;
+  }
+
+  async act(action: Action): Promise<void> {
+    if (action.type === "slowMotion") this.steps.value = action.isOn ? { current: undefined, passed: [] } : undefined;
+    this.actionCount.value++;
+    try {
+      const page = await this.#engine.call("act", action);
+      if (page !== undefined) tell(page.slice(0, 200));
+    } catch (error) {
+      tell(errorMessage(error), "bad");
+    }
+    this.actionCount.value--;
+  }
+
+  writeFile(name: string, text: string): void {
+    this.files.value = { ...this.files.value, [name]: text };
+  }
+
+  async share(): Promise<Scenario> {
+    return { lesson: this.lesson.id, files: this.files.value, ...(await this.#engine.call("share")) };
+  }
+
+  close(): void {
+    this.#sandbox?.close();
+    this.#worker.terminate();
+  }
+
+  #print(text: string, type: Output["type"]): void {
+    this.transcript.value = withOutput(this.transcript.value, { type, text });
+  }
+
+  #page(): Page {
+    return {
+      showPicture: (picture) => void (this.picture.value = picture),
+      showSteps: (steps) => void (this.steps.value &&= steps),
+      showProgress: (count) => void (this.metCount.value = count),
+      showAnswer: (podUid) => void (this.answer.value = { podUid }),
+      showFailure: (reason) => void (this.failure.value = reason),
+      print: (text, stream) => this.#print(text, stream),
+      writeFile: (name, text) => this.writeFile(name, text),
+      sendToScript: (message) => this.#sandbox?.send(message),
+      setScript: (script) => {
+        this.#sandbox?.close();
+        this.#sandbox =
+          script && openSandbox(script.program, (message) => void this.#engine.call("receiveFromScript", message));
+        this.scriptName.value = script?.name;
+      },
+    };
+  }
+}

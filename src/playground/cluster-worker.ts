@@ -1,0 +1,33 @@
+/** The entry of the worker that runs one cluster. The page stays fluid beside it, and a hidden tab does not slow its timers. */
+import { realClock, startCluster } from "#lab/library/entry.ts";
+import { type ApiClient, type Engine, type Page, Session } from "./engine/index.ts";
+import { channelOn } from "./port-channel.ts";
+
+const started = Promise.withResolvers<Session>();
+
+const engine: Engine = {
+  async start(scenario) {
+    started.resolve(await Session.start({ startCluster, realClock, scenario, page }));
+  },
+  run: async (line, files) => (await started.promise).run(line, files),
+  act: async (action) => (await started.promise).act(action),
+  share: async () => (await started.promise).share(),
+  receiveFromScript: async (message) => (await started.promise).receiveFromScript(message),
+};
+
+const channel = channelOn<Page>(globalThis as never, engine);
+
+/** Each method of the page becomes a call whose result does not matter. */
+const page = new Proxy({} as Page, {
+  get:
+    (_, name: keyof Page) =>
+    (...values: Parameters<Page[keyof Page]>) =>
+      void channel.call(name, ...values),
+});
+
+// The editor and the dashboard each send a port, on which they use the API.
+addEventListener("message", async ({ ports: [port] }: MessageEvent) => {
+  if (port === undefined) return;
+  const api = (await started.promise).serveApi({ onSocket: (...values) => void client.call("onSocket", ...values) });
+  const client = channelOn<ApiClient>(port, api);
+});

@@ -1,0 +1,61 @@
+/** Finds the objects that the user has made, for a link. */
+import { apiVersionOf, type Client, discoverResources } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+
+/** The built-in kubectl, the dashboard and `cluster.apply` have these names as managers of fields. */
+const ownManagers = /^(kubectl.*|kubun|kubun-dashboard)$/;
+/** Other objects need these, so they come first. */
+const firstKinds = ["CustomResourceDefinition", "Namespace", "Node", "ServiceAccount"];
+
+/** Returns manifests in an order in which a new cluster accepts them. */
+export async function ownObjects(client: Client): Promise<KubeObject[]> {
+  const { resources } = await discoverResources(client);
+  const listable = resources.filter(({ verbs, kind }) => verbs.includes("patch") && kind !== "Event");
+  const objects: KubeObject[] = [];
+  for (const [resource] of Map.groupBy(listable, ({ group, plural }) => `${plural}.${group}`).values()) {
+    const { items } = await client.list(resource!);
+    objects.push(...items.filter(isOwn).map((each) => manifestOf({ ...each, apiVersion: apiVersionOf(resource!) })));
+  }
+  const rankOf = ({ kind = "" }: KubeObject) =>
+    firstKinds.includes(kind) ? firstKinds.indexOf(kind) : firstKinds.length;
+  return objects.sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+const isOwn = ({ metadata: { managedFields, ownerReferences, deletionTimestamp } }: KubeObject): boolean =>
+  !ownerReferences?.length &&
+  !deletionTimestamp &&
+  !!managedFields?.some(({ manager = "" }) => ownManagers.test(manager));
+
+/** Leaves out what the cluster has chosen, because another cluster chooses differently. */
+function manifestOf(object: KubeObject): KubeObject {
+  const { status: _, metadata, ...rest } = object as KubeObject & { status?: unknown };
+  const { name, namespace } = metadata;
+  const annotations = without(metadata.annotations, /^(pv|volume|volume\.beta|deployment)\.kubernetes\.io\//);
+  const manifest = { ...rest, metadata: { name, namespace, labels: metadata.labels, annotations } };
+  return { ...manifest, ...chosenFields[object.kind!]?.(object as never) };
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+interface WithSpec {
+  readonly spec: Fields;
+}
+
+const chosenFields: Readonly<Record<string, (object: never) => object>> = {
+  Service: ({ spec }: Service) =>
+    spec?.clusterIP === "None" ? {} : { spec: without(spec as Fields, /^clusterIPs?$/) },
+  PersistentVolumeClaim: ({ spec }: WithSpec) => ({ spec: without(spec, /^volumeName$/) }),
+  Node: ({ spec }: WithSpec) => ({ spec: without(spec, /^podCIDRs?$/) }),
+  Job({ spec, metadata }: KubeObject & { readonly spec: { readonly template: KubeObject } }) {
+    const generated = /(controller-uid|job-name)$/;
+    const { template } = spec;
+    const labels = without(template.metadata.labels, generated);
+    return {
+      metadata: { name: metadata.name, namespace: metadata.namespace, labels: without(metadata.labels, generated) },
+      spec: { ...without(spec, /^selector$/), template: { ...template, metadata: { ...template.metadata, labels } } },
+    };
+  },
+};
+
+const without = <T>(fields: Readonly<Record<string, T>> | undefined, keys: RegExp): Record<string, T> | undefined =>
+  fields && Object.fromEntries(Object.entries(fields).filter(([key]) => !keys.test(key)));

@@ -1,0 +1,279 @@
+/** One visit of one page of the playground: its cluster, its terminal, and the progress of its task. */
+import { createInformerSet, type Informer, type InformerSet, resourceReferences } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Cluster, ClusterOptions, Fetch } from "#lab/library/public.ts";
+import { type Cancel, type Clock, errorMessage, quietWorld, repeat, type World } from "#lib/base/index.ts";
+import { Evidence, type Lesson, lessonWithId } from "../lessons/index.ts";
+import { type Files, limits, type Scenario } from "../scenario.ts";
+import { answeredByHeader, images } from "../shell/index.ts";
+import { type ApiClient, ApiService } from "./api-service.ts";
+import { ownObjects } from "./own-objects.ts";
+import { type ClusterState, type Picture, pictureOf } from "./picture.ts";
+import { podLimit } from "./pod-limit.ts";
+import { programOf, Script } from "./script.ts";
+import { SlowMotion, type Steps } from "./slow-motion.ts";
+import { runLine } from "./terminal.ts";
+
+/** A session tells its page these things. */
+export interface Page {
+  showPicture(picture: Picture): void;
+  showSteps(steps: Steps): void;
+  /** The goals are met in their order, so a number says which are. */
+  showProgress(metCount: number): void;
+  /** `podUid` names the pod that has answered a request. */
+  showAnswer(podUid: string): void;
+  /** A defect has ended the cluster. */
+  showFailure(reason: string): void;
+  print(text: string, stream: "out" | "error"): void;
+  writeFile(name: string, text: string): void;
+  /** Replaces the script that runs in the sandbox. */
+  setScript(script: { readonly name: string; readonly program: string } | undefined): void;
+  sendToScript(message: unknown): void;
+}
+
+/** The page calls these functions of the worker. */
+export interface Engine extends Pick<Session, "run" | "act" | "share" | "receiveFromScript"> {
+  start(scenario: Scenario): Promise<void>;
+}
+
+export interface SessionOptions {
+  readonly startCluster: (options: ClusterOptions) => Promise<Cluster>;
+  readonly realClock: Clock;
+  readonly page: Page;
+  readonly scenario: Scenario;
+}
+
+/** The picture offers these actions. */
+export type Action =
+  | { readonly type: "deletePod"; readonly namespace: string; readonly name: string }
+  | { readonly type: "kill" | "start" | "cutOff" | "reconnect"; readonly node: string }
+  | { readonly type: "visit"; readonly url: string }
+  | { readonly type: "addNode" | "skipMinute" | "step" | "stopScript" | "interrupt" }
+  | { readonly type: "slowMotion"; readonly isOn: boolean };
+
+const pictureMs = 100;
+/** A picture without changes is sent this often, for its clock and its members of Raft. */
+const idlePictureMs = 1_000;
+const checkMs = 400;
+
+export class Session {
+  readonly #cluster: Cluster;
+  readonly #page: Page;
+  readonly #world: World;
+  readonly #slowMotion: SlowMotion;
+  readonly #evidence: Evidence;
+  readonly #informers: InformerSet;
+  readonly #state: () => ClusterState;
+  readonly #timers: Cancel[] = [];
+  readonly #goals: Lesson["goals"];
+  #metCount = 0;
+  #drawnMs = -Infinity;
+  #command: AbortController | undefined;
+  #script: Script | undefined;
+
+  /** Resolves when all nodes are ready, and the objects of the scenario exist. */
+  static async start(options: SessionOptions): Promise<Session> {
+    const { startCluster, page, scenario } = options;
+    const lesson = lessonWithId(scenario.lesson);
+    const { servers = 1 } = lesson;
+    const limitPods = podLimit();
+    const slowMotion = new SlowMotion(
+      () => cluster.clock,
+      (steps) => page.showSteps(steps),
+    );
+    const cluster: Cluster = await startCluster({
+      nodes: Math.max(scenario.nodeCount ?? 3, servers),
+      servers,
+      images,
+      onMessage(message) {
+        limitPods(message);
+        return slowMotion.onMessage(message);
+      },
+      onLog: ({ node, message }) => node === "" && page.print(`${message}\n`, "error"),
+    });
+    const session = new Session(options, cluster, slowMotion);
+    await session.#begin(lesson, scenario);
+    return session;
+  }
+
+  private constructor({ realClock, page, scenario }: SessionOptions, cluster: Cluster, slowMotion: SlowMotion) {
+    this.#cluster = cluster;
+    this.#page = page;
+    this.#slowMotion = slowMotion;
+    this.#goals = lessonWithId(scenario.lesson).goals;
+    this.#world = quietWorld({ ...realClock, now: () => cluster.clock.now().getTime() });
+    this.#evidence = new Evidence(cluster);
+    this.#informers = createInformerSet({ client: cluster.client, world: this.#world });
+    const follow = <T extends KubeObject>(informer: Informer<T>) => {
+      informer.subscribe(this.#redraw);
+      return () => [...informer.list()];
+    };
+    const nodes = follow(this.#informers.informer(resourceReferences.nodes));
+    const pods = follow(this.#informers.informer(resourceReferences.pods));
+    const services = follow(this.#informers.informer(resourceReferences.services));
+    const endpointSlices = follow(this.#informers.informer(resourceReferences.endpointSlices));
+    const ingresses = follow(this.#informers.informer(resourceReferences.ingresses));
+    this.#state = () => ({
+      nowMs: this.#world.clock.now(),
+      machines: cluster.nodes,
+      nodes: nodes(),
+      pods: pods(),
+      services: services(),
+      endpointSlices: endpointSlices(),
+      ingresses: ingresses(),
+    });
+  }
+
+  /** Runs a line of the terminal, after it has interrupted the one before. Resolves with the exit code. */
+  run(line: string, files: Files): Promise<number> {
+    this.#command?.abort();
+    const { signal } = (this.#command = new AbortController());
+    const page = this.#page;
+    const printTo = (stream: "out" | "error") => (text: string) =>
+      signal.aborted ? undefined : page.print(text, stream);
+    return runLine(line, {
+      cluster: this.#cluster,
+      clock: this.#world.clock,
+      visit: this.#visitFromOutside,
+      streams: { input: "", out: printTo("out"), error: printTo("error") },
+      signal,
+      files,
+      onFile: (name, text) => page.writeFile(name, text),
+      startScript: (name, source) => this.#startScript(name, source),
+    });
+  }
+
+  /** Resolves with the answer of a visit. Rejects if the action fails. */
+  async act(action: Action): Promise<string | undefined> {
+    try {
+      return (await this.#perform(action)) ?? undefined;
+    } finally {
+      this.#redraw();
+    }
+  }
+
+  receiveFromScript(message: unknown): void {
+    void this.#script?.receive(message);
+  }
+
+  serveApi(client: ApiClient): ApiService {
+    return new ApiService(this.#cluster, this.#world, client);
+  }
+
+  async share(): Promise<Pick<Scenario, "objects" | "nodeCount">> {
+    return { objects: await ownObjects(this.#cluster.client), nodeCount: this.#cluster.nodes.length };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#command?.abort();
+    this.#stopScript();
+    for (const cancel of this.#timers) cancel();
+    this.#informers.stop();
+    await this.#cluster.stop();
+  }
+
+  async #begin({ setup }: Lesson, { objects }: Scenario): Promise<void> {
+    const { clock } = this.#world;
+    await this.#informers.synced();
+    this.#draw();
+    this.#timers.push(repeat(clock, pictureMs, async () => this.#draw()));
+    // One object that is refused does not keep the others of a link out.
+    for (const manifest of objects ?? (setup ? [setup] : [])) {
+      await this.#cluster
+        .apply(manifest)
+        .catch((error: unknown) => this.#page.print(`${errorMessage(error)}\n`, "error"));
+    }
+    await this.#checkGoals();
+    this.#timers.push(repeat(clock, checkMs, this.#checkGoals));
+  }
+
+  readonly #checkGoals = async (): Promise<void> => {
+    for (let index = this.#metCount; index < this.#goals.length; index++) {
+      if (!(await this.#evidence.meets(this.#goals[index]!))) return;
+      if (index === this.#metCount) this.#page.showProgress(++this.#metCount);
+    }
+  };
+
+  readonly #redraw = (): void => {
+    this.#drawnMs = -Infinity;
+  };
+
+  #draw(): void {
+    const nowMs = this.#world.clock.monotonicMs();
+    if (nowMs - this.#drawnMs < idlePictureMs) return;
+    this.#drawnMs = nowMs;
+    this.#page.showPicture(pictureOf(this.#state()));
+    // A cluster that has failed refuses to move its clock, with the reason.
+    this.#cluster.clock.advance(0).catch((error: unknown) => this.#page.showFailure(errorMessage(error)));
+  }
+
+  async #perform(action: Action): Promise<string | void> {
+    const cluster = this.#cluster;
+    switch (action.type) {
+      case "deletePod":
+        return void (await cluster.client.delete(resourceReferences.pods, action));
+      case "visit":
+        return (await this.#visit(action.url)).text();
+      case "addNode":
+        if (cluster.nodes.length >= limits.nodes) throw new Error(`the playground has room for ${limits.nodes} nodes`);
+        this.#refuseWhileHolding();
+        return void (await cluster.addNode());
+      case "skipMinute":
+        this.#refuseWhileHolding();
+        await cluster.clock.advance("1m");
+        return this.#checkGoals();
+      case "slowMotion":
+        return this.#slowMotion.switch(action.isOn);
+      case "step":
+        if (this.#slowMotion.release()?.verb === "start") this.#evidence.hasWatchedStart = true;
+        return undefined;
+      case "stopScript":
+        return this.#stopScript();
+      case "interrupt":
+        return this.#command?.abort();
+      default:
+        return cluster.node(action.node)[action.type]();
+    }
+  }
+
+  #refuseWhileHolding(): void {
+    if (this.#slowMotion.isHolding) throw new Error("the time stands still while a message waits; end the slow motion");
+  }
+
+  readonly #visit: Fetch = async (input, init) => {
+    const response = await this.#cluster.visit(input, init);
+    const podUid = response.headers.get(answeredByHeader);
+    if (podUid !== null) this.#page.showAnswer(podUid);
+    return response;
+  };
+
+  readonly #visitFromOutside: Fetch = async (input, init) => {
+    const { hostname } = new URL(input as string);
+    const names = this.#state().services.flatMap(({ metadata: { name, namespace } }) => [name, `${name}.${namespace}`]);
+    if (!names.includes(hostname) && !/^10\.4[23]\.|\.svc(\.|$)/.test(hostname)) return this.#visit(input, init);
+    throw new Error(
+      `${hostname} exists only inside of the cluster. Ask from a pod: kubectl exec POD -- curl ${String(input)}`,
+    );
+  };
+
+  #startScript(name: string, source: string): void {
+    const page = this.#page;
+    this.#stopScript();
+    const script: Script = new Script({
+      cluster: this.#cluster,
+      world: this.#world,
+      print: (line) => page.print(`[${name}] ${line}\n`, "out"),
+      send: (message) => this.#script === script && page.sendToScript(message),
+      stop: () => this.#stopScript(),
+    });
+    this.#script = script;
+    page.setScript({ name, program: programOf(source) });
+  }
+
+  #stopScript(): void {
+    if (this.#script === undefined) return;
+    this.#script.close();
+    this.#script = undefined;
+    this.#page.setScript(undefined);
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Holds the messages of a cluster, and lets them pass one at a time. They are the real ones: while a binding is held, the pod
+ * has no node. The clock of the cluster stands still as long as a message waits, so no timeout ends.
+ */
+import type { ClusterClock, Message } from "#lab/library/public.ts";
+
+export interface Step {
+  readonly number: number;
+  readonly message: Message;
+  /** A minor message only keeps a status or a cache up to date. It is listed, and is not held. */
+  readonly isMinor: boolean;
+}
+
+export interface Steps {
+  /** `current` waits for `release`. */
+  readonly current: Step | undefined;
+  readonly passed: readonly Step[];
+}
+
+interface Held {
+  readonly step: Step;
+  readonly released: PromiseWithResolvers<void>;
+}
+
+/** Leases, Events and the status of nodes change all the time, and would drown the story. */
+const shownResources = /^(pods|replicasets|deployments|statefulsets|daemonsets|jobs|services|endpointslices)(\/|$)/;
+const passedMax = 200;
+
+export class SlowMotion {
+  readonly #clock: () => ClusterClock;
+  readonly #show: (steps: Steps) => void;
+  /** The key names the message. Several informers of one component get the same event, and share one step. */
+  readonly #held = new Map<string, Held>();
+  /** The last request for each of these resources only wrote a status. */
+  readonly #minorResources = new Set<string>();
+  #passed: readonly Step[] = [];
+  #count = 0;
+  #isOn = false;
+
+  constructor(clock: () => ClusterClock, show: (steps: Steps) => void) {
+    this.#clock = clock;
+    this.#show = show;
+  }
+
+  get isHolding(): boolean {
+    return this.#held.size > 0;
+  }
+
+  switch(isOn: boolean): void {
+    this.#isOn = isOn;
+    while (this.isHolding) this.release();
+    this.#passed = [];
+    this.#count = 0;
+    this.#publish();
+  }
+
+  onMessage(message: Message): Promise<void> | undefined {
+    if (!this.#isOn || !shownResources.test(message.resource) || message.namespace === "kube-system") return undefined;
+    const step = { number: this.#count + 1, message, isMinor: this.#isMinor(message) };
+    const key = keyOf(step);
+    const twin = this.#held.get(key);
+    if (twin || this.#passed.some((each) => keyOf(each) === key)) return twin?.released.promise;
+    this.#count++;
+    if (step.isMinor) return void this.#pass(step);
+    const released = Promise.withResolvers<void>();
+    this.#held.set(key, { step, released });
+    this.#clock().pause();
+    this.#publish();
+    return released.promise;
+  }
+
+  /** Lets the oldest message pass, and returns it. */
+  release(): Message | undefined {
+    const [key, held] = this.#held.entries().next().value ?? [];
+    if (held === undefined) return undefined;
+    this.#held.delete(key!);
+    if (!this.isHolding) this.#clock().run();
+    this.#pass(held.step);
+    held.released.resolve();
+    return held.step.message;
+  }
+
+  #isMinor({ from, to, verb, resource }: Message): boolean {
+    const [kind = "", subresource] = resource.split("/");
+    if (from.component === "store" || to.component === "runtime") return from.component === "store";
+    if (to.component === "apiserver") {
+      const isMinor = subresource === "status" && kind !== "pods";
+      this.#minorResources[isMinor ? "add" : "delete"](kind);
+      return isMinor;
+    }
+    if (to.component === "store" || kind !== "pods") return verb !== "ADDED" && this.#minorResources.has(kind);
+    return to.component === "controller" ? verb !== "DELETED" : verb !== "ADDED";
+  }
+
+  #pass(step: Step): void {
+    this.#passed = [...this.#passed.slice(1 - passedMax), step];
+    this.#publish();
+  }
+
+  #publish(): void {
+    this.#show({ current: this.#held.values().next().value?.step, passed: this.#passed });
+  }
+}
+
+function keyOf({ number, message: { to, verb, resource, namespace, name, resourceVersion } }: Step): string {
+  if (resourceVersion === undefined) return String(number);
+  return [to.component, to.node, verb, resource, namespace, name, resourceVersion].join(" ");
+}

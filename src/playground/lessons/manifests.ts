@@ -1,0 +1,75 @@
+/** Many lessons begin with these manifests. Each is a YAML document. */
+
+export const documents = (...texts: readonly string[]): string => texts.join("---\n");
+
+const metadataOf = (name: string, inside: string | undefined): string =>
+  `metadata:\n  name: ${name}${inside ? `\n  namespace: ${inside}` : ""}`;
+
+export interface DeploymentOptions {
+  readonly replicas?: number;
+  readonly image?: string;
+  readonly namespace?: string;
+  /** These lines continue the container, and then the pod's spec. They are indented as in the whole document. */
+  readonly more?: string;
+}
+
+export const deployment = (name: string, options: DeploymentOptions = {}): string => {
+  const { replicas = 1, image = "nginx:1.27", namespace, more = "" } = options;
+  return `apiVersion: apps/v1
+kind: Deployment
+${metadataOf(name, namespace)}
+spec:
+  replicas: ${replicas}
+  selector:
+    matchLabels:
+      app: ${name}
+  template:
+    metadata:
+      labels:
+        app: ${name}
+    spec:
+      containers:
+        - name: ${name}
+          image: ${image}${more}
+`;
+};
+
+export const service = (name: string, { app = name, namespace }: { app?: string; namespace?: string } = {}): string =>
+  `apiVersion: v1
+kind: Service
+${metadataOf(name, namespace)}
+spec:
+  type: ClusterIP
+  selector:
+    app: ${app}
+  ports:
+    - port: 80
+      targetPort: 80
+`;
+
+export const ingress = (name: string, host: string): string => `apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: ${name}
+spec:
+  rules:
+    - host: ${host}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service:
+                name: ${name}
+                port:
+                  number: 80
+`;
+
+export const namespace = (name: string): string => `apiVersion: v1
+kind: Namespace
+metadata:
+  name: ${name}
+`;
+
+/** The last pages share this application. */
+export const shop = documents(deployment("shop", { replicas: 3 }), service("shop"), ingress("shop", "shop.localhost"));

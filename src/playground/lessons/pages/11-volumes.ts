@@ -1,0 +1,99 @@
+import type { Evidence, Lesson } from "../lesson.ts";
+import { deployment, documents } from "../manifests.ts";
+
+const notes = documents(
+  deployment("notes", {
+    more: `
+          volumeMounts:
+            - name: pages
+              mountPath: /usr/share/nginx/html
+      volumes:
+        - name: pages
+          emptyDir: {}`,
+  }),
+  `apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: notes
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests:
+      storage: 1Gi
+`,
+);
+
+const podWithClaim = async (evidence: Evidence) =>
+  (await evidence.readyPods("notes")).find(({ spec }) => spec?.volumes?.some((each) => each.persistentVolumeClaim));
+
+/** Resolves with the UID of the pod, if its page is no longer that of a new nginx. */
+async function podWithNote(evidence: Evidence): Promise<string | undefined> {
+  const pod = await podWithClaim(evidence);
+  const hasNote = pod && !(await evidence.page(`http://${pod.status?.podIP}`)).startsWith("Welcome to nginx");
+  return hasNote ? pod.metadata.uid : undefined;
+}
+
+export const volumes: Lesson = {
+  id: "volumes",
+  title: { en: "Volumes", ko: "볼륨" },
+  text: {
+    en: `
+The files of a container vanish with it. A **volume** is a folder that lives longer. An \`emptyDir\` lasts as long as its pod. For data that must stay, you ask for storage with a **PersistentVolumeClaim**. The cluster then makes a **PersistentVolume**, which outlives every pod.
+
+The web server \`notes\` keeps its page in an \`emptyDir\`. Write a note, delete the pod, and the note is gone:
+
+$ kubectl exec deployment/notes -- sh -c 'echo Buy milk > /usr/share/nginx/html/index.html'
+$ kubectl exec deployment/notes -- curl localhost
+$ kubectl delete pods -l app=notes
+
+The file has a claim, but the pod does not use it yet.
+
+$ kubectl get persistentvolumeclaims`,
+    ko: `
+컨테이너의 파일은 컨테이너와 함께 사라집니다. **볼륨**은 그보다 오래 남는 폴더입니다. \`emptyDir\`은 파드가 있는 동안만 유지됩니다. 꼭 남겨야 하는 데이터라면 **퍼시스턴트볼륨클레임**으로 저장 공간을 요청합니다. 그러면 클러스터가 어떤 파드보다도 오래 남는 **퍼시스턴트볼륨**을 만들어 줍니다.
+
+웹 서버 \`notes\`는 페이지를 \`emptyDir\`에 보관합니다. 메모를 쓰고 파드를 삭제하면 메모도 사라집니다.
+
+$ kubectl exec deployment/notes -- sh -c 'echo Buy milk > /usr/share/nginx/html/index.html'
+$ kubectl exec deployment/notes -- curl localhost
+$ kubectl delete pods -l app=notes
+
+파일에 클레임이 있지만 파드는 아직 그것을 쓰지 않습니다.
+
+$ kubectl get persistentvolumeclaims`,
+  },
+  setup: notes,
+  files: {
+    "notes.yaml": notes,
+  },
+  goals: [
+    {
+      en: "Make the pod use the claim `notes` instead of the `emptyDir`.",
+      ko: "파드가 `emptyDir` 대신 `notes` 클레임을 쓰게 하세요.",
+      isMet: podWithClaim,
+    },
+    {
+      en: "Write a note into the page.",
+      ko: "페이지에 메모를 쓰세요.",
+      async isMet(evidence) {
+        const uid = await podWithNote(evidence);
+        evidence.remembered = uid ? [uid] : [];
+        return uid;
+      },
+    },
+    {
+      en: "Delete the pod. The new one still has the note.",
+      ko: "파드를 삭제하세요. 새 파드에도 메모가 남아 있습니다.",
+      async isMet(evidence) {
+        const uid = await podWithNote(evidence);
+        return uid && !evidence.remembered.includes(uid);
+      },
+    },
+  ],
+  hint: {
+    en: `
+Replace \`emptyDir: {}\` with \`persistentVolumeClaim: { claimName: notes }\`, and apply the file. Then click the first and the third command of the lesson.`,
+    ko: `
+\`emptyDir: {}\`를 \`persistentVolumeClaim: { claimName: notes }\`로 바꾸고 적용하세요. 그런 다음 본문의 첫 번째와 세 번째 명령을 누릅니다.`,
+  },
+};

@@ -1,0 +1,38 @@
+import type { Lesson } from "../lesson.ts";
+import { shop } from "../manifests.ts";
+
+export const freePlay: Lesson = {
+  id: "free-play",
+  title: { en: "Free play", ko: "자유 실습" },
+  text: {
+    en: `
+This cluster has three masters and no task. Paste your own YAML into the editor, or break things.
+
+$ kubectl apply -f shop.yaml
+$ kubectl scale deployment shop --replicas 200
+$ kubectl drain node-2 --ignore-daemonsets
+$ kubectl --help
+$ help
+
+\`nginx\` serves pages, and \`busybox\` runs simple shell commands. Every other image gets a stand-in that answers on all ports.
+
+“Share” puts your files and objects into a link.`,
+    ko: `
+이 클러스터에는 마스터가 세 대 있고 과제는 없습니다. 편집기에 여러분의 YAML을 붙여 넣거나 마음껏 고장을 내 보세요.
+
+$ kubectl apply -f shop.yaml
+$ kubectl scale deployment shop --replicas 200
+$ kubectl drain node-2 --ignore-daemonsets
+$ kubectl --help
+$ help
+
+\`nginx\`는 페이지를 제공하고 \`busybox\`는 간단한 셸 명령을 실행합니다. 그 밖의 이미지는 모든 포트에 응답하는 대역이 대신합니다.
+
+“공유”를 누르면 파일과 오브젝트가 링크 하나에 담깁니다.`,
+  },
+  servers: 3,
+  files: {
+    "shop.yaml": shop,
+  },
+  goals: [],
+};

@@ -1,0 +1,28 @@
+import { expect, test } from "bun:test";
+import { deflateSync } from "fflate";
+import { fragmentOf, limits, scenarioOf } from "./scenario.ts";
+
+const packed = (value: unknown) =>
+  `#shared=${deflateSync(new TextEncoder().encode(JSON.stringify(value))).toBase64({ alphabet: "base64url" })}`;
+
+test("a link carries its scenario, and a plain fragment names a lesson", () => {
+  const scenario = { lesson: "pod", nodeCount: 4, files: { "가게.yaml": "a: 한글" }, objects: [{ kind: "Pod" }] };
+  expect(scenarioOf(fragmentOf(scenario)!)).toEqual(scenario);
+  expect(scenarioOf("#dns")).toEqual({ lesson: "dns" });
+});
+
+test("a scenario that is too large has no link", () => {
+  expect(fragmentOf({ lesson: "pod", files: { a: "x".repeat(limits.scenarioBytes) } })).toBeUndefined();
+});
+
+test.each([
+  ["is cut off", packed({ lesson: "pod", files: { a: "text" } }).slice(0, -8)],
+  ["is no base64", "#shared=%%"],
+  ["unpacks to 20 MB", packed({ lesson: "pod", files: { a: "x".repeat(20_000_000) } })],
+  ["wants 1,000 nodes", packed({ lesson: "pod", nodeCount: 1000 })],
+  ["has a command in the name of a file", packed({ lesson: "pod", files: { "a; node b.js": "" } })],
+  ["has a file that is no text", packed({ lesson: "pod", files: { a: {} } })],
+  ["has YAML in the place of objects", packed({ lesson: "pod", objects: "a: b" })],
+])("a link that %s is refused", (_, fragment) => {
+  expect(scenarioOf(fragment)).toBeUndefined();
+});

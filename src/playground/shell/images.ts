@@ -1,0 +1,85 @@
+/** Imitations of public images. No program of an image runs; these functions do what the lessons need of them. */
+import type { ClusterOptions, Container, Image } from "#lab/library/public.ts";
+import { programs } from "./programs.ts";
+import { capture, runCommand } from "./shell.ts";
+import type { Streams } from "./system.ts";
+
+const mebibyte = 1024 * 1024;
+
+/** This image runs the command of its container. As in busybox, a container without a command exits at once. */
+export const toolbox: Image = (container) => {
+  answerExec(container);
+  container.use({ cpus: 0.001, memoryBytes: mebibyte });
+  const log = lineWriter(container);
+  return runIn(container, container.command, { input: "", out: log, error: log }).finally(() => log(undefined));
+};
+
+/** Each request costs as much processor time as in a slow application, so that a simple loop makes an autoscaler act. */
+const cpuSecondsPerRequest = 0.03;
+const meterSeconds = 5;
+
+const nginx: Image = async (container) => {
+  const { image, pod, nodeName, log, readFile } = container;
+  if (/^(\/bin\/)?(ba)?sh$/.test(container.command[0] ?? "")) return toolbox(container);
+  answerExec(container);
+  log(`This is a simulated ${image}. It listens on port 80.`);
+  let requests = 0;
+  container.serve(80, ({ method, url }) => {
+    const { pathname } = new URL(url);
+    const file = readFile(`/usr/share/nginx/html${pathname.replace(/\/$/, "/index.html")}`);
+    const page = file ?? (pathname === "/" ? `Welcome to ${image}! I am ${pod.name} on ${nodeName}.\n` : undefined);
+    const status = page === undefined ? 404 : 200;
+    requests++;
+    log(`"${method} ${pathname}" ${status}`);
+    return new Response(page ?? "404 Not Found\n", { status, headers: { [answeredByHeader]: pod.uid } });
+  });
+  for (;;) {
+    container.use({ cpus: 0.001 + (requests * cpuSecondsPerRequest) / meterSeconds, memoryBytes: 6 * mebibyte });
+    requests = 0;
+    await container.sleep(meterSeconds * 1000);
+  }
+};
+
+/** The picture finds the pod that has answered a request by this header, which has its UID. */
+export const answeredByHeader = "x-simulated-pod";
+
+export const images: ClusterOptions["images"] = {
+  nginx,
+  // The lesson about roll-backs needs a tag that does not exist.
+  "nginx:9.99": "missing",
+  busybox: toolbox,
+  alpine: toolbox,
+  debian: toolbox,
+  ubuntu: toolbox,
+  "curlimages/curl": toolbox,
+};
+
+function answerExec(container: Container): void {
+  container.onExec(async (command, input) => {
+    let exitCode = 0;
+    let stdout = "";
+    const stderr = await capture(async (error) => {
+      stdout = await capture(async (out) => (exitCode = await runIn(container, command, { input, out, error })));
+    });
+    return { exitCode, stdout, stderr };
+  });
+}
+
+const runIn = (container: Container, command: readonly string[], streams: Streams): Promise<number> =>
+  runCommand({ ...container, programs }, command, streams);
+
+const lineLengthMax = 16 * 1024;
+
+/** The returned function logs whole lines. Without a text, it logs the rest. */
+function lineWriter({ log }: Container): (text: string | undefined) => void {
+  let rest = "";
+  return (text) => {
+    const lines = (rest + (text ?? "")).split("\n");
+    rest = lines.pop()!;
+    if (rest !== "" && (text === undefined || rest.length > lineLengthMax)) {
+      lines.push(rest);
+      rest = "";
+    }
+    for (const line of lines) log(line);
+  };
+}

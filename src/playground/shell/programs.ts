@@ -1,0 +1,116 @@
+/** The programs of every simulated shell. They know the few flags that lessons and common manifests use. */
+import { parseDuration } from "#lib/base/index.ts";
+import type { Call, Program } from "./system.ts";
+
+const sequenceMax = 10_000;
+
+export const programs: Readonly<Record<string, Program>> = {
+  true: () => 0,
+  ":": () => 0,
+  false: () => 1,
+  set: () => 0,
+  help: ({ out, system }) => out(`${Object.keys(system.programs).filter(isWord).sort().join("  ")}\n`),
+  echo: ({ args, out }) => out(args[0] === "-n" ? args.slice(1).join(" ") : `${args.join(" ")}\n`),
+  date: ({ out, system }) => out(`${system.now().toUTCString()}\n`),
+  hostname: ({ out, system }) => out(`${system.env["HOSTNAME"]}\n`),
+  env: printVariables,
+  printenv: printVariables,
+  cat: (call) => call.out(textOf(call, operands(call.args))),
+  ls: ({ args, out, system }) => out(lines(system.listFiles(operands(args)[0] ?? "."))),
+  touch({ args, system: { readFile, writeFile } }) {
+    for (const path of operands(args)) writeFile(path, readFile(path) ?? "");
+  },
+  test: (call) => (holds(call, call.args) ? 0 : 1),
+  "[": (call) => (holds(call, call.args.slice(0, -1)) ? 0 : 1),
+  async sleep({ args: [text = ""], system }) {
+    const ms = text === "infinity" ? Infinity : (parseDuration(text) ?? Number(text) * 1000);
+    if (!(ms >= 0)) throw new Error(`invalid number "${text}"`);
+    await system.sleep(ms);
+  },
+  seq({ args, out }) {
+    const first = args.length > 1 ? Number(args[0]) : 1;
+    const length = Math.min(Number(args.at(-1)) - first + 1, sequenceMax);
+    out(lines(Array.from({ length }, (_, index) => String(first + index))));
+  },
+  grep(call) {
+    const [pattern = "", ...paths] = operands(call.args);
+    const fold = (text: string) => (call.args.includes("-i") ? text.toLowerCase() : text);
+    const found = linesOf(textOf(call, paths)).filter(
+      (line) => fold(line).includes(fold(pattern)) !== call.args.includes("-v"),
+    );
+    if (!call.args.includes("-q")) call.out(lines(found));
+    return found.length > 0 ? 0 : 1;
+  },
+  head: (call) => cutLines(call, (all, count) => all.slice(0, count)),
+  async tail(call) {
+    if (call.args.includes("-f")) await call.system.sleep(Infinity);
+    cutLines(call, (all, count) => all.slice(Math.max(all.length - count, 0)));
+  },
+  base64({ args, input, out }) {
+    if (args.includes("-d") || args.includes("--decode")) out(new TextDecoder().decode(Uint8Array.fromBase64(input)));
+    else out(`${new TextEncoder().encode(input).toBase64()}\n`);
+  },
+  nslookup({ args: [name = ""], out, system }) {
+    const address = system.lookup(name);
+    out(address ? `Name:    ${name}\nAddress: ${address}\n` : `** server can't find ${name}: NXDOMAIN\n`);
+    return address ? 0 : 1;
+  },
+  curl: (call) => download(call, call.args.includes("-f")),
+  wget: (call) => download(call, true),
+};
+
+const isWord = (name: string): boolean => /^\w/.test(name);
+const operands = (args: readonly string[]): string[] => args.filter((each) => !each.startsWith("-"));
+const lines = (all: readonly string[]): string => all.map((line) => `${line}\n`).join("");
+const linesOf = (text: string): string[] => (text === "" ? [] : text.replace(/\n$/, "").split("\n"));
+
+/** Returns the contents of the files, or without any the standard input. */
+function textOf({ input, system }: Call, paths: readonly string[]): string {
+  const texts = paths.map((path) => {
+    const text = system.readFile(path);
+    if (text === undefined) throw new Error(`${path}: No such file or directory`);
+    return text;
+  });
+  return paths.length === 0 ? input : texts.join("");
+}
+
+function printVariables({ args: [name], out, system: { env } }: Call): number {
+  if (name === undefined) out(lines(Object.entries(env).map((entry) => entry.join("="))));
+  else if (env[name] === undefined) return 1;
+  else out(`${env[name]}\n`);
+  return 0;
+}
+
+function cutLines(call: Call, cut: (all: string[], count: number) => string[]): void {
+  const count = call.args.find((each) => /^(-n?)?\d+$/.test(each));
+  const paths = operands(call.args).filter((each) => each !== count);
+  call.out(lines(cut(linesOf(textOf(call, paths)), Number(count?.replace(/^-n?/, "") ?? 10))));
+}
+
+function holds(call: Call, [first = "", second = "", ...rest]: readonly string[]): boolean {
+  if (first === "!") return !holds(call, [second, ...rest]);
+  if (first === "-f" || first === "-e") return call.system.readFile(second) !== undefined;
+  if (first === "-z" || first === "-n") return (second === "") === (first === "-z");
+  if (["=", "==", "-eq"].includes(second)) return first === rest[0];
+  if (["!=", "-ne"].includes(second)) return first !== rest[0];
+  if (second === "") return first !== "";
+  throw new Error(`this simulated shell does not know "${second}"`);
+}
+
+const flagsWithValue = ["-H", "-X", "-d", "-o", "-O", "-m", "-T", "--max-time", "--timeout", "--connect-timeout"];
+
+/** The body always goes to standard output. */
+async function download({ args, out, system }: Call, needsSuccess: boolean): Promise<void> {
+  const valuesOf = (flag: string) => args.filter((_, index) => args[index - 1] === flag);
+  const target = args.find((each, index) => !each.startsWith("-") && !flagsWithValue.includes(args[index - 1]!));
+  if (target === undefined) throw new Error("name an address, such as http://web");
+  const url = new URL(/^https?:\/\//.test(target) ? target : `http://${target}`);
+  const headers = new Headers(valuesOf("-H").map((each) => each.split(/: *(.*)/, 2) as [string, string]));
+  const [body] = valuesOf("-d");
+  const [method = body === undefined ? "GET" : "POST"] = valuesOf("-X");
+  const response = await system.fetch(url, { method, headers, body });
+  const text = await response.text();
+  if (needsSuccess && !response.ok) throw new Error(`the server answered with the status ${response.status}`);
+  if (args.includes("-i")) out(`HTTP/1.1 ${response.status}\n\n`);
+  out(text);
+}

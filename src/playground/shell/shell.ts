@@ -1,0 +1,205 @@
+/** Runs scripts. The commands of a pipeline run one after the other, each on the whole output of the one before. */
+import { errorMessage, getKey } from "#lib/base/index.ts";
+import { type Command, parseScript, type Redirection, type Script, ShellSyntaxError, type Word } from "./parse.ts";
+import type { Program, Streams, System } from "./system.ts";
+
+/** Runs `sh -c SCRIPT` or another program. Resolves with the exit code, which is 130 if the system's signal has aborted. */
+export function runCommand(system: System, words: readonly string[], streams: Streams): Promise<number> {
+  return new Shell(system, { depth: 0, stepsLeft: stepsMax }).start(words, streams);
+}
+
+/** No word, pipe or file holds more characters. */
+export const textLengthMax = 1024 * 1024;
+/** After this many commands without a pause, the shell sleeps. So an endless loop does not stop the cluster. */
+const stepsMax = 50;
+const pauseMs = 250;
+const depthMax = 10;
+
+class Exit extends Error {
+  readonly code: number;
+  constructor(code: number) {
+    super("the shell exits");
+    this.code = code;
+  }
+}
+
+/** A shell shares its budget with those that it starts. */
+interface Budget {
+  depth: number;
+  stepsLeft: number;
+}
+
+class Shell {
+  readonly #system: System;
+  readonly #budget: Budget;
+  readonly #variables: Record<string, string>;
+  #lastCode = 0;
+
+  constructor(system: System, budget: Budget) {
+    this.#variables = Object.assign(Object.create(null), system.env);
+    this.#system = { ...system, env: this.#variables };
+    this.#budget = budget;
+  }
+
+  async start(words: readonly string[], streams: Streams, script?: string): Promise<number> {
+    this.#budget.depth++;
+    try {
+      if (this.#budget.depth > depthMax) throw new Error("the shells are nested too deeply");
+      return await (script === undefined ? this.#execute(words, streams) : this.#script(parseScript(script), streams));
+    } catch (error) {
+      if (this.#system.signal.aborted) return 130;
+      if (error instanceof Exit) return error.code;
+      streams.error(`sh: ${errorMessage(error)}\n`);
+      return error instanceof ShellSyntaxError ? 2 : 1;
+    } finally {
+      this.#budget.depth--;
+    }
+  }
+
+  async #script(script: Script, streams: Streams): Promise<number> {
+    for (const { joint, pipeline } of script) {
+      if (joint !== ";" && (joint === "&&") !== (this.#lastCode === 0)) continue;
+      let { input } = streams;
+      for (const command of pipeline.slice(0, -1))
+        input = await capture((out) => this.#command(command, { ...streams, input, out }));
+      this.#lastCode = await this.#command(pipeline.at(-1)!, { ...streams, input });
+    }
+    return script.length === 0 ? 0 : this.#lastCode;
+  }
+
+  async #command(command: Command, streams: Streams): Promise<number> {
+    await this.#step();
+    switch (command.type) {
+      case "simple": {
+        const redirected = await this.#redirect(command.redirections, streams);
+        const [first, ...rest] = command.words;
+        const isAssignment = rest.length === 0 && first?.[0]?.type === "text" && assignment.test(first[0].text);
+        if (!isAssignment) return this.#execute(await this.#expand(command.words, streams), redirected);
+        return this.#assign(await this.#expand([first.map((part) => ({ ...part, isQuoted: true }))], streams));
+      }
+      case "if":
+        return this.#script(
+          (await this.#script(command.condition, streams)) ? command.otherwise : command.body,
+          streams,
+        );
+      case "for":
+        for (const value of await this.#expand(command.words, streams)) {
+          this.#variables[command.name] = value;
+          await this.#script(command.body, streams);
+        }
+        return this.#lastCode;
+      default:
+        while (((await this.#script(command.condition, streams)) === 0) === (command.type === "while")) {
+          await this.#step();
+          await this.#script(command.body, streams);
+        }
+        return 0;
+    }
+  }
+
+  async #step(): Promise<void> {
+    if (--this.#budget.stepsLeft <= 0) await this.#sleep(pauseMs);
+    this.#system.signal.throwIfAborted();
+  }
+
+  readonly #sleep = (ms: number): Promise<void> => {
+    if (ms * stepsMax >= pauseMs) this.#budget.stepsLeft = stepsMax;
+    return this.#system.sleep(ms);
+  };
+
+  async #execute([path, ...args]: readonly string[], streams: Streams): Promise<number> {
+    if (path === undefined) return 0;
+    const name = path.split("/").at(-1)!;
+    if (name === "exit") throw new Exit(args[0] === undefined ? this.#lastCode : Number(args[0]) || 0);
+    if (name === "exec") throw new Exit(await this.#execute(args, streams));
+    if (name === "export") return this.#assign(args);
+    if (["sh", "bash", "ash"].includes(name)) {
+      const script = /^-\w*c\w*$/.test(args[0] ?? "") ? (args[1] ?? "") : args[0] ? this.#read(args[0]) : streams.input;
+      return new Shell(this.#system, this.#budget).start([], streams, script);
+    }
+    const program = getKey(this.#system.programs, name) as Program | undefined;
+    if (program === undefined) {
+      streams.error(`sh: ${path}: not found ("help" lists the commands of this simulated shell)\n`);
+      return 127;
+    }
+    try {
+      return (await program({ ...streams, args, system: { ...this.#system, sleep: this.#sleep } })) ?? 0;
+    } catch (error) {
+      this.#system.signal.throwIfAborted();
+      streams.error(`${name}: ${errorMessage(error)}\n`);
+      return 1;
+    }
+  }
+
+  #read(path: string): string {
+    const text = this.#system.readFile(path);
+    if (text === undefined) throw new Error(`${path}: No such file or directory`);
+    return text;
+  }
+
+  #assign(words: readonly string[]): number {
+    for (const word of words) {
+      const [head, name] = assignment.exec(word) ?? [];
+      if (head) this.#variables[name!] = word.slice(head.length);
+    }
+    return 0;
+  }
+
+  async #redirect(redirections: readonly Redirection[], given: Streams): Promise<Streams> {
+    const { readFile, writeFile } = this.#system;
+    const streams = { ...given };
+    for (const { stream, operator, target } of redirections) {
+      const [path = ""] = await this.#expand([target], given);
+      if (operator === ">&") streams[stream] = path === "2" ? streams.error : streams.out;
+      else if (path === "/dev/null") streams[stream] = () => undefined;
+      else {
+        if (operator === ">") writeFile(path, "");
+        streams[stream] = (text) => writeFile(path, bounded((readFile(path) ?? "") + text));
+      }
+    }
+    return streams;
+  }
+
+  /** The values of variables and commands are split at white space, unless they are quoted. */
+  async #expand(words: readonly Word[], streams: Streams): Promise<string[]> {
+    const fields: string[] = [];
+    let length = 0;
+    for (const word of words) {
+      let field: string | undefined;
+      for (const part of word) {
+        const value = await this.#valueOf(part, streams);
+        length += value.length;
+        if (length > textLengthMax) throw new Error("the arguments are too long");
+        const isWhole = part.isQuoted || part.type === "text";
+        for (const [index, piece] of (isWhole ? [value] : value.split(/\s+/)).entries()) {
+          if (index > 0 && field !== undefined) fields.push(field);
+          if (index > 0) field = undefined;
+          if (isWhole || piece !== "") field = (field ?? "") + piece;
+        }
+      }
+      if (field !== undefined) fields.push(field);
+    }
+    return fields;
+  }
+
+  async #valueOf(part: Word[number], streams: Streams): Promise<string> {
+    if (part.type === "text") return part.text;
+    if (part.type === "variable")
+      return part.name === "?" ? String(this.#lastCode) : (this.#variables[part.name] ?? "");
+    return (await capture((out) => this.#script(part.script, { ...streams, out }))).trimEnd();
+  }
+}
+
+const assignment = /^([A-Za-z_]\w*)=/;
+
+/** Resolves with all that `run` prints. */
+export async function capture(run: (out: Streams["out"]) => Promise<unknown>): Promise<string> {
+  let text = "";
+  await run((more) => void (text = bounded(text + more)));
+  return text;
+}
+
+function bounded(text: string): string {
+  if (text.length > textLengthMax) throw new Error("No space left on device");
+  return text;
+}

@@ -1,0 +1,24 @@
+/** What a shell runs on: a simulated container, or the terminal of the playground. */
+import type { Container } from "#lab/library/public.ts";
+
+export interface System extends Pick<
+  Container,
+  "env" | "signal" | "fetch" | "lookup" | "now" | "readFile" | "listFiles" | "writeFile"
+> {
+  readonly programs: Readonly<Record<string, Program>>;
+  readonly sleep: (ms: number) => Promise<void>;
+}
+
+export interface Streams {
+  readonly input: string;
+  readonly out: (text: string) => void;
+  readonly error: (text: string) => void;
+}
+
+/** A Program returns its exit code, or nothing for 0. An error that it throws is printed, and gives 1. */
+export type Program = (call: Call) => number | void | Promise<number | void>;
+
+export interface Call extends Streams {
+  readonly args: readonly string[];
+  readonly system: System;
+}

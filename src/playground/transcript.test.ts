@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import { type Output, withOutput } from "./transcript.ts";
+
+const transcriptOf = (outputs: readonly Output[]) => outputs.reduce<Output[]>(withOutput, []);
+
+test("the pieces of one stream are joined, and commands are not", () => {
+  const types = ["typed", "typed", "out", "out", "error"] as const;
+  expect(transcriptOf(types.map((type) => ({ type, text: "a" }))).map(({ text }) => text)).toEqual([
+    "a",
+    "a",
+    "aa",
+    "a",
+  ]);
+});
+
+test("only the newest output is kept", () => {
+  const long = transcriptOf(
+    Array.from({ length: 50 }, (_, at) => ({ type: at % 9 ? "out" : "error", text: `${at}`.padStart(30_000) })),
+  );
+  expect(long.map(({ text }) => text).join("").length).toBeLessThanOrEqual(100_000);
+  expect(long.at(-1)!.text).toEndWith("49");
+  expect(transcriptOf(Array.from({ length: 1_000 }, () => ({ type: "typed", text: "" })))).toHaveLength(300);
+});

@@ -1,0 +1,220 @@
+/** The built playground in Chromium. With KUBUN_SCREENSHOTS=FOLDER, it keeps a picture of each page. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { lessons } from "#playground/lessons/index.ts";
+import { fragmentOf } from "#playground/scenario.ts";
+import { buildPlayground } from "#scripts/playground/site.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { accessibilityViolations, type Browser, launchBrowser } from "../support/browser.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
+import { solutions } from "./solutions.ts";
+import { servePlainly, Tab } from "./tab.ts";
+
+const timeoutMs = 180_000;
+
+async function keepPicture({ page }: Tab, name: string): Promise<void> {
+  const folder = process.env["KUBUN_SCREENSHOTS"];
+  if (folder) await page.screenshot({ path: `${folder}/${name}.png`, animations: "disabled" });
+}
+
+describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
+  let browser: Browser;
+  let server: ReturnType<typeof servePlainly>;
+  beforeAll(async () => {
+    server = servePlainly(await buildPlayground());
+    browser = await launchBrowser(cachedTool("chromium")!, ["--host-resolver-rules=MAP school.test 127.0.0.1"]);
+  }, timeoutMs);
+  afterAll(async () => {
+    await browser.close();
+    await server[Symbol.asyncDispose]();
+  });
+  const open = (fragment: string, options?: Parameters<typeof Tab.open>[2]) =>
+    Tab.open(browser, server.url + fragment, options);
+
+  describe.each(["en", "ko"] as const)("in %s", (locale) => {
+    test.each(lessons.map((lesson) => [lesson.id, lesson] as const))(
+      "the page %s refuses a wrong solution, and accepts the right one",
+      async (id, { title, goals }) => {
+        await using tab = await open(`#${id}`, { locale });
+        await tab.page.getByRole("heading", { name: title[locale], exact: true }).waitFor();
+        if (goals.length > 0) {
+          await tab.stayAt(0);
+          await solutions[id]!(tab);
+          await tab.page.getByText(tab.t.solved).waitFor();
+        }
+        await keepPicture(tab, `${locale}-${id}`);
+        expect([...tab.faults, ...server.requests]).toEqual([]);
+      },
+      timeoutMs,
+    );
+  });
+
+  test(
+    "the slow motion tells the story of a Deployment, and the pod has no node while its binding waits",
+    async () => {
+      await using tab = await open("#parts");
+      const captions: string[] = [];
+      await tab.press("slowMotion");
+      await tab.button(tab.t.apply).click();
+      await tab.stepToStart(async (caption) => {
+        captions.push(caption.replace(/hello-\S+\w/, "hello-…").replace(/node-\d/, "node"));
+        if (!caption.includes("binding")) return;
+        await tab.page.locator(".waiting .pod").waitFor();
+        await keepPicture(tab, "slow-motion");
+        expect(await accessibilityViolations(tab.page)).toEqual([]);
+      });
+      const story = [
+        "You: please create Deployment.",
+        "The API server has checked the request, and writes Deployment hello into the store.",
+        "News for Controllers: there is a new Deployment hello.",
+        "deployment-controller: please create ReplicaSet.",
+        "replicaset-controller: please create Pod.",
+        "News for Scheduler: there is a new Pod hello-….",
+        "Scheduler: I have chosen a node. Please create the binding of Pod hello-….",
+        "News for Kubelet (node): there is a new Pod hello-….",
+        "Kubelet (node) starts a container of Pod hello-….",
+      ];
+      expect([...new Set(captions)].filter((each) => story.includes(each))).toEqual(story);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "a click sends a request through an Ingress, and the dashboard shows the same cluster",
+    async () => {
+      await using tab = await open("#real-cluster");
+      await tab.type("kubectl rollout status deployment/shop");
+      await tab.page.getByRole("button", { name: /shop\.localhost/ }).click();
+      await tab.page.getByText(/Welcome to nginx.* I am shop-/).waitFor();
+      await tab.type(
+        "kubectl patch deployment shop -p '{spec: {replicas: 4, template: {spec: {nodeSelector: {a: b}}}}}'",
+      );
+      await tab.button(tab.t.dashboard).click();
+      const dashboard = tab.page.frameLocator(".dashboard");
+      const openPod = async (status: string) => {
+        await dashboard.getByRole("navigation").getByRole("link", { name: "Pods" }).click();
+        await dashboard
+          .getByRole("row")
+          .filter({ hasText: status })
+          .getByRole("link", { name: /^shop-/ })
+          .first()
+          .click();
+      };
+      await openPod("Pending");
+      await dashboard.locator(".card", { hasText: "node by node" }).getByText("didn't match").first().waitFor();
+      await keepPicture(tab, "dashboard");
+      await openPod("Running");
+      await dashboard.getByRole("link", { name: "Logs" }).first().click();
+      await dashboard.getByText("This is a simulated nginx").first().waitFor();
+      expect([...tab.faults, ...server.requests]).toEqual([]);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "a link carries files, objects and nodes, also over plain HTTP",
+    async () => {
+      await using first = await Tab.open(browser, `${server.url.replace("127.0.0.1", "school.test")}#workloads`);
+      expect(await first.page.evaluate("isSecureContext")).toBeFalse();
+      await first.press("addNode");
+      await first.edit("statefulset.yaml", "replicas: 1", "replicas: 2");
+      await first.type("kubectl apply -f .");
+      await first.button(first.t.share).click();
+      await first.page.getByText(first.t.linkReady).waitFor();
+      await using second = await Tab.open(browser, first.page.url());
+      await second.page.locator(".pod", { hasText: /db-1.*Running/ }).waitFor();
+      await second.page.locator('[data-node="node-4"] .pod', { hasText: "collector-" }).waitFor();
+      expect(await second.type("cat statefulset.yaml")).toContain("replicas: 2");
+      expect(await second.type("kubectl drain node-4 --ignore-daemonsets --keep-volumes")).toContain("drained");
+      expect([...first.faults, ...second.faults]).toEqual([]);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "a script from a link runs only when asked, and reaches neither the origin nor the network",
+    async () => {
+      const attack = `
+        const attempts = {
+          fetch: () => fetch("${server.url}stolen", { mode: "no-cors" }),
+          script: () => importScripts("${server.url}stolen.js"),
+          module: () => import("${server.url}stolen.mjs"),
+          storage: () => indexedDB.open("x"),
+          worker: () => new Promise((resolve, reject) => Object.assign(new Worker("${server.url}w.js"), { onmessage: resolve, onerror: reject })),
+        };
+        for (const [name, attempt] of Object.entries(attempts))
+          await Promise.try(attempt).then(() => console.log(name, "works"), () => console.log(name, "refused"));
+        console.log("origin", origin, typeof parent, typeof localStorage, "<img src=x>");
+        for (;;);`;
+      await using tab = await open(fragmentOf({ lesson: "free-play", files: { "x.js": attack } })!);
+      await tab.page.getByText(tab.t.sharedNote).waitFor();
+      expect(tab.page.frames()).toHaveLength(1);
+      await tab.submit("x.js");
+      const log = tab.page.getByRole("log");
+      await log.getByText("origin null undefined undefined <img src=x>").waitFor();
+      expect((await log.innerText()).match(/works|refused/g)?.join()).toBe("refused,refused,refused,refused,refused");
+      expect(await tab.type("kubectl get nodes")).toContain("node-3");
+      await tab.button(tab.t.running("x.js")).click();
+      await eventually("the sandbox is gone", async () => tab.page.frames().length === 1);
+      expect(await tab.page.evaluate("fetch('stolen').then(() => 'works', () => 'refused')")).toBe("refused");
+      expect(server.requests).toEqual([]);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "the keyboard alone solves a lesson",
+    async () => {
+      await using tab = await open("#why");
+      const { keyboard } = tab.page;
+      const reach = (name: string) =>
+        eventually(
+          `the focus is at ${name}`,
+          async () => {
+            await keyboard.press("Tab");
+            return (await tab.button(name).and(tab.page.locator(":focus")).count()) === 1;
+          },
+          timeoutMs,
+          0,
+        );
+      await reach(tab.t.switchOff("node-2"));
+      await keyboard.press("Enter");
+      await reach(tab.t.skipMinute);
+      await keyboard.press("Space");
+      await tab.page.getByText(tab.t.solved).waitFor();
+      expect(await accessibilityViolations(tab.page)).toEqual([]);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "each view fits a phone, in the dark theme",
+    async () => {
+      const phone = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true };
+      await using tab = await open("#ingress", { ...phone, colorScheme: "dark", locale: "ko" });
+      await tab.button("kubectl apply -f ingress.yaml").tap();
+      await tab.page.getByRole("log").getByText("created").waitFor();
+      for (const view of ["lesson", "cluster", "editor", "terminal"] as const) {
+        await tab.button(tab.t[view]).tap();
+        await tab.page.getByRole("region", { name: tab.t[view] }).waitFor();
+        await keepPicture(tab, `phone-${view}`);
+        expect(await tab.page.evaluate("document.documentElement.scrollWidth")).toBe(360);
+        expect(await accessibilityViolations(tab.page)).toEqual([]);
+      }
+    },
+    timeoutMs,
+  );
+
+  test(
+    "the cluster goes on while the page gets no timers and no frames, as in a hidden tab",
+    async () => {
+      await using tab = await open("#leader");
+      const leader = await tab.leader();
+      await tab.page.evaluate("setTimeout = setInterval = requestAnimationFrame = () => 0");
+      await tab.page.evaluate(`document.querySelector('[aria-label="${tab.t.switchOff(leader)}"]').click()`);
+      const successors = `document.querySelectorAll('[data-role="leader"]:not([data-node="${leader}"])').length`;
+      await eventually("another node leads", async () => (await tab.page.evaluate(successors)) === 1);
+    },
+    timeoutMs,
+  );
+});

@@ -1,0 +1,16 @@
+import { expect, test } from "bun:test";
+import { buildPlayground, compressedScriptBytes } from "#scripts/playground/site.ts";
+
+const site = await buildPlayground();
+
+test("all scripts together are below 1.5 MB with gzip", () => {
+  expect(compressedScriptBytes(site)).toBeLessThan(1_500_000);
+});
+
+test("no script imports a module of the system, and no policy allows a connection", () => {
+  const importsOf = (text: string) => new Bun.Transpiler({ loader: "js" }).scanImports(text).map(({ path }) => path);
+  const imports = [...site.files].flatMap(([name, text]) => (name.endsWith(".js") ? importsOf(text as string) : []));
+  expect(imports.filter((path) => !site.files.has(path.replace("./", "assets/")))).toEqual([]);
+  expect(site.contentSecurityPolicy).toStartWith("default-src 'none'");
+  expect(site.contentSecurityPolicy).not.toContain("connect-src");
+});

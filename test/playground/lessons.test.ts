@@ -1,0 +1,42 @@
+import { describe, expect, test } from "bun:test";
+import { blocksOf, lessons, spansOf, type Text } from "#playground/lessons/index.ts";
+import { Headless } from "./headless.ts";
+import { solutions } from "./solutions.ts";
+
+const withTask = lessons.filter(({ goals }) => goals.length > 0);
+
+test.each(withTask.map((lesson) => [lesson.id, lesson] as const))(
+  "the lesson %s refuses a wrong solution, and accepts the right one",
+  async (id, { goals }) => {
+    await using learner = await Headless.open({ lesson: id });
+    await learner.stayAt(0);
+    await solutions[id]!(learner);
+    await learner.reach(goals.length);
+  },
+  90_000,
+);
+
+describe("texts", () => {
+  const commandsOf = (text: string) =>
+    blocksOf(text).flatMap((block) => (block.type === "commands" ? block.lines : []));
+  const codeOf = (text: string) => spansOf(text).flatMap((span) => (span.type === "code" ? span.text : []));
+  const texts = lessons.flatMap(({ title, text, hint, goals }): Text[] => [
+    title,
+    text,
+    ...goals,
+    ...(hint ? [hint] : []),
+  ]);
+
+  test("each task has a hint", () => {
+    expect(withTask.filter(({ hint }) => hint === undefined)).toEqual([]);
+  });
+
+  test("both languages have the same commands and the same code", () => {
+    // The DNS lesson translates its placeholders.
+    const partsOf = (text: string) => [
+      commandsOf(text),
+      new Set(codeOf(text).filter((code) => !/^(SERVICE|서비스)/.test(code))),
+    ];
+    for (const { en, ko } of texts) expect(partsOf(ko)).toEqual(partsOf(en));
+  });
+});

@@ -1,0 +1,73 @@
+import { expect, test } from "bun:test";
+import { limits } from "#playground/scenario.ts";
+import { until } from "../support/eventually.ts";
+import { Headless } from "./headless.ts";
+
+test("the terminal is outside of the cluster, and says what to do about each mistake", async () => {
+  await using learner = await Headless.open({ lesson: "real-cluster" });
+  await learner.type("kubectl rollout status deployment/shop");
+  expect(await learner.type("curl shop.localhost")).toContain("I am shop-");
+  const mistakes = {
+    "curl shop": "kubectl exec POD -- curl",
+    "kubectl apply -f none.yaml": "does not exist",
+    "kubectl apply -f https://example.com/a.yaml": "paste the file",
+    "kubectl run web --image nginx": "kubectl apply -f FILE",
+    "kubectl gett pods": "Did you mean get",
+    "kubectl exec deployment/shop -- vi": "not found",
+    "echo a > ../b": "plain name",
+  };
+  for (const [line, advice] of Object.entries(mistakes)) await expect(learner.type(line)).rejects.toThrow(advice);
+  await learner.pressPower("node-1");
+  expect((await learner.run("kubectl get pods")).text).toContain("switch a master on");
+});
+
+test("output becomes a file, ages follow the clock of the cluster, and a watch can be interrupted", async () => {
+  await using learner = await Headless.open({ lesson: "config" });
+  await learner.type("kubectl get configmap page -o yaml > page.yaml");
+  expect(learner.files["page.yaml"]).toContain("Closed");
+  for (let minute = 0; minute < 3; minute++) await learner.press("skipMinute");
+  expect(await learner.type("kubectl get deployments")).toMatch(/web .* 3m/);
+  expect(await learner.type("kubectl exec deployment/web -- ls /usr/share/nginx/html")).toBe("index.html\n");
+  const watch = learner.run("kubectl get pods --watch");
+  await until(() => learner.output.includes("Running"));
+  await learner.session.act({ type: "interrupt" });
+  expect((await watch).code).toBe(130);
+});
+
+test("the pods of a tab are limited, and an Event says so", async () => {
+  await using learner = await Headless.open({ lesson: "real-cluster" });
+  await learner.type("kubectl cordon node-1 node-2 node-3; kubectl scale deployment shop --replicas 100000");
+  await until(async () => (await learner.type("kubectl get replicasets -o yaml")).includes("has room for"));
+  await learner.press("skipMinute");
+  expect((await learner.type("kubectl get pods --no-headers")).split("\n").length).toBeLessThan(1.1 * limits.pods);
+}, 60_000);
+
+test("a script that floods the cluster is stopped", async () => {
+  await using learner = await Headless.open({
+    lesson: "pod",
+    files: { "a.js": "for (let i = 0; i < 5000; i++) console.log(i)" },
+  });
+  await learner.submit("a.js");
+  await until(() => learner.script === undefined);
+  expect(learner.output).toContain("is stopped");
+});
+
+test.each(["volumes", "config", "rbac", "workloads", "controller", "service"])(
+  "a new cluster accepts all shared objects of the lesson %s",
+  async (lesson) => {
+    await using first = await Headless.open({ lesson });
+    await first.type("kubectl apply -f .; kubectl label node node-2 a=b");
+    await first.press("skipMinute");
+    const shared = await first.session.share();
+    await using second = await Headless.open({ lesson, ...shared });
+    expect(second.output).toBe("");
+    const namesOf = ({ objects }: typeof shared) =>
+      objects!.map((each) =>
+        JSON.stringify(each)
+          .match(/"(kind|name)":"[^"]*"/g)!
+          .sort(),
+      );
+    expect(namesOf(await second.session.share())).toEqual(namesOf(shared));
+    expect(shared.objects!.length).toBeWithin(2, 8);
+  },
+);
