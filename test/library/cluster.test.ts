@@ -44,6 +44,16 @@ describe("objects", () => {
     await expect(missing()).rejects.toThrow("has been stopped");
   });
 
+  test("a corrected image does not wait for the back-off of the wrong one", async () => {
+    await using cluster = await start({ images: { wbe: "missing" } });
+    await cluster.apply(podOf("web", { image: "wbe" }));
+    await cluster.clock.advance("6m");
+    const correctedAt = cluster.clock.now().getTime();
+    await cluster.apply(podOf("web"));
+    await readyPods(cluster, 1);
+    expect(cluster.clock.now().getTime() - correctedAt).toBeLessThan(2_000);
+  });
+
   test("a change of an answer does not reach the cluster", async () => {
     await using cluster = await start();
     const made = await cluster.client.create(resources.configMaps, { metadata: inDefault("a"), data: { a: "1" } });

@@ -204,6 +204,8 @@ export class PodWorker {
     const labelsOf = ({ metadata }: Pod) => JSON.stringify([metadata.labels, metadata.annotations]);
     if (labelsOf(next) !== labelsOf(this.#pod)) this.#volumes.sourcesChanged();
     if (usedVolumesOf(next).length > usedVolumesOf(this.#pod).length) this.#volumes.moreAreUsed();
+    // The back-off belongs to the image, so a corrected name is pulled at once.
+    if (imagesOf(next) !== imagesOf(this.#pod)) this.#starts.forgetFailures("pull");
     this.#wanted = next;
     this.#pod = this.#resize.allocatedPod(next);
     this.wake();
@@ -604,3 +606,6 @@ function interruptedEviction({ status }: Pod): PodFailure | undefined {
   if (isTerminalPhase(status.phase)) return undefined;
   return { reason: status.reason, message: status.message ?? "", graceSeconds: 1 };
 }
+
+const imagesOf = ({ spec }: Pod): string =>
+  [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].map(({ image }) => image).join(" ");
