@@ -12,6 +12,7 @@ import { findComponents, formatCycloneDx, formatNotices } from "./release/compon
 import { emptyReleaseFolder, finishReleaseFolder, releaseFolder } from "./release/folder.ts";
 import { makeImage } from "./release/image.ts";
 import { readSigningKey } from "./release/key.ts";
+import { makeLibraryPackage } from "./release/library-package.ts";
 import { makeLinuxPackages } from "./release/linux-packages.ts";
 import { releaseNotes } from "./release/notes.ts";
 import { makeNpmPackages } from "./release/npm-packages.ts";
@@ -35,6 +36,7 @@ const parts: Readonly<Record<string, (plan: ReleasePlan) => Promise<void>>> = {
   "the image": makeImage,
   "the .deb and .rpm packages": makeLinuxPackages,
   "the npm packages": makeNpmPackages,
+  "the library": makeLibraryPackage,
 };
 
 await release().catch((error: unknown) => {

@@ -5,7 +5,7 @@ import { engines, license, version } from "../../package.json";
 import { bundleLibrary, bundlePolyfills } from "./bundle.ts";
 import { declarationsOf } from "./declarations.ts";
 
-const manifest = {
+export const manifest = {
   name: "@kubun/cluster",
   version,
   description: "A Kubernetes cluster with simulated containers, in a test or in a browser tab",

@@ -1,5 +1,5 @@
 /** The npm packages: a small `kubun`, and one optional package with the program for each platform. None has an install script. */
-import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { description, engines, license } from "../../package.json";
 import { mustRun } from "../run.ts";
@@ -40,14 +40,19 @@ export async function makeNpmPackages(plan: ReleasePlan): Promise<void> {
 
 interface Package {
   readonly manifest: { readonly name: string } & Readonly<Record<string, unknown>>;
-  /** The keys are names in the package, and the values are paths. */
+  /** The keys are names in the package, and the values are paths of files or folders. */
   readonly files: Readonly<Record<string, string>>;
 }
 
-async function pack({ work, folder, version, repository }: ReleasePlan, { manifest, files }: Package): Promise<void> {
+/** Adds the archive of one package to the folder of the release. */
+export async function pack(
+  { work, folder, version, repository }: ReleasePlan,
+  { manifest, files }: Package,
+): Promise<void> {
   const cwd = join(work, "npm", manifest.name);
   mkdirSync(cwd, { recursive: true });
-  for (const [name, path] of Object.entries({ ...files, LICENSE: "LICENSE" })) copyFileSync(path, join(cwd, name));
+  for (const [name, path] of Object.entries({ ...files, LICENSE: "LICENSE" }))
+    cpSync(path, join(cwd, name), { recursive: true });
   const origin = repository && { homepage: repository, repository: { type: "git", url: `git+${repository}.git` } };
   const common = { version, license, ...origin, publishConfig: { access: "public" } };
   writeFileSync(join(cwd, "package.json"), `${JSON.stringify({ ...manifest, ...common }, null, 2)}\n`);

@@ -6,6 +6,7 @@ import { debianObstacle } from "#scripts/debian.ts";
 import { builtGoModule } from "#scripts/go-programs.ts";
 import { findComponents, formatNotices } from "#scripts/release/components.ts";
 import { makeImage } from "#scripts/release/image.ts";
+import { makeLibraryPackage } from "#scripts/release/library-package.ts";
 import { makeLinuxPackages } from "#scripts/release/linux-packages.ts";
 import { makeNpmPackages } from "#scripts/release/npm-packages.ts";
 import { noticesName, type ReleasePlan } from "#scripts/release/plan.ts";
@@ -40,6 +41,18 @@ test("the notices have every library that the program needs, and no tool of the 
   for (const text of [readFileSync("node_modules/hono/LICENSE", "utf8").trim(), "JavaScriptCore"])
     expect(notices).toContain(text);
 });
+
+test(
+  "the package of the library has its bundles, its types and the notices",
+  async () => {
+    const plan = planRelease();
+    await makeLibraryPackage(plan);
+    const names = (await mustRun(["tar", "-tzf", join(plan.folder, "kubun-cluster-1.2.3.tgz")])).split("\n");
+    const expected = ["node.js", "browser.js", "polyfills.js", "types/lab/library/types.d.ts", noticesName];
+    expect(names).toEqual(expect.arrayContaining(expected.map((name) => `package/${name}`)));
+  },
+  slowMs,
+);
 
 describe("the npm packages", () => {
   const plan = planRelease();
