@@ -1,3 +1,3 @@
 export type { Language } from "../languages/index.ts";
-export { nodeState, podState, type Tone, workloadOfPod } from "./summaries.ts";
+export { nodeState, podState, type Tone } from "./summaries.ts";
 export { routesOf } from "./topology.ts";

@@ -1,9 +1,9 @@
 /** What the page draws of a cluster. Pure. */
-import { keyOf, serviceNameLabel } from "#api/index.ts";
+import { controllerOf, keyOf, serviceNameLabel } from "#api/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { nodeState, podState, routesOf, type Tone, workloadOfPod } from "#dashboard/model/index.ts";
+import { nodeState, podState, routesOf, type Tone } from "#dashboard/model/index.ts";
 import type { ClusterNode } from "#lab/library/public.ts";
 
 export interface Picture {
@@ -27,7 +27,7 @@ export interface PodFigure {
   readonly name: string;
   readonly status: string;
   readonly tone: Tone;
-  /** The pods of one workload have the same number, from 0 to 5. */
+  /** The pods of one owner, such as a ReplicaSet, have the same number, from 0 to 5. */
   readonly color: number;
 }
 
@@ -77,7 +77,7 @@ export function pictureOf({
         isCutOff,
         raft,
         state: node ? nodeState(node).state : "notReady",
-        pods: podsAt(name),
+        pods: isUp ? podsAt(name) : podsAt(name).map(withoutPower),
       };
     }),
     waitingPods: podsAt(undefined),
@@ -96,9 +96,12 @@ const orderOf = (pod: Pod): string => `${pod.metadata.creationTimestamp} ${keyOf
 function podFigureOf(pod: Pod): PodFigure {
   const { uid = "", namespace = "", name = "" } = pod.metadata;
   const { status, tone } = podState(pod);
-  const color = Array.from(workloadOfPod(pod).name).reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % 6;
+  const color = Array.from(controllerOf(pod)?.name ?? name).reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % 6;
   return { uid, namespace, name, status, tone, color };
 }
+
+/** The API still has the last report of such a pod, which is often "Running". */
+const withoutPower = (pod: PodFigure): PodFigure => ({ ...pod, status: "Lost", tone: "idle" });
 
 const isApplication = (service: Service): boolean =>
   service.metadata.namespace !== "kube-system" && keyOf(service) !== "default/kubernetes";
