@@ -2,13 +2,14 @@
  * A server has no API before it has a quorum. If that takes long, it runs its subprocesses from their offline caches
  * meanwhile. They are replaced when the API is there, as at a restart of the agent, so pods and ports stay.
  */
+import { errorMessage } from "#lib/base/index.ts";
 import { addressWatch } from "../common/address-watch.ts";
 import { autonomy } from "../common/autonomy.ts";
 import { ingressProcess } from "../common/ingress.ts";
 import { kubeletClock, kubeletProcess } from "../common/kubelet.ts";
 import { nodeAccess, onStartedAlone, podNetwork } from "../common/node.ts";
 import { servicesProcess } from "../common/services.ts";
-import { type ComponentList, defineComponent, finished, started } from "../components/component.ts";
+import { type ComponentList, defineComponent, finished, type Problem, started } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { connectToApi } from "../subprocesses/api-access.ts";
 import { certificatesOfNode } from "./api-socket.ts";
@@ -18,7 +19,7 @@ import { type NodeStore, store } from "./store.ts";
 
 const aloneComponents: ComponentList = [addressWatch, [kubeletProcess, servicesProcess], kubeletClock, ingressProcess];
 
-/** The value ends the work without an API. */
+/** The function `end` of the value ends the work without an API. */
 export const withoutQuorum = defineComponent({
   name: "start without a quorum",
   runsIn: "agent",
@@ -43,7 +44,12 @@ export const withoutQuorum = defineComponent({
       await nested.start(aloneComponents);
       onStartedAlone();
     };
-    startAlone().catch((error: unknown) => isOver || world.log.error("this server cannot work alone", { error }));
+    let problem: Problem;
+    startAlone().catch((error: unknown) => {
+      if (isOver) return;
+      world.log.error("this server cannot work alone", { error });
+      problem = `pods wait for a quorum, because this server cannot work alone: ${errorMessage(error)}; restart the node`;
+    });
     // These subprocesses cannot use the API, so they stay alone until they are replaced.
     const probe = async () => ((isOver || !hasBegun) && hasLeader(store) ? ("connected" as const) : undefined);
     autonomy.use(probe);
@@ -52,16 +58,17 @@ export const withoutQuorum = defineComponent({
       isOver = true;
       autonomy.use(probe);
     };
-    return started(end, end);
+    return started({ end, problem: () => (isOver ? undefined : problem) }, end);
   },
+  health: ({ problem }) => problem(),
 });
 
 export const withQuorum = defineComponent({
   name: "end of the start without a quorum",
   runsIn: "agent",
-  needs: { end: withoutQuorum },
-  async start({ end }) {
-    await end();
+  needs: { withoutQuorum },
+  async start({ withoutQuorum }) {
+    await withoutQuorum.end();
     return finished;
   },
 });
