@@ -31,6 +31,8 @@ export class SimProcess {
   #isPaused = false;
   /** `#backlog` has the input that arrived while the process was paused. */
   readonly #backlog: (() => void)[] = [];
+  /** A timer of some hours would keep the whole memory of an ended process alive. */
+  readonly #timers = new Set<Cancel>();
   readonly #onDeath: (() => void)[] = [];
 
   constructor({ timeline, random, clockRate, startMs = epochMs, onLog }: ProcessOptions) {
@@ -58,14 +60,11 @@ export class SimProcess {
 
   /** Uses the clock of the simulation, not that of the process. */
   after(delayMs: number, action: () => void): Cancel {
-    let isCancelled = false;
-    const cancel = this.#timeline.after(delayMs, () =>
-      this.enter(() => {
-        if (!isCancelled) action();
-      }),
-    );
+    if (this.#isDead) return () => undefined;
+    const cancel = this.#timeline.after(delayMs, () => this.enter(() => this.#timers.delete(cancel) && action()));
+    this.#timers.add(cancel);
     return () => {
-      isCancelled = true;
+      this.#timers.delete(cancel);
       cancel();
     };
   }
@@ -92,6 +91,8 @@ export class SimProcess {
   kill(): void {
     if (this.#isDead) return;
     this.#isDead = true;
+    for (const cancel of this.#timers) cancel();
+    this.#timers.clear();
     this.#backlog.length = 0;
     for (const notify of this.#onDeath.splice(0)) notify();
   }
