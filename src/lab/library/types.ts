@@ -13,8 +13,8 @@ export interface ClusterOptions {
   /** The key is a reference as pods write it, or one without its tag, which then stands for all tags. `missing` cannot be pulled. */
   readonly images?: Readonly<Record<string, Image | "missing">>;
   /**
-   * Other images get a stand-in by default, which answers on every port until it is stopped. As an init container or in a
-   * Job, it succeeds after a second. With `missing`, they cannot be pulled.
+   * Other images get a stand-in by default, which answers on every port until it is stopped. As an init container, or in a
+   * pod that does not restart, it succeeds after a second. With `missing`, they cannot be pulled.
    */
   readonly otherImages?: Image | "missing";
   /** With `paused`, the time moves only in `advance` and `waitFor`. */

@@ -88,11 +88,9 @@ export class Programs {
 
   readonly #standIn: Image = async (container) => {
     const { name, image, pod } = container;
-    const { metadata, spec } = this.#options.findPod(pod.uid) ?? {};
+    const { spec } = this.#options.findPod(pod.uid) ?? {};
     const asInit = spec?.initContainers?.find((each) => each.name === name);
-    const isTask = asInit
-      ? asInit.restartPolicy !== "Always"
-      : metadata?.ownerReferences?.some(({ kind }) => kind === "Job");
+    const isTask = (asInit ?? spec)?.restartPolicy !== "Always";
     container.log(`This container is simulated. The program of ${image} does not run.`);
     container.onExec(() => ({ exitCode: 0, stderr: "This container is simulated, and runs no commands.\n" }));
     if (isTask) await container.sleep("1s");
