@@ -1,6 +1,6 @@
 /** The problems of the cluster or of one namespace, by the rules of `agent status`. */
 import { useMemo } from "preact/hooks";
-import type { KubeList } from "#api/index.ts";
+import { isReason, type KubeList } from "#api/index.ts";
 import { type ClusterState, findProblems, type Problem, problemSources } from "#api/problems/index.ts";
 import { isRefusal } from "../../model/live-list.ts";
 import { requestJson, withQuery } from "./api.ts";
@@ -14,7 +14,7 @@ export interface Findings {
   readonly problems: readonly Problem[];
   /** All sources have answered. */
   readonly isComplete: boolean;
-  /** `refused` holds the sources that the user may not read. */
+  /** `refused` holds the sources that the user may not read. A source that the cluster does not have is not among them. */
   readonly refused: readonly SourceName[];
   /** `error` is the error of a source that has failed for another reason. */
   readonly error: unknown;
@@ -53,7 +53,7 @@ export function useProblems(namespace: string): Findings {
   return {
     ...found,
     isComplete: sources.every(({ isDone }) => isDone),
-    refused: sources.filter(({ error }) => isRefusal(error)).map(({ name }) => name),
+    refused: sources.filter(({ error }) => isRefusal(error) && !isReason(error, "NotFound")).map(({ name }) => name),
     error: sources.find(({ name, error }) => problemSources[name].isList && error && !isRefusal(error))?.error,
   };
 }
