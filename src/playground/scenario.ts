@@ -14,15 +14,15 @@ export interface Scenario {
 /** The keys are the names of the files in the editor. */
 export type Files = Readonly<Record<string, string>>;
 
-/** A tab can bear this much. */
-export const limits = { nodes: 8, pods: 500, files: 20, scenarioBytes: 512 * 1024 };
+/** A tab can bear this much. The editor checks a file in the thread of the page, so a link must not bring a long one. */
+export const limits = { nodes: 8, pods: 500, events: 300, files: 20, fileLength: 50_000, scenarioBytes: 512 * 1024 };
 
 export const isFileName = (name: string): boolean => /^[\p{L}\d][\p{L}\w.-]{0,63}$/u.test(name);
 
 /** Returns undefined if the scenario is too large. */
 export function fragmentOf(scenario: Scenario): string | undefined {
   const bytes = new TextEncoder().encode(JSON.stringify(scenario));
-  if (bytes.length > limits.scenarioBytes) return undefined;
+  if (bytes.length > limits.scenarioBytes || !isScenario(scenario)) return undefined;
   return `#shared=${deflateSync(bytes, { level: 9 }).toBase64({ alphabet: "base64url", omitPadding: true })}`;
 }
 
@@ -52,6 +52,8 @@ function isScenario(value: unknown): value is Scenario {
     objects.every(isJsonObject) &&
     isJsonObject(files) &&
     Object.keys(files).length <= limits.files &&
-    Object.entries(files).every(([name, text]) => isFileName(name) && typeof text === "string")
+    Object.entries(files).every(
+      ([name, text]) => isFileName(name) && typeof text === "string" && text.length <= limits.fileLength,
+    )
   );
 }

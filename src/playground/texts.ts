@@ -74,7 +74,7 @@ const english = {
     runtime: "Container",
   } satisfies Record<Party["component"], string>,
   sentences: {
-    create: (from, _, object) => `${from}: please create ${object}.`,
+    create: (from, _, object) => `${from}: please create a new ${object}.`,
     change: (from, _, object) => `${from}: please record this ${object}.`,
     delete: (from, _, object) => `${from}: please delete ${object}.`,
     bind: (from, _, object) => `${from}: I have chosen a node. Please create the binding of ${object}.`,

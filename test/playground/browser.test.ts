@@ -64,11 +64,11 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
         expect(await accessibilityViolations(tab.page)).toEqual([]);
       });
       const story = [
-        "You: please create Deployment.",
+        "You: please create a new Deployment.",
         "The API server has checked the request, and writes Deployment hello into the store.",
         "News for Controllers: there is a new Deployment hello.",
-        "deployment-controller: please create ReplicaSet.",
-        "replicaset-controller: please create Pod.",
+        "deployment-controller: please create a new ReplicaSet.",
+        "replicaset-controller: please create a new Pod.",
         "News for Scheduler: there is a new Pod hello-….",
         "Scheduler: I have chosen a node. Please create the binding of Pod hello-….",
         "News for Kubelet (node): there is a new Pod hello-….",
@@ -106,6 +106,12 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
       await openPod("Running");
       await dashboard.getByRole("link", { name: "Logs" }).first().click();
       await dashboard.getByText("This is a simulated nginx").first().waitFor();
+      await tab.page.evaluate("history.go(-2)");
+      await dashboard.getByRole("heading", { name: "Pods" }).waitFor();
+      await dashboard.getByRole("link", { name: "Overview" }).click();
+      await dashboard.getByRole("heading", { name: "Recent warnings" }).waitFor();
+      await dashboard.locator(".page > .loading").waitFor({ state: "detached" });
+      expect(await dashboard.locator("main").innerText()).not.toContain("may not read");
       expect([...tab.faults, ...server.requests]).toEqual([]);
     },
     timeoutMs,
@@ -126,6 +132,8 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
       await second.page.locator('[data-node="node-4"] .pod', { hasText: "collector-" }).waitFor();
       expect(await second.type("cat statefulset.yaml")).toContain("replicas: 2");
       expect(await second.type("kubectl drain node-4 --ignore-daemonsets --keep-volumes")).toContain("drained");
+      await first.button(first.t.restart).click();
+      await eventually("the lesson begins anew", async () => (await first.page.locator("[data-node]").count()) === 3);
       expect([...first.faults, ...second.faults]).toEqual([]);
     },
     timeoutMs,

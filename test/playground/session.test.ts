@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { resources, startCluster } from "#lab/library/platforms/node.ts";
+import { pruneEvents } from "#playground/engine/tab-limits.ts";
 import { limits } from "#playground/scenario.ts";
 import { until } from "../support/eventually.ts";
 import { Headless } from "./headless.ts";
@@ -41,6 +43,20 @@ test("the pods of a tab are limited, and an Event says so", async () => {
   await learner.press("skipMinute");
   expect((await learner.type("kubectl get pods --no-headers")).split("\n").length).toBeLessThan(1.1 * limits.pods);
 }, 60_000);
+
+test("only the newest Events are kept", async () => {
+  await using cluster = await startCluster({ paused: true });
+  const { client } = cluster;
+  await client.raw("/api/v1/namespaces/default/events", { method: "DELETE" });
+  const names = Array.from({ length: limits.events + 5 }, (_, at) => `event-${1000 + at}`);
+  for (const name of names)
+    await client.create(resources.events, {
+      metadata: { namespace: "default", name },
+      involvedObject: { namespace: "default" },
+    });
+  await pruneEvents(client);
+  expect((await client.list(resources.events)).items.map(({ metadata }) => metadata.name)).toEqual(names.slice(5));
+});
 
 test("a script that floods the cluster is stopped", async () => {
   await using learner = await Headless.open({

@@ -113,16 +113,24 @@ export const solutions: Readonly<Record<string, (learner: Learner) => Promise<vo
     await learner.type("kubectl delete pods -l app=notes");
   },
   async config(learner) {
-    await change(learner, "config.yaml", "Closed", "Open");
-    await learner.reach(1);
-    await change(learner, "web.yaml", "value: swordfish", "value: login");
+    await change(learner, "config.yaml", "Closed", "Not open");
+    await learner.stayAt(0);
+    await change(learner, "config.yaml", "Not open", "Open");
     await learner.stayAt(1);
-    await change(learner, "web.yaml", "value: login", "valueFrom: { secretKeyRef: { name: login, key: password } }");
+    await change(
+      learner,
+      "web.yaml",
+      "value: swordfish",
+      "valueFrom: { secretKeyRef: { name: login, key: password } }",
+    );
   },
   async rbac(learner) {
     await change(learner, "team.yaml", 'verbs: ["*"]', "verbs: [get, list]");
     await learner.stayAt(1);
+    await learner.edit("team.yaml", "list]", "list, update]");
     await change(learner, "team.yaml", 'resources: ["*"]', "resources: [pods]");
+    await learner.stayAt(1);
+    await change(learner, "team.yaml", ", update]", "]");
   },
   async workloads(learner) {
     await learner.submit("daemonset.yaml");

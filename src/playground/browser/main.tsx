@@ -22,12 +22,13 @@ function scenarioOfAddress(): Scenario {
   return scenario ?? { lesson: "" };
 }
 
-function restart(): void {
+function begin(scenario: Scenario): void {
   current.value.close();
-  current.value = new Visit(scenarioOfAddress(), worker!);
+  current.value = new Visit(scenario, worker!);
 }
 
-addEventListener("hashchange", restart);
+addEventListener("hashchange", () => begin(scenarioOfAddress()));
+const restart = () => begin(current.value.scenario);
 
 const Page = () => <App visit={current.value} dashboardDocument={dashboardDocument} onRestart={restart} />;
 void languageReady.then(() => render(<Page />, root));

@@ -9,8 +9,6 @@ export function simulatedHost(port: MessagePort): Host {
   const client: ApiClient = { onSocket: (id, message) => sockets.get(id)?.(message) };
   const api = channelOn<Pick<ApiService, keyof ApiService>>(port, client);
   let socketCount = 0;
-  let address = new URL("https://playground.invalid/ui/");
-  const go = (href: string) => void (address = new URL(href, address));
   return {
     async fetch(path, { method = "GET", headers, body }) {
       const sent = { method, headers: [...new Headers(headers)], body: body as string | undefined };
@@ -35,7 +33,12 @@ export function simulatedHost(port: MessagePort): Host {
       sockets.delete(id);
       if (!hasOpened && !signal.aborted) throw new SocketError();
     },
-    address: { current: () => address, push: go, replace: go },
+    // The frame has no address of its own, so its history holds those of the dashboard as states.
+    address: {
+      current: () => new URL((history.state as string | null) ?? "/ui/", "https://playground.invalid"),
+      push: (href) => history.pushState(href, ""),
+      replace: (href) => history.replaceState(href, ""),
+    },
     explainPod: (pod) => api.call("explainPod", pod),
     loadCompose,
     loadTerminal: async () => () => <Notice tone="idle">{words().noShell}</Notice>,

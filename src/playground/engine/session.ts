@@ -5,13 +5,13 @@ import type { Cluster, ClusterOptions, Fetch } from "#lab/library/public.ts";
 import { type Cancel, type Clock, errorMessage, quietWorld, repeat, type World } from "#lib/base/index.ts";
 import { Evidence, type Lesson, lessonWithId } from "../lessons/index.ts";
 import { type Files, limits, type Scenario } from "../scenario.ts";
-import { answeredByHeader, images } from "../shell/index.ts";
+import { answeredByHeader, images, type Streams } from "../shell/index.ts";
 import { type ApiClient, ApiService } from "./api-service.ts";
 import { ownObjects } from "./own-objects.ts";
 import { type ClusterState, type Picture, pictureOf } from "./picture.ts";
-import { podLimit } from "./pod-limit.ts";
 import { programOf, Script } from "./script.ts";
 import { SlowMotion, type Steps } from "./slow-motion.ts";
+import { podLimit, pruneEvents } from "./tab-limits.ts";
 import { runLine } from "./terminal.ts";
 
 /** A session tells its page these things. */
@@ -55,6 +55,7 @@ const pictureMs = 100;
 /** A picture without changes is sent this often, for its clock and its members of Raft. */
 const idlePictureMs = 1_000;
 const checkMs = 400;
+const pruneMs = 30_000;
 
 export class Session {
   readonly #cluster: Cluster;
@@ -126,20 +127,9 @@ export class Session {
 
   /** Runs a line of the terminal, after it has interrupted the one before. Resolves with the exit code. */
   run(line: string, files: Files): Promise<number> {
-    this.#command?.abort();
-    const { signal } = (this.#command = new AbortController());
-    const page = this.#page;
-    const printTo = (stream: "out" | "error") => (text: string) =>
-      signal.aborted ? undefined : page.print(text, stream);
-    return runLine(line, {
-      cluster: this.#cluster,
-      clock: this.#world.clock,
-      visit: this.#visitFromOutside,
-      streams: { input: "", out: printTo("out"), error: printTo("error") },
-      signal,
-      files,
-      onFile: (name, text) => page.writeFile(name, text),
-      startScript: (name, source) => this.#startScript(name, source),
+    return this.#runLine(line, files, {
+      out: (text) => this.#page.print(text, "out"),
+      error: (text) => this.#page.print(text, "error"),
     });
   }
 
@@ -177,14 +167,36 @@ export class Session {
     await this.#informers.synced();
     this.#draw();
     this.#timers.push(repeat(clock, pictureMs, async () => this.#draw()));
+    const complain = (text: string) => this.#page.print(text, "error");
     // One object that is refused does not keep the others of a link out.
-    for (const manifest of objects ?? (setup ? [setup] : [])) {
-      await this.#cluster
-        .apply(manifest)
-        .catch((error: unknown) => this.#page.print(`${errorMessage(error)}\n`, "error"));
-    }
+    for (const object of objects ?? [])
+      await this.#cluster.apply(object).catch((error: unknown) => complain(`${errorMessage(error)}\n`));
+    // A later `kubectl apply` removes only the fields that an earlier one has set.
+    if (setup && !objects)
+      await this.#runLine("kubectl apply -f setup", { setup }, { out: () => undefined, error: complain });
     await this.#checkGoals();
+    // A cluster without a master cannot be pruned, and does not grow.
+    this.#timers.push(repeat(clock, pruneMs, () => pruneEvents(this.#cluster.client).catch(() => undefined)));
     this.#timers.push(repeat(clock, checkMs, this.#checkGoals));
+  }
+
+  #runLine(line: string, files: Files, { out, error }: Omit<Streams, "input">): Promise<number> {
+    this.#command?.abort();
+    const { signal } = (this.#command = new AbortController());
+    return runLine(line, {
+      cluster: this.#cluster,
+      clock: this.#world.clock,
+      visit: this.#visitFromOutside,
+      streams: {
+        input: "",
+        out: (text) => signal.aborted || out(text),
+        error: (text) => signal.aborted || error(text),
+      },
+      signal,
+      files,
+      onFile: (name, text) => this.#page.writeFile(name, text),
+      startScript: (name, source) => this.#startScript(name, source),
+    });
   }
 
   readonly #checkGoals = async (): Promise<void> => {

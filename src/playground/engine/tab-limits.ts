@@ -1,3 +1,5 @@
+/** Keeps a cluster small enough for a tab. */
+import { type Client, resourceReferences } from "#api/client/index.ts";
 import { ApiError } from "#api/index.ts";
 import type { Message } from "#lab/library/public.ts";
 import { limits } from "../scenario.ts";
@@ -13,4 +15,14 @@ export function podLimit(): (message: Message) => void {
     const message = `the playground has room for ${limits.pods} pods; delete some, or use a real cluster`;
     throw new ApiError({ metadata: {}, status: "Failure", code: 403, reason: "Forbidden", message });
   };
+}
+
+/** Deletes all but the newest Events. A cluster keeps them for an hour, in which the memory of a busy tab would grow. */
+export async function pruneEvents(client: Client): Promise<void> {
+  const { items } = await client.list(resourceReferences.events, { metadataOnly: true });
+  const newestFirst = items
+    .map(({ metadata }) => metadata)
+    .sort((a, b) => Number(b.resourceVersion) - Number(a.resourceVersion));
+  for (const { name = "", namespace } of newestFirst.slice(limits.events))
+    await client.delete(resourceReferences.events, { name, namespace });
 }

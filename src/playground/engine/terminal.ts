@@ -53,15 +53,20 @@ export function runLine(line: string, options: TerminalOptions): Promise<number>
   return runCommand(system, ["sh", "-c", line], options.streams);
 }
 
-/** Tutorials use these commands of the real kubectl. */
-const manifestCommands = ["create", "run", "expose", "set", "autoscale", "edit"];
+const writeManifest = 'Write the object in the editor, and run "kubectl apply -f FILE".';
+
+/** Tutorials use these commands of the real kubectl. The values say what to do instead. */
+const missingCommands = new Map([
+  ...["create", "run", "expose", "set", "autoscale", "edit"].map((name) => [name, writeManifest] as const),
+  ["auth", '"kubectl describe role NAME" shows what a Role allows.'],
+  ["explain", "Point at a field in the editor to see its description."],
+  ["port-forward", 'Click the Service in the picture, or run "kubectl exec POD -- curl localhost".'],
+]);
 
 function runKubectlIn(call: Call, options: TerminalOptions): Promise<number> {
   const [command = ""] = call.args;
-  if (manifestCommands.includes(command))
-    throw new Error(
-      `this small kubectl has no "${command}". Write the object in the editor, and run "kubectl apply -f FILE".`,
-    );
+  const advice = missingCommands.get(command);
+  if (advice) throw new Error(`this small kubectl has no "${command}". ${advice}`);
   return runKubectl(ioOf(call, options), call.args);
 }
 

@@ -21,7 +21,13 @@ export const programs: Readonly<Record<string, Program>> = {
     for (const path of operands(args)) writeFile(path, readFile(path) ?? "");
   },
   test: (call) => (holds(call, call.args) ? 0 : 1),
-  "[": (call) => (holds(call, call.args.slice(0, -1)) ? 0 : 1),
+  "[": inBrackets,
+  "[[": inBrackets,
+  expr({ args: [left, operator = "", right], out }) {
+    const calculate = operators.get(operator);
+    if (calculate === undefined) throw new Error("write NUMBER OPERATOR NUMBER, such as 1 + 2");
+    out(`${calculate(BigInt(Number(left)), BigInt(Number(right)))}\n`);
+  },
   async sleep({ args: [text = ""], system }) {
     const ms = text === "infinity" ? Infinity : (parseDuration(text) ?? Number(text) * 1000);
     if (!(ms >= 0)) throw new Error(`invalid number "${text}"`);
@@ -59,6 +65,14 @@ export const programs: Readonly<Record<string, Program>> = {
   wget: (call) => download(call, true),
 };
 
+const operators = new Map<string, (a: bigint, b: bigint) => bigint>([
+  ["+", (a, b) => a + b],
+  ["-", (a, b) => a - b],
+  ["*", (a, b) => a * b],
+  ["/", (a, b) => a / b],
+  ["%", (a, b) => a % b],
+]);
+
 const isWord = (name: string): boolean => /^\w/.test(name);
 const operands = (args: readonly string[]): string[] => args.filter((each) => !each.startsWith("-"));
 const lines = (all: readonly string[]): string => all.map((line) => `${line}\n`).join("");
@@ -87,9 +101,13 @@ function cutLines(call: Call, cut: (all: string[], count: number) => string[]): 
   call.out(lines(cut(linesOf(textOf(call, paths)), Number(count?.replace(/^-n?/, "") ?? 10))));
 }
 
+function inBrackets(call: Call): number {
+  return holds(call, call.args.slice(0, -1)) ? 0 : 1;
+}
+
 function holds(call: Call, [first = "", second = "", ...rest]: readonly string[]): boolean {
   if (first === "!") return !holds(call, [second, ...rest]);
-  if (first === "-f" || first === "-e") return call.system.readFile(second) !== undefined;
+  if (["-e", "-f", "-r"].includes(first)) return call.system.readFile(second) !== undefined;
   if (first === "-z" || first === "-n") return (second === "") === (first === "-z");
   if (["=", "==", "-eq"].includes(second)) return first === rest[0];
   if (["!=", "-ne"].includes(second)) return first !== rest[0];

@@ -31,6 +31,7 @@ test.each([
   ["if [ -f /a ]; then echo yes; else echo no; fi\nif test a = b\nthen echo yes; fi # the end", "yes\n"],
   ["until [ -f /b ]; do echo waits; touch /b; done", "waits\n"],
   ["echo 1 > /b; echo 2 >> /b; cat /b /none 2>/dev/null; cat /b", "1\n2\n"],
+  ["[[ -r /a ]] && expr 7 % 4", "3\n"],
   ["cat /a | grep t | tail -n 1", "three\n"],
   ["echo -n 한 | base64 | base64 -d", "한"],
   ["wget -q -O - web:80/a; curl -X PUT http://web", "GET http://web/a\nPUT http://web/\n"],

@@ -23,7 +23,7 @@ An old pod goes only when a new one is ready. So a broken version gets stuck ear
 $ kubectl get replicasets
 $ kubectl rollout history deployment/web
 
-The old ReplicaSets stay, without pods. They make the way back, a **roll-back**, one command:
+The old ReplicaSets stay, without pods. So after a roll-out, the way back is one command, a **roll-back**:
 
 $ kubectl rollout undo deployment/web`,
     ko: `
@@ -34,7 +34,7 @@ $ kubectl rollout undo deployment/web`,
 $ kubectl get replicasets
 $ kubectl rollout history deployment/web
 
-옛 레플리카셋은 파드 없이 남아 있습니다. 덕분에 명령 하나로 되돌릴 수 있습니다. 이것이 **롤백**입니다.
+옛 레플리카셋은 파드 없이 남아 있습니다. 덕분에 롤아웃을 한 뒤에는 명령 하나로 되돌릴 수 있습니다. 이것이 **롤백**입니다.
 
 $ kubectl rollout undo deployment/web`,
   },
@@ -44,8 +44,8 @@ $ kubectl rollout undo deployment/web`,
   },
   goals: [
     {
-      en: "Roll out `nginx:1.28`.",
-      ko: "`nginx:1.28`을 롤아웃하세요.",
+      en: "Roll out `nginx:1.28`, and wait until all four pods are new.",
+      ko: "`nginx:1.28`을 롤아웃하고, 파드 네 개가 모두 바뀔 때까지 기다리세요.",
       isMet: runsNewVersion,
     },
     {

@@ -13,7 +13,7 @@ Pods come and go, and each new one has a new address. A **Service** is one addre
 - **NodePort**: also visitors from outside, at a high port of every node.
 - **LoadBalancer**: also visitors from outside, at an external address and a port of your choice.
 
-The terminal is a computer outside of the cluster. The pod \`client\` is inside.
+The terminal is a computer outside of the cluster. The pod \`client\` is inside. The first \`curl\` works after the first step of the task, and the second after the second.
 
 $ kubectl apply -f service.yaml
 $ kubectl exec deployment/client -- curl web
@@ -28,7 +28,7 @@ Click the Service in the picture a few times, and see which pod answers.`,
 - **NodePort**: 모든 노드의 높은 번호 포트로 밖에서도 접근합니다.
 - **LoadBalancer**: 외부 주소와 원하는 포트로 밖에서도 접근합니다.
 
-터미널은 클러스터 밖의 컴퓨터이고, \`client\` 파드는 안에 있습니다.
+터미널은 클러스터 밖의 컴퓨터이고, \`client\` 파드는 안에 있습니다. 첫 번째 \`curl\`은 과제의 첫 단계를, 두 번째는 둘째 단계를 마치면 동작합니다.
 
 $ kubectl apply -f service.yaml
 $ kubectl exec deployment/client -- curl web

@@ -67,7 +67,7 @@ $ kubectl get secret login -o yaml
       ko: "페이지에 `Open`이 나오도록 컨피그맵을 고치세요.",
       async isMet(evidence) {
         const [pod] = await evidence.readyPods("web");
-        return pod && /open/i.test(await evidence.page(`http://${pod.status?.podIP}`));
+        return pod && /^\s*open\b/i.test(await evidence.page(`http://${pod.status?.podIP}`));
       },
     },
     {

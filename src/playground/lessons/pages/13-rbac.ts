@@ -94,13 +94,9 @@ roleRef:
       async isMet(evidence) {
         const ask = (requests: readonly string[]) => Promise.all(requests.map((each) => isAllowed(evidence, each)));
         const needed = await ask(["get pods team", "list pods team"]);
-        const excess = await ask([
-          "delete pods team",
-          "create pods team",
-          "patch pods team",
-          "get secrets team",
-          "list pods default",
-        ]);
+        const changes = ["create", "update", "patch", "delete", "deletecollection"].map((verb) => `${verb} pods team`);
+        const reads = ["get", "list", "watch"].map((verb) => `${verb} secrets team`);
+        const excess = await ask([...changes, ...reads, "list pods default"]);
         return !needed.includes(false) && !excess.includes(true);
       },
     },

@@ -13,7 +13,7 @@ A Deployment suits programs whose copies are all alike and never finish. Three o
 - A **StatefulSet** gives each pod a lasting name and a volume of its own: \`db-0\`, \`db-1\`. Databases need that.
 - A **Job** runs pods until enough of them have finished with success. A CronJob starts Jobs by the clock.
 
-The editor has a file for each.
+The editor has a file for each. When you have applied them, look at the results:
 
 $ kubectl get daemonsets,statefulsets,jobs
 $ kubectl get persistentvolumeclaims
@@ -25,7 +25,7 @@ $ kubectl logs job/report`,
 - **스테이트풀셋**은 파드마다 \`db-0\`, \`db-1\`처럼 변하지 않는 이름과 자기만의 볼륨을 줍니다. 데이터베이스에 필요합니다.
 - **잡**은 정해진 수의 파드가 성공적으로 끝날 때까지 파드를 실행합니다. 크론잡은 정해진 시각에 잡을 시작합니다.
 
-편집기에 각각의 파일이 있습니다.
+편집기에 각각의 파일이 있습니다. 적용한 뒤 결과를 살펴보세요.
 
 $ kubectl get daemonsets,statefulsets,jobs
 $ kubectl get persistentvolumeclaims

@@ -16,7 +16,7 @@ Save \`shop.yaml\` with the download button of the editor. Then, on a Linux mach
 - \`curl http://shop.localhost/\` gets an answer from a real nginx.
 - \`sudo dist/agent dashboard\` opens the dashboard that you know.
 
-\`agent up\` prints the command with which further machines join. All that you have learnt also holds in every other Kubernetes.`,
+Further machines come in with \`agent join\`, which the documentation explains. All that you have learnt also holds in every other Kubernetes.`,
     ko: `
 이곳에서 시뮬레이션한 것은 컨테이너와 머신, 시간뿐입니다. API 서버와 컨트롤러, 스케줄러, kubelet은 \`agent\`라는 파일 하나에 쿠버네티스를 담은 **kubun**의 실제 코드였습니다. 그래서 같은 YAML로 진짜 컨테이너를 실행할 수 있습니다.
 
@@ -28,7 +28,7 @@ Save \`shop.yaml\` with the download button of the editor. Then, on a Linux mach
 - \`curl http://shop.localhost/\`를 실행하면 진짜 nginx가 응답합니다.
 - \`sudo dist/agent dashboard\`로 이미 익숙한 대시보드를 엽니다.
 
-\`agent up\`은 다른 머신을 합류시키는 명령도 알려 줍니다. 여기서 배운 것은 다른 모든 쿠버네티스에서도 그대로 통합니다.`,
+다른 머신은 \`agent join\`으로 합류시키며, 방법은 문서에 나와 있습니다. 여기서 배운 것은 다른 모든 쿠버네티스에서도 그대로 통합니다.`,
   },
   setup: shop,
   files: {
