@@ -1,0 +1,108 @@
+/**
+ * The playground in Chromium, without a graphics card: its size, its start, its frames while 200 pods are replaced, and its
+ * memory while it is in use.
+ *
+ *   bun bench/playground.ts [--minutes 60] [--starts 7] [-o json]
+ */
+import { readFileSync } from "node:fs";
+import { quantile } from "#lab/bench/figures.ts";
+import { buildPlayground, compressedScriptBytes } from "#scripts/playground/site.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { servePlainly, Tab } from "#test/playground/tab.ts";
+import { launchBrowser } from "#test/support/browser.ts";
+import { printFigures } from "./support/agent.ts";
+import { numberFlag } from "./support/flags.ts";
+
+const minutes = numberFlag("--minutes", 60);
+const starts = numberFlag("--starts", 7);
+
+await mustRun([process.execPath, "scripts/build-descriptions.ts"]);
+const site = await buildPlayground();
+await using server = servePlainly(site);
+await using browser = await launchBrowser(await ensureTool("chromium"), ["--js-flags=--expose-gc"]);
+
+printFigures({
+  scriptKilobytes: compressedScriptBytes(site) / 1000,
+  ...(starts > 0 && {
+    startP50Ms: await measureStart("#why"),
+    startWithThreeMastersP50Ms: await measureStart("#leader"),
+    ...(await measureFrames()),
+  }),
+  ...(minutes > 0 && (await measureMemory())),
+});
+
+/** Each tab has an empty cache. The time counts from the navigation to three ready nodes in the picture. */
+async function measureStart(fragment: string): Promise<number> {
+  const times: number[] = [];
+  while (times.length < starts) {
+    await using page = await browser.newPage();
+    await page.goto(server.url + fragment, { waitUntil: "commit" });
+    const readyMs = `document.querySelectorAll('[data-state="ready"]').length === 3 && performance.now()`;
+    times.push((await (await page.waitForFunction(readyMs)).jsonValue()) as number);
+  }
+  return quantile(times, 0.5);
+}
+
+async function measureFrames() {
+  await using tab = await Tab.open(browser, `${server.url}#real-cluster`);
+  await tab.type("kubectl scale deployment shop --replicas 200; kubectl rollout status deployment shop");
+  const atRest = await frameGaps(tab);
+  await tab.page
+    .getByLabel(tab.t.command)
+    .fill(
+      "while true; do kubectl rollout restart deployment shop; kubectl rollout status deployment shop > /dev/null; done",
+    );
+  await tab.page.keyboard.press("Enter");
+  const busy = await frameGaps(tab);
+  return {
+    framesPerSecond: rateOf(atRest),
+    framesPerSecondInRollOut: rateOf(busy),
+    longestFrameInRollOutMs: Math.max(...busy),
+  };
+}
+
+/** Resolves with the times between the frames of ten seconds. */
+function frameGaps({ page }: Tab): Promise<number[]> {
+  return page.evaluate(`(async () => {
+    const times = [await new Promise(requestAnimationFrame)];
+    while (times.at(-1) - times[0] < 10_000) times.push(await new Promise(requestAnimationFrame));
+    return times.slice(1).map((time, index) => time - times[index]);
+  })()`);
+}
+
+/** A pod sends ten requests a second. In each minute all pods are replaced, and a node is switched off or on. */
+async function measureMemory() {
+  await using tab = await Tab.open(browser, `${server.url}#autoscaling`);
+  await tab.type("kubectl apply -f autoscaler.yaml; kubectl scale deployment load --replicas 1");
+  const megabytes: number[] = [];
+  const startMs = performance.now();
+  for (let minute = 1; minute <= minutes; minute++) {
+    await tab.type("kubectl rollout restart deployment web load; kubectl describe pods");
+    await tab.pressPower("node-3");
+    await Bun.sleep(startMs + minute * 60_000 - performance.now());
+    megabytes.push(await megabytesOf(tab));
+    console.error(`minute ${minute}: ${Math.round(megabytes.at(-1)!)} MB`);
+  }
+  const sixth = Math.ceil(minutes / 6);
+  const early = quantile(megabytes.slice(sixth, 2 * sixth), 0.5);
+  const late = quantile(megabytes.slice(-sixth), 0.5);
+  return { minutes, earlyMegabytes: early, lateMegabytes: late, growthPercent: (100 * (late - early)) / early };
+}
+
+/** The page and its worker share one process. Its private memory counts, after a collection of garbage. */
+async function megabytesOf({ page }: Tab): Promise<number> {
+  const collect = "gc({ flavor: 'last-resort' })";
+  await Promise.all([page.evaluate(collect), ...page.workers().map((worker) => worker.evaluate(collect))]);
+  const session = await browser.newBrowserCDPSession();
+  const { processInfo } = await session.send("SystemInfo.getProcessInfo");
+  await session.detach();
+  const statuses = processInfo
+    .filter(({ type }) => type === "renderer")
+    .map(({ id }) => readFileSync(`/proc/${id}/status`, "utf8"));
+  return Math.max(...statuses.map((status) => Number(/^RssAnon:\s*(\d+)/m.exec(status)![1]))) / 1024;
+}
+
+function rateOf(gapsMs: readonly number[]): number {
+  return (1000 * gapsMs.length) / gapsMs.reduce((sum, each) => sum + each);
+}
