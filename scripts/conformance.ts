@@ -6,6 +6,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import type { IpFamily } from "#lib/base/index.ts";
 import { type Cluster, startCluster } from "./conformance/cluster.ts";
 import { ensureLayers } from "./conformance/layers.ts";
+import { startLibraryCluster } from "./conformance/library-cluster.ts";
 import { commonPrograms, ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
 import { formatRecording, recordingPath, writerOf } from "./conformance/recording.ts";
 import { summarize } from "./conformance/report.ts";
@@ -56,7 +57,7 @@ const program = new Command("npm run conformance --")
     )
       .choices(Object.keys(suites))
       .default("kubernetes")
-      .conflicts(["quick", "beyond", "labels", "failed"]),
+      .conflicts(["quick", "beyond", "labels", "failed", "library"]),
   )
   .addOption(new Option("--quick", "a part of conformance that covers every area in ten minutes").conflicts("beyond"))
   .option("--beyond", "the specs outside of conformance that need no cloud and no optional feature")
@@ -87,6 +88,15 @@ const program = new Command("npm run conformance --")
       "inDocker",
       "ipFamilies",
       "record",
+    ]),
+  )
+  .addOption(
+    new Option("--library", "run the specs that need no real container against @kubun/cluster").conflicts([
+      "quick",
+      "beyond",
+      "inDocker",
+      "behindNat",
+      "ipFamilies",
     ]),
   )
   .option("--procs <number>", "specs at a time", count, 8)
@@ -154,7 +164,7 @@ async function runInNamespaces(): Promise<number> {
   const record = options.record ? await beginRecording() : undefined;
   console.log(`starting ${options.nodes} nodes; the logs are in ${results}`);
   const families = options.ipFamilies.split(",") as IpFamily[];
-  await using cluster = await startCluster({
+  await using cluster = await (options.library ? startLibraryCluster : startCluster)({
     nodes: options.nodes,
     families,
     agentFlags: program.args,

@@ -2,6 +2,7 @@
 import type { Conditions } from "../recording/conditions.ts";
 import { markdownTable } from "../recording/sections.ts";
 import { countByArea, type SpecResult } from "./report.ts";
+import type { SelectionOptions } from "./selections.ts";
 
 export const recordingPath = "docs/conformance.md";
 
@@ -11,8 +12,8 @@ export interface RecordedRun extends Pick<Conditions, "commit" | "cores" | "date
 }
 
 /** The name in the marks of a run's section. */
-export function writerOf({ suite, beyond }: { readonly suite: string; readonly beyond?: boolean }): string {
-  return `scripts/conformance.ts: ${beyond ? "beyond" : suite}`;
+export function writerOf({ suite, beyond, library }: SelectionOptions & { readonly suite: string }): string {
+  return `scripts/conformance.ts: ${beyond ? "beyond" : library ? "library" : suite}`;
 }
 
 /** A table by area, the specs that failed, and a line about the run. */

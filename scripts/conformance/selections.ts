@@ -17,6 +17,7 @@ export interface SelectionOptions {
   readonly labels?: string;
   readonly quick?: boolean;
   readonly beyond?: boolean;
+  readonly library?: boolean;
   /** A JUnit file. */
   readonly failed?: string;
 }
@@ -67,6 +68,13 @@ const beyond: Selection = {
   skip: ["\\[Driver:"],
 };
 
+/** The specs of conformance for the API, apps and scheduling, but for those that need the real program of an image. */
+const library: Selection = {
+  focus: ["\\[sig-(api-machinery|apps|scheduling)\\]"],
+  labels: ["Conformance"],
+  skip: ["AdmissionWebhook|CustomResourceConversionWebhook|CustomResourceFieldSelectors|Aggregator"],
+};
+
 /** Throws if the file of `failed` cannot be read or has no failure. */
 export function selectSpecs(options: SelectionOptions): Selection {
   const base = baseOf(options);
@@ -78,6 +86,7 @@ export function selectSpecs(options: SelectionOptions): Selection {
 }
 
 function baseOf(options: SelectionOptions): Selection {
+  if (options.failed === undefined && options.library) return library;
   if (options.failed === undefined) return options.quick ? quick : options.beyond ? beyond : conformance;
   const failed = parseJunit(readFileSync(options.failed, "utf8")).filter(({ hasPassed }) => !hasPassed);
   if (failed.length === 0) throw new Error(`no spec has failed in ${options.failed}`);

@@ -1,0 +1,40 @@
+/** The cluster under test is one of the library. Its containers only imitate the images of the specs. */
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Image, startCluster } from "#lab/library/platforms/node.ts";
+import { toolbox } from "#playground/shell/images.ts";
+import { bringLoopbackUp } from "../loopback.ts";
+import type { Cluster, ClusterOptions } from "./cluster.ts";
+
+export async function startLibraryCluster({
+  nodes,
+  results,
+}: Pick<ClusterOptions, "nodes" | "results">): Promise<Cluster> {
+  bringLoopbackUp();
+  const cluster = await startCluster({ nodes, otherImages: imitation, images: { "webserver:404": "missing" } });
+  const kubeconfig = join(results, "kubeconfig");
+  copyFileSync((await cluster.listen()).kubeconfigPath, kubeconfig);
+  return {
+    kubeconfig,
+    crashed: () =>
+      cluster.clock.advance(0).then(
+        () => [],
+        () => ["the library"],
+      ),
+    [Symbol.asyncDispose]: () => cluster.stop(),
+  };
+}
+
+/** A command of the shell runs in that of the playground. Every other program answers with its host name, as agnhost does. */
+const imitation: Image = (container) => {
+  const [program = ""] = container.command;
+  if (/^(\/bin\/)?(sh|sleep|true|false)$/.test(program)) return toolbox(container);
+  // The specs of StatefulSets make a pod unready by moving the file of its probe to /tmp, and back.
+  let isMoved = false;
+  container.onExec((command) => {
+    const [, source] = /mv -v (\S+)/.exec(command.join(" ")) ?? [];
+    if (source) isMoved = !source.startsWith("/tmp/");
+    return { exitCode: 0 };
+  });
+  return container.serve("any", () => new Response(container.env["HOSTNAME"], { status: isMoved ? 404 : 200 }));
+};
