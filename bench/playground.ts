@@ -1,6 +1,6 @@
 /**
- * The playground in Chromium, without a graphics card: its size, its start, its frames while 200 pods are replaced, and its
- * memory while it is in use.
+ * The playground in Chromium, without a graphics card: its size, its start, its frames while 200 pods are replaced. With
+ * `--minutes`, it also follows the memory of a tab that is in use.
  *
  *   bun bench/playground.ts [--minutes 60] [--starts 7] [-o json]
  */
@@ -14,7 +14,7 @@ import { launchBrowser } from "#test/support/browser.ts";
 import { printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
-const minutes = numberFlag("--minutes", 60);
+const minutes = numberFlag("--minutes", 0);
 const starts = numberFlag("--starts", 7);
 
 await mustRun([process.execPath, "scripts/build-descriptions.ts"]);

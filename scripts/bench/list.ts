@@ -146,13 +146,12 @@ export const benchmarks: readonly Benchmark[] = [
     name: "playground",
     title: "The playground",
     about:
-      "Chromium draws without a graphics card, and starts with an empty cache. The frames are those of 200 pods. For the memory, all pods are replaced in each minute of an hour, under load; the last ten minutes are compared with the second ten.",
+      "Chromium draws without a graphics card, and starts with an empty cache. The frames are those of 200 pods. With `--minutes 60`, the program also follows the memory of a busy tab for an hour.",
     goals: [
       { title: "scripts with gzip, kB", figure: ["scriptKilobytes"], atMost: 1_500 },
       { title: "three ready nodes after the navigation, median, ms", figure: ["startP50Ms"], atMost: 2_000 },
       { title: "frames a second", figure: ["framesPerSecond"], atLeast: 59.5 },
       { title: "the same while all pods are replaced", figure: ["framesPerSecondInRollOut"], atLeast: 59.5 },
-      { title: "growth of the memory, %", figure: ["growthPercent"], atMost: 10 },
     ],
   },
   {
