@@ -38,8 +38,11 @@ async function measureStart(fragment: string): Promise<number> {
   while (times.length < starts) {
     await using page = await browser.newPage();
     await page.goto(server.url + fragment, { waitUntil: "commit" });
-    const readyMs = `document.querySelectorAll('[data-state="ready"]').length === 3 && performance.now()`;
-    times.push((await (await page.waitForFunction(readyMs)).jsonValue()) as number);
+    const readyMs = await page.evaluate<number>(`(async () => {
+      while (document.querySelectorAll('[data-state="ready"]').length < 3) await new Promise(requestAnimationFrame);
+      return performance.now();
+    })()`);
+    times.push(readyMs);
   }
   return quantile(times, 0.5);
 }
