@@ -4,6 +4,11 @@ import type { ByteStream } from "#lib/base/index.ts";
 
 /** Writers are held back while the socket's own buffer holds this many bytes. */
 const writeBufferBytesMax = 1024 * 1024;
+/**
+ * After a chunk of this size, the socket is not read again before the next turn of the event loop. Bun would read 4 MB of a
+ * fast stream at once, and hold up heartbeats meanwhile.
+ */
+const turnBytesMax = 64 * 1024;
 
 export function byteStreamOf(socket: Duplex, head: Uint8Array = new Uint8Array()): ByteStream {
   socket.pause();
@@ -12,6 +17,7 @@ export function byteStreamOf(socket: Duplex, head: Uint8Array = new Uint8Array()
 
 function readableOf(socket: Duplex, head: Uint8Array): ReadableStream<Uint8Array> {
   let isOpen = true;
+  let isResting = false;
   return new ReadableStream<Uint8Array>(
     {
       start(controller) {
@@ -24,13 +30,20 @@ function readableOf(socket: Duplex, head: Uint8Array): ReadableStream<Uint8Array
         socket.on("data", (chunk: Uint8Array) => {
           if (!isOpen) return;
           controller.enqueue(chunk);
-          if ((controller.desiredSize ?? 0) <= 0) socket.pause();
+          if (chunk.length >= turnBytesMax && !isResting) {
+            isResting = true;
+            setImmediate(() => {
+              isResting = false;
+              if ((controller.desiredSize ?? 0) > 0) socket.resume();
+            });
+          }
+          if (isResting || (controller.desiredSize ?? 0) <= 0) socket.pause();
         });
         socket.on("end", end);
         socket.on("close", end);
         socket.on("error", end);
       },
-      pull: () => void socket.resume(),
+      pull: () => void (isResting || socket.resume()),
       cancel() {
         isOpen = false;
         // Bytes written before the end of the writable side must still reach the peer.

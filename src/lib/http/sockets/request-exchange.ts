@@ -200,7 +200,9 @@ export class Exchange implements BodyEvents {
       if (pieces.length === 0) return;
       const bytes = pieces.length === 1 ? pieces.pop()! : concatBytes(pieces.splice(0));
       const consume = (): void => this.#stream.consume(bytes.length);
-      writer.write(bytes).then(consume, consume);
+      // The socket pauses until then, so a fast stream gets one read in each turn of the event loop, and requests get theirs.
+      const consumeSoon = bytes.length < pieceBytes ? consume : () => void setImmediate(consume);
+      writer.write(bytes).then(consumeSoon, consumeSoon);
     };
     this.#sink = {
       write(bytes) {
