@@ -33,7 +33,7 @@ export async function buildPlayground(): Promise<Site> {
       "process.env": "{}",
       "process.platform": '"browser"',
     },
-    plugins: [withoutSystem, adaptSources("browser")],
+    plugins: [withoutSystem, withFewerDescriptions, adaptSources("browser")],
   });
   const styles = await bundleForBrowser([
     join(sources, "playground/browser/styles.css"),
@@ -78,6 +78,20 @@ const withoutSystem: BunPlugin = {
     build.onLoad({ filter: new RegExp(`^(${entries.map(RegExp.escape).join("|")})$`) }, async ({ path }) => ({
       contents: `import ${JSON.stringify(join(import.meta.dir, "../library/polyfills.js"))};${await Bun.file(path).text()}`,
       loader: basename(path).endsWith("x") ? "tsx" : "ts",
+    }));
+  },
+};
+
+/** The editor shows the descriptions of fields. Those of devices, drivers and webhooks are long, and no lesson needs them. */
+const withFewerDescriptions: BunPlugin = {
+  name: "fewer descriptions",
+  setup(build) {
+    build.onLoad({ filter: /descriptions\.generated\.txt$/ }, async ({ path }) => ({
+      contents: (await Bun.file(path).text()).replaceAll(
+        /^\{"name":"(resource|storage|admissionregistration)\/.*\n/gm,
+        "",
+      ),
+      loader: "text",
     }));
   },
 };
