@@ -299,7 +299,7 @@ const filesWithIo: readonly string[] = [
   "lib/restic/{entry,node-proxy,program,rest-server,stall}.ts",
   "lib/rpc/io.ts",
   "lib/sites/io.ts",
-  "lib/socket/socket-writer.ts",
+  "lib/socket/{byte-stream-of,socket-writer}.ts",
   "node/announcer/neighbour-device.ts",
   "node/autonomy/cache-folder.ts",
   "node/dns/{tcp-listener,udp-listener,upstream}.ts",
