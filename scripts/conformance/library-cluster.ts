@@ -11,7 +11,11 @@ export async function startLibraryCluster({
   results,
 }: Pick<ClusterOptions, "nodes" | "results">): Promise<Cluster> {
   bringLoopbackUp();
-  const cluster = await startCluster({ nodes, otherImages: imitation, images: { "webserver:404": "missing" } });
+  const cluster = await startCluster({
+    nodes,
+    otherImages: imitation,
+    images: { "webserver:404": "missing", "foo:non-existent": "missing" },
+  });
   const kubeconfig = join(results, "kubeconfig");
   copyFileSync((await cluster.listen()).kubeconfigPath, kubeconfig);
   return {
@@ -25,10 +29,11 @@ export async function startLibraryCluster({
   };
 }
 
-/** A command of the shell runs in that of the playground. Every other program answers with its host name, as agnhost does. */
+/** The shell of the playground runs busybox and other commands of a shell. Every other program answers with its host name, as agnhost does. */
 const imitation: Image = (container) => {
   const [program = ""] = container.command;
-  if (/^(\/bin\/)?(sh|sleep|true|false)$/.test(program)) return toolbox(container);
+  if (/^(\/bin\/)?(sh|sleep|true|false)$/.test(program) || container.image.includes("/busybox:"))
+    return toolbox(container);
   // The specs of StatefulSets make a pod unready by moving the file of its probe to /tmp, and back.
   let isMoved = false;
   container.onExec((command) => {
