@@ -4,12 +4,14 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
+import { isWithin } from "#lib/base/index.ts";
 import { mustRun } from "./run.ts";
 
 /**
@@ -86,7 +88,10 @@ async function build(
     await mustRun(["git", "archive", "--output", join(cwd, "sources.tar"), commit]);
     await mustRun(["tar", "-xf", "sources.tar"], { cwd });
     const hasSameDependencies = readFileSync(join(cwd, "package-lock.json")).equals(readFileSync("package-lock.json"));
-    if (hasSameDependencies) symlinkSync(resolve("node_modules"), join(cwd, "node_modules"));
+    // Bun names an embedded file by its relative path. From a cache outside of the repository, that path leads through a folder
+    // such as /root or /tmp, and the program would then take that folder for existing in every layer that it unpacks.
+    const isCacheInside = isWithin(realpathSync(cwd), realpathSync("."));
+    if (hasSameDependencies && isCacheInside) symlinkSync(resolve("node_modules"), join(cwd, "node_modules"));
     edit?.(cwd);
     await mustRun(["npm", "run", "build", ...(edit ? ["--", "--bytecode"] : [])], { cwd, timeoutMs: buildMsMax });
     renameSync(join(cwd, "dist/agent"), path);
