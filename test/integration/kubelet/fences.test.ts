@@ -50,6 +50,17 @@ test("heartbeats extend the fence, and without them the pod is stopped", async (
   ]);
 });
 
+test("a new container waits for its fence, and does not fail for the lack of it", async () => {
+  await using t = await startKubelet();
+  // The kubelet reads the pod before it sets the fence.
+  t.isLost = ({ url }) => new URL(url).pathname.endsWith("/pods/job");
+  await t.createPod("job", { restartPolicy: "Never" }, { annotations });
+  await t.until("job", (pod) => /has a fence/.test(pod?.status?.containerStatuses?.[0]?.state?.waiting?.message ?? ""));
+  t.isLost = nothing;
+  const { status } = await t.untilPhase("job", "Running");
+  expect(status?.containerStatuses).toMatchObject([{ restartCount: 0 }]);
+});
+
 test("a pod that was deleted during the silence is not started again", async () => {
   await using t = await startKubelet();
   await t.createPod("db", {}, { annotations });

@@ -36,6 +36,10 @@ import {
 } from "./pod-spec.ts";
 
 const fenceCheckMs = 1_000;
+const waitingForFence = {
+  reason: "ContainerCreating",
+  message: "the pod has a fence, and starts when a heartbeat of its node has extended it",
+};
 
 export interface PodView {
   readonly nowMs: number;
@@ -378,6 +382,11 @@ function planContainer(
   }
   const backoff = planRestart(builder, target, latest, previous);
   if (backoff === "wait" || view.volumes.type !== "mounted") return;
+  // The runtime would refuse this start, which would then count as a failure of the container.
+  if (fenceAfterMs(view.pod) !== undefined && !view.holdsFence) {
+    builder.waiting.set(name, waitingForFence);
+    return builder.wakeAt(view.nowMs + fenceCheckMs);
+  }
   builder.push({
     type: "startContainer",
     key: "start",
@@ -429,15 +438,10 @@ function planRestart(
   if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
   const ended = { ...latest, restarts: latest.attempt };
   if (!view.replaced.has(latest.id) && staysDown(containerOptionsOf(view.pod, container.name), ended)) return "wait";
-  // The container has not failed, and cannot start before a heartbeat has extended its fence.
-  const [sandbox] = view.sandboxes;
-  if (latest.reason === "Fenced" && sandbox?.state === "ready" && fenceAfterMs(view.pod) !== undefined) {
-    if (view.holdsFence) return previous ?? nextBackoff(undefined, latest.finishedAtMs);
-    builder.wakeAt(view.nowMs + fenceCheckMs);
-    return "wait";
-  }
+  // A container that its fence has stopped has not failed.
+  if (latest.reason === "Fenced") return previous ?? nextBackoff(undefined, latest.finishedAtMs);
   // After a reboot, the container has not failed.
-  if (!previous && latest.sandboxId !== sandbox?.id) return nextBackoff(undefined, latest.finishedAtMs);
+  if (!previous && latest.sandboxId !== view.sandboxes[0]?.id) return nextBackoff(undefined, latest.finishedAtMs);
   const decision = decideRestart(latest, previous, view.nowMs, view.restartDelayMsMax);
   if (decision.type === "restart") return decision.backoff;
   const delay = formatGoDuration(decision.delayMs);
