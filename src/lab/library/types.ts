@@ -151,6 +151,7 @@ export interface ClusterNode {
   readonly address: string;
   readonly isServer: boolean;
   readonly isUp: boolean;
+  /** The machine is cut off from all others. */
   readonly isCutOff: boolean;
   /** A server that is up has a member of Raft. Its role is `leader`, `follower`, or that of a candidate. */
   readonly raft: { readonly role: string; readonly term: number; readonly committedIndex: number } | undefined;
@@ -158,8 +159,9 @@ export interface ClusterNode {
   kill(): void;
   /** The machine boots, unless it is up. */
   start(): void;
-  /** The machine goes on running, and reaches no other one. */
-  cutOff(): void;
+  /** The machine goes on running, and loses its links to the nodes in `from`. By default it loses all, also that to you. */
+  cutOff(from?: readonly ClusterNode[]): void;
+  /** Mends the links that `cutOff` of this machine has cut. */
   reconnect(): void;
 }
 

@@ -7,7 +7,7 @@ import { addressAt, cidrOf } from "#lib/base/index.ts";
 import { createMemoryHost, type Kubelet } from "#node/kubelet/index.ts";
 import { FaultyDisk } from "#store/member/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
-import type { Handler, NodeOptions, Party } from "../types.ts";
+import type { ClusterNode, Handler, NodeOptions, Party } from "../types.ts";
 import type { Boot } from "./boot.ts";
 import { createSimulatedKubelet } from "./kubelet.ts";
 import { observeRequests, type Parties } from "./messages.ts";
@@ -15,7 +15,7 @@ import type { Network } from "./network.ts";
 import { Programs } from "./programs.ts";
 import { NodeRouting } from "./routing.ts";
 import { type Server, startServer } from "./server.ts";
-import { never, type Peer, settings, type Surroundings } from "./surroundings.ts";
+import { areLinked, never, type Peer, settings, type Surroundings } from "./surroundings.ts";
 
 export interface MachineOptions extends NodeOptions {
   readonly id: number;
@@ -56,6 +56,7 @@ export class Machine implements Peer {
   readonly #network: Network;
   readonly #host = createMemoryHost();
   readonly #programs: Programs;
+  readonly #cutLinks = new Set<ClusterNode>();
   #disk: FaultyDisk;
   #run: Run | undefined;
   #runCount = 0;
@@ -134,12 +135,23 @@ export class Machine implements Peer {
     this.#network.breakLostConnections();
   }
 
-  cutOff(): void {
-    this.#setLink(true);
+  cutOff(from?: readonly ClusterNode[]): void {
+    const machines: readonly ClusterNode[] = this.#surroundings.machines;
+    if (from !== undefined && !(Array.isArray(from) && from.every((node) => machines.includes(node))))
+      throw new TypeError('cutOff takes a list of nodes of this cluster, such as [cluster.node("node-2")]');
+    if (from === undefined) this.#isCutOff = true;
+    else for (const node of from) this.#cutLinks.add(node);
+    this.#updateLinks();
   }
 
   reconnect(): void {
-    this.#setLink(false);
+    this.#isCutOff = false;
+    this.#cutLinks.clear();
+    this.#updateLinks();
+  }
+
+  hasCutLinkTo(other: Peer): boolean {
+    return this.#isCutOff || this.#cutLinks.has(other);
   }
 
   listenerAt(address: string, port: number): Handler | undefined {
@@ -152,11 +164,10 @@ export class Machine implements Peer {
     return server && port === settings.apiPort ? (request) => server.api.handle(request) : routing?.listenerAt(port);
   }
 
-  #setLink(isCutOff: boolean): void {
+  #updateLinks(): void {
     const { machines, raftNetwork } = this.#surroundings;
-    this.#isCutOff = isCutOff;
     for (const other of machines) {
-      const change = isCutOff || other.isCutOff ? "cut" : "mend";
+      const change = areLinked(this, other) ? "mend" : "cut";
       raftNetwork[change](this.id, other.id);
       raftNetwork[change](other.id, this.id);
     }

@@ -1,6 +1,6 @@
 /** Shows the messages between components to `onMessage`, and holds each one as long as that wants. */
 import type { Transport } from "#api/client/index.ts";
-import type { LocalEvent } from "#api/index.ts";
+import { type LocalEvent, resources } from "#api/index.ts";
 import { registryPrefix, requestInfo } from "#apiserver/index.ts";
 import type { Op, Storage } from "#store/mvcc/index.ts";
 import type { ClusterOptions, Message, Party } from "../types.ts";
@@ -75,8 +75,7 @@ function writesOf(operation: Op): Pick<Message, "verb" | "resource" | "namespace
   return [{ verb, resource: segments[0]!, namespace: segments.length > 2 ? segments[1]! : "", name: segments.at(-1)! }];
 }
 
-const isGroup = (segment: string): boolean =>
-  segment.includes(".") || ["apps", "batch", "autoscaling", "policy"].includes(segment);
+const isGroup = (segment: string): boolean => segment.includes(".") || resources.some(({ group }) => group === segment);
 
 /** Returns an object that behaves as `target`, but for these methods. */
 export function replacing<T extends object>(target: T, methods: Partial<T>): T {

@@ -39,13 +39,18 @@ export interface Peer extends ClusterNode {
   /** These two are undefined until they answer requests. */
   readonly server: { readonly api: ApiServer; readonly member: Member } | undefined;
   readonly kubelet: KubeletApi | undefined;
+  /** Returns whether this machine has cut its end of the link to the other one. */
+  hasCutLinkTo(other: Peer): boolean;
   /** Returns the program that listens there, if the address belongs to this machine or to one of its pods. */
   listenerAt(address: string, port: number): Handler | undefined;
 }
 
 /** The user of the library has no machine, and reaches all that are not cut off. */
 export const reaches = (from: Peer | undefined, to: Peer): boolean =>
-  to.isUp && (from === to || (!to.isCutOff && (from === undefined || (from.isUp && !from.isCutOff))));
+  to.isUp && (from === undefined ? !to.isCutOff : from.isUp && areLinked(from, to));
+
+export const areLinked = (one: Peer, other: Peer): boolean =>
+  one === other || !(one.hasCutLinkTo(other) || other.hasCutLinkTo(one));
 
 /** Code that awaits this stands still for good, as that of a dead process does. */
 export const never = (): Promise<never> => new Promise(() => undefined);
