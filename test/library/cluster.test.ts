@@ -256,6 +256,41 @@ describe("nodes", () => {
     expect(await cluster.waitFor(() => textOf(cluster.visit("http://counter")))).toBe("xx x");
   });
 
+  test("a leader that reaches only a worker is replaced, and the pods of both move", async () => {
+    await using cluster = await start({ nodes: 4, servers: 3 });
+    await cluster.apply(deploymentOf(4, "web"));
+    await readyPods(cluster, 4);
+    const minority = [cluster.leader!, cluster.node("node-4")];
+    const majority = cluster.nodes.filter((node) => !minority.includes(node));
+    for (const node of minority) node.cutOff(majority);
+    await readyPods(cluster, 4, ({ spec }) => majority.some(({ name }) => name === spec!.nodeName));
+    for (const node of minority) node.reconnect();
+    await cluster.waitFor(async () => (await podsOf(cluster)).length === 4);
+    expect(() => minority[0]!.cutOff(["node-4"] as never)).toThrow("takes a list of nodes");
+  });
+
+  test("after a reboot, a kubelet with slow writes reports the end of the former container, and then rests", async () => {
+    const held: (() => void)[] = [];
+    let isSlow = false;
+    await using cluster = await start({
+      onMessage: ({ resource }) =>
+        isSlow && resource === "pods/status" ? new Promise<void>((resolve) => held.push(resolve)) : undefined,
+    });
+    await cluster.apply(podOf("web"));
+    await readyPods(cluster, 1);
+    isSlow = true;
+    cluster.node("node-1").kill();
+    cluster.node("node-1").start();
+    for (let second = 0; second < 20; second++) {
+      held.shift()?.();
+      await cluster.clock.advance("1s");
+    }
+    expect(held).toEqual([]);
+    expect((await podsOf(cluster))[0]!.status!.containerStatuses).toMatchObject([
+      { ready: true, restartCount: 1, lastState: { terminated: { exitCode: 137 } } },
+    ]);
+  });
+
   test("a new one takes the pod that fitted nowhere", async () => {
     await using cluster = await start();
     await cluster.apply(podOf("large", { resources: { requests: { cpu: "10" } } }));

@@ -56,6 +56,17 @@ export function podStatusOf(input: StatusInput): PodStatus {
   return Object.fromEntries(Object.entries(status).filter(([, value]) => value !== undefined)) as unknown as PodStatus;
 }
 
+/**
+ * A status takes what the runtime has forgotten from the one before. That must be the kubelet's own `last` one, because
+ * the pod lags behind the writes: each status would repeat the last but one, and two of them would alternate forever.
+ */
+export function withOwnHistory(pod: Pod, last: PodStatus | undefined): Pod {
+  if (last === undefined) return pod;
+  const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses, podIPs, resources } = last;
+  const history = { containerStatuses, initContainerStatuses, ephemeralContainerStatuses, podIPs, resources };
+  return { ...pod, status: { ...pod.status, ...history } };
+}
+
 /** A container of a failed pod no longer waits for its image or its start. */
 const endWaiting = (status: ApiContainerStatus): ApiContainerStatus =>
   status.state?.waiting ? { ...status, state: { terminated: unknownEnd } } : status;

@@ -38,8 +38,16 @@ import {
   startingKey,
   type Termination,
 } from "./plan.ts";
-import { describePod, findContainer, graceSecondsOf, isTerminalPhase, specOf, usedVolumesOf } from "./pod-spec.ts";
-import { podStatusOf } from "./pod-status.ts";
+import {
+  containersOf,
+  describePod,
+  findContainer,
+  graceSecondsOf,
+  isTerminalPhase,
+  specOf,
+  usedVolumesOf,
+} from "./pod-spec.ts";
+import { podStatusOf, withOwnHistory } from "./pod-status.ts";
 import { PodVolumes } from "./pod-volumes.ts";
 import { Replacements } from "./replacements.ts";
 import { currentRound } from "./rounds.ts";
@@ -380,7 +388,7 @@ export class PodWorker {
     if (!this.#hasObject) return;
     if (this.#isStatusFinal && this.#lastStatus) return this.#options.report(this.#pod, this.#lastStatus);
     const status = podStatusOf({
-      view,
+      view: { ...view, pod: withOwnHistory(view.pod, this.#lastStatus) },
       plan,
       runtimeName: this.#options.runtime.name,
       features: this.#options.features,
@@ -607,5 +615,7 @@ function interruptedEviction({ status }: Pod): PodFailure | undefined {
   return { reason: status.reason, message: status.message ?? "", graceSeconds: 1 };
 }
 
-const imagesOf = ({ spec }: Pod): string =>
-  [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].map(({ image }) => image).join(" ");
+const imagesOf = (pod: Pod): string =>
+  containersOf(pod)
+    .map(({ container }) => container.image)
+    .join(" ");

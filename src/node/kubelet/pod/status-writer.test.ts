@@ -72,6 +72,16 @@ test("keeps conditions of other clients, and the transition times of unchanged c
   ]);
 });
 
+test("a status from an old copy of the pod keeps the claims that a controller has noted since", async () => {
+  const { writer, writes, pod } = setUp([409]);
+  const stale = structuredClone(pod());
+  const resourceClaimStatuses = [{ name: "gpu", resourceClaimName: "p-gpu" }];
+  pod().status = { resourceClaimStatuses };
+  writer.set(stale, { phase: "Running" });
+  await writer.written("u");
+  expect(writes).toMatchObject([{ phase: "Running", resourceClaimStatuses }]);
+});
+
 test("reads the pod after a conflict, retries after a failure, and stops for a deleted pod", async () => {
   const conflict = setUp([409, 409]);
   conflict.writer.set(conflict.pod(), { phase: "Running" });

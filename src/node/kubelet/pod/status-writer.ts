@@ -66,7 +66,7 @@ export function createStatusWriter(options: {
 
   async function write(uid: string, entry: PodEntry): Promise<void> {
     entry.dirty = false;
-    const status = mergeConditions(entry.wanted, entry.pod.status);
+    const status = { ...mergeConditions(entry.wanted, entry.pod.status), ...fieldsOfOthers(entry.pod.status) };
     if (semanticallyEqual(entry.pod.status ?? {}, status) || isSent(entry, status)) return;
     try {
       const answer = await client.update(resourceReferences.pods, { ...entry.pod, status }, { subresource: "status" });
@@ -179,6 +179,12 @@ function isSent({ pod, sent }: PodEntry, status: PodStatus): boolean {
     semanticallyEqual(sent.status, status) &&
     semanticallyEqual(sent.answer ?? {}, pod.status ?? {})
   );
+}
+
+/** The scheduler and the controllers write these fields, so the copy of the pod that a status came from may lack them. */
+function fieldsOfOthers(current: PodStatus = {}): PodStatus {
+  const { nominatedNodeName, resourceClaimStatuses, extendedResourceClaimStatus } = current;
+  return { nominatedNodeName, resourceClaimStatuses, extendedResourceClaimStatus };
 }
 
 /** Resource versions of one resource can be compared as numbers (KEP-5504). */
