@@ -2,7 +2,7 @@
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { SeedResult } from "#lab/sim/index.ts";
+import { readResults } from "#lab/sim/index.ts";
 import { mutate, type Mutation } from "./mutations.ts";
 
 /** The first seed that fails on a copy with the mutation; without one, on an unchanged copy. */
@@ -30,20 +30,13 @@ async function firstFailure(
 ): Promise<{ readonly seed: number; readonly error: string } | undefined> {
   const command = [process.execPath, "scripts/sim.ts", "--worker", ...flags];
   const child = Bun.spawn(command, { cwd: copy, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
-  const decoder = new TextDecoder();
-  let rest = "";
   let last = 0;
-  for await (const chunk of child.stdout) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = lines.pop()!;
-    for (const line of lines) {
-      const result = JSON.parse(line) as SeedResult;
-      last = result.seed;
-      if (!("error" in result)) continue;
-      child.kill();
-      await child.exited;
-      return result;
-    }
+  for await (const result of readResults(child.stdout)) {
+    last = result.seed;
+    if (!("error" in result)) continue;
+    child.kill();
+    await child.exited;
+    return result;
   }
   const code = await child.exited;
   // An unhandled rejection ends the process, and counts as a failure, too.

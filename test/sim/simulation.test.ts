@@ -1,6 +1,7 @@
 /** Random simulations. `SEEDS=n` runs more, from `FROM` on. `npm run sim` runs them from the command line. */
 import { expect, test } from "bun:test";
 import { runSimulations, simulate } from "#lab/sim/index.ts";
+import { systemClock } from "#lib/base/io.ts";
 import { firstSeed } from "../support/seed.ts";
 
 const { SEEDS, FROM } = process.env;
@@ -24,7 +25,8 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
     {
       simulate,
       self: [process.execPath, "scripts/sim.ts"],
-      command: "npm run sim -- --seconds 6",
+      command: "npm run sim --",
+      clock: systemClock,
       commit: "this commit",
       out: (text) => (output += text),
       signal: new AbortController().signal,

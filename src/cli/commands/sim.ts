@@ -60,7 +60,7 @@ export async function simulate(
       reportedMs = performance.now();
       io.error(`${done} of ${seeds} seeds\n`);
     };
-    return runSimulations(run, { ...program, ...subject, out, onProgress, signal: io.signal });
+    return runSimulations(run, { ...program, ...subject, out, onProgress, signal: io.signal, clock: io.clock });
   });
   return hasPassed ? 0 : 1;
 }

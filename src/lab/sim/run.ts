@@ -2,6 +2,7 @@
  * Runs simulations: one seed with its trace, or many seeds on several processes. Those run this program with `--worker`
  * and write a line of JSON for each seed.
  */
+import { type Clock, linesOf } from "#lib/base/index.ts";
 import type { Report, SimulationOptions } from "./simulation.ts";
 
 export interface SimulationRun {
@@ -36,6 +37,8 @@ export interface RunEnvironment {
   /** `onProgress` is called after each of many seeds. */
   readonly onProgress?: (done: number, seeds: number) => void;
   readonly signal: AbortSignal;
+  /** This clock limits the real time of each of many seeds. */
+  readonly clock: Pick<Clock, "after">;
 }
 
 export type SeedResult =
@@ -50,6 +53,9 @@ interface Totals {
 
 const jobsDefault = 2;
 const seedsDefault = 100;
+/** A seed takes a few seconds of real time. It may take this many, and one more for each of `seconds`. */
+const seedSecondsMax = 180;
+const resultLengthMax = 16 * 1024 * 1024;
 
 /** Resolves with true when no run failed. */
 export async function runSimulations(run: SimulationRun, environment: RunEnvironment): Promise<boolean> {
@@ -88,9 +94,10 @@ async function work(
   { simulate, out, signal }: RunEnvironment,
 ): Promise<boolean> {
   for (let seed = from; seed < from + seeds && !signal.aborted; seed++) {
-    out(`${JSON.stringify(await runSeed(simulate, seed, seconds))}\n`);
-    // An unhandled rejection ends the process here.
+    const result = await runSeed(simulate, seed, seconds);
+    // An unhandled rejection ends the process here, before its seed counts as passed.
     await new Promise((resolve) => setImmediate(resolve));
+    out(`${JSON.stringify(result)}\n`);
   }
   return true;
 }
@@ -104,17 +111,17 @@ async function runMany(run: SimulationRun, environment: RunEnvironment): Promise
   const parts = Array.from({ length: jobs }, (_, i) => ({
     from: from + i * share,
     seeds: Math.min(share, seeds - i * share),
+    seconds: run.seconds,
   }));
   const onResult = (result: SeedResult): void => {
     note(totals, result);
     environment.onProgress?.(totals.good + totals.failed.length, seeds);
     if ("error" in result) {
-      out(`seed ${result.seed} FAILS at ${commit}: ${result.error}\n  replay: ${command} --seed ${result.seed}\n`);
+      const again = [command, ...flagsOfLength(run.seconds), "--seed", result.seed].join(" ");
+      out(`seed ${result.seed} FAILS at ${commit}: ${result.error}\n  replay: ${again}\n`);
     }
   };
-  const ends = await Promise.all(
-    parts.filter((part) => part.seeds > 0).map((part) => runWorker({ ...run, ...part }, environment, onResult)),
-  );
+  await Promise.all(parts.map((part) => runPart(part, environment, onResult)));
   const seconds = (performance.now() - started) / 1000;
   const hours = totals.simulatedMs / 3_600_000;
   out(tableOf(totals.counts));
@@ -122,31 +129,70 @@ async function runMany(run: SimulationRun, environment: RunEnvironment): Promise
     `${totals.good} of ${seeds} seeds from ${from} at ${commit}: ${(totals.good / seconds).toFixed(1)} seeds/s, ` +
       `${hours.toFixed(2)} hours simulated, ${((hours * 3600) / seconds).toFixed(0)} for each real one\n`,
   );
-  const isComplete = totals.good + totals.failed.length === seeds && ends.every((code) => code === 0);
-  if (!isComplete && !environment.signal.aborted) out("a worker ended too early\n");
-  return isComplete && totals.failed.length === 0;
+  return totals.good === seeds;
 }
 
-async function runWorker(
-  { from, seeds, seconds }: SimulationRun,
-  { self, signal }: RunEnvironment,
-  onResult: (result: SeedResult) => void,
-): Promise<number> {
-  const length = seconds === undefined ? [] : ["--seconds", `${seconds}`];
-  const command = [...self, "--worker", "--from", `${from}`, "--seeds", `${seeds}`, ...length];
-  const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "inherit" });
-  const stop = (): void => child.kill();
-  signal.addEventListener("abort", stop);
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const chunk of child.stdout) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = lines.pop()!;
-    for (const line of lines) onResult(JSON.parse(line) as SeedResult);
-  }
-  signal.removeEventListener("abort", stop);
-  return child.exited;
+interface Part {
+  readonly from: number;
+  readonly seeds: number;
+  readonly seconds: number | undefined;
 }
+
+/** Runs seeds in a worker. A seed that ends its worker or never finishes has failed, and a new worker takes the rest. */
+async function runPart(part: Part, environment: RunEnvironment, onResult: (result: SeedResult) => void): Promise<void> {
+  const { signal } = environment;
+  const end = part.from + part.seeds;
+  let next = part.from;
+  while (next < end && !signal.aborted) {
+    const error = await runWorker({ ...part, from: next, seeds: end - next }, environment, (result) => {
+      next++;
+      onResult(result);
+    });
+    if (next < end && !signal.aborted) onResult({ seed: next++, error });
+  }
+}
+
+/** Resolves with a sentence that says how the worker has ended. */
+async function runWorker(
+  { from, seeds, seconds }: Part,
+  { self, signal, clock }: RunEnvironment,
+  onResult: (result: SeedResult) => void,
+): Promise<string> {
+  const command = [...self, "--worker", "--from", `${from}`, "--seeds", `${seeds}`, ...flagsOfLength(seconds)];
+  // A worker in an endless loop would not handle SIGTERM.
+  const child = Bun.spawn(command, {
+    stdin: "ignore",
+    stdout: "pipe",
+    stderr: "inherit",
+    signal,
+    killSignal: "SIGKILL",
+  });
+  const limitSeconds = seedSecondsMax + (seconds ?? 0);
+  let isOverdue = false;
+  const startTimeout = () =>
+    clock.after(limitSeconds * 1000, () => {
+      isOverdue = true;
+      child.kill("SIGKILL");
+    });
+  let cancelTimeout = startTimeout();
+  for await (const result of readResults(child.stdout)) {
+    cancelTimeout();
+    cancelTimeout = startTimeout();
+    onResult(result);
+  }
+  const code = await child.exited;
+  cancelTimeout();
+  if (isOverdue) return `the run has not ended after ${limitSeconds} s; a component may be in an endless loop`;
+  return `the run has ended its process with ${child.signalCode ?? `the code ${code}`}`;
+}
+
+/** Reads the output of a worker. */
+export async function* readResults(output: AsyncIterable<Uint8Array>): AsyncGenerator<SeedResult> {
+  for await (const line of linesOf(output, resultLengthMax)) yield JSON.parse(line) as SeedResult;
+}
+
+const flagsOfLength = (seconds: number | undefined): string[] =>
+  seconds === undefined ? [] : ["--seconds", `${seconds}`];
 
 function note(totals: Totals, result: SeedResult): void {
   if ("error" in result) {
