@@ -44,6 +44,19 @@ export async function checkConverged(
   return true;
 }
 
+/** Only the Leases of the nodes are written in a cluster at rest, and they leave longer gaps than this. */
+const restMs = 2_000;
+
+/** Resolves with true if nothing is written for a while. Two writers that undo each other's work never get there. */
+export async function checkAtRest(cluster: Cluster): Promise<true> {
+  const committedIndex = () => Math.max(...cluster.nodes.map(({ raft }) => raft?.committedIndex ?? 0));
+  const before = committedIndex();
+  await cluster.clock.advance(restMs);
+  const writes = committedIndex() - before;
+  if (writes > 0) throw new Error(`the store still takes ${writes} writes in ${restMs} ms`);
+  return true;
+}
+
 function expectSame(what: string, found: readonly string[], wanted: readonly string[]): void {
   if (equalJson(found.toSorted(), wanted.toSorted())) return;
   throw new Error(`${what} are ${found.toSorted().join(", ")}, and should be ${wanted.toSorted().join(", ")}`);

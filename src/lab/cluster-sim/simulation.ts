@@ -1,14 +1,16 @@
 /** One run: a cluster gets its workloads, suffers faults while an administrator changes it, is healed, and must converge. */
-import { type Cluster, type ClusterNode, type Platform, resources, startClusterOn } from "#lab/library/index.ts";
+import { type Cluster, type Platform, resources, startClusterOn } from "#lab/library/index.ts";
 import { type NetworkProfile, SeededRandom, type Simulator, Violation } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { checkConverged } from "./convergence.ts";
+import { checkAtRest, checkConverged } from "./convergence.ts";
+import { chooseFault, type Fault } from "./faults.ts";
 import { Witness } from "./witness.ts";
 import { fixturesOf, manifestOf, type Wish, type Workload, workloads } from "./workloads.ts";
 
 const startTime = new Date(Date.UTC(2026, 0, 1));
 /** A container that has ended often waits five minutes for its next start, and a StatefulSet starts one after the other. */
 const convergence = { timeout: "20m" };
+const rest = { timeout: "1m" };
 
 /** Rejects with a Violation, or with the error of a component. */
 export async function simulateCluster(platform: Platform, { seed, seconds, trace }: Parameters<Simulator>[0]) {
@@ -38,8 +40,7 @@ export async function simulateCluster(platform: Platform, { seed, seconds, trace
   );
   nowMs = () => cluster.clock.now().getTime() - startTime.getTime();
   const run = new Run({ cluster, random, witness, note });
-  await cluster.waitFor(() => cluster.apply(workloads.flatMap(fixturesOf)));
-  await run.converge();
+  await run.begin();
   const endMs = nowMs() + (seconds ?? random.between(30, 120)) * 1000;
   while (nowMs() < endMs) await run.disturb();
   await run.converge();
@@ -56,6 +57,11 @@ const raftProfileOf = (random: SeededRandom): NetworkProfile => ({
   breakSnapshotChance: 0.01,
 });
 
+/** A `waitFor` that times out has the last error of its check as the cause. Other errors are those of components. */
+const asViolation = (rule: string) => (error: Error) => {
+  throw error.cause ? new Violation(`${rule}: ${errorMessage(error.cause)}`) : error;
+};
+
 interface RunOptions {
   readonly cluster: Cluster;
   readonly random: SeededRandom;
@@ -70,18 +76,27 @@ class Run {
   );
   /** The API has confirmed the creation of these ConfigMaps. */
   readonly #acknowledged: string[] = [];
+  readonly #faults = new Set<Fault>();
   #openRequests = 0;
 
   constructor(options: RunOptions) {
     this.#options = options;
   }
 
+  /** Creates the workloads. In some runs, the first fault meets their first pods and volumes half made. */
+  async begin(): Promise<void> {
+    const { cluster, random } = this.#options;
+    await cluster.waitFor(() => cluster.apply(workloads.flatMap(fixturesOf)));
+    await this.#applyWishes();
+    await cluster.clock.advance(random.skewed(0, 5_000));
+  }
+
   /** Does one thing, and lets some time pass. The pause is often short, so that the next fault meets work in progress. */
   async disturb(): Promise<void> {
     const { cluster, random } = this.#options;
     random.pick([
-      this.#changeNode,
-      this.#changeNode,
+      this.#changeNodes,
+      this.#changeNodes,
       this.#changeWorkload,
       this.#deletePod,
       this.#crashContainer,
@@ -93,19 +108,24 @@ class Run {
 
   async converge(): Promise<void> {
     const { cluster, witness } = this.#options;
-    for (const node of cluster.nodes) this.#heal(node);
+    for (const fault of this.#faults) this.#mend(fault);
     await cluster.waitFor(() => this.#openRequests === 0);
     // A request that has failed may still take effect, until the store has given it up.
     await cluster.clock.advance("10s");
-    await cluster.waitFor(() => cluster.apply(Array.from(this.#wishes, (each) => manifestOf(...each))));
+    await this.#applyWishes();
     const isOver = () => witness.violation ?? checkConverged(cluster, this.#wishes, witness.running);
-    await cluster.waitFor<unknown>(isOver, convergence).catch((error: Error) => {
-      throw error.cause ? new Violation(`the cluster does not converge: ${errorMessage(error.cause)}`) : error;
-    });
+    await cluster.waitFor<unknown>(isOver, convergence).catch(asViolation("the cluster does not converge"));
+    this.#checkSafety();
+    await cluster.waitFor(() => checkAtRest(cluster), rest).catch(asViolation("the cluster does not come to rest"));
     this.#checkSafety();
     const { items } = await cluster.waitFor(() => cluster.client.list(resources.configMaps, { namespace: "default" }));
     const lost = this.#acknowledged.find((name) => !items.some(({ metadata }) => metadata.name === name));
     if (lost !== undefined) throw new Violation(`the acknowledged ConfigMap ${lost} is lost`);
+  }
+
+  async #applyWishes(): Promise<void> {
+    const { cluster } = this.#options;
+    await cluster.waitFor(() => cluster.apply(Array.from(this.#wishes, (each) => manifestOf(...each))));
   }
 
   #checkSafety(): void {
@@ -113,22 +133,23 @@ class Run {
     if (violation !== undefined) throw new Violation(violation);
   }
 
-  /** The more nodes are broken, the likelier is a repair. So the quorum is lost sometimes, but not for most of the run. */
-  readonly #changeNode = (): void => {
+  /** The more faults last, the likelier is a repair. So the quorum is lost sometimes, but not for most of the run. */
+  readonly #changeNodes = (): void => {
     const { cluster, random, note } = this.#options;
-    const broken = cluster.nodes.filter(isBroken);
-    if (random.chance(broken.length * 0.4)) return this.#heal(random.pick(broken));
-    const { leader } = cluster;
-    const node = leader && random.chance(0.3) ? leader : random.pick(cluster.nodes.filter(({ isUp }) => isUp));
-    const fault = random.pick(["kill", "cutOff"] as const);
-    note(`${node === leader ? "leader" : "node"} ${fault === "kill" ? "loses power" : "is cut off"}`, node.name);
-    node[fault]();
+    const areAllDown = !cluster.nodes.some(({ isUp }) => isUp);
+    if (areAllDown || random.chance(this.#faults.size * 0.4)) return this.#mend(random.pick([...this.#faults]));
+    const fault = chooseFault(cluster, random);
+    note(fault.name, fault.detail);
+    this.#faults.add(fault);
+    fault.begin();
   };
 
-  #heal(node: ClusterNode): void {
-    if (isBroken(node)) this.#options.note("node comes back", node.name);
-    node.reconnect();
-    node.start();
+  #mend(fault: Fault): void {
+    this.#options.note("fault ends", `${fault.name}: ${fault.detail}`);
+    this.#faults.delete(fault);
+    fault.end();
+    // Several faults can concern one node or link.
+    for (const other of this.#faults) other.begin();
   }
 
   readonly #changeWorkload = (): void => {
@@ -171,5 +192,3 @@ class Run {
       .finally(() => this.#openRequests--);
   }
 }
-
-const isBroken = ({ isUp, isCutOff }: ClusterNode): boolean => !isUp || isCutOff;
