@@ -233,17 +233,19 @@ function writeMessage(writer: ByteWriter, message: Message): void {
 
 function readMessage(reader: ByteReader): Message {
   const type = messageTypes[reader.byte()];
-  const envelope = { from: reader.integer(), to: reader.integer(), term: reader.integer() };
+  const from = reader.integer();
+  const to = reader.integer();
+  const term = reader.integer();
   switch (type) {
     case "vote": {
       const flags = reader.byte();
       const isPreVote = (flags & 1) !== 0;
       const isTransfer = (flags & 2) !== 0;
-      return { type, ...envelope, isPreVote, isTransfer, lastIndex: reader.integer(), lastTerm: reader.integer() };
+      return { type, from, to, term, isPreVote, isTransfer, lastIndex: reader.integer(), lastTerm: reader.integer() };
     }
     case "voteResponse": {
       const flags = reader.byte();
-      return { type, ...envelope, isPreVote: (flags & 1) !== 0, granted: (flags & 2) !== 0 };
+      return { type, from, to, term, isPreVote: (flags & 1) !== 0, granted: (flags & 2) !== 0 };
     }
     case "append": {
       const previousIndex = reader.integer();
@@ -252,48 +254,48 @@ function readMessage(reader: ByteReader): Message {
       const count = reader.integer();
       const entries: Entry[] = [];
       for (let i = 0; i < count; i++) entries.push(readEntry(reader, previousIndex + 1 + i));
-      return { type, ...envelope, previousIndex, previousTerm, entries, commit };
+      return { type, from, to, term, previousIndex, previousTerm, entries, commit };
     }
     case "appendResponse": {
       const isRejected = reader.byte() !== 0;
       const index = reader.integer();
-      if (!isRejected) return { type, ...envelope, rejected: false, index };
+      if (!isRejected) return { type, from, to, term, rejected: false, index };
       const hintIndex = reader.integer();
       const hintTerm = reader.integer();
-      return { type, ...envelope, rejected: true, index, hintIndex, hintTerm };
+      return { type, from, to, term, rejected: true, index, hintIndex, hintTerm };
     }
     case "commit":
-      return { type, ...envelope, commit: reader.integer() };
+      return { type, from, to, term, commit: reader.integer() };
     case "heartbeat":
-      return { type, ...envelope, commit: reader.integer(), readRound: reader.integer() };
+      return { type, from, to, term, commit: reader.integer(), readRound: reader.integer() };
     case "heartbeatResponse":
-      return { type, ...envelope, readRound: reader.integer() };
+      return { type, from, to, term, readRound: reader.integer() };
     case "snapshot": {
       const index = reader.integer();
-      const term = reader.integer();
-      return { type, ...envelope, snapshot: { index, term, configuration: decodeConfiguration(reader.view()) } };
+      const snapshot = { index, term: reader.integer(), configuration: decodeConfiguration(reader.view()) };
+      return { type, from, to, term, snapshot };
     }
     case "timeoutNow":
-      return { type, ...envelope };
+      return { type, from, to, term };
     case "propose": {
       const data: Uint8Array[] = [];
       for (let count = reader.integer(); count > 0; count--) data.push(reader.bytes());
-      return { type, ...envelope, data };
+      return { type, from, to, term, data };
     }
     case "readIndex":
-      return { type, ...envelope, context: reader.integer() };
+      return { type, from, to, term, context: reader.integer() };
     case "readIndexResponse":
-      return { type, ...envelope, context: reader.integer(), index: reader.integer() };
+      return { type, from, to, term, context: reader.integer(), index: reader.integer() };
     case "recovery":
-      return { type, ...envelope, context: reader.integer() };
+      return { type, from, to, term, context: reader.integer() };
     case "recoveryResponse": {
       const context = reader.integer();
       const lastIndex = reader.integer();
       const lastTerm = reader.integer();
-      return { type, ...envelope, context, lastIndex, lastTerm, match: reader.integer() };
+      return { type, from, to, term, context, lastIndex, lastTerm, match: reader.integer() };
     }
     case "lost":
-      return { type, ...envelope, first: reader.integer(), last: reader.integer() };
+      return { type, from, to, term, first: reader.integer(), last: reader.integer() };
     case undefined:
       throw new FormatError("no such message; does a newer version speak?");
     default:
