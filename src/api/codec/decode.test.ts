@@ -248,6 +248,14 @@ describe("error messages", () => {
     expect(refusal(() => decode(text)).message).toContain("exceeded max depth");
   });
 
+  test.each([
+    '{"apiVersion":"example.com/v1","kind":"Thing","spec":{"sizes":[1e400]}}',
+    '{"apiVersion":"apps/v1","kind":"ControllerRevision","data":{"size":-1e400}}',
+    '{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","spec":{"versions":[{"schema":{"openAPIV3Schema":{"default":1e400}}}]}}',
+  ])("a number that would be stored as null: %s", (text) => {
+    expect(refusal(() => decode(text)).message).toContain("out of the range of float64");
+  });
+
   test("an unknown content type", () => {
     expect(refusal(() => decode("", { contentType: "text/plain" })).code).toBe(415);
   });

@@ -31,8 +31,13 @@ export function readObject(object: Record<string, unknown>, type: StructType, pa
   return reader;
 }
 
-/** Returns the number of object keys at all depths of any JSON value. Throws DecodeError if it is nested too deeply. */
+/**
+ * Returns the number of object keys at all depths of any JSON value. Throws DecodeError if it is nested too deeply, or has
+ * a number such as 1e400, which would be stored as null.
+ */
 export function countKeysOf(value: unknown, depth = 0): number {
+  if (typeof value === "number" && !Number.isFinite(value))
+    throw new DecodeError("a number is out of the range of float64");
   if (typeof value !== "object" || value === null) return 0;
   if (depth > nestingMax) throw new DecodeError("exceeded max depth");
   let count = 0;
@@ -88,7 +93,7 @@ class Reader implements ReadResult {
       case "scalar": {
         const read = readScalar(type.scalar, value);
         if (read === MISMATCH) this.#mismatch(value, type);
-        if (typeof read === "object") this.keyCount += countKeysOf(read);
+        if (typeof read !== "string") this.keyCount += countKeysOf(read);
         return read;
       }
       case "struct":
