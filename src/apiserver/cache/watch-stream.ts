@@ -39,6 +39,8 @@ export interface WatchStreamOptions {
   readonly wantsBookmarks: boolean;
   /** `revision` is that of the cache when the watch begins. */
   readonly revision: number;
+  /** The client knows all changes up to this revision. It is ahead of `revision` if this server lags behind another one. */
+  readonly knownRevision: number;
   readonly bufferBytesMax: number;
   readonly backlog: WatchBacklog;
   /** `pause` is called while the initial events are encoded. */
@@ -97,7 +99,7 @@ export class WatchStream implements CacheWatcher {
   }
 
   deliver(event: CacheEvent): void {
-    if (this.#state !== "open") return;
+    if (this.#state !== "open" || event.entry.revision <= this.#options.knownRevision) return;
     const seen = this.#classify(event);
     if (seen === undefined) return;
     const encoder = this.#start.length > 0 ? this.#options.encoders.rest : this.#encoder();
@@ -105,7 +107,8 @@ export class WatchStream implements CacheWatcher {
   }
 
   bookmark(revision: number): void {
-    if (this.#state === "open" && this.#options.wantsBookmarks) this.#bookmark(revision, false);
+    const { wantsBookmarks, knownRevision } = this.#options;
+    if (this.#state === "open" && wantsBookmarks && revision >= knownRevision) this.#bookmark(revision, false);
   }
 
   /** Ends the stream after all buffered events were sent. */

@@ -36,6 +36,17 @@ describe("watch", () => {
     watch.close();
   });
 
+  test("from a resourceVersion that this server has not reached sends no older event or bookmark", async () => {
+    const world = createFakeWorld();
+    await using api = await startServer({ world, limits: { bookmarkIntervalMs: 1_000 } });
+    await api.call("POST", configMaps, configMap("first"));
+    const watch = await api.watch(`${configMaps}?allowWatchBookmarks=true&resourceVersion=${api.storage.revision + 2}`);
+    await world.advance(1_000);
+    for (const name of ["known", "also-known", "new"]) await api.call("POST", configMaps, configMap(name));
+    expect(await watch.names(1)).toEqual(["ADDED new"]);
+    watch.close();
+  });
+
   test("with a selector reports objects that begin or cease to match", async () => {
     await using api = await startServer();
     await api.call("POST", configMaps, configMap("a"));

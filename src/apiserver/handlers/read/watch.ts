@@ -63,6 +63,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     marksInitialEnd: parameters.sendsInitialEvents && parameters.wantsBookmarks,
     wantsBookmarks: parameters.wantsBookmarks,
     revision: beginning.revision,
+    knownRevision: parameters.resourceVersion,
     pause,
     pauseDelivery: request.eventLoop.pauseDelivery,
     schedule: request.isLocal ? (wake) => queueMicrotask(wake) : request.eventLoop.wakeWatcher,
