@@ -114,6 +114,16 @@ test("accepts the form in which the server stores a status, but corrects changes
   expect(writes).toHaveLength(2);
 });
 
+test("corrects a change that the watch has reported before the answer to an earlier write", async () => {
+  const { writer, writes, pod } = setUp();
+  const wanted = ready("2026-01-01T00:00:00Z");
+  writer.set(pod(), wanted);
+  const metadata = { ...pod().metadata, resourceVersion: "3" };
+  writer.set({ ...pod(), metadata, status: ready("2026-01-01T00:00:05Z", "False") }, wanted);
+  await writer.written("u");
+  expect(writes.map(({ conditions }) => conditions![0]!.status)).toEqual(["True", "True"]);
+});
+
 test("a status is written after a time-out that is followed by a conflict", async () => {
   const { world, writer, writes, pod } = setUp([504, 409]);
   writer.set(pod(), ready("2026-01-01T00:00:00Z"));

@@ -70,7 +70,7 @@ export function createStatusWriter(options: {
     if (semanticallyEqual(entry.pod.status ?? {}, status) || isSent(entry, status)) return;
     try {
       const answer = await client.update(resourceReferences.pods, { ...entry.pod, status }, { subresource: "status" });
-      entry.pod = answer;
+      keepNewest(entry, answer);
       entry.sent = { status, answer: answer.status };
       entry.attempts = 0;
       options.onWritten(answer);
@@ -88,7 +88,7 @@ export function createStatusWriter(options: {
     try {
       const fresh = await client.get(resourceReferences.pods, { name: name!, namespace });
       // Another uid: the pod is gone, and a new one has its name.
-      if (fresh.metadata.uid === uid) entry.pod = fresh;
+      if (fresh.metadata.uid === uid) keepNewest(entry, fresh);
       else entries.delete(uid);
     } catch (error) {
       if (isReason(error, "NotFound")) entries.delete(uid);
@@ -122,7 +122,7 @@ export function createStatusWriter(options: {
         };
         entries.set(uid, entry);
       }
-      if (versionOf(pod) > versionOf(entry.pod)) entry.pod = pod;
+      keepNewest(entry, pod);
       entry.wanted = status;
       entry.dirty = true;
       schedule(uid, entry);
@@ -147,6 +147,11 @@ export function createStatusWriter(options: {
       await Promise.all(writing);
     },
   };
+}
+
+/** Answers and the watch overtake each other. An older copy would hide a change that the kubelet must correct. */
+function keepNewest(entry: PodEntry, pod: Pod): void {
+  if (versionOf(pod) >= versionOf(entry.pod)) entry.pod = pod;
 }
 
 function cancelTimers(entry: PodEntry): void {
