@@ -267,7 +267,13 @@ describe("the node", () => {
     t.runtime.killSandbox((await t.runtime.listSandboxes())[0]!.id);
     const pod = await t.until("p", (each) => isReady(each) && statusOf(each, "app")!.restartCount === 1);
     expect(pod.status!.podIP).toBe("10.42.0.2");
-    await t.eventually(async () => (await t.runtime.listSandboxes()).length === 1);
+    // The former sandbox stays as long as it has the previous container.
+    const attempts = async () => (await t.runtime.listSandboxes()).map(({ attempt }) => attempt).join();
+    expect(await attempts()).toBe("0,1");
+    expect(await t.runtime.usage()).toHaveLength(1);
+    t.runtime.killSandbox((await t.runtime.listSandboxes())[1]!.id);
+    await t.until("p", (each) => isReady(each) && statusOf(each, "app")!.restartCount === 2);
+    await t.eventually(async () => (await attempts()) === "1,2");
   });
 
   test("replaces a container whose image was changed", async () => {

@@ -263,7 +263,6 @@ describe("the order of actions", () => {
         "run sandbox #1",
         "start i#1",
         "start app#1",
-        "remove sandbox s0",
       ],
       phase: "Running",
     },

@@ -543,15 +543,11 @@ function removeOldInstances(builder: PlanBuilder): void {
 const removeInstance = (builder: PlanBuilder, { id }: ContainerStatus): void =>
   builder.push({ type: "removeContainer", key: `remove:${id}`, containerId: id });
 
-/**
- * An old sandbox holds the logs of its containers, so it is kept until each container has a newer instance elsewhere.
- */
+/** An old sandbox is kept until `removeOldInstances` has removed its last container, whose log may be the previous one. */
 function removeOldSandboxes(builder: PlanBuilder): void {
   const { view } = builder;
-  for (const sandbox of view.sandboxes.slice(1)) {
-    const superseded = instancesIn(view, sandbox.id).every(
-      (each) => instancesOf(view.containers, each.name)[0]!.sandboxId !== sandbox.id,
-    );
-    if (superseded) builder.push({ type: "removeSandbox", key: `sandbox:${sandbox.id}`, sandboxId: sandbox.id });
+  for (const { id } of view.sandboxes.slice(1)) {
+    if (instancesIn(view, id).length === 0)
+      builder.push({ type: "removeSandbox", key: `sandbox:${id}`, sandboxId: id });
   }
 }

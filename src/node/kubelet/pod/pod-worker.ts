@@ -526,7 +526,8 @@ export class PodWorker {
       const config = sandboxConfigOf({ pod, attempt, names, machineDns, logRoot, ...limits });
       // Without the API, the rules of this node and of its neighbours cannot learn a new address.
       const preferredIp = this.#options.isStale(pod) ? pod.status?.podIP : undefined;
-      if (preferredIp && sandboxes[0]) await runtime.stopSandbox(sandboxes[0].id);
+      // The former sandbox stays for its logs, and gives back its address and ports.
+      if (sandboxes[0]) await runtime.stopSandbox(sandboxes[0].id);
       await this.#options.extendFence(pod, await runtime.runSandbox({ ...config, runtimeHandler, preferredIp }));
       this.#sandboxRetryAtMs = 0;
       this.#starts.forgetFailures();

@@ -106,7 +106,8 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
 
   async usage(): Promise<readonly SandboxUsage[]> {
     const nowMs = this.#world.clock.now();
-    return [...this.#sandboxes.keys()].map((sandboxId) => {
+    const ready = [...this.#sandboxes].filter(([, { status }]) => status.state === "ready");
+    return ready.map(([sandboxId]) => {
       const running = this.#containersOf(sandboxId).filter(({ isRunning }) => isRunning);
       const containers = new Map(
         running.map((each) => [each.status.id, simulatedUsage(each, nowMs, this.#usage.get(each.status.id))]),
