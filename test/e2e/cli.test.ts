@@ -188,6 +188,14 @@ describe.skipIf(cannotRun(obstacle))("agent", () => {
       expect(await variant(() => "a: [")).toContain("not valid YAML");
     });
 
+    test("a slow reader gets all of a long output", async () => {
+      const args = ["get", "clusterroles", "-o", "json"];
+      const expected = await must(args);
+      expect(expected.length).toBeGreaterThan(2 * 65_536);
+      const { stdout } = await run(["sh", "-c", `${agentPath} ${args.join(" ")} | dd bs=1`], { env: kubeconfigEnv() });
+      expect(stdout.length).toBe(expected.length);
+    });
+
     test("the command ends without an error when the reader of its output has gone", async () => {
       const { stderr, stdout } = await run(["sh", "-c", `${agentPath} get pods -o json -A | head -1`], {
         env: kubeconfigEnv(),

@@ -25,8 +25,8 @@ export function processIo(): Io {
     });
   }
   return {
-    out: (text) => void process.stdout.write(text),
-    error: (text) => void process.stderr.write(text),
+    out: (text) => void write(process.stdout, text),
+    error: (text) => void write(process.stderr, text),
     write: (bytes, to = "stdout") => writeFully(process[to], bytes),
     interactive: process.stderr.isTTY === true,
     ...(process.stdout.isTTY && process.env["TERM"] !== "dumb" && { screen }),
@@ -43,10 +43,26 @@ export function processIo(): Io {
 
 const screen = (): ScreenSize => ({ rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 });
 
+const lastWrites = new Map<NodeJS.WriteStream, Promise<unknown>>();
+
+/** Resolves when the system has taken all output. `process.exit` drops what a full pipe has not taken yet. */
+export async function flushOutput(): Promise<void> {
+  await Promise.all(lastWrites.values());
+}
+
+/** Returns whether the stream has room for more. */
+function write(stream: NodeJS.WriteStream, data: string | Uint8Array): boolean {
+  // Bun completes an empty write before the earlier ones.
+  if (data.length === 0) return true;
+  const { promise, resolve } = Promise.withResolvers<unknown>();
+  lastWrites.set(stream, promise);
+  return stream.write(data, resolve);
+}
+
 const draining = new WeakMap<NodeJS.WriteStream, Promise<void>>();
 
 function writeFully(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void> {
-  if (bytes.length === 0 || stream.write(bytes)) return Promise.resolve();
+  if (write(stream, bytes)) return Promise.resolve();
   // Several writers can wait for the same stream, with one listener.
   let drained = draining.get(stream);
   if (!drained) {
