@@ -9,6 +9,27 @@ const web: Image = ({ serve, pod }) => serve(8080, async (request) => new Respon
 const inDefault = (name: string) => ({ namespace: "default", name });
 
 describe("objects", () => {
+  test("a document waits for the kind and the namespace before it, also if the controllers are slow", async () => {
+    let delay = (): Promise<void> | undefined => undefined;
+    await using cluster = await start({
+      onMessage: ({ from }) => (from.component === "controller" ? delay() : undefined),
+    });
+    delay = () => cluster.clock.advance("1s");
+    const versions = [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }];
+    const manifests = [
+      { apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } },
+      podOf("a"),
+      {
+        apiVersion: "apiextensions.k8s.io/v1",
+        kind: "CustomResourceDefinition",
+        metadata: { name: "sites.example.com" },
+        spec: { group: "example.com", scope: "Namespaced", names: { kind: "Site", plural: "sites" }, versions },
+      },
+      { apiVersion: "example.com/v1", kind: "Site", metadata: { name: "blog" } },
+    ];
+    expect(await cluster.apply(manifests, { namespace: "team" })).toHaveLength(4);
+  });
+
   test("a Deployment runs on all nodes, its garbage is collected, and a namespace is deleted", async () => {
     const complaints: unknown[] = [];
     await using cluster = await start({
@@ -289,6 +310,42 @@ describe("nodes", () => {
     expect((await podsOf(cluster))[0]!.status!.containerStatuses).toMatchObject([
       { ready: true, restartCount: 1, lastState: { terminated: { exitCode: 137 } } },
     ]);
+  });
+
+  test("after each reboot, the previous log is that of the run before", async () => {
+    let runs = 0;
+    const counter: Image = (container) => {
+      container.log(`run ${++runs}`);
+      return web(container);
+    };
+    await using cluster = await start({ images: { counter } });
+    await cluster.apply(podOf("counter"));
+    await readyPods(cluster, 1);
+    for (const reboots of [1, 2]) {
+      cluster.node("node-1").kill();
+      cluster.node("node-1").start();
+      await readyPods(cluster, 1, ({ status }) => status!.containerStatuses![0]!.restartCount === reboots);
+      expect(await logOf(cluster, "counter", "?previous=true")).toBe(`run ${reboots}\n`);
+    }
+  });
+
+  test("a node that has lost one link is still visited", async () => {
+    await using cluster = await start({ nodes: 2, images: { web } });
+    const ports = [{ port: 8080, nodePort: 30_080 }];
+    await cluster.apply([podOf("web", {}, { nodeName: "node-2" }), serviceOf("web", { type: "NodePort", ports })]);
+    await cluster.waitFor(() => cluster.visit("http://node-2:30080"));
+    cluster.node("node-2").cutOff([cluster.node("node-1")]);
+    expect(await textOf(cluster.visit("http://node-2:30080"))).toBe("web");
+    await expect(cluster.visit("http://node-1:30080")).rejects.toThrow("refused");
+  });
+
+  test.each([
+    [{ nodes: [{ name: "A B" }] }, 'a node cannot be called "A B"'],
+    [{ nodes: [{ cpus: -1 }] }, "cpus must be a positive number"],
+    [{ startTime: "today" }, "startTime must be a valid Date"],
+    [{ images: { web: 3 } }, "the image web must be a function"],
+  ])("none starts with the options %j", async (options, message) => {
+    await expect(start(options as ClusterOptions)).rejects.toThrow(message);
   });
 
   test("a new one takes the pod that fitted nowhere", async () => {

@@ -6,21 +6,22 @@ import {
   type ResourceReference,
   resourceReferences,
 } from "#api/client/index.ts";
-import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
+import { isConditionTrue, type KubeObject, parseYamlDocuments } from "#api/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
 export interface ApplyOptions {
   readonly client: Client;
   readonly namespace: string;
-  /** Resolves when the controllers have reacted: a new CRD is then served, and a new namespace has its ServiceAccount. */
-  readonly settle: () => Promise<void>;
+  /** Lets the controllers work until `check` resolves with true. */
+  readonly waitFor: (check: () => Promise<boolean>) => Promise<unknown>;
 }
 
 /** All documents are read before the first is sent. */
 export async function applyManifests(
   manifests: unknown,
-  { client, namespace, settle }: ApplyOptions,
+  { client, namespace, waitFor }: ApplyOptions,
 ): Promise<KubeObject[]> {
+  if (manifests === undefined) throw new TypeError("apply needs YAML or objects, and has got undefined");
   const applied: KubeObject[] = [];
   for (const object of objectsIn(typeof manifests === "string" ? parseYamlDocuments(manifests) : manifests)) {
     const resource = await resourceOf(client, object);
@@ -30,10 +31,27 @@ export async function applyManifests(
       namespace: resource.namespaced ? (metadata.namespace ?? namespace) : undefined,
     };
     const options = { type: "apply", force: true, fieldManager: "kubun", fieldValidation: "Strict" } as const;
-    applied.push(await client.patch(resource, name, object, options));
-    await settle();
+    const stored = await client.patch(resource, name, object, options);
+    applied.push(stored);
+    await waitFor(() => isUsable(client, resource, stored));
   }
   return applied;
+}
+
+/** The next documents may need the kind of a CRD, or the ServiceAccount of a namespace. Rejects while that is missing. */
+async function isUsable(
+  client: Client,
+  resource: ResourceReference<KubeObject>,
+  { metadata }: KubeObject,
+): Promise<boolean> {
+  const { customResourceDefinitions, namespaces, serviceAccounts } = resourceReferences;
+  const name = metadata.name!;
+  if (metadata.deletionTimestamp) return true;
+  if (resource === namespaces) await client.get(serviceAccounts, { namespace: name, name: "default" });
+  if (resource !== customResourceDefinitions) return true;
+  const { conditions = [] } = (await client.get(customResourceDefinitions, { name })).status ?? {};
+  const isRefused = conditions.some(({ type, status }) => type === "NamesAccepted" && status === "False");
+  return isRefused || isConditionTrue(conditions, "Established");
 }
 
 function objectsIn(value: unknown): KubeObject[] {

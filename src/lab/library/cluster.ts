@@ -130,19 +130,28 @@ class SimulatedCluster implements Cluster {
     this.#timeline.ended.throwIfAborted();
     const request = new Request(input as string, init);
     const url = new URL(request.url);
-    const { routing, address } = this.nodes.find((each) => each.routing && reaches(undefined, each)) ?? {};
+    const named = this.nodes.find((each) => each.name === url.hostname || each.address === url.hostname);
+    const reachable = this.nodes.filter((each) => each.routing && reaches(undefined, each));
+    const { routing, address } = reachable.find((each) => each === named) ?? reachable[0] ?? {};
     if (routing === undefined || address === undefined) throw new NetworkError("no node of the cluster can be reached");
     const searches = ["default.svc.", "svc.", ""].map((prefix) => prefix + settings.clusterDomain);
-    const named = this.nodes.find(({ name }) => name === url.hostname)?.address;
     return routing.connect(
       address,
-      routing.resolve(url.hostname, searches) ?? named ?? address,
+      routing.resolve(url.hostname, searches) ?? named?.address ?? address,
       portOfUrl(url),
     )(request);
   };
 
   readonly apply: Cluster["apply"] = (manifests, { namespace = "default" } = {}) =>
-    applyManifests(manifests, { client: this.client, namespace, settle: () => this.#timeline.jump(0) });
+    applyManifests(manifests, {
+      client: this.client,
+      namespace,
+      waitFor: async (check) => {
+        // The work of this moment is nearly always enough, so a paused clock stays where it is.
+        await this.#timeline.jump(0);
+        await this.waitFor(check, { timeout: "1m" });
+      },
+    });
 
   async waitFor<T>(
     check: () => T | Promise<T>,

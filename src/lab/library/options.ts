@@ -1,4 +1,5 @@
 /** Checks the options, which callers in JavaScript pass without a compiler. */
+import { checkDns1123Subdomain } from "#api/index.ts";
 import type { ClusterOptions, NodeOptions } from "./types.ts";
 
 const clusterKeys: readonly (keyof ClusterOptions)[] = [
@@ -17,7 +18,11 @@ const nodeKeys: readonly (keyof NodeOptions)[] = ["name", "labels", "cpus", "mem
 /** Returns the settings of each node. Throws a TypeError or a RangeError. */
 export function nodesOf(options: ClusterOptions): readonly NodeOptions[] {
   refuseUnknownKeys(options, clusterKeys);
-  const { servers = 1, nodes = servers } = options;
+  checkImages(options);
+  const { servers = 1, nodes = servers, startTime } = options;
+  // The fake timers of a test have a class Date of their own.
+  if (startTime !== undefined && !Number.isFinite(startTime.getTime?.()))
+    throw new TypeError("startTime must be a valid Date");
   const count = typeof nodes === "number" ? nodes : nodes.length;
   if (!Number.isInteger(count) || !Number.isInteger(servers) || servers < 1 || servers > count) {
     throw new RangeError(`${count} nodes cannot include ${servers} servers; a cluster needs at least one of each`);
@@ -27,7 +32,23 @@ export function nodesOf(options: ClusterOptions): readonly NodeOptions[] {
   return nodes;
 }
 
-export const checkNodeOptions = (options: NodeOptions): void => refuseUnknownKeys(options, nodeKeys);
+export function checkNodeOptions(options: NodeOptions): void {
+  refuseUnknownKeys(options, nodeKeys);
+  const { name, cpus, memoryBytes } = options;
+  const [problem] = name === undefined ? [] : checkDns1123Subdomain(name);
+  if (problem) throw new RangeError(`a node cannot be called "${name}": ${problem}`);
+  for (const [key, value] of Object.entries({ cpus, memoryBytes })) {
+    if (value !== undefined && !(Number.isFinite(value) && value > 0))
+      throw new RangeError(`${key} must be a positive number, not ${value}`);
+  }
+}
+
+function checkImages({ images, otherImages = "missing" }: ClusterOptions): void {
+  for (const [name, image] of Object.entries({ ...images, otherImages })) {
+    if (typeof image !== "function" && image !== "missing")
+      throw new TypeError(`the image ${name} must be a function, or "missing"`);
+  }
+}
 
 function refuseUnknownKeys(options: object, known: readonly string[]): void {
   const unknown = Object.keys(options).find((key) => !known.includes(key));
