@@ -4,6 +4,7 @@ import { type NetworkProfile, SeededRandom, type Simulator, Violation } from "#l
 import { errorMessage } from "#lib/base/index.ts";
 import { checkAtRest, checkConverged } from "./convergence.ts";
 import { chooseFault, type Fault } from "./faults.ts";
+import { Watcher } from "./watcher.ts";
 import { Witness } from "./witness.ts";
 import { fixturesOf, manifestOf, type Wish, type Workload, workloads } from "./workloads.ts";
 
@@ -77,10 +78,12 @@ class Run {
   /** The API has confirmed the creation of these ConfigMaps. */
   readonly #acknowledged: string[] = [];
   readonly #faults = new Set<Fault>();
+  readonly #watcher: Watcher;
   #openRequests = 0;
 
   constructor(options: RunOptions) {
     this.#options = options;
+    this.#watcher = new Watcher(options.cluster);
   }
 
   /** Creates the workloads. In some runs, the first fault meets their first pods and volumes half made. */
@@ -102,6 +105,9 @@ class Run {
       this.#crashContainer,
       this.#write,
     ])();
+    // The watcher learns of a broken connection in the next turn.
+    await cluster.clock.advance(0);
+    this.#watcher.resume();
     await cluster.clock.advance(random.skewed(1, 15_000));
     this.#checkSafety();
   }
@@ -129,7 +135,7 @@ class Run {
   }
 
   #checkSafety(): void {
-    const { violation } = this.#options.witness;
+    const violation = this.#options.witness.violation ?? this.#watcher.violation;
     if (violation !== undefined) throw new Violation(violation);
   }
 
