@@ -56,6 +56,7 @@ describe("objects", () => {
     await expect(start({ nodes: [{ name: "Not a name" }] })).rejects.toThrow("Not a name");
     await using cluster = await start();
     await expect(cluster.apply({ ...podOf("a"), spek: {} })).rejects.toThrow("spek");
+    await expect(cluster.apply(deploymentOf(Number("many"), "a"))).rejects.toThrow("replicas is NaN");
     await expect(cluster.apply("kind: Pod")).rejects.toThrow("needs apiVersion");
     await expect(cluster.apply({ ...podOf("a"), kind: "Pot" })).rejects.toThrow("no kind Pot");
     await expect(cluster.clock.advance("soon")).rejects.toThrow("not a duration");

@@ -59,9 +59,16 @@ function objectsIn(value: unknown): KubeObject[] {
   if (Array.isArray(value)) return value.flatMap(objectsIn);
   if (isJsonObject(value) && String(value["kind"]).endsWith("List") && "items" in value)
     return objectsIn(value["items"]);
+  const text = JSON.stringify(value, refuseNonFinite);
   const { apiVersion, kind, metadata } = value as Partial<KubeObject>;
   if (apiVersion && kind && metadata?.name) return [value as KubeObject];
-  throw new TypeError(`a manifest needs apiVersion, kind and metadata.name: ${JSON.stringify(value).slice(0, 200)}`);
+  throw new TypeError(`a manifest needs apiVersion, kind and metadata.name: ${text.slice(0, 200)}`);
+}
+
+/** JSON would turn such a number into null, and the field would get its default. */
+function refuseNonFinite(key: string, value: unknown): unknown {
+  if (typeof value !== "number" || Number.isFinite(value)) return value;
+  throw new TypeError(`the numbers of a manifest must be finite, but ${key} is ${value}`);
 }
 
 async function resourceOf(client: Client, { apiVersion, kind }: KubeObject): Promise<ResourceReference<KubeObject>> {
