@@ -66,6 +66,7 @@ export {
   resourceClaimName,
 } from "./kinds/core/v1/pod/resource-claims.ts";
 export { isSidecar } from "./kinds/core/v1/pod/sidecar.ts";
+export { mayRestartIn } from "./kinds/core/v1/pod/validate-update.ts";
 export { defineResource, listKindOf, separateStatus, statusSubresource } from "./kinds/resource-definition.ts";
 export * from "./quota/index.ts";
 export * from "./kinds/storage/backups.ts";

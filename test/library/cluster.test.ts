@@ -313,6 +313,32 @@ describe("nodes", () => {
     ]);
   });
 
+  test("after a reboot, the pod of a Job is not ready while its init container runs again, and its failure shows", async () => {
+    let prepare: Image = () => 0;
+    await using cluster = await start({ images: { prepare: (container) => prepare(container) } });
+    const initContainers = [{ name: "prepare", image: "prepare" }];
+    await cluster.apply(podOf("job", {}, { restartPolicy: "OnFailure", initContainers }));
+    await readyPods(cluster, 1);
+    const exit = Promise.withResolvers<number>();
+    prepare = () => exit.promise;
+    cluster.node("node-1").kill();
+    cluster.node("node-1").start();
+    const statusAfter = async (time: string) => {
+      await cluster.clock.advance(time);
+      return (await podsOf(cluster))[0]!.status!;
+    };
+    const initializing = await statusAfter("20s");
+    expect(initializing.initContainerStatuses).toMatchObject([{ ready: false, restartCount: 1 }]);
+    const unmet = initializing.conditions!.filter(({ status }) => status === "False").map(({ type }) => type);
+    expect(unmet).toEqual(["Initialized", "Ready", "ContainersReady"]);
+    exit.resolve(3);
+    expect((await statusAfter("1m")).initContainerStatuses).toMatchObject([
+      { state: { waiting: { reason: "CrashLoopBackOff" } }, lastState: { terminated: { exitCode: 3 } } },
+    ]);
+    prepare = () => 0;
+    await readyPods(cluster, 1);
+  });
+
   test("after each reboot, the previous log is that of the run before", async () => {
     let runs = 0;
     const counter: Image = (container) => {

@@ -11,7 +11,7 @@ export const probeComponent = "pod network";
 export const diskComponent = "disk";
 export const routesComponent = "routes";
 
-/** This component reports what drivers, device plugins and log collectors lack on their node. */
+/** This component reports what the kubelet, drivers, device plugins and log collectors cannot do on a node that still runs pods. */
 export const nodeAgentsComponent = "node-agents";
 
 export const componentConditionOf = (component: string): string =>

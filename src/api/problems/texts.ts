@@ -33,7 +33,7 @@ export const problemTexts = {
       "Check the disk, and turn off write caches that do not survive a loss of power. This report ends when the agents of all servers have restarted, one after another.",
   },
   NodeAgentImpaired: {
-    what: "A driver, a device or another node agent cannot do its work on the node {name}.",
+    what: "The kubelet, a driver, a device or another node agent cannot do all of its work on the node {name}.",
     remedy: "Do what the message advises. Other pods of the node are not affected.",
   },
   ComponentUnhealthy: {

@@ -35,7 +35,7 @@ const problemTexts: ProblemTexts = {
       "디스크를 점검하고, 정전 시 보존되지 않는 쓰기 캐시를 끄세요. 모든 서버의 에이전트를 하나씩 다시 시작하면 이 알림이 사라집니다.",
   },
   NodeAgentImpaired: {
-    what: "{name} 노드에서 드라이버, 장치 또는 다른 노드 에이전트가 제 역할을 하지 못합니다.",
+    what: "{name} 노드에서 kubelet, 드라이버, 장치 또는 다른 노드 에이전트가 제 역할을 다하지 못합니다.",
     remedy: "메시지의 안내를 따르세요. 노드의 다른 파드에는 영향이 없습니다.",
   },
   ComponentUnhealthy: {

@@ -35,7 +35,7 @@ export interface Kubelet {
   readonly api: KubeletApi;
   /** Programs of the node call these methods. */
   readonly sockets: SocketMethods;
-  /** Says what drivers, device plugins and other node agents lack on this node, in one sentence or two for each. */
+  /** Says what goes wrong for pods, drivers and device plugins on this node, in one sentence or two for each. */
   problems(): readonly string[];
   /** Returns the pods as they are now, which the API may not know. */
   readonly localPods: () => readonly LocalPod[];
@@ -197,7 +197,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       }),
       devicePlugins: volumes.devicePlugins.methods,
     },
-    problems: () => [...pods.workers.problems, ...volumes.problems()],
+    problems: () => [...pods.workers.problems, ...pods.statuses.problems(), ...volumes.problems()],
     localPods: () => pods.offline?.list() ?? [],
     pods: pods.list,
     services: containers.services,

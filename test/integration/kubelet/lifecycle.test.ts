@@ -2,6 +2,28 @@ import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 
+test("a status that the API refuses is a problem of the node, until the policy is gone", async () => {
+  await using t = await startKubelet();
+  const { validatingAdmissionPolicies: policies, validatingAdmissionPolicyBindings: bindings } = resourceReferences;
+  const metadata = { name: "frozen" };
+  await t.client.create(policies, {
+    metadata,
+    spec: {
+      matchConstraints: {
+        resourceRules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["UPDATE"], resources: ["pods/*"] }],
+      },
+      validations: [{ expression: "false", message: "pods do not change" }],
+    },
+  });
+  await t.client.create(bindings, { metadata, spec: { policyName: "frozen", validationActions: ["Deny"] } });
+  await t.createPod("web", {});
+  await t.until("web", () => t.kubelet.problems().length > 0);
+  expect(t.kubelet.problems().join()).toMatch(/pod default\/web.*pods do not change.*pods\/status/);
+  await t.client.delete(bindings, metadata);
+  await t.untilPhase("web", "Running");
+  await t.eventually(() => t.kubelet.problems().length === 0);
+});
+
 describe("a pod", () => {
   test("runs, becomes ready and is removed", async () => {
     await using t = await startKubelet();

@@ -2,10 +2,11 @@
  * Writes pod statuses: one write per pod at a time, always the newest status. After a conflict the pod is read again.
  * A status that only says that the pod is being created waits a moment for the next one.
  */
-import { isReason, semanticallyEqual } from "#api/index.ts";
+import { ApiError, isReason, keyOf, mayRestartIn, semanticallyEqual } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import { type Client, isAlone, resourceReferences } from "#api/client/index.ts";
+import { reportedStatus } from "./plan.ts";
 import { transientConditions } from "./pod-status.ts";
 
 export interface StatusWriter {
@@ -14,6 +15,8 @@ export interface StatusWriter {
   /** Resolves when the last status is written, or when the pod is gone. */
   written(podUid: string): Promise<void>;
   forget(podUid: string): void;
+  /** Says which statuses the API keeps refusing, and why. */
+  problems(): readonly string[];
   /** Resolves when the running writes are done. */
   stop(): Promise<void>;
 }
@@ -27,6 +30,8 @@ interface PodEntry {
   running: Promise<void> | undefined;
   dirty: boolean;
   attempts: number;
+  /** `refusal` is the message with which the API has refused the last write. */
+  refusal?: string | undefined;
   /** `cancelRetry` is undefined unless a retry is due. */
   cancelRetry: Cancel | undefined;
   /** `cancelDelay` is undefined unless `wanted` waits for a newer status. */
@@ -38,6 +43,8 @@ const creationDelayMs = 500;
 
 const retryInitialMs = 100;
 const retryMaxMs = 10_000;
+/** A refusal is a problem after this many attempts, which take six seconds. */
+const quietAttemptsMax = 6;
 
 export function createStatusWriter(options: {
   readonly world: World;
@@ -66,18 +73,24 @@ export function createStatusWriter(options: {
 
   async function write(uid: string, entry: PodEntry): Promise<void> {
     entry.dirty = false;
-    const status = { ...mergeConditions(entry.wanted, entry.pod.status), ...fieldsOfOthers(entry.pod.status) };
-    if (semanticallyEqual(entry.pod.status ?? {}, status) || isSent(entry, status)) return;
+    const wanted = keepFinalStates(entry.wanted, entry.pod);
+    const status = { ...mergeConditions(wanted, entry.pod.status), ...fieldsOfOthers(entry.pod.status) };
+    if (semanticallyEqual(entry.pod.status ?? {}, status) || isSent(entry, status)) {
+      entry.refusal = undefined;
+      return;
+    }
     try {
       const answer = await client.update(resourceReferences.pods, { ...entry.pod, status }, { subresource: "status" });
       keepNewest(entry, answer);
       entry.sent = { status, answer: answer.status };
       entry.attempts = 0;
+      entry.refusal = undefined;
       options.onWritten(answer);
     } catch (error) {
       if (isReason(error, "NotFound")) return void entries.delete(uid);
       entry.dirty = true;
       if (isReason(error, "Conflict")) return reread(uid, entry);
+      entry.refusal = isRefusal(error) ? error.message : undefined;
       world.log[isAlone(client) ? "debug" : "warn"]("pod status not written", { pod: entry.pod.metadata.name, error });
       retryLater(uid, entry);
     }
@@ -139,6 +152,14 @@ export function createStatusWriter(options: {
       if (entry) cancelTimers(entry);
       entries.delete(podUid);
     },
+    problems: () =>
+      [...entries.values()]
+        .filter(({ refusal, attempts }) => refusal !== undefined && attempts > quietAttemptsMax)
+        .map(
+          ({ pod, refusal }) =>
+            `The API shows an old status of the pod ${keyOf(pod)}, because it refuses the new one: ${refusal}. ` +
+            "If that names an admission policy or a webhook, exempt pods/status from it, or remove it.",
+        ),
     async stop() {
       stopped = true;
       const writing = [...entries.values()].map(({ running }) => running);
@@ -147,6 +168,25 @@ export function createStatusWriter(options: {
       await Promise.all(writing);
     },
   };
+}
+
+/** A webhook that fails gives 500. Other errors mean that the servers are busy or away, which is a problem of its own. */
+const isRefusal = (error: unknown): error is ApiError =>
+  error instanceof ApiError && [400, 403, 422, 500].includes(error.code);
+
+/**
+ * Init containers run again in a new sandbox, but under `OnFailure` the API refuses a status that says so. Such a
+ * container shows its last end instead, so that the rest of the status gets through.
+ */
+function keepFinalStates(wanted: PodStatus, pod: Pod): PodStatus {
+  if (wanted.initContainerStatuses === undefined) return wanted;
+  const mayRestart = mayRestartIn(pod);
+  const initContainerStatuses = wanted.initContainerStatuses.map((status) => {
+    const stored = reportedStatus(pod, status.name);
+    if (status.state?.terminated || !stored?.state?.terminated || mayRestart(stored)) return status;
+    return { ...status, state: status.lastState?.terminated ? status.lastState : stored.state };
+  });
+  return { ...wanted, initContainerStatuses };
 }
 
 /** Answers and the watch overtake each other. An older copy would hide a change that the kubelet must correct. */

@@ -215,10 +215,6 @@ export function validatePodStatusUpdate(next: Pod, old: Pod): FieldError[] {
 
 /** A terminated container that is not restarted cannot be waiting or running again. */
 function validateTransitions(next: Pod, old: Pod): FieldError[] {
-  const policy = old.spec?.restartPolicy ?? "Always";
-  const specOf = new Map(
-    [...(old.spec?.initContainers ?? []), ...(old.spec?.containers ?? [])].map((each) => [each.name, each]),
-  );
   const errors: FieldError[] = [];
   const compare = (
     list: "containerStatuses" | "initContainerStatuses" | "ephemeralContainerStatuses",
@@ -233,20 +229,29 @@ function validateTransitions(next: Pod, old: Pod): FieldError[] {
       errors.push(forbiddenField(`status.${list}[${index}].state`, detail));
     }
   };
+  const mayRestart = mayRestartIn(old);
+  compare("containerStatuses", mayRestart);
+  compare("initContainerStatuses", mayRestart);
+  compare("ephemeralContainerStatuses", () => false);
+  return errors;
+}
+
+/** Returns a function that says whether the API lets a terminated init or app container of `pod` wait or run again. */
+export function mayRestartIn(pod: Pod): (status: ContainerStatus) => boolean {
+  const policy = pod.spec?.restartPolicy ?? "Always";
+  const specOf = new Map(
+    [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])].map((each) => [each.name, each]),
+  );
   const restartsAll = [...specOf.values()].some(({ restartPolicyRules }) =>
     restartPolicyRules?.some(({ action }) => action === "RestartAllContainers"),
   );
-  const mayRestart = (status: ContainerStatus): boolean => {
+  return (status) => {
     if (restartsAll) return true;
     const container = specOf.get(status.name);
     const own = container?.restartPolicy ?? policy;
     if (own === "Always" || isSidecar(container) || (container?.restartPolicyRules?.length ?? 0) > 0) return true;
     return own === "OnFailure" && (status.state?.terminated?.exitCode ?? 0) !== 0;
   };
-  compare("containerStatuses", mayRestart);
-  compare("initContainerStatuses", mayRestart);
-  compare("ephemeralContainerStatuses", () => false);
-  return errors;
 }
 
 /** Allows at most one address of each IP family. */
