@@ -371,6 +371,15 @@ test("critical problems come first, and the newest Warning explains a state", ()
   ]);
 });
 
+test("a pod that initializes again after a reboot blames neither its probe nor its node", () => {
+  const rebooted = pod("a", waiting("PodInitializing"));
+  const message = "containers with incomplete status: [migrate]";
+  rebooted.status.conditions.push(condition("Initialized", "False", { message }));
+  expect(find({ pods: [rebooted], events: [event("a", "NodeNotReady")] })).toMatchObject([
+    { code: "PodNotStarted", detail: message },
+  ]);
+});
+
 test("folders that a volume, a snapshot or a move has are no problem, and neither is a volume that is new", () => {
   const folder = { kind: "localVolumes", name: "pvc-1" };
   const contents = [{ spec: { source: {} }, status: { snapshotHandle: "n1/snapshot-0" } }];

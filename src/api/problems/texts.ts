@@ -34,7 +34,7 @@ export const problemTexts = {
   },
   NodeAgentImpaired: {
     what: "The kubelet, a driver, a device or another node agent cannot do all of its work on the node {name}.",
-    remedy: "Do what the message advises. Other pods of the node are not affected.",
+    remedy: "Do what the message advises. The node still runs pods.",
   },
   ComponentUnhealthy: {
     what: 'The component "{component}" of the node {name} does not work.',

@@ -64,7 +64,7 @@ Parts        kubelet (process 8), services (process 9, replaced 2 times)
 Data         /data
 API server   https://s, v1.36.0, NOT READY
              [-]etcd failed
-Pods         1 of 2 running
+Pods         1 of 2 running (1 not ready)
 Not read     secrets
 
 NODE   STATUS   ADDRESS     VERSION   RUNTIME

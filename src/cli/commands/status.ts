@@ -348,7 +348,7 @@ function formatWorker({ pods, reachesApi, servers }: WorkerStatus, components: A
   return (
     servers.map((server, index) => line(index === 0 ? "Servers" : "", reach(server))).join("") +
     line("API server", reachesApi ? "accepts this worker" : "NOT REACHED") +
-    (pods ? line("Pods", `${pods.running} of ${pods.total} running on this node`) : "") +
+    (pods ? line("Pods", `${countPods(pods)} on this node`) : "") +
     (rows.length > 0 ? `\n${formatTable(["COMPONENT", "PROCESS", "STATE", "HEALTHY"], rows)}` : "")
   );
 }
@@ -367,11 +367,16 @@ function formatCluster({ failing, isStale, nodes, pods, ready, server, version, 
   return (
     line("API server", `${server}, ${version}, ${ready ? "ready" : "NOT READY"}`) +
     failing.map((each) => line("", each)).join("") +
-    line("Pods", `${pods.running} of ${pods.total} running${isStale ? ", when this server last heard of them" : ""}`) +
+    line("Pods", `${countPods(pods)}${isStale ? ", when this server last heard of them" : ""}`) +
     (tunnelled.length > 0 ? line("Tunnels", `servers reach ${formatNames(tunnelled)} through reverse tunnels`) : "") +
     (unread.length > 0 ? line("Not read", unread.join(", ")) : "") +
     (rows.length > 0 ? `\n${formatTable(["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME"], rows)}` : "")
   );
+}
+
+/** A pod keeps the phase Running when its node dies, so the phases alone would look healthy. */
+function countPods({ running, total, notReady }: ClusterStatus["pods"]): string {
+  return `${running} of ${total} running${notReady.length > 0 ? ` (${notReady.length} not ready)` : ""}`;
 }
 
 function line(name: string, text: string): string {

@@ -2,7 +2,16 @@ import { describe, expect, test } from "bun:test";
 import { formatBytes } from "./bytes.ts";
 import { dryRunNote, formatData, formatList, nameOf } from "./format.ts";
 import { LinePrefixer } from "./lines.ts";
+import { formatProblem } from "./problems.ts";
 import { formatTable, TablePrinter } from "./table.ts";
+
+test("the long message of a node agent keeps the advice at its end", () => {
+  const detail = `${"A webhook fails. ".repeat(40)}Remove-it.`;
+  const object = { kind: "Node", name: "m1" };
+  expect(
+    formatProblem({ code: "NodeAgentImpaired", severity: "warning", object, detail, id: "a", parameters: {} }, 0),
+  ).toContain("Remove-it.");
+});
 
 describe("tables", () => {
   test("columns are as wide as their widest cell, three spaces apart, without spaces at the end of a line", () => {

@@ -28,7 +28,7 @@ export function formatProblem(problem: Problem, nowMs: number): string {
 /** The message of a component has one cause in each line. */
 function formatDetail({ code }: Problem, detail: string): string {
   const head = "  Why     ";
-  if (code !== "ComponentUnhealthy") return paragraph(head, shortened(detail));
+  if (code !== "ComponentUnhealthy" && code !== "NodeAgentImpaired") return paragraph(head, shortened(detail));
   const indent = " ".repeat(head.length);
   const causes = detail.slice(0, 2_000).split("\n", causesShownMax);
   return causes.map((cause, index) => paragraphWithCommand(index === 0 ? head : indent, cause)).join("");

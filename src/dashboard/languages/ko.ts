@@ -36,7 +36,7 @@ const problemTexts: ProblemTexts = {
   },
   NodeAgentImpaired: {
     what: "{name} 노드에서 kubelet, 드라이버, 장치 또는 다른 노드 에이전트가 제 역할을 다하지 못합니다.",
-    remedy: "메시지의 안내를 따르세요. 노드의 다른 파드에는 영향이 없습니다.",
+    remedy: "메시지의 안내를 따르세요. 노드는 파드를 계속 실행합니다.",
   },
   ComponentUnhealthy: {
     what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',

@@ -97,8 +97,12 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   if (isConditionTrue(status?.conditions, "Ready")) return undefined;
   const since = unreadySince(pod);
   if (!context.isOverdue(since)) return undefined;
-  const code = status?.phase === "Running" ? "PodNotReady" : "PodNotStarted";
-  return { code, since, detail: context.warningOf(metadata)?.message };
+  // After a reboot, the phase stays Running while the init containers run again.
+  const initialized = findCondition(status?.conditions, "Initialized");
+  const code = status?.phase === "Running" && initialized?.status !== "False" ? "PodNotReady" : "PodNotStarted";
+  // The node is ready now, or its own problem would explain the pod.
+  const warning = context.warningsOf(metadata).find(({ reason }) => reason !== "NodeNotReady");
+  return { code, since, detail: warning?.message ?? initialized?.message };
 }
 
 /** Returns whether all containers have ended, and their options let none start again. */
