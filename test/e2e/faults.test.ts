@@ -166,6 +166,24 @@ describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
     await once();
   });
 
+  test("a pod fails with its sandbox while the agent is down: the next pod gets its host port", async () => {
+    const runWithPort = async (name: string) => {
+      const manifest = sleeper(name);
+      manifest.spec.restartPolicy = "Never";
+      manifest.spec.containers[0].ports = [{ containerPort: 80, hostPort: 8077 }];
+      const { body } = await node.ask(cluster, "POST", node.pods, manifest);
+      await cluster.must(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=60s"]);
+      return body;
+    };
+    const pausePid = pausePidOf(await runWithPort("first"));
+    await cluster.crash();
+    process.kill(pausePid, "SIGKILL");
+    await cluster.start();
+    await runWithPort("second");
+    await cluster.must(["delete", "pods", "first", "second"]);
+    await once();
+  });
+
   test("the shim is killed, alone and together with the agent: no container ends", async () => {
     const ids = async () => (await node.settled(cluster)).map(containerIdOf).sort();
     const execs = () => cluster.must(["exec", pod.metadata.name, "--", "true"]);

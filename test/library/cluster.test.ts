@@ -329,6 +329,7 @@ describe("nodes", () => {
     };
     const initializing = await statusAfter("20s");
     expect(initializing.initContainerStatuses).toMatchObject([{ ready: false, restartCount: 1 }]);
+    expect(initializing.containerStatuses).toMatchObject([{ state: { waiting: { reason: "PodInitializing" } } }]);
     const unmet = initializing.conditions!.filter(({ status }) => status === "False").map(({ type }) => type);
     expect(unmet).toEqual(["Initialized", "Ready", "ContainersReady"]);
     exit.resolve(3);

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { podSummary } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { startKubelet } from "./harness.ts";
@@ -258,6 +258,20 @@ describe("the node", () => {
     });
     expect(podSummary(pod).status).toBe("OutOfcpu");
     expect(t.runtime.calls.runSandbox).toBe(1);
+  });
+
+  test("stops the dead sandbox of a pod that has failed with it, so that its address and host ports are free", async () => {
+    await using t = await startKubelet();
+    await t.createPod("p", { restartPolicy: "Never" });
+    await t.until("p", isReady);
+    const { id } = (await t.runtime.listSandboxes())[0]!;
+    const stopSandbox = spyOn(t.runtime, "stopSandbox").mockRejectedValueOnce(new Error("busy"));
+    await t.kubelet.stop();
+    t.runtime.killSandbox(id);
+    await t.restart();
+    await t.untilPhase("p", "Failed");
+    expect(stopSandbox.mock.calls).toEqual([[id]]);
+    await t.until("p", () => stopSandbox.mock.calls.length === 2);
   });
 
   test("replaces a dead sandbox, and restart counts go on", async () => {

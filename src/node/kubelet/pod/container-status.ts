@@ -108,6 +108,8 @@ function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWit
   const known = held ?? view.lastStarts.get(name)?.failure;
   if (known) return { reason: known.reason, message: known.message };
   if (isOfEndedRound(view, exited)) return { reason: "RestartingAllContainers" };
+  const hasInit = (specOf(view.pod).initContainers ?? []).length > 0;
+  if (target.role === "app" && hasInit && !hasInitialized(view)) return { reason: "PodInitializing" };
   // The API refuses a status in which a container runs again after an exit that its restart policy calls final.
   return view.replaced.has(exited.id) ? { reason: "ContainerCreating" } : undefined;
 }

@@ -18,6 +18,7 @@ class Machine {
   nowMs = 1_000_000;
   termination: PodView["termination"];
   sandboxes: SandboxStatus[] = [];
+  readonly stoppedSandboxes = new Set<string>();
   containers: ContainerStatus[] = [];
   volumes: VolumesState = { type: "unmounted" };
   readonly lastStarts = new Map<string, LastStart>();
@@ -33,10 +34,22 @@ class Machine {
   }
 
   view(busy: ReadonlySet<string> = new Set()): PodView {
-    const { nowMs, pod, termination, sandboxes, containers, volumes, lastStarts } = this;
+    const { nowMs, pod, termination, sandboxes, stoppedSandboxes, containers, volumes, lastStarts } = this;
     const probes = () => ({ started: true, ready: true });
     const unused = { sandboxRetryAtMs: 0, isFinished: false, round: 0, resize: notResized, replaced: new Map() };
-    return { nowMs, pod, termination, sandboxes, containers, busy, volumes, lastStarts, probes, ...unused };
+    return {
+      nowMs,
+      pod,
+      termination,
+      sandboxes,
+      stoppedSandboxes,
+      containers,
+      busy,
+      volumes,
+      lastStarts,
+      probes,
+      ...unused,
+    };
   }
 
   plan(): PodPlan {
@@ -97,6 +110,7 @@ class Machine {
         this.sandboxes = [this.#sandbox(action.attempt), ...this.sandboxes];
         return;
       case "stopSandbox":
+        this.stoppedSandboxes.add(action.sandboxId);
         this.sandboxes = this.sandboxes.map((each) =>
           each.id === action.sandboxId ? { ...each, state: "notReady" } : each,
         );
@@ -273,7 +287,7 @@ describe("the order of actions", () => {
         machine.settle();
         machine.killSandbox();
       },
-      transcript: ["set up volumes", "run sandbox #0", "start app#0", "tear down volumes"],
+      transcript: ["set up volumes", "run sandbox #0", "start app#0", "stop sandbox s0", "tear down volumes"],
       phase: "Failed",
     },
     {

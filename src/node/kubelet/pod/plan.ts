@@ -58,13 +58,15 @@ export interface PodView {
   readonly termination: Termination | undefined;
   /** The newest attempt is first. */
   readonly sandboxes: readonly SandboxStatus[];
+  /** The end of the pod has stopped these sandboxes. One that has only died still holds its address and host ports. */
+  readonly stoppedSandboxes: ReadonlySet<string>;
   readonly containers: readonly ContainerStatus[];
   /** rounds.ts explains rounds. */
   readonly round: number;
   /** `busy` has the keys of actions that are under way. */
   readonly busy: ReadonlySet<string>;
   readonly volumes: VolumesState;
-  /** `sandboxRetryAtMs` says when a sandbox that could not be created is tried again. */
+  /** `sandboxRetryAtMs` says when a sandbox that could not be created or stopped is tried again. */
   readonly sandboxRetryAtMs: number;
   /** `restartDelayMsMax` is the longest delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
@@ -512,8 +514,9 @@ function planTermination(builder: PlanBuilder, deadlineMs: number): void {
     builder.stop(container, { deadlineMs, reason: "PodTerminating" });
   }
   if (live.length > 0 || builder.actions.length > 0 || hasBusyBesidesStop(view)) return;
-  const ready = view.sandboxes.find((sandbox) => sandbox.state === "ready");
-  if (ready) return builder.push({ type: "stopSandbox", key: "sandbox", sandboxId: ready.id });
+  const sandbox = view.sandboxes.find(({ id, state }) => state === "ready" || !view.stoppedSandboxes.has(id));
+  if (sandbox && view.nowMs < view.sandboxRetryAtMs) return builder.wakeAt(view.sandboxRetryAtMs);
+  if (sandbox) return builder.push({ type: "stopSandbox", key: "sandbox", sandboxId: sandbox.id });
   if (view.volumes.type !== "unmounted") return builder.push({ type: "tearDownVolumes", key: "volumes" });
   builder.terminated = true;
 }

@@ -154,6 +154,7 @@ export class PodWorker {
   #failure: PodFailure | undefined;
   #termination: Termination | undefined;
   #sandboxRetryAtMs = 0;
+  readonly #stoppedSandboxes = new Set<string>();
   #lastStatus: PodStatus | undefined;
   /** The runtime no longer knows how the containers ended, so the last status stays. */
   #isStatusFinal = false;
@@ -372,6 +373,7 @@ export class PodWorker {
       isFinished: this.#isFinished,
       termination: this.#termination,
       sandboxes,
+      stoppedSandboxes: this.#stoppedSandboxes,
       containers,
       round: currentRound(this.#pod, containers),
       busy: new Set(this.#busy),
@@ -471,7 +473,8 @@ export class PodWorker {
       case "runSandbox":
         return this.#runSandbox(action.attempt, found).finally(metrics.beginStep("create"));
       case "stopSandbox":
-        return runtime.stopSandbox(action.sandboxId);
+        await runtime.stopSandbox(action.sandboxId);
+        return void this.#stoppedSandboxes.add(action.sandboxId);
       case "removeSandbox":
         return runtime.removeSandbox(action.sandboxId);
       case "resize":

@@ -184,7 +184,7 @@ function keepFinalStates(wanted: PodStatus, pod: Pod): PodStatus {
   const initContainerStatuses = wanted.initContainerStatuses.map((status) => {
     const stored = reportedStatus(pod, status.name);
     if (status.state?.terminated || !stored?.state?.terminated || mayRestart(stored)) return status;
-    return { ...status, state: status.lastState?.terminated ? status.lastState : stored.state };
+    return { ...status, started: false, state: status.lastState?.terminated ? status.lastState : stored.state };
   });
   return { ...wanted, initContainerStatuses };
 }
