@@ -85,10 +85,12 @@ export function connectGrpc(options: ConnectOptions): Promise<GrpcConnection> {
     };
     const opened = (socket: Socket<State>): void => {
       const { connection, writer } = socket.data;
+      // The first write closes a socket that the server has reset already.
+      writer.flush();
+      if (isClosed) return;
       isOpen = true;
       cancelTimer();
       keepAlive();
-      writer.flush();
       resolve({
         call: (method, events) => connection.call(method, events),
         unary: (method, request, onDone) => connection.unary(method, request, onDone),

@@ -84,31 +84,33 @@ export class ClusterConnection {
     const { endpoints, connect, world } = this.#options;
     const endpoint = endpoints[this.#next++ % endpoints.length]!;
     let connection: GrpcConnection | undefined;
+    let closeReason: Error | undefined;
     const onClosed = (reason: Error): void => {
+      closeReason = reason;
       if (connection !== undefined) this.#retired.delete(connection);
       if (connection === undefined || this.#current !== connection) return;
       world.log.info("the connection to etcd was lost", { endpoint, reason: reason.message });
       this.#current = undefined;
       this.#connect();
     };
-    connect(endpoint, onClosed).then(
-      (opened) => {
-        connection = opened;
-        this.#isConnecting = false;
-        if (this.#isClosed) return opened.close();
-        this.#failures = 0;
-        this.#current = opened;
-        const waiting = [...this.#waiting];
-        this.#waiting.clear();
-        for (const callback of waiting) callback(opened);
-      },
-      (error: unknown) => {
-        this.#isConnecting = false;
-        this.#lastProblem = error instanceof Error ? error : new Error(String(error));
-        world.log.debug("an etcd endpoint cannot be reached", { endpoint, reason: this.#lastProblem.message });
-        this.#retry();
-      },
-    );
+    const onFailed = (error: unknown): void => {
+      this.#isConnecting = false;
+      this.#lastProblem = error instanceof Error ? error : new Error(String(error));
+      world.log.debug("an etcd endpoint cannot be reached", { endpoint, reason: this.#lastProblem.message });
+      this.#retry();
+    };
+    connect(endpoint, onClosed).then((opened) => {
+      // A member that is dying can accept a connection and reset it before this callback runs.
+      if (closeReason !== undefined) return onFailed(closeReason);
+      connection = opened;
+      this.#isConnecting = false;
+      if (this.#isClosed) return opened.close();
+      this.#failures = 0;
+      this.#current = opened;
+      const waiting = [...this.#waiting];
+      this.#waiting.clear();
+      for (const callback of waiting) callback(opened);
+    }, onFailed);
   }
 
   /** Tries the next endpoint at once; after each full round with a longer pause. */
