@@ -62,6 +62,8 @@ export interface TestClusterOptions {
   readonly controllerOptions?: Partial<ControllerOptions>;
   /** Delay of the events that the components get. */
   readonly watchDelayMs?: number;
+  /** Each request of a component waits for this function, so that a test can decide the order of events. */
+  readonly beforeRequest?: (request: Request, username: string) => Promise<void> | undefined;
   /** The system clock and random source unless given. */
   readonly world?: World;
 }
@@ -79,8 +81,12 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const clientAs = (user: UserInfo) => clientOver(transportAs(user));
   const client = clientAs(admin);
   const informers = createInformerSet({ client, world });
-  const component = (username: string) =>
-    clientOver(transportAs({ username, groups: ["system:authenticated"] }, options.watchDelayMs));
+  const component = (username: string) => {
+    const send = transportAs({ username, groups: ["system:authenticated"] }, options.watchDelayMs);
+    return clientOver(
+      (request) => options.beforeRequest?.(request, username)?.then(() => send(request)) ?? send(request),
+    );
+  };
 
   const launchControllers = () =>
     startControllers({

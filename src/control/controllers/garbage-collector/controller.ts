@@ -9,6 +9,9 @@ import { Observer } from "./observer.ts";
 import { canOwn, OwnerStates } from "./owner-states.ts";
 import { planCollection, type CollectionPlan, type OwnerState } from "./plan.ts";
 
+/** An owner that only the API server knows is looked up again after this time. */
+const lookUpAgainMs = 30_000;
+
 export const garbageCollector: ControllerDescriptor = {
   name: "generic-garbage-collector",
   concurrency: 20,
@@ -26,7 +29,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
   async function reconcile(uid: string): Promise<ReconcileResult> {
     const node = graph.get(uid);
     if (!node) return;
-    if (owners.hasServedOwnersOnly(node)) observer.undecided.delete(uid);
+    if (owners.hasObservedOwnersOnly(node)) observer.undecided.delete(uid);
     else observer.undecided.add(uid);
     const states = new Map<string, OwnerState>();
     if (!node.metadata.deletionTimestamp) {
@@ -40,6 +43,9 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     const plan = planCollection({ node: latest, dependents, stateOf: (owner) => states.get(owner.uid) ?? "unknown" });
     if (plan.type === "wakeDependents") for (const { metadata } of plan.dependents) wake(metadata.uid!);
     else await carryOut(client, latest, plan);
+    // An owner that comes and goes between two lists of its informer causes no event.
+    const hasUnseenOwner = states.entries().some(([owner, state]) => state === "present" && !graph.get(owner));
+    return hasUnseenOwner ? { requeueAfterMs: lookUpAgainMs } : undefined;
   }
 
   return {

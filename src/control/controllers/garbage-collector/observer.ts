@@ -28,8 +28,8 @@ export class Observer {
   readonly #synced = Promise.withResolvers<void>();
   #cancelWait: Cancel = () => undefined;
   /**
-   * `undecided` holds objects with an owner of a kind that is not served. They are looked at again when a new kind is
-   * served.
+   * `undecided` holds objects with an owner that no informer has reported. They are looked at again when the first list
+   * of a kind has arrived.
    */
   readonly undecided = new Set<string>();
 
@@ -83,13 +83,13 @@ export class Observer {
     const informer = informers.informer<KubeObject>(kind, { metadataOnly: true });
     this.#informers.set(kind, informer);
     await informer.synced;
-    for (const uid of this.undecided) wake(uid);
     informer.subscribe(({ type, object: { metadata } }) => {
       const uid = metadata.uid!;
       if (type === "deleted") this.undecided.delete(uid);
       const affected = type === "deleted" ? graph.delete(uid) : graph.put({ resource: kind, metadata });
       for (const each of affected) if (!owners.isSettled(each)) wake(each);
     });
+    for (const uid of this.undecided) wake(uid);
   }
 
   /**

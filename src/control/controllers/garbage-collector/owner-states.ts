@@ -28,8 +28,9 @@ export class OwnerStates {
     return this.#resources.get(idOf(resource)) === resource;
   }
 
-  hasServedOwnersOnly(node: GraphNode): boolean {
-    return ownersOf(node).every((owner) => this.#resourceOf(owner) !== undefined);
+  /** Returns false if the kind of an owner is not served, or if no informer has reported an owner that may exist. */
+  hasObservedOwnersOnly(node: GraphNode): boolean {
+    return ownersOf(node).every((owner) => (this.#knownStateOf(node, owner) ?? "unknown") !== "unknown");
   }
 
   /**

@@ -3,7 +3,7 @@
  * deletions are only seen here. The count comes from lists that are made after the quota was read, and is written only
  * if the quota has not changed since. So no object that was created meanwhile is missing in it.
  */
-import { isReason, keyOf, type CountedObject, type KubeObject } from "#api/index.ts";
+import { keyOf, type CountedObject, type KubeObject } from "#api/index.ts";
 import type { ResourceQuota } from "#api/types/core.v1.ts";
 import {
   type DiscoveredResource,
@@ -22,7 +22,8 @@ import {
 } from "../controller.ts";
 import { byNamespace, namespaceIndex, watchEnds } from "../shared/pods.ts";
 import { preferredOnly } from "../shared/served-kinds.ts";
-import { isOutdated, kindsOf, plannedStatus, type CountedKind } from "./plan.ts";
+import { ifFound, unlessChanged } from "../shared/writes.ts";
+import { countsKind, isOutdated, kindsOf, plannedStatus, type CountedKind } from "./plan.ts";
 
 const { pods: podResource, resourceQuotas: quotaResource } = resourceReferences;
 
@@ -58,32 +59,31 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     const known = quotas.get(key);
     if (known === undefined) return;
     const { name = "", namespace = "" } = known.metadata;
-    try {
-      const quota = await client.get<ResourceQuota>(quotaResource, { namespace, name });
-      const objects: CountedObject[] = [];
-      const discover = discovery();
-      for (const kind of kindsOf(quota)) objects.push(...(await list(kind, namespace, discover)));
-      const status = plannedStatus(quota, objects, world.clock.now());
-      if (status) await client.update(quotaResource, { ...quota, status }, { subresource: "status" });
-    } catch (error) {
-      if (isReason(error, "NotFound")) return;
-      // An object was created meanwhile, which changed the quota: count again.
-      if (isReason(error, "Conflict")) return { requeueAfterMs: 0 };
-      throw error;
+    const quota = await ifFound(client.get<ResourceQuota>(quotaResource, { namespace, name }));
+    if (quota === undefined) return;
+    const objects: CountedObject[] = [];
+    const discover = discovery();
+    for (const kind of kindsOf(quota)) {
+      for (const object of await objectsOf(kind, namespace, discover)) objects.push({ ...kind, object });
     }
-    return { requeueAfterMs: recountAfterMs };
+    const status = plannedStatus(quota, objects, world.clock.now());
+    if (status === undefined) return { requeueAfterMs: recountAfterMs };
+    const written = await unlessChanged(client.update(quotaResource, { ...quota, status }, { subresource: "status" }));
+    // An object that was created meanwhile has changed the quota, and may be missing in this count.
+    return { requeueAfterMs: written ? recountAfterMs : 0 };
   }
 
-  async function list(kind: CountedKind, namespace: string, discover: Discover): Promise<CountedObject[]> {
-    const reference = kinds.find(kind) ?? (await discover(kind));
-    if (!reference?.namespaced) return [];
-    void observe(reference);
-    const { items } = await client.list(reference, { namespace });
-    return items.map((object) => ({ ...kind, object }));
+  async function objectsOf(kind: CountedKind, namespace: string, discover: Discover): Promise<readonly KubeObject[]> {
+    const list = async (reference: ResourceReference<KubeObject> | undefined) =>
+      reference?.namespaced ? (await client.list(reference, { namespace })).items : [];
+    const known = kinds.find(kind);
+    if (known?.namespaced) void observe(known);
+    // NotFound does not say that the objects are gone, because another version may serve them now.
+    return (known && (await ifFound(list(known)))) ?? list(await discover(kind));
   }
 
   /**
-   * Finds kinds that came after the last discovery, whose objects would otherwise count as 0. A quota can name many
+   * Finds kinds that changed after the last discovery, whose objects would otherwise count as 0. A quota can name many
    * kinds that do not exist, so the API is asked once for all.
    */
   function discovery(): Discover {
@@ -108,14 +108,20 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
       const isRelevant = type === "deleted" || (type === "updated" && isChangeable);
       if (isRelevant) for (const key of keysIn(metadata.namespace)) enqueue(key);
     });
+    // No event reports an object that was deleted before the first list of the informer.
+    wakeQuotasOf(reference);
+  }
+
+  function wakeQuotasOf(kind: CountedKind): void {
+    for (const quota of quotas.list()) if (countsKind(quota, kind)) enqueue(keyOf(quota));
   }
 
   kinds.follow({
-    added({ group, plural }) {
-      const name = `count/${plural}.${group}`;
-      for (const quota of quotas.list()) if (quota.spec?.hard?.[name] !== undefined) enqueue(keyOf(quota));
+    added: wakeQuotasOf,
+    removed(kind) {
+      observed.delete(`${kind.group}/${kind.plural}`);
+      wakeQuotasOf(kind);
     },
-    removed: ({ group, plural }) => void observed.delete(`${group}/${plural}`),
   });
 
   /** Counts all quotas once, and connects the queue with the functions above. */

@@ -39,6 +39,11 @@ export function kindsOf({ spec }: ResourceQuota): readonly CountedKind[] {
   return [...known, ...others.filter(isNew)];
 }
 
+/** Returns whether objects of the kind count for the quota. */
+export function countsKind({ spec }: ResourceQuota, kind: CountedKind): boolean {
+  return Object.keys(spec?.hard ?? {}).some((name) => appliesToKind(kind, name));
+}
+
 /** Returns undefined if the status is right already. */
 export function plannedStatus(
   { spec, status }: ResourceQuota,
