@@ -17,7 +17,7 @@ import {
   version,
 } from "./definitions.ts";
 
-const { configMaps, namespaces, resourceQuotas, roles, roleBindings } = resourceReferences;
+const { configMaps, customResourceDefinitions, namespaces, resourceQuotas, roles, roleBindings } = resourceReferences;
 
 let cluster: TestCluster;
 beforeAll(async () => void (cluster = await startCustomCluster()));
@@ -182,4 +182,22 @@ test("roles work for custom resources and their subresources", async () => {
   await expect(eve.patch(reference, one, { spec: { replicas: 5 } }, { type: "merge" })).rejects.toThrow(
     `things.${group} "one" is forbidden: User "eve" cannot patch resource "things" in API group "${group}" in the namespace "default"`,
   );
+});
+
+test.each([
+  ["another version", true],
+  ["no version", false],
+])("a definition that serves %s instead of the stored one is deleted with its objects", async (_name, served) => {
+  const group = `unserved-${served}.example.com`;
+  const name = `things.${group}`;
+  await define(cluster, definition(group, [version("v1", anything)]));
+  await create(things(group), thing(group, "one"));
+  const versions = [
+    version("v1", anything, { served: false, storage: true }),
+    version("v2", anything, { served, storage: false }),
+  ];
+  await cluster.client.patch(customResourceDefinitions, { name }, { spec: { versions } }, { type: "merge" });
+  await undefine(cluster, name);
+  await define(cluster, definition(group, [version("v1", anything)]));
+  expect((await cluster.api.call("GET", things(group))).body.items).toEqual([]);
 });
