@@ -30,10 +30,9 @@ const ofCore = [
 const wellKnown: readonly CountedKind[] = [...ofCore, { group: "resource.k8s.io", plural: "resourceclaims" }];
 
 /** Returns the kinds whose objects count for the quota. */
-export function kindsOf({ spec }: ResourceQuota): readonly CountedKind[] {
-  const names = Object.keys(spec?.hard ?? {});
-  const known = wellKnown.filter((kind) => names.some((name) => appliesToKind(kind, name)));
-  const others = names.flatMap((name) => countedResource(name) ?? []);
+export function kindsOf(quota: ResourceQuota): readonly CountedKind[] {
+  const known = wellKnown.filter((kind) => countsKind(quota, kind));
+  const others = Object.keys(quota.spec?.hard ?? {}).flatMap((name) => countedResource(name) ?? []);
   const isNew = ({ group, plural }: CountedKind) =>
     !known.some((each) => each.group === group && each.plural === plural);
   return [...known, ...others.filter(isNew)];
