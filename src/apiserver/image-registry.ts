@@ -2,7 +2,10 @@
 import { ApiError, clusterImages } from "#api/index.ts";
 import { anonymous, type Handler, type RequestContext } from "./context.ts";
 
-/** A push decides what all nodes run under a name, so it needs the rights to write ClusterImages. `verb` is a method. */
+/**
+ * A push decides what all nodes run under a name, so it needs permission to write all ClusterImages. The registry then
+ * writes them as the caller. `verb` is a method.
+ */
 export function registryAttributes(verb: string, path: string) {
   const isRead = verb === "get" || verb === "head";
   const verbs = isRead

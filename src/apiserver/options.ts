@@ -21,6 +21,7 @@ import type {
   NodeDialer,
   ServiceAccountKeys,
   VersionInfo,
+  SendAsCaller,
 } from "./types.ts";
 
 export interface ApiServerOptions {
@@ -53,7 +54,7 @@ export interface ApiServerOptions {
    */
   readonly extension?: (server: Pick<ApiServer, "handle">) => (request: ExtensionRequest) => Promise<Response>;
   /** Answers the paths below `/v2/`. Their requests are authorized as those for ClusterImages are. */
-  readonly imageRegistry?: ((request: Request) => Promise<Response>) | undefined;
+  readonly imageRegistry?: ((request: Request, sendAsCaller: SendAsCaller) => Promise<Response>) | undefined;
   /** These static sites are served without credentials. */
   readonly sites?: Sites;
   /** The default is `defaultAccess`. */

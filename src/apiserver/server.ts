@@ -53,7 +53,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   const handle: ApiServer["handle"] = (request, user, leaderKey) =>
     serve(createContext(parts, request, { user, leaderKey, isUpgradable: false }));
   const extension = options.extension?.({ handle });
-  const { serve, refuse } = createHandlers(options, state, { parts, flowControl, aggregation, extension });
+  const { serve, refuse } = createHandlers(options, state, { parts, flowControl, aggregation, extension, handle });
   const stopPeriodicTasks = startPeriodicTasks(parts);
   const start = startCluster(options, state, { parts, aggregation });
 
@@ -98,6 +98,7 @@ interface JoinedParts {
   readonly flowControl: FlowControl;
   readonly aggregation: Aggregation;
   readonly extension: NonResourcePathsOptions["extension"];
+  readonly handle: ApiServer["handle"];
 }
 
 /**
@@ -106,7 +107,7 @@ interface JoinedParts {
 function createHandlers(
   options: ApiServerOptions,
   state: ServerState,
-  { parts, flowControl, aggregation: { aggregator, apiServices }, extension }: JoinedParts,
+  { parts, flowControl, aggregation: { aggregator, apiServices }, extension, handle }: JoinedParts,
 ): { readonly serve: Handler; readonly refuse: Handler } {
   const { world, limits, cache, objects, versions, metrics, authorizer, tokens, access } = parts;
   const { advertise, version, moreMetrics, audit } = options;
@@ -144,7 +145,7 @@ function createHandlers(
     if (remote !== undefined) return aggregator.serve(remote, context);
     if (info.type === "path")
       return options.imageRegistry && isRegistryPath(info.path)
-        ? options.imageRegistry(context.request)
+        ? options.imageRegistry(context.request, (request) => handle(request, context.user))
         : respondToPath(context);
     const handled = handleResource(parts, context, info);
     const { audit: record } = context;

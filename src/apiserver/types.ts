@@ -6,6 +6,12 @@ import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
 import type { ClientConnection } from "./remote-address.ts";
 
+/**
+ * Sends a request through the whole chain as the user who called the handler, so that authorization, admission and the
+ * audit log see that user. Never rejects.
+ */
+export type SendAsCaller = (request: Request) => Promise<Response>;
+
 export interface ExtensionRequest {
   readonly method: string;
   readonly url: URL;

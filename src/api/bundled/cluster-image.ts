@@ -18,6 +18,15 @@ export interface ClusterImage extends KubeObject {
 /** No registry has this name. Workers may name their images only below it. */
 export const workerImagePrefix = "kubun.local/";
 
+/** A copy is renamed to a name below this prefix if its ClusterImage is gone, and the node has not seen a deletion. */
+export const unclaimedImagePrefix = `${workerImagePrefix}unclaimed/`;
+
+/**
+ * Proves `spec.pushedDigest` of an image that was pushed as an index. The value is a JSON list of the texts of the
+ * indexes that lead from `spec.pushedDigest` to `spec.digest`, outermost first.
+ */
+export const pushedIndexesAnnotation = "kubun.dev/pushed-indexes";
+
 const text = (description: string) => ({ type: "string", maxLength: 512, description });
 const digest = (description: string) => ({ type: "string", pattern: "^sha256:[0-9a-f]{64}$", description });
 

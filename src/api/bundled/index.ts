@@ -26,7 +26,13 @@ export {
 } from "./alert-receiver.ts";
 export { backups, backupSchedules } from "./backup.ts";
 export type * from "./backup.ts";
-export { type ClusterImage, clusterImages, workerImagePrefix } from "./cluster-image.ts";
+export {
+  type ClusterImage,
+  clusterImages,
+  pushedIndexesAnnotation,
+  unclaimedImagePrefix,
+  workerImagePrefix,
+} from "./cluster-image.ts";
 export {
   checkDnsConfig,
   type ClusterDns,

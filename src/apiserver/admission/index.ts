@@ -6,6 +6,7 @@ import type { AdmissionPlugin, PluginContext } from "./plugin.ts";
 import { alwaysPullImages } from "./plugins/always-pull-images.ts";
 import { certificateApproval, certificateSigning, certificateSubjectRestriction } from "./plugins/certificates.ts";
 import { claimStatusAuthors } from "./plugins/claim-status-authors.ts";
+import { clusterImageDigests } from "./plugins/cluster-image-digests.ts";
 import { defaultIngressClass, defaultStorageClass } from "./plugins/default-classes.ts";
 import { clusterTrustBundleAttest } from "./plugins/cluster-trust-bundle-attest.ts";
 import { podCertificateChecks } from "./plugins/pod-certificate-checks.ts";
@@ -76,6 +77,7 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     deviceRequests(context),
     claimStatusAuthors(context),
     trafficReportAuthors,
+    clusterImageDigests,
     dnsConfigValidation(context.clusterDns),
     mutatingPolicies(context),
     mutatingWebhooks(context),

@@ -35,6 +35,9 @@ export function nodeNameOf({ username, groups }: UserInfo): string | undefined {
   return groups.includes("system:nodes") ? /^system:node:(.+)$/.exec(username)?.[1] : undefined;
 }
 
+/** Returns whether the user is the kubelet of a server. No certificate can carry its group. */
+export const isServerKubelet = ({ groups }: UserInfo): boolean => groups.includes("kubun:servers");
+
 export function createNodeAuthorizer(relations: NodeRelations): AuthorizerMode {
   return {
     authorize(user, attributes) {
@@ -191,10 +194,20 @@ const checkPodCertificateRequest: Check = (_relations, node, attributes) => {
     : "can only list/watch podcertificaterequests with nodeName field selector";
 };
 
+/**
+ * The image registry asks for permission on all ClusterImages at once. A node has permission only on single objects,
+ * whose owner NodeRestriction checks, so it cannot use the registry.
+ */
+const checkClusterImage: Check = (_relations, _node, { verb, name }) => {
+  const isOnAll = name === "" && ["get", "update", "delete"].includes(verb);
+  return isOnAll ? 'nodes cannot use the registry; run "agent image load" on the node instead' : undefined;
+};
+
 const csiNodeVerbs: ReadonlySet<string> = new Set(["get", "create", "update", "patch", "delete"]);
 const inventoryVerbs: ReadonlySet<string> = new Set(["get", "create", "update"]);
 
 const checks: Readonly<Record<string, Check>> = {
+  "clusterimages.kubun.dev": checkClusterImage,
   configmaps: readReferred("configmaps"),
   "csinodes.storage.k8s.io": ownNamed(csiNodeVerbs, "CSINode"),
   "leases.coordination.k8s.io": checkLease,

@@ -1,5 +1,6 @@
 /** The registry at the API's port, to which `docker push` and `agent image load` send images. */
 import { existsSync } from "node:fs";
+import { createClient, type Transport } from "#api/client/index.ts";
 import type { Registry } from "#node/images/registry/entry.ts";
 import { kubeletProcess, remoteImageCommands } from "../common/kubelet.ts";
 import { subprocesses } from "../common/subprocesses.ts";
@@ -16,11 +17,15 @@ export const imageRegistry = defineComponent({
     // Most servers never get a push, and then load nothing of the registry.
     const open = async (): Promise<Registry | undefined> => {
       const { Registry } = await import("#node/images/registry/entry.ts");
-      return images && (registry ??= new Registry({ world, images, architecture, folder: paths.registry }));
+      const { nodeName } = config;
+      return images && (registry ??= new Registry({ world, images, nodeName, architecture, folder: paths.registry }));
     };
     // An earlier process may have left uploads behind.
     if (existsSync(paths.registry)) await open();
-    const handle = async (request: Request): Promise<Response> => (await open())?.handle(request) ?? withoutImages();
+    const handle = async (request: Request, sendAsCaller: Transport): Promise<Response> => {
+      const caller = createClient({ transport: sendAsCaller, userAgent: "registry" });
+      return (await open())?.handle(request, caller) ?? withoutImages();
+    };
     return started(handle, () => registry?.stop());
   },
 });

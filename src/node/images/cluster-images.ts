@@ -1,5 +1,13 @@
 /** Tells the cluster about the images that are loaded on this node, and copies those of other nodes. */
-import { type ClusterImage, clusterImages, formatTime, holdsImage, isReason, loadedAtAnnotation } from "#api/index.ts";
+import {
+  type ClusterImage,
+  clusterImages,
+  formatTime,
+  holdsImage,
+  isReason,
+  loadedAtAnnotation,
+  unclaimedImagePrefix,
+} from "#api/index.ts";
 import {
   type Client,
   compareResourceVersions,
@@ -18,6 +26,7 @@ import {
   type OwnImage,
   type OwnImages,
   parseReference,
+  type PushedImage,
   referenceName,
 } from "#node/runtime/images/index.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "#node/runtime/index.ts";
@@ -32,6 +41,7 @@ import {
   peersOf,
   stateOf,
 } from "./plan.ts";
+import { writeEntry } from "./write-entry.ts";
 
 export interface ClusterImagesOptions {
   readonly world: World;
@@ -60,14 +70,11 @@ export interface ListedImage extends ImageStatus {
   readonly nodes?: readonly string[];
 }
 
-/** A copy gets a name below this prefix if its ClusterImage is gone, and the node has not seen a deletion. */
-const unclaimedPrefix = "kubun.local/unclaimed/";
 /** No manifest is larger. */
 const manifestBytesMax = 1024 * 1024;
 
 /** Without the API, the node goes on with the images that it has. */
 const apiWaitMs = 10_000;
-const conflictsMax = 5;
 
 export class ClusterImages {
   readonly #options: ClusterImagesOptions;
@@ -75,6 +82,7 @@ export class ClusterImages {
   readonly #names = new KeyedLock();
   readonly #known: Promise<void>;
   #keeper: Keeper | undefined;
+  #staged: Disposable | undefined;
   #isStopped = false;
 
   constructor(options: ClusterImagesOptions) {
@@ -138,15 +146,33 @@ export class ClusterImages {
    * `image` itself.
    */
   async tagOf(image: string): Promise<string> {
-    if (!image.includes("@") || fullName(image) === undefined) return image;
+    return (await this.#entryByDigest(image))?.spec.reference ?? image;
+  }
+
+  /**
+   * Resolves with whether the image with this id has the digest in the name `image`. A ClusterImage only claims that, so
+   * the manifest is verified, and copied first if this node lacks it.
+   */
+  async hasDigestOf(image: string, id: string): Promise<boolean> {
+    const entry = await this.#entryByDigest(image);
+    if (entry?.spec.id !== id) return false;
+    const { images } = this.#options;
+    if (!(await images.holds(entry.spec))) await this.#names.run(entry.spec.reference, () => this.#copy(entry));
+    return true;
+  }
+
+  /** The admission plugin ClusterImageDigests has verified `pushedDigest`, except in objects of older versions. */
+  async #entryByDigest(image: string): Promise<ClusterImage | undefined> {
+    if (!image.includes("@") || fullName(image) === undefined) return undefined;
     await this.#known;
     const wanted = parseReference(image);
-    const entry = this.#ownEntries().find(
-      ({ spec }) =>
-        spec.reference.startsWith(`${referenceName(wanted)}:`) &&
-        [spec.pushedDigest, spec.digest].includes(wanted.digest),
+    const entries = this.#ownEntries().filter(({ spec }) => spec.reference.startsWith(`${referenceName(wanted)}:`));
+    const hasDigest = ({ spec }: ClusterImage) => spec.digest === wanted.digest;
+    const isOfServer = ({ spec }: ClusterImage) => spec.nodeRole === "server";
+    const ofServers = entries.filter(isOfServer);
+    return (
+      ofServers.find(({ spec }) => spec.pushedDigest === wanted.digest) ?? [...ofServers, ...entries].find(hasDigest)
     );
-    return entry?.spec.reference ?? image;
   }
 
   /** Lists the pushed images of the cluster for this processor. Rejects while they are not known. */
@@ -283,6 +309,40 @@ export class ClusterImages {
     return { result, warnings };
   }
 
+  /** Prepares a push, whose ClusterImages the registry then writes as the pusher. Only one push is staged at a time. */
+  async stage(image: PushedImage): Promise<void> {
+    this.#unstage();
+    this.#staged = await this.#options.images.stage(image);
+  }
+
+  /** Gives the staged image the names of `entries`. The list is empty if the API server refused the push. */
+  async finishPush(entries: readonly ClusterImage[]): Promise<void> {
+    try {
+      for (const { metadata, spec } of entries) {
+        if (!(await this.#untilSeen(metadata.resourceVersion!))) throw new Error("the API server does not answer");
+        await this.#names.run(spec.reference, async () => {
+          const entry = this.#entryOf(spec.reference);
+          if (entry?.spec.digest === spec.digest) await this.#copy(entry);
+        });
+      }
+    } finally {
+      this.#unstage();
+      this.#keeper?.check();
+    }
+  }
+
+  #unstage(): void {
+    this.#staged?.[Symbol.dispose]();
+    this.#staged = undefined;
+  }
+
+  /** Removes a name from this node after its ClusterImage was deleted. Does nothing if the name exists again. */
+  async removeEnded(reference: string): Promise<void> {
+    if (!(await this.#untilEntries(() => this.#entryOf(reference) === undefined))) return;
+    await this.#names.run(reference, () => this.#options.images.remove(reference));
+    this.#keeper?.check();
+  }
+
   /** Removes an image by name or id. Names that were loaded here end in the whole cluster. */
   async remove(image: string): Promise<void> {
     const { client, images, nodeName } = this.#options;
@@ -319,8 +379,14 @@ export class ClusterImages {
     return within(this.#options.world.clock, apiWaitMs, { result: seen.promise, late: false }).finally(unsubscribe);
   }
 
+  #untilSeen(resourceVersion: string): Promise<boolean> {
+    return this.#untilEntries(() => compareResourceVersions(this.#entries.resourceVersion, resourceVersion) >= 0);
+  }
+
   #entryOf(reference: string): ClusterImage | undefined {
     const entry = this.#entries.get(objectNameOf(reference, this.#options.images.architecture));
+    // Older versions let a worker share an image under any digest.
+    if (entry?.spec.nodeRole === "worker" && reference.includes("@")) return undefined;
     return entry?.spec.reference === reference && !entry.metadata.deletionTimestamp ? entry : undefined;
   }
 
@@ -337,9 +403,10 @@ export class ClusterImages {
       if (local === undefined) return;
       if (!local.isCopy || this.#entryOf(reference) !== undefined) return this.#copyIfMissing(reference);
       if (isDeleted) return images.remove(reference);
-      if (reference.startsWith(unclaimedPrefix)) return;
+      if (reference.startsWith(unclaimedImagePrefix)) return;
       // The store may have been restored from an older backup, and this copy may be the last one.
-      const name = unclaimedPrefix + reference.replace(/^[^/]*/, (host) => host.toLowerCase().replace(/\W+/g, "-"));
+      const name =
+        unclaimedImagePrefix + reference.replace(/^[^/]*/, (host) => host.toLowerCase().replace(/\W+/g, "-"));
       images.renameCopy(reference, name);
       world.log.warn("the cluster no longer knows a loaded image, so its copy has a new name", { reference, name });
     };
@@ -396,35 +463,15 @@ export class ClusterImages {
     const { world } = this.#options;
     const result = this.#entries.synced
       .then(() => this.#write(image))
-      .then(({ metadata }) =>
-        this.#untilEntries(
-          () => compareResourceVersions(this.#entries.resourceVersion, metadata.resourceVersion!) >= 0,
-        ),
-      );
+      .then(({ metadata }) => this.#untilSeen(metadata.resourceVersion!));
     const isDone = await within(world.clock, apiWaitMs, { result, late: false });
     if (!isDone) throw new Error("the API server does not answer");
   }
 
-  async #write(image: OwnImage): Promise<ClusterImage> {
+  #write(image: OwnImage): Promise<ClusterImage> {
     const { world, client, images, nodeName, nodeRole } = this.#options;
-    const { architecture } = images;
-    const name = objectNameOf(image.reference, architecture);
-    const spec = { ...image, architecture, nodeName, nodeRole };
-    const annotations = { [loadedAtAnnotation]: formatTime(world.clock.now()) };
-    for (let conflicts = 0; ; conflicts++) {
-      try {
-        const old = await client.get(clusterImages, { name }).catch((error: unknown) => {
-          if (!isReason(error, "NotFound")) throw error;
-        });
-        if (!old) return await client.create(clusterImages, { metadata: { name, annotations }, spec });
-        // Finalizers and owners that a worker has set must not stay with the image of a server.
-        const { resourceVersion = "" } = old.metadata;
-        return await client.update(clusterImages, { metadata: { name, annotations, resourceVersion }, spec });
-      } catch (error) {
-        if (conflicts === conflictsMax || !(isReason(error, "Conflict") || isReason(error, "AlreadyExists")))
-          throw error;
-      }
-    }
+    const spec = { ...image, architecture: images.architecture, nodeName, nodeRole };
+    return writeEntry(client, { spec, annotations: { [loadedAtAnnotation]: formatTime(world.clock.now()) } });
   }
 
   #explain({ reference, id }: OwnImage, error: unknown): readonly string[] {

@@ -1,5 +1,6 @@
 /** The work of `agent image`. An image that arrives on this node becomes known to all nodes. */
-import { type Adoption, fullName, type ImportOptions } from "#node/runtime/images/index.ts";
+import type { ClusterImage } from "#api/index.ts";
+import { fullName, type ImportOptions, type PushedImage } from "#node/runtime/images/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
 import type { ClusterImages } from "./cluster-images.ts";
 
@@ -19,7 +20,9 @@ export const imageCommands = (images: EmbeddedImages, shared: ClusterImages, sen
   load: (path: string) => shared.publishing((hooks) => images.load(path, hooks)),
   import: (path: string, options: ImportOptions) =>
     shared.publishing((hooks) => images.import(path, { ...options, ...hooks })),
-  adopt: (adoption: Adoption) => shared.publishing((hooks) => images.adopt(adoption, hooks)),
+  stage: (image: PushedImage) => shared.stage(image),
+  finishPush: (entries: readonly ClusterImage[]) => shared.finishPush(entries),
+  removeEnded: (reference: string) => shared.removeEnded(reference),
   pushed: () => shared.pushed(),
   blobPath: async (digest: string) => images.blobPath(digest),
   buildSelf: () => shared.publishing((hooks) => images.buildSelf(hooks)),

@@ -24,6 +24,7 @@ const additional: Readonly<Record<string, string>> = {
   IngressHosts: "it guards the hosts of the built-in ingress controller, which upstream lacks",
   RouteAnnotations: "it warns of annotations that the built-in ingress controller does not honour",
   TrafficReportAuthors: "it guards ServiceTraffic, a kind that upstream lacks",
+  ClusterImageDigests: "it guards ClusterImage, a kind that upstream lacks",
   DNSConfigValidation: "it checks DNSConfig, a kind that upstream lacks",
   RBACEscalation: "upstream checks it in the storage of roles and bindings",
 };

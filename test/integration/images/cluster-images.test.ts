@@ -88,7 +88,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
       await expect(attack()).rejects.toThrow("is forbidden");
     }
     // The name of the object alone means nothing.
-    await client.create(clusterImages, forged({}));
+    await client.create(clusterImages, forged({ reference: "kubun.local/free:1" }));
     await node("s1").load("later:1", "later");
     expect(await node("s2").shared.stateOf("redis:1")).toBe("other");
   });

@@ -6,7 +6,8 @@ import { clusterImages, formatTime } from "#api/index.ts";
 import { findProblems } from "#api/problems/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { ClusterImages } from "#node/images/index.ts";
+import { ClusterImages, imageCommands } from "#node/images/index.ts";
+import { Registry } from "#node/images/registry/entry.ts";
 import { download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
 import { until } from "../../support/eventually.ts";
@@ -16,10 +17,12 @@ import { admin, startServer } from "../apiserver/harness.ts";
 
 export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
 
-/** Names that begin with `s` are servers. */
+/** Names that begin with `s` are servers. The first node has the registry. */
 export async function startCluster(names: readonly string[]) {
   const world = createSystemWorld({ level: "error" });
-  const api = await startServer();
+  const api = await startServer({
+    imageRegistry: (request, transport) => registry.handle(request, createClient({ transport, userAgent: "registry" })),
+  });
   const nodes = new Map<string, ReturnType<typeof createNode>>();
   /** `lies` has what a node sends instead of a blob. */
   const lies = new Map<string, (blob: Blob) => Blob | undefined>();
@@ -111,8 +114,18 @@ export async function startCluster(names: readonly string[]) {
   }
   await until(() => names.every((name) => nodeInformer.get(name)?.metadata.annotations !== undefined));
 
+  const [first] = names as [string];
+  const registry: Registry = new Registry({
+    world,
+    folder: scratch(),
+    nodeName: first,
+    architecture: node(first).images.architecture,
+    images: imageCommands(node(first).images, node(first).shared, async () => {}),
+  });
+
   return {
     world,
+    api,
     administrator,
     nodes,
     node,
@@ -124,6 +137,7 @@ export async function startCluster(names: readonly string[]) {
     problems,
     async [Symbol.asyncDispose]() {
       for (const { shared } of nodes.values()) shared.stop();
+      registry.stop();
       nodeInformer.stop();
       await api[Symbol.asyncDispose]();
     },

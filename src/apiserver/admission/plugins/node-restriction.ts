@@ -5,18 +5,20 @@
 import {
   type ApiError,
   type ClusterImage,
+  clusterImages,
   forbidden,
   type KubeObject,
   mirrorAnnotation,
   readRequestedCertificate,
   semanticallyEqual,
   serverLabel,
+  unclaimedImagePrefix,
   workerImagePrefix,
 } from "#api/index.ts";
 import type { CertificateSigningRequest, PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Node, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
-import { nodeNameOf } from "../../authz/node-authorizer.ts";
+import { isServerKubelet, nodeNameOf } from "../../authz/node-authorizer.ts";
 import { podReferences } from "../../authz/pod-references.ts";
 import type { UserInfo } from "../../types.ts";
 import { type ObjectKey, resourceName } from "../../registry/keys.ts";
@@ -170,15 +172,10 @@ const ownLabels: ReadonlySet<string> = new Set([
   "topology.kubernetes.io/zone",
 ]);
 
-/**
- * `serversGroup` is the group of kubelets that run in the same process as an API server. No certificate can carry it.
- */
-const serversGroup = "kubun:servers";
-
 /** Most labels below kubernetes.io and k8s.io are reserved for administrators, so that workloads can rely on them. */
-function mayLabel(label: string, { groups }: UserInfo): boolean {
+function mayLabel(label: string, user: UserInfo): boolean {
   if (ownLabels.has(label)) return true;
-  if (label === serverLabel) return groups.includes(serversGroup);
+  if (label === serverLabel) return isServerKubelet(user);
   const domain = label.includes("/") ? label.slice(0, label.indexOf("/")) : "";
   const isIn = (parent: string) => domain === parent || domain.endsWith(`.${parent}`);
   if (isIn("kubelet.kubernetes.io") || isIn("node.kubernetes.io")) return true;
@@ -204,17 +201,31 @@ const checkSlice: Check = ({ operation, object, old }, node) => {
     : `can only ${verb} ResourceSlice with the same NodeName as the requesting node`;
 };
 
-/** All nodes run what a ClusterImage names. So a worker must not take a name of a registry or of another node. */
-const checkClusterImage: Check = ({ object, old, user }, node) => {
-  if (user.groups.includes(serversGroup)) return undefined;
+/**
+ * All nodes run what a ClusterImage names. So a worker must not take a name of a registry, nor add a tag to a repository
+ * that has an image of another owner.
+ */
+const checkClusterImage: Check = ({ object, old, user }, node, { list }) => {
+  if (isServerKubelet(user)) return undefined;
+  const isOwn = ({ nodeName, nodeRole }: ClusterImage["spec"]) => nodeName === node && nodeRole === "worker";
   const [next, before] = [object, old].map((each) => (each as ClusterImage | undefined)?.spec);
-  if (before !== undefined && before.nodeName !== node) return `the name belongs to node ${quoted(before.nodeName)}`;
+  if (before !== undefined && !isOwn(before)) return `the name belongs to node ${quoted(before.nodeName)}`;
   if (next === undefined) return undefined;
-  if (next.nodeName !== node || next.nodeRole !== "worker")
-    return `node ${quoted(node)} can only name itself, a worker`;
-  if (!next.reference.startsWith(workerImagePrefix)) return `a worker can only share images below ${workerImagePrefix}`;
-  return object!.metadata.finalizers?.length ? "a worker cannot set finalizers" : undefined;
+  if (!isOwn(next)) return `node ${quoted(node)} can only name itself, a worker`;
+  const { reference } = next;
+  if (!reference.startsWith(workerImagePrefix)) return `a worker can only share images below ${workerImagePrefix}`;
+  if (reference.startsWith(unclaimedImagePrefix)) return `names below ${unclaimedImagePrefix} are reserved`;
+  if (reference.includes("@") || next.pushedDigest !== undefined) return "a worker can only share images by a tag";
+  if (object!.metadata.finalizers?.length) return "a worker cannot set finalizers";
+  if (reference === before?.reference) return undefined;
+  const all = list({ group: clusterImages.group, resource: clusterImages.plural }, "") as readonly ClusterImage[];
+  const repository = repositoryOf(reference);
+  const other = all.find(({ spec }) => !isOwn(spec) && repositoryOf(spec.reference) === repository);
+  return other && `the repository ${repository} belongs to node ${quoted(other.spec.nodeName)}`;
 };
+
+/** `kubun.local/web:1` → `kubun.local/web`. */
+const repositoryOf = (reference: string): string => reference.replace(/@.*$/, "").replace(/:[^:/]*$/, "");
 
 /** A kubelet reports how the expansion of a volume goes. The phase and all else belong to controllers. */
 const checkClaim: Check = ({ object, old }, node) => {

@@ -1,6 +1,14 @@
 /** What a pushed manifest means: an image for the nodes, or an artifact that only this server keeps. */
 import { writeFileSync } from "node:fs";
-import { errorMessage, Semaphore } from "#lib/base/index.ts";
+import { type Client, ifFound } from "#api/client/index.ts";
+import {
+  type ClusterImage,
+  clusterImages,
+  formatTime,
+  loadedAtAnnotation,
+  pushedIndexesAnnotation,
+} from "#api/index.ts";
+import { type Clock, errorMessage, Semaphore } from "#lib/base/index.ts";
 import {
   choosePlatform,
   type ImageManifest,
@@ -9,6 +17,8 @@ import {
   parseManifest,
 } from "#node/runtime/images/index.ts";
 import type { ImageCommands } from "../commands.ts";
+import { objectNameOf } from "../plan.ts";
+import { writeEntry } from "../write-entry.ts";
 import type { Content, Tag } from "./content.ts";
 import { RegistryError } from "./errors.ts";
 
@@ -19,6 +29,8 @@ const childrenMax = 256;
 const imageConfigTypes = ["application/vnd.oci.image.config.v1+json", "application/vnd.docker.container.image.v1+json"];
 
 export interface ManifestsOptions {
+  readonly clock: Pick<Clock, "now">;
+  readonly nodeName: string;
   readonly content: Content;
   readonly images: ImageCommands;
   /** It is Go's name for the processor of this server. */
@@ -26,11 +38,21 @@ export interface ManifestsOptions {
 }
 
 export interface Push {
+  /** Acts as the user who pushes. */
+  readonly caller: Client;
   readonly bytes: Uint8Array;
   /** It has the form `repository:tag`. A push by digest has none, and neither has one of `agent image load`. */
   readonly key: string | undefined;
   /** Pods can use the image under these names. */
   readonly references: readonly string[];
+}
+
+/** The image of a push that this server's architecture runs. */
+interface ChosenImage {
+  readonly digest: string;
+  readonly manifest: ImageManifest;
+  /** The texts of the indexes that lead from the pushed digest to `digest`, outermost first. */
+  readonly indexes: readonly string[];
 }
 
 export const digestOf = (bytes: Uint8Array): string => `sha256:${Bun.SHA256.hash(bytes, "hex")}`;
@@ -44,17 +66,19 @@ export class Manifests {
     this.#of = of;
   }
 
-  /** Resolves with warnings when the nodes can run the image. Rejects with RegistryError. */
+  /** Resolves with warnings when the nodes can run the image. Rejects with RegistryError, or with the API server's refusal. */
   put(push: Push): Promise<readonly string[]> {
     return this.#turn.run(() => this.#put(push));
   }
 
-  async #put({ bytes, key, references }: Push): Promise<readonly string[]> {
-    const { content, images } = this.#of;
+  async #put(push: Push): Promise<readonly string[]> {
+    const { caller, bytes, key, references } = push;
+    const { content } = this.#of;
     const digest = digestOf(bytes);
-    const parsed = parse(new TextDecoder().decode(bytes));
+    const text = new TextDecoder().decode(bytes);
+    const parsed = parse(text);
     const blobs = [digest, ...(await this.#blobsBelow(parsed, { left: childrenMax }))];
-    const image = references.length === 0 ? undefined : await this.#imageOf(digest, parsed);
+    const image = references.length === 0 ? undefined : await this.#imageOf(digest, text);
     if (key !== undefined && !content.tags.has(key) && content.tags.size >= tagsMax) {
       throw new RegistryError("DENIED", `this server has ${tagsMax} tags; remove images first`);
     }
@@ -64,22 +88,47 @@ export class Manifests {
       writeFileSync(content.pathOf(digest), bytes, { mode: 0o600, flush: true });
     if (image === undefined) {
       if (key === undefined) return [];
-      await this.#removeImage(content.tags.get(key));
+      await this.#removeImage(caller, content.tags.get(key));
       await content.setTag(key, { digest, blobs });
       return ["this is no image of a container, so no pod can run it, and only this server keeps it"];
     }
-    const request = { folder: content.blobFolder, digest: image.digest, pushedDigest: digest, references };
-    const { warnings } = await images.adopt(request).catch((error: unknown) => {
-      throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
-    });
-    // A push that only one node knows of must not look like a success.
-    if (warnings.length > 0) throw new RegistryError("DENIED", warnings.join("; "), 503);
+    await this.#publish(push, image);
     const adopted = [image.digest, image.manifest.config.digest, ...image.manifest.layers.map((layer) => layer.digest)];
     const others = [...new Set(blobs)].filter((each) => !adopted.includes(each));
     if (key !== undefined)
       await content.setTag(key, { digest, blobs: others, image: { digest: image.digest, references } });
     content.collect(adopted);
     return [];
+  }
+
+  /** Writes the ClusterImages as the caller. The image gets no name on this server until the API server has accepted it. */
+  async #publish({ caller, bytes, references }: Push, { digest, manifest, indexes }: ChosenImage): Promise<void> {
+    const { clock, content, images, nodeName, architecture } = this.#of;
+    const annotations = {
+      [loadedAtAnnotation]: formatTime(clock.now()),
+      ...(indexes.length > 0 && { [pushedIndexesAnnotation]: JSON.stringify(indexes) }),
+    };
+    const spec = {
+      id: manifest.config.digest,
+      digest,
+      pushedDigest: digestOf(bytes),
+      sizeBytes: manifest.layers.reduce((sum, { size }) => sum + size, 0),
+      architecture,
+      nodeName,
+      nodeRole: "server",
+    } as const;
+    const entries = references.map((reference) => ({ annotations, spec: { ...spec, reference } }));
+    // If one name is refused, no other name changes, and nothing is unpacked.
+    for (const entry of entries) await writeEntry(caller, entry, { dryRun: true });
+    await images.stage({ folder: content.blobFolder, digest }).catch((error: unknown) => {
+      throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
+    });
+    const written: ClusterImage[] = [];
+    try {
+      for (const entry of entries) written.push(await writeEntry(caller, entry));
+    } finally {
+      await images.finishPush(written);
+    }
   }
 
   /** Returns the digests of all that the manifest names. Throws if one has not been pushed. */
@@ -98,10 +147,8 @@ export class Manifests {
   }
 
   /** Resolves with undefined for an artifact. Rejects if the image is only for other processors. */
-  async #imageOf(
-    digest: string,
-    parsed: ParsedManifest,
-  ): Promise<{ digest: string; manifest: ImageManifest } | undefined> {
+  async #imageOf(digest: string, text: string, indexes: readonly string[] = []): Promise<ChosenImage | undefined> {
+    const parsed = parse(text);
     const wanted = { os: "linux", architecture: this.#of.architecture };
     const refuse = (platforms: readonly string[]) => {
       const message = `the image is for ${platforms.join(" and ")}, and this server is linux/${wanted.architecture}; build it with --platform linux/${wanted.architecture}, or push it to a server of its own kind`;
@@ -109,7 +156,7 @@ export class Manifests {
     };
     if (parsed.type === "index") {
       const chosen = choosePlatform(parsed.manifests, wanted);
-      if (chosen) return this.#imageOf(chosen.digest, parse(await this.#text(chosen.digest)));
+      if (chosen) return this.#imageOf(chosen.digest, await this.#text(chosen.digest), [...indexes, text]);
       // Attestations have the platform unknown/unknown.
       const others = parsed.manifests.flatMap(({ platform }) =>
         platform && platform.os !== "unknown" ? [`${platform.os}/${platform.architecture}`] : [],
@@ -122,7 +169,7 @@ export class Manifests {
     const { os, architecture, rootfs } = configOf(await this.#text(config.digest));
     if (layers.length === 0 || rootfs?.diff_ids?.length !== layers.length || !os || os === "unknown") return undefined;
     if (os !== wanted.os || architecture !== wanted.architecture) throw refuse([`${os}/${architecture}`]);
-    return { digest, manifest: parsed.manifest };
+    return { digest, manifest: parsed.manifest, indexes };
   }
 
   async #text(digest: string): Promise<string> {
@@ -154,12 +201,12 @@ export class Manifests {
   }
 
   /** Removes the tags that this server has taken, and their images. Resolves with false if none matches. */
-  remove(matches: (key: string, tag: Tag) => boolean): Promise<boolean> {
+  remove(caller: Client, matches: (key: string, tag: Tag) => boolean): Promise<boolean> {
     const { content } = this.#of;
     return this.#turn.run(async () => {
       const found = [...content.tags].filter(([key, tag]) => matches(key, tag));
       for (const [key, tag] of found) {
-        await this.#removeImage(tag);
+        await this.#removeImage(caller, tag);
         await content.setTag(key, undefined);
       }
       content.collect(found.flatMap(([, { digest }]) => digest));
@@ -173,10 +220,12 @@ export class Manifests {
     return this.#turn.run(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
   }
 
-  async #removeImage(tag: Tag | undefined): Promise<void> {
-    const { images } = this.#of;
+  async #removeImage(caller: Client, tag: Tag | undefined): Promise<void> {
+    const { images, architecture } = this.#of;
     for (const { reference, digest } of await images.pushed()) {
-      if (digest === tag?.image?.digest && tag.image.references.includes(reference)) await images.remove(reference);
+      if (digest !== tag?.image?.digest || !tag.image.references.includes(reference)) continue;
+      await ifFound(caller.delete(clusterImages, { name: objectNameOf(reference, architecture) }));
+      await images.removeEnded(reference);
     }
   }
 

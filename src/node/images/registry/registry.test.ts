@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { createClient } from "#api/client/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import type { ImageCommands } from "../commands.ts";
@@ -9,10 +10,15 @@ import { Registry } from "./registry.ts";
 function openRegistry() {
   const images: Partial<ImageCommands> = { blobPath: async () => undefined, pushed: async () => [] };
   const options = { world: createSystemWorld({ level: "error" }), folder: testFolder(), architecture: "amd64" };
-  const registry = new Registry({ ...options, images: images as ImageCommands });
+  const registry = new Registry({ ...options, nodeName: "s1", images: images as ImageCommands });
+  const caller = createClient({ transport: () => Promise.reject(new Error("no API server")), userAgent: "test" });
   const statusOf = async (method: string, path: string, body?: string) =>
-    (await registry.handle(new Request(`https://server:6443/v2/charts/${path}`, { method, body: body ?? null })))
-      .status;
+    (
+      await registry.handle(
+        new Request(`https://server:6443/v2/charts/${path}`, { method, body: body ?? null }),
+        caller,
+      )
+    ).status;
   return { statusOf, [Symbol.dispose]: () => registry.stop() };
 }
 

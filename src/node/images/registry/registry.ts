@@ -1,7 +1,9 @@
 /**
  * Pull and push of the OCI Distribution Specification 1.1 (decision 0115). The API server has authenticated and authorized each
- * request. A pushed image becomes a loaded image of this node, and so of the cluster.
+ * request. A pushed image becomes a loaded image of this node. Its ClusterImages are written as the caller.
  */
+import type { Client } from "#api/client/index.ts";
+import { ApiError } from "#api/index.ts";
 import { concatBytes, repeat, type World } from "#lib/base/index.ts";
 import {
   digestPattern,
@@ -20,11 +22,13 @@ export interface RegistryOptions {
   readonly world: World;
   readonly folder: string;
   readonly images: ImageCommands;
+  readonly nodeName: string;
   readonly architecture: string;
 }
 
 interface Call {
   readonly request: Request;
+  readonly caller: Client;
   readonly url: URL;
   readonly repository: string;
   /** It is the last part of the path: a digest, a tag, or the id of an upload. */
@@ -40,10 +44,10 @@ export class Registry {
   readonly #manifests: Manifests;
   readonly #stopCollecting: () => void;
 
-  constructor({ world, folder, images, architecture }: RegistryOptions) {
+  constructor({ world, folder, images, nodeName, architecture }: RegistryOptions) {
     this.#content = new Content(folder, world.clock, images);
     this.#uploads = new Uploads(world, this.#content.uploadFolder);
-    this.#manifests = new Manifests({ content: this.#content, images, architecture });
+    this.#manifests = new Manifests({ clock: world.clock, content: this.#content, images, nodeName, architecture });
     this.#stopCollecting = repeat(world.clock, collectMs, () =>
       this.#manifests
         .collect()
@@ -56,16 +60,18 @@ export class Registry {
     this.#uploads.stop();
   }
 
-  async handle(request: Request): Promise<Response> {
+  /** `caller` acts as the user who sent the request. */
+  async handle(request: Request, caller: Client): Promise<Response> {
     try {
-      return await this.#route(request);
+      return await this.#route(request, caller);
     } catch (error) {
       if (error instanceof RegistryError) return error.response();
+      if (error instanceof ApiError) return new RegistryError("DENIED", error.message, error.code).response();
       throw error;
     }
   }
 
-  async #route(request: Request): Promise<Response> {
+  async #route(request: Request, caller: Client): Promise<Response> {
     const url = new URL(request.url);
     if (/^\/v2\/?$/.test(url.pathname)) return Response.json({});
     const [, repository, kind, last = ""] = pathPattern.exec(url.pathname.replace(/\/blobs\/uploads$/, "$&/")) ?? [];
@@ -73,7 +79,7 @@ export class Registry {
     if (!/^[\w./-]+$/.test(repository) || fullName(`${localRegistry}/${repository}`) === undefined) {
       throw new RegistryError("NAME_INVALID", "a repository has a name such as shop or team/shop");
     }
-    const call = { request, url, repository, last: last.replace(/%3A/i, ":") };
+    const call = { request, caller, url, repository, last: last.replace(/%3A/i, ":") };
     switch (`${request.method === "HEAD" ? "GET" : request.method} ${kind}`) {
       case "GET blobs":
         return this.#sendBlob(call);
@@ -152,7 +158,7 @@ export class Registry {
   }
 
   async #takeManifest(call: Call): Promise<Response> {
-    const { request, url, repository, last } = call;
+    const { request, caller, url, repository, last } = call;
     const bytes = await readManifest(request);
     const digest = digestOf(bytes);
     const isByDigest = last.includes(":");
@@ -169,15 +175,16 @@ export class Registry {
     const references = names.flatMap((name) => fullName(name) ?? []);
     if (references.length < names.length)
       throw new RegistryError("NAME_INVALID", `${names.join(", ")} is no name of an image`);
-    const warnings = await this.#manifests.put({ bytes, key, references: [...new Set(references)] });
+    const warnings = await this.#manifests.put({ caller, bytes, key, references: [...new Set(references)] });
     const response = created(call, "manifests", digest);
     for (const text of warnings) response.headers.append("warning", `299 - "${text}"`);
     return response;
   }
 
-  async #deleteManifest({ repository, last }: Call): Promise<Response> {
+  async #deleteManifest({ caller, repository, last }: Call): Promise<Response> {
     const prefix = `${repository}:`;
     const isFound = await this.#manifests.remove(
+      caller,
       (key, { digest }) => key.startsWith(prefix) && (key === prefix + last || digest === last),
     );
     if (isFound) return empty(202);

@@ -82,11 +82,16 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   async function start(request: StartRequest): Promise<StartFailure | undefined> {
     const { pod, container, signal } = request;
     await references.synced(pod.metadata.uid!);
-    const name = await images.tagOf(container.image!);
-    const image = await ensureImages({ ...request, container: { ...container, image: name } });
+    const tag = await images.tagOf(container.image!);
+    const image = await ensureImages({ ...request, container: { ...container, image: tag } });
     if (signal.aborted) return undefined;
     if (isStartFailure(image)) return image;
+    const isByDigest = tag !== container.image;
+    const mismatch = isByDigest ? await verifyDigest(request, image) : undefined;
+    if (mismatch !== undefined) return mismatch;
 
+    // The tag may move to another image before the container is created.
+    const name = isByDigest ? image.id : tag;
     const created = await create(request, image, name).catch((error: unknown) => creationFailed(request, error));
     if (typeof created !== "string") return created;
     events.container(pod, container, "Normal", "Created", "Container created");
@@ -119,6 +124,16 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       if (isStartFailure(result)) return result;
     }
     return images.ensure({ ...common, container });
+  }
+
+  async function verifyDigest(request: StartRequest, { id }: ImageStatus): Promise<StartFailure | undefined> {
+    const name = request.container.image!;
+    try {
+      if (await images.hasDigestOf(name, id)) return undefined;
+      return fail(request, "pull", "ErrImagePull", `this node has no image with the digest of ${name}`);
+    } catch (error) {
+      return fail(request, "pull", "ErrImagePull", error);
+    }
   }
 
   function creationFailed(request: StartRequest, error: unknown): StartFailure {

@@ -14,8 +14,9 @@ import { registryAuthFor } from "./registry-auth.ts";
 export interface ImageManager {
   /** Resolves with the image, or with the reason why it is missing. Rejects when the pod terminates. */
   ensure(request: ImageRequest): Promise<ImageStatus | StartFailure>;
-  /** `SharedImages` explains it. */
+  /** `SharedImages` explains these two. */
   tagOf(image: string): Promise<string>;
+  hasDigestOf(image: string, id: string): Promise<boolean>;
   /** Drops the back-off of a pod that is gone. */
   forget(podUid: string): void;
   /** Drops the back-offs for images that the cluster shares. Resolves with the uids of their pods. */
@@ -41,6 +42,8 @@ export interface SharedImages extends Pick<ImageService, "pull"> {
   stateOf(image: string): Promise<"present" | "missing" | "other">;
   /** Resolves with the name under which the nodes have `image`. It differs only for a pushed image that is named by its digest. */
   tagOf(image: string): Promise<string>;
+  /** Resolves with whether the image with this id has the digest in the name `image`. Rejects if that cannot be verified. */
+  hasDigestOf(image: string, id: string): Promise<boolean>;
   /** `onLoaded` is called when an image was loaded on any node. Returns unsubscribe. */
   onLoaded(listener: () => void): () => void;
   /** Resolves with true if the cluster needs this node's copy of the image, so that it must not go to free space. */
@@ -169,6 +172,7 @@ export function createImageManager(options: {
   return {
     ensure,
     tagOf: async (image) => (await shared?.tagOf(image)) ?? image,
+    hasDigestOf: async (image, id) => (await shared?.hasDigestOf(image, id)) ?? false,
     async forgetShared() {
       const podUids: string[] = [];
       for (const [key, { podUid, image }] of [...backoffs]) {

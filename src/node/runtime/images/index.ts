@@ -3,13 +3,13 @@ export { applyChanges, type RunConfig } from "./changes.ts";
 export { type Credentials, type HostTls, type Mirror, parseEndpoint, type Registries } from "./registries.ts";
 export { download } from "./download.ts";
 export type {
-  Adoption,
   BlobSource,
   ImageToSave,
   ImportOptions,
   LoadOptions,
   OwnImage,
   OwnImages,
+  PushedImage,
   TaggedImage,
 } from "./own-images.ts";
 export { digestPattern, fullName, imageNameHeader, localRegistry, parseReference, referenceName } from "./reference.ts";

@@ -12,8 +12,11 @@ export interface OwnImages {
    * held.
    */
   load(path: string, options?: LoadOptions): Promise<readonly string[]>;
-  /** Takes an image over from the registry of this server. Resolves with the image id. */
-  adopt(adoption: Adoption, options?: LoadOptions): Promise<string>;
+  /**
+   * Verifies and unpacks a pushed image without giving it a name. Its blobs are kept until the result is disposed, so
+   * `copy` can name the image without a source. An image that has no name by then is removed.
+   */
+  stage(image: PushedImage): Promise<Disposable>;
   /** Imports a plain root file system as tar. Resolves with the image id. */
   import(path: string, options: ImportOptions & LoadOptions): Promise<string>;
   /**
@@ -29,7 +32,7 @@ export interface OwnImages {
     image: Omit<OwnImage, "sizeBytes">,
     options: { readonly sources: BlobSource[]; readonly isOwn: boolean; readonly mustLeaveRoom?: boolean },
   ): Promise<void>;
-  /** Resolves with whether the image has this name here, and all its original files. */
+  /** Resolves with whether the image has this name here, and all its original files, verified against `digest`. */
   holds(image: Omit<OwnImage, "sizeBytes">): Promise<boolean>;
   /**
    * Returns the images as one archive that `load` and Docker accept. Blobs that this node lacks are fetched before the
@@ -56,15 +59,11 @@ export interface OwnImage {
   readonly digest: string;
   /** `sizeBytes` is the size of the layers as they are transferred. */
   readonly sizeBytes: number;
-  /** A pushed image has the digest that its client has seen. It is that of an index, or equals `digest`. */
-  readonly pushedDigest?: string;
 }
 
-export interface Adoption extends Required<Pick<OwnImage, "digest" | "pushedDigest">> {
-  /** It has the blobs that this node lacks, each under the digits of its digest. They have been verified. */
+export interface PushedImage extends Pick<OwnImage, "digest"> {
+  /** This directory has the verified blobs that this node lacks, each named by the hex digits of its digest. */
   readonly folder: string;
-  /** The names are in full form. */
-  readonly references: readonly string[];
 }
 
 export interface TaggedImage {

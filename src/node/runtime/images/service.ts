@@ -24,12 +24,11 @@ import {
   type Platform,
 } from "./manifest.ts";
 import type {
-  Adoption,
+  PushedImage,
   BlobSource,
   ImageToSave,
   ImportOptions,
   LoadOptions,
-  OwnImage,
   OwnImages,
   TaggedImage,
 } from "./own-images.ts";
@@ -250,8 +249,10 @@ export class EmbeddedImageService implements EmbeddedImages {
       const manifest =
         image.manifest.type === "manifest"
           ? image.manifest.manifest
-          : await selectManifest(image.manifest.text, async (chosen) => archive.text(chosen.digest));
-      const repoTags = image.names.map((name) => formatReference(parseReference(name)));
+          : await selectManifest(image.manifest.text, async ({ digest }) =>
+              verified(await archive.text(digest), digest),
+            );
+      const repoTags = image.names.map((name) => verifiedName(name, image.manifest.text));
       const config = await lease.add(archive.blob(manifest.config.digest), manifest.config.digest);
       // Archives of Docker do not tell the digests of layers. Their content is checked when they are unpacked.
       const layers: BlobDescriptor[] = [];
@@ -262,8 +263,9 @@ export class EmbeddedImageService implements EmbeddedImages {
     return names;
   }
 
-  async adopt({ folder, digest, pushedDigest, references }: Adoption, options: LoadOptions = {}): Promise<string> {
-    using lease = this.#blobs.lease();
+  async stage({ folder, digest }: PushedImage): Promise<Disposable> {
+    using stack = new DisposableStack();
+    const lease = stack.use(this.#blobs.lease());
     const link = (blob: string) => lease.link(blob, join(folder, blob.slice("sha256:".length)));
     await link(digest);
     const { config, layers } = await this.#manifestOf(digest);
@@ -273,8 +275,13 @@ export class EmbeddedImageService implements EmbeddedImages {
       if (this.blob(blob.digest)!.size !== blob.size)
         throw new Error(`${blob.digest} does not have ${blob.size} bytes`);
     }
-    const image = { layers, repoTags: references, mustProveLayers: true };
-    return await this.#installAndReport({ digest, pushedDigest }, image, options);
+    const isNew = this.#store.get(config.digest) === undefined;
+    const id = await this.#installBlobs(digest, { repoTags: [], isCopy: false, mustProveLayers: true });
+    stack.defer(() => {
+      const { repoTags = [], repoDigests = [] } = this.#store.get(id) ?? {};
+      if (isNew && repoTags.length + repoDigests.length === 0) this.#store.remove(id);
+    });
+    return stack.move();
   }
 
   import(path: string, options: ImportOptions & LoadOptions): Promise<string> {
@@ -289,7 +296,7 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async #importTar(tar: AsyncIterable<Uint8Array>, options: ImportOptions & LoadOptions): Promise<string> {
     const { config = {}, message } = options;
-    const repoTags = [formatReference(parseReference(options.reference))];
+    const repoTags = [verifiedName(options.reference, undefined)];
     using lease = this.#blobs.lease();
     const blob = await lease.add(tar);
     using layer = await this.#layers.extract({ origin: localRegistry, open: () => this.#openBlob(blob) });
@@ -304,21 +311,12 @@ export class EmbeddedImageService implements EmbeddedImages {
   async #installOwn(
     lease: BlobLease,
     image: { readonly config: BlobDescriptor; readonly layers: BlobDescriptor[] } & Omit<Naming, "isCopy">,
-    options: LoadOptions,
-  ): Promise<string> {
-    const { digest } = await lease.add([Buffer.from(formatManifest(image))]);
-    return this.#installAndReport({ digest }, image, options);
-  }
-
-  /** The caller holds a lease on the blobs until this has ended. */
-  async #installAndReport(
-    digests: Pick<OwnImage, "digest" | "pushedDigest">,
-    image: { readonly layers: readonly BlobDescriptor[] } & Omit<Naming, "isCopy">,
     { onLoaded }: LoadOptions,
   ): Promise<string> {
-    const id = await this.#installBlobs(digests.digest, { ...image, isCopy: false });
+    const { digest } = await lease.add([Buffer.from(formatManifest(image))]);
+    const id = await this.#installBlobs(digest, { ...image, isCopy: false });
     const sizeBytes = image.layers.reduce((sum, { size }) => sum + size, 0);
-    await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, sizeBytes, ...digests })));
+    await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, sizeBytes, digest })));
     return id;
   }
 
@@ -359,7 +357,9 @@ export class EmbeddedImageService implements EmbeddedImages {
     if (record?.id !== id || !record.blobs?.includes(digest) || !this.#blobs.get(digest)) return false;
     // The manifest is damaged, or the image has just been removed.
     const manifest = await this.#manifestOf(digest).catch(() => undefined);
-    return manifest !== undefined && [manifest.config, ...manifest.layers].every((each) => this.blob(each.digest));
+    return (
+      manifest?.config.digest === id && [manifest.config, ...manifest.layers].every((each) => this.blob(each.digest))
+    );
   }
 
   async *archive(images: readonly ImageToSave[]): AsyncIterable<Uint8Array> {
@@ -477,6 +477,23 @@ async function selectManifest(text: string, fetch: (chosen: Descriptor) => Promi
   }
   if (parsed.type === "index") throw new RuntimeError("ImagePullFailed", "malformed image: indexes too deep");
   return parsed.manifest;
+}
+
+/** Returns the full form of a name. Throws if it contains another digest than that of `manifest`. */
+function verifiedName(name: string, manifest: string | undefined): string {
+  const reference = parseReference(name);
+  const actual = manifest ? sha256(Buffer.from(manifest)) : undefined;
+  if (reference.digest === undefined || reference.digest === actual) return formatReference(reference);
+  throw new RuntimeError(
+    "InvalidImageName",
+    `the image does not have the digest in its name ${name}; name it by a tag`,
+  );
+}
+
+function verified(text: string, digest: string): string {
+  const actual = sha256(Buffer.from(text));
+  if (actual !== digest) throw digestMismatch(digest, actual);
+  return text;
 }
 
 function hostPlatform(): Platform {

@@ -1,0 +1,66 @@
+/**
+ * ClusterImageDigests: a ClusterImage cannot claim the digest of another image. Nodes verify `spec.digest` against the
+ * bytes that they copy. This plugin verifies the two digests that nodes cannot check: `spec.pushedDigest`, and a digest
+ * in `spec.reference`.
+ */
+import { type ClusterImage, clusterImages, forbidden, pushedIndexesAnnotation } from "#api/index.ts";
+import { digestOf } from "#lib/base/index.ts";
+import { isServerKubelet } from "../../authz/node-authorizer.ts";
+import { type AdmissionPlugin, forResource } from "../plugin.ts";
+
+const resource = { group: clusterImages.group, resource: clusterImages.plural };
+
+export const clusterImageDigests: AdmissionPlugin = {
+  name: "ClusterImageDigests",
+  isRequired: true,
+  operations: ["CREATE", "UPDATE"],
+  matches: forResource(resource),
+  async validate({ name, object, old, user }) {
+    const image = object as ClusterImage;
+    // Older versions stored no proof, and their objects must remain editable.
+    if (old !== undefined && claimsOf(old as ClusterImage) === claimsOf(image)) return;
+    const { reference, digest, pushedDigest = digest } = image.spec;
+    const [, namedDigest = pushedDigest] = reference.split("@");
+    // A server verifies the digest in a name when it loads the archive.
+    if (namedDigest !== pushedDigest && !isServerKubelet(user)) {
+      throw forbidden(resource, name, `the image does not have the digest in its name ${reference}; name it by a tag`);
+    }
+    if (!(await leadsTo(pushedDigest, { indexes: indexesOf(image), digest }))) {
+      throw forbidden(resource, name, `spec.pushedDigest is not the digest of this image; push the image again`);
+    }
+  },
+};
+
+const claimsOf = ({ spec }: ClusterImage): string => [spec.reference, spec.digest, spec.pushedDigest].join(" ");
+
+/** The registry accepts no deeper nesting of indexes. */
+const indexesMax = 256;
+
+function indexesOf({ metadata }: ClusterImage): readonly string[] {
+  const texts = parse(metadata.annotations?.[pushedIndexesAnnotation] ?? "[]");
+  return Array.isArray(texts) ? texts.slice(0, indexesMax).filter((text) => typeof text === "string") : [];
+}
+
+/** Resolves with whether `first` is `digest`, or the digest of the first index in a chain that ends at `digest`. */
+async function leadsTo(
+  first: string,
+  { indexes, digest }: { readonly indexes: readonly string[]; readonly digest: string },
+): Promise<boolean> {
+  let listed: readonly unknown[] = [first];
+  for (const text of indexes) {
+    if (!listed.includes(`sha256:${(await digestOf("SHA-256", text)).toHex()}`)) return false;
+    const { manifests } = (parse(text) ?? {}) as { readonly manifests?: unknown };
+    listed = Array.isArray(manifests)
+      ? manifests.map((each: { readonly digest?: unknown } | null) => each?.digest)
+      : [];
+  }
+  return listed.includes(digest);
+}
+
+function parse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
