@@ -296,7 +296,7 @@ const filesWithIo: readonly string[] = [
   "lib/log-file/**",
   "lib/netlink/**",
   "lib/pki/**",
-  "lib/restic/{entry,node-proxy,program,rest-server,stall}.ts",
+  "lib/restic/{entry,node-proxy,passwords,program,rest-server,stall}.ts",
   "lib/rpc/io.ts",
   "lib/sites/io.ts",
   "lib/socket/{byte-stream-of,socket-writer}.ts",

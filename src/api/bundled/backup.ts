@@ -37,7 +37,9 @@ export interface BackupStatus {
   readonly startTime?: string;
   readonly completionTime?: string;
   /** An attempt may have written to these repositories. */
-  readonly repositories?: readonly RepositoryName[];
+  readonly repositories?: readonly PinnedRepository[];
+  /** Set if a repository was not the one that earlier backups used. The text names it. */
+  readonly substitution?: string;
   readonly volumes?: readonly SavedVolume[];
   /** `state` has the store and its keys, `objects` the objects of all namespaces, and `images` the loaded images. */
   readonly state?: readonly SnapshotCopy[];
@@ -45,7 +47,12 @@ export interface BackupStatus {
   readonly images?: readonly SnapshotCopy[];
   readonly sizeBytes?: number;
   readonly addedBytes?: number;
-  readonly verification?: { readonly request: string; readonly time: string; readonly error?: string | undefined };
+  readonly verification?: {
+    readonly request: string;
+    readonly time: string;
+    readonly error?: string | undefined;
+    readonly substitution?: string | undefined;
+  };
   readonly discardError?: string;
 }
 
@@ -57,6 +64,11 @@ export interface RepositoryName {
   readonly place: string;
   /** The name is that of the node that writes to the repository, or `clusterRepository`. */
   readonly name: string;
+}
+
+export interface PinnedRepository extends RepositoryName {
+  /** SHA-256 of the master key, in hex. Absent if the backup did not open the repository, or predates decision 0137. */
+  readonly keyDigest?: string | undefined;
 }
 
 export interface SnapshotCopy {
@@ -158,7 +170,8 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
     attempts: count,
     startTime: text,
     completionTime: text,
-    repositories: listOf(object({ place: text, name: text })),
+    repositories: listOf(object({ place: text, name: text, keyDigest: text })),
+    substitution: text,
     volumes: listOf(
       object({
         name: text,
@@ -176,7 +189,7 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
     images: copies,
     sizeBytes: count,
     addedBytes: count,
-    verification: object({ request: text, time: text, error: text }),
+    verification: object({ request: text, time: text, error: text, substitution: text }),
     discardError: text,
   }),
 });

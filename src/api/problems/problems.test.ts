@@ -187,6 +187,7 @@ const examples: Record<keyof typeof problemTexts, object> = {
   ClaimLost: { persistentVolumeClaims: [claim("Lost", { volumeName: "v" })] },
   BackupFailed: backupsOf(backup({ phase: "Failed", errors: ["full"] }), backup(verified, {}, 900)),
   BackupIncomplete: backupsOf(backup({ phase: "PartiallyFailed", errors: ["a node is down"], ...verified })),
+  BackupRepositorySubstituted: backupsOf(backup({ phase: "Failed", substitution: "another key" })),
   BackupLate: schedule({ lateTime: ago(1) }),
   BackupNotVerified: backupsOf(backup({})),
   BackupVerificationFailed: backupsOf(

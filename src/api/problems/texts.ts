@@ -158,6 +158,11 @@ export const problemTexts = {
     what: "The last backup to {location} lacks some of its parts.",
     remedy: 'Remove the cause, and run "agent backup create". A schedule tries again by itself within an hour.',
   },
+  BackupRepositorySubstituted: {
+    what: "A repository in {location} was replaced by one with another key. kubun neither writes to it nor restores from it.",
+    remedy:
+      'Treat whoever can write to this backup target as compromised. Put the original repository back, or back up to another target with "agent backup create --to".',
+  },
   BackupLate: {
     what: "The schedule {name} has not made a complete backup to {location} in time.",
     remedy: '"agent backup list" shows whether one fails or still runs. "agent backup delete" ends one that hangs.',

@@ -5,7 +5,12 @@ import { formats, refuseNewerFormat } from "#lib/base/index.ts";
 import { writePrivate } from "#lib/base/io.ts";
 
 /** These are the files in the snapshot of the state. */
-export const stateFiles = { store: "cluster.db", keys: "encryption.keys", backup: "backup.json" } as const;
+export const stateFiles = {
+  store: "cluster.db",
+  keys: "encryption.keys",
+  backup: "backup.json",
+  passwords: "passwords",
+} as const;
 
 export function writePendingRestore(path: string, restored: RestoredBackup): void {
   writePrivate(path, JSON.stringify({ format: formats.dataDirectory.writes, ...restored }));

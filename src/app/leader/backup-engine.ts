@@ -1,12 +1,11 @@
 /** Gives the controllers of backups what they need of this server: restic, the store, the keys and the images. */
-import { scrypt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import { snapshotContents } from "#api/index.ts";
+import { clusterRepository, snapshotContents } from "#api/index.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
 import type { BackupEngine } from "#control/controllers/index.ts";
-import { createRestic } from "#lib/restic/io.ts";
+import { createRestic, deriveClusterPassword, deriveNodePassword } from "#lib/restic/io.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { receiveFromSocket } from "#node/images/io.ts";
 import { writeFileDurably } from "#store/backup/index.ts";
@@ -46,9 +45,10 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
       reachNode: async ({ nodeName: name }) =>
         dialer.toKubelet(await administrator.get(resourceReferences.nodes, { name })),
     }),
-    passwordOfNode,
+    passwordOf: (userPassword, name) =>
+      name === clusterRepository ? deriveClusterPassword(userPassword) : deriveNodePassword(userPassword, name),
     isRestorePending: () => existsSync(paths.pendingRestore),
-    async stageState(backup) {
+    async stageState(backup, passwords) {
       using stack = new DisposableStack();
       const path = join(stack.use(newFolder()).path, snapshotContents.state);
       // The keys are read before and after the store, so a rotation meanwhile loses none.
@@ -57,6 +57,10 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
       await new Backups(options).save(join(path, stateFiles.store));
       writeFileSync(join(path, stateFiles.keys), [...new Set([...before, ...readKeys()])].join("\n"), { mode: 0o600 });
       writeFileSync(join(path, stateFiles.backup), JSON.stringify(backup, undefined, 2), { mode: 0o600 });
+      mkdirSync(join(path, stateFiles.passwords), { mode: 0o700 });
+      for (const [nodeName, password] of passwords) {
+        writeFileSync(join(path, stateFiles.passwords, nodeName), Uint8Array.fromBase64(password), { mode: 0o600 });
+      }
       const staged = stack.move();
       return { path, [Symbol.dispose]: () => staged.dispose() };
     },
@@ -79,16 +83,3 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
 
 const linesOfFile = (path: string): readonly string[] =>
   existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
-
-/** scrypt (RFC 7914) makes it expensive for the thief of a node to guess the user's password from that of the node. */
-function passwordOfNode(password: string, nodeName: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    scrypt(
-      Uint8Array.fromBase64(password),
-      `kubun backup of the node ${nodeName}`,
-      32,
-      { N: 2 ** 14, r: 8, p: 1 },
-      (error, key) => (error ? reject(error) : resolve(btoa(key.toHex()))),
-    );
-  });
-}

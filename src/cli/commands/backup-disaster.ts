@@ -13,8 +13,8 @@ import {
 } from "#api/index.ts";
 import { type NodeChoice, type NodeSettings, planRestore, resolveConfig, restoreNode, stateFiles } from "#app/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
-import type { Snapshot } from "#lib/restic/index.ts";
-import { createRestic } from "#lib/restic/io.ts";
+import { ResticError, type Snapshot } from "#lib/restic/index.ts";
+import { createRestic, deriveClusterPassword } from "#lib/restic/io.ts";
 import { openLocation, readBackup } from "#store/backup/index.ts";
 import { UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
@@ -32,6 +32,7 @@ export interface SourceOptions extends CredentialOptions {
 
 export interface DisasterOptions extends SourceOptions, NodeChoice {
   readonly install?: boolean;
+  readonly allowUnverified?: boolean;
   /** `start` is false with `--no-start`. */
   readonly start: boolean;
 }
@@ -39,8 +40,12 @@ export interface DisasterOptions extends SourceOptions, NodeChoice {
 const tagOf = ({ tags = [] }: Snapshot, name: string): string =>
   tags.find((tag) => tag.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
 
+const unverifiedText = (url: string): string =>
+  `the repository ${clusterRepository} in ${url} cannot be verified: an older version of kubun wrote it, or a node forged it.`;
+
 export async function listStoredBackups(io: Io, options: SourceOptions): Promise<void> {
   using source = await openSource(io, options);
+  if (!source.isVerified) io.error(`Warning: ${unverifiedText(source.url)}\n`);
   const listed = source.states.map((each) => ({
     name: tagOf(each, "backup"),
     time: each.time,
@@ -79,6 +84,11 @@ async function writeDataDirectory(
 ): Promise<boolean> {
   const { dataDirectory, nodeName } = await resolveConfig(settings);
   using source = await openSource(io, options);
+  if (!source.isVerified && !options.allowUnverified) {
+    throw new UsageError(
+      `${unverifiedText(source.url)}\nIf you made no backup there since you upgraded kubun, and you trust all who could write there, pass --allow-unverified.`,
+    );
+  }
   const snapshot = source.states.findLast((each) => name === undefined || tagOf(each, "backup") === name);
   if (snapshot === undefined)
     throw new UsageError(`there is no backup ${name} in ${source.url}; "agent backup list --from" shows all`);
@@ -134,11 +144,19 @@ async function openSource(io: Io, options: SourceOptions) {
   using stack = new DisposableStack();
   const { path: folder } = stack.use(temporaryDirectory("kubun-restore-"));
   const label = `the repository ${clusterRepository} in ${url}`;
-  const repository = createRestic({ folder }).open(
-    { url: repositoryUrl(url, clusterRepository), label, password, credentials },
-    io.signal,
+  const restic = createRestic({ folder });
+  const read = async (key: string, isVerified: boolean) => {
+    const location = { url: repositoryUrl(url, clusterRepository), label, credentials };
+    const repository = restic.open({ ...location, password: key }, io.signal);
+    return { repository, isVerified, all: await repository.snapshots() };
+  };
+  // No node can make a repository that the derived password opens. For the user's password, old versions let it.
+  const { repository, isVerified, all } = await withProgress(io, `reading ${url}`, async () =>
+    read(await deriveClusterPassword(password), true).catch((error: unknown) => {
+      if (error instanceof ResticError && error.reason === "WrongPassword") return read(password, false);
+      throw error;
+    }),
   );
-  const all = await withProgress(io, `reading ${url}`, () => repository.snapshots());
   const states = all.filter((each) => tagOf(each, "part") === snapshotContents.state);
   if (states.length === 0) throw new UsageError(`${url} holds no backup that has come to its end`);
   const kept = stack.move();
@@ -146,6 +164,7 @@ async function openSource(io: Io, options: SourceOptions) {
     url,
     folder,
     repository,
+    isVerified,
     states,
     secret: secretDataOf(password, credentials),
     [Symbol.dispose]: () => kept.dispose(),

@@ -15,6 +15,7 @@ import {
 } from "#api/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
 import { backends, variablesFor } from "#lib/restic/index.ts";
+import { trimPassword } from "#lib/restic/io.ts";
 import { checkNodeName } from "../arguments/node-name.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { findDataDirectory, type LocalNodeOptions } from "../connection/local-node.ts";
@@ -73,9 +74,9 @@ export function givenPassword({
   passwordFile = process.env["RESTIC_PASSWORD_FILE"],
 }: CredentialOptions): string | undefined {
   const bytes = passwordFile ? read(passwordFile) : Buffer.from(process.env["RESTIC_PASSWORD"] ?? "");
-  const password = bytes.toString("latin1").replaceAll(/^[\t\n\r ]+|[\t\n\r ]+$/g, "");
+  const password = trimPassword(bytes.toBase64());
   if (password === "" && passwordFile) throw new UsageError(`${passwordFile} is empty, and so no password`);
-  return password === "" ? undefined : btoa(password);
+  return password === "" ? undefined : password;
 }
 
 function read(path: string): Buffer {
@@ -124,7 +125,7 @@ export async function prepareTarget(
   const stored = present?.data?.["password"];
   const given = givenPassword(options);
   const isUsed = usable.some(({ spec }) => spec.target.location === location);
-  if (isUsed && given && stored && btoa(atob(stored).trim()) !== btoa(atob(given).trim())) {
+  if (isUsed && given && stored && trimPassword(stored) !== given) {
     throw new UsageError(
       `the backups in ${location} have another password; leave it out, and the cluster uses the one that it has`,
     );

@@ -31,9 +31,13 @@ export async function adoptRestoredBackup(client: Client, { backup, moved, secre
   const { name: backupName = "" } = backup.metadata;
   const placeOf = (place: string) => (place === moved?.from ? moved.to : place);
   const secretName = { namespace: backupSecretNamespace, name: backup.spec.target.secretName };
-  if (!(await ifFound(client.patch(resourceReferences.secrets, secretName, { data: secret }, merge)))) {
-    await client.create(resourceReferences.secrets, { metadata: secretName, data: secret });
-  }
+  const stored = await ifFound(client.get(resourceReferences.secrets, secretName));
+  // The passwords of nodes derive from the stored bytes, including white space that the command has trimmed.
+  const password = stored?.data?.["password"];
+  const isSame = password !== undefined && atob(password).trim() === atob(secret["password"] ?? "").trim();
+  const data = isSame ? { ...secret, password } : secret;
+  if (stored) await client.patch(resourceReferences.secrets, secretName, { data }, merge);
+  else await client.create(resourceReferences.secrets, { metadata: secretName, data });
 
   for (const { metadata, spec } of (await client.list(backupSchedules, {})).items) {
     const annotations = spec.suspend ? {} : { [suspendedByRestoreAnnotation]: backupName };

@@ -1,3 +1,3 @@
-export { installAdvice } from "./failures.ts";
+export { explainFailure, installAdvice } from "./failures.ts";
 export { backends, variablesFor } from "./invocation.ts";
 export * from "./types.ts";

@@ -1,4 +1,5 @@
 /** Runs restic. It works with version 0.14, which Debian 12 has, and with all later ones. */
+import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -69,12 +70,24 @@ class ProgramRepository implements OpenRepository {
     await this.#text({ words: ["init"] });
   }
 
-  async unlock(): Promise<void> {
-    await this.#text({ words: ["unlock"] });
+  async keyDigest(): Promise<string> {
+    const text = await this.#text({ words: ["cat", "masterkey", "--quiet", "--no-lock"] });
+    const { encrypt, mac } = JSON.parse(text) as { encrypt: string; mac: { k: string; r: string } };
+    return createHash("sha256").update([encrypt, mac.k, mac.r].join()).digest("hex");
   }
 
   async addPassword(newPassword: string): Promise<void> {
     await this.#unlocking(() => this.#text({ words: ["key", "add"], newPassword }));
+  }
+
+  async removePassword(password: string): Promise<void> {
+    const other = new ProgramRepository(this.#options, { ...this.#repository, password }, this.#signal);
+    const listed = await other.#text({ words: ["key", "list", "--json", "--no-lock"] }).catch((error: unknown) => {
+      if (error instanceof ResticError && error.reason === "WrongPassword") return "[]";
+      throw error;
+    });
+    const key = (JSON.parse(listed) as { id: string; current: boolean }[]).find(({ current }) => current);
+    if (key) await this.#unlocking(() => this.#text({ words: ["key", "remove", "--", key.id] }));
   }
 
   saveFolder(path: string, options: SaveOptions): Promise<Saved> {
@@ -140,7 +153,7 @@ class ProgramRepository implements OpenRepository {
       return await work();
     } catch (error) {
       if (!(error instanceof ResticError && error.reason === "Locked")) throw error;
-      await this.unlock();
+      await this.#text({ words: ["unlock"] });
       return work();
     }
   }

@@ -43,10 +43,11 @@ function start() {
 describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))("restic", () => {
   test("saves, restores, checks and forgets through the server, and names each failure", async () => {
     const { folder, open } = start();
-    await expect(open("full").unlock()).rejects.toMatchObject({ reason: "NoRepository" });
+    await expect(open("full").keyDigest()).rejects.toMatchObject({ reason: "NoRepository" });
     await open("full").init();
-    await expect(open("append", "other").unlock()).rejects.toMatchObject({ reason: "WrongPassword" });
+    await expect(open("append", "other").keyDigest()).rejects.toMatchObject({ reason: "WrongPassword" });
     await open("full").addPassword(btoa("other"));
+    expect(await open("read", "other").keyDigest()).toBe(await open("read").keyDigest());
     mkdirSync(join(folder, "volume"));
     writeFileSync(join(folder, "volume/file"), "text");
     const { snapshotId, sizeBytes } = await open("append", "other").saveFolder(join(folder, "volume"), options);

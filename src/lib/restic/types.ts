@@ -27,10 +27,15 @@ export interface Restic {
 
 export interface OpenRepository {
   init(): Promise<void>;
-  /** Removes stale locks. That also shows whether the repository exists, and whether the password fits. */
-  unlock(): Promise<void>;
+  /**
+   * Resolves with the SHA-256 of the master key that the password unlocks, in hex. The repository ID in restic's
+   * `config` file can be copied to another master key, but this digest cannot.
+   */
+  keyDigest(): Promise<string>;
   /** Lets a further password open the repository. It is in base64. */
   addPassword(password: string): Promise<void>;
+  /** Removes the key of another password, which is in base64. Does nothing if that password has no key. */
+  removePassword(password: string): Promise<void>;
   /** The snapshot has the folder below the last segment of its path. */
   saveFolder(path: string, options: SaveOptions): Promise<Saved>;
   /** The snapshot has one file. `read` may be called more than once. */

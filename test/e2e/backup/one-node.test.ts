@@ -35,8 +35,15 @@ describe.skipIf(cannotRun(obstacle))("backups to a folder", () => {
   const nodes: Record<string, Cluster> = {};
   const { agent, apply, backups, problem, problems, pathOf, volume, takesOrders } = shopOf(nodes);
 
-  const restic = (repository: string, ...words: string[]) =>
-    mustRun(["restic", "--no-cache", "-r", join(disk, repository), ...words], { env: { RESTIC_PASSWORD: password } });
+  /** Follows "Without kubun" in docs/backups.md. */
+  const passwordOf = async (repository: string): Promise<string> =>
+    repository === "_cluster"
+      ? password
+      : restic("_cluster", "dump", "latest", "--tag", "part=state", `/state/passwords/${repository}`);
+  const restic = async (repository: string, ...words: string[]): Promise<string> =>
+    mustRun(["restic", "--no-cache", "-r", join(disk, repository), ...words], {
+      env: { RESTIC_PASSWORD: await passwordOf(repository) },
+    });
   const failureOf = async (...words: string[]) => {
     const { code, stderr } = await cluster.cli(words);
     expect(code).toBe(1);
@@ -139,11 +146,12 @@ describe.skipIf(cannotRun(obstacle))("backups to a folder", () => {
 
   test("remove the lock of a restic that was killed", async () => {
     const locks = join(disk, "m1/locks");
+    const nodePassword = await passwordOf("m1");
     await eventually("a killed restic has left its lock", async () => {
       const holder = Bun.spawn(
         ["restic", "--no-cache", "-r", join(disk, "m1"), "check", "--read-data", "--limit-download=1"],
         {
-          env: { ...process.env, RESTIC_PASSWORD: password },
+          env: { ...process.env, RESTIC_PASSWORD: nodePassword },
           stdout: "ignore",
         },
       );

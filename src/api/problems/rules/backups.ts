@@ -23,7 +23,18 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
   if (state.backups === undefined || state.backupSchedules === undefined) return;
   for (const { location, newest, failed, damaged, late, lastVerificationTime } of surveyBackups(state, nowMs)) {
     const parameters = { location };
-    if (failed) {
+    const substituted = failed?.status!.substitution ? failed : damaged;
+    const substitution = failed?.status!.substitution ?? damaged?.status!.verification!.substitution;
+    if (substituted && substitution) {
+      yield {
+        code: "BackupRepositorySubstituted",
+        severity: "critical",
+        ...described("Backup", substituted.metadata, "kubun.dev"),
+        parameters,
+        detail: substitution,
+      };
+    }
+    if (failed && !failed.status!.substitution) {
       const { phase, completionTime: since, errors = [] } = failed.status!;
       const code = phase === "Failed" ? "BackupFailed" : "BackupIncomplete";
       yield {
@@ -45,7 +56,7 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
       };
     }
     const isVerifying = backups.some((each) => each.spec.target.location === location && isVerificationPending(each));
-    if (damaged) {
+    if (damaged && !damaged.status!.verification!.substitution) {
       const { time: since, error: detail } = damaged.status!.verification!;
       yield {
         code: "BackupVerificationFailed",
@@ -55,7 +66,7 @@ export function* backupProblems(state: ClusterState, { nowMs }: RuleContext): It
         parameters,
         detail,
       };
-    } else if (newest && lastVerificationTime === undefined && !isVerifying) {
+    } else if (newest && !damaged && lastVerificationTime === undefined && !isVerifying) {
       const { object } = described("Backup", newest.metadata, "kubun.dev");
       yield {
         code: "BackupNotVerified",

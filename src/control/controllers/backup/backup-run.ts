@@ -12,10 +12,12 @@ import {
   type Backup,
   type BackupStatus,
   clusterImages,
+  clusterRepository,
   formatTime,
   isReason,
   localFolderOf,
   otherNodes,
+  type PinnedRepository,
   type RepositoryName,
   type SavedVolume,
   type SaveJob,
@@ -31,14 +33,20 @@ import { exportObjects } from "./export-objects.ts";
 import {
   claimOfVolume,
   copiedRepositories,
-  distinctRepositories,
   keyOfRepository,
   type NodePlan,
   planBackup,
   planImages,
   titleOf,
 } from "./plan.ts";
-import { type BackupContext, hasReason, labelOf, NodeSilentError, Repositories, runJob } from "./repositories.ts";
+import {
+  type BackupContext,
+  labelOf,
+  NodeSilentError,
+  Repositories,
+  runJob,
+  SubstitutionError,
+} from "./repositories.ts";
 import { patchStatus, uidTagOf } from "./status.ts";
 
 const nodesAtOnce = 8;
@@ -59,8 +67,9 @@ export class BackupRun {
   readonly #volumes: SavedVolume[] = [];
   /** The key is the part that is being saved. */
   readonly #progress = new Map<string, string>();
-  /** The key is `keyOfRepository`. */
-  readonly #prepared = new Map<string, Promise<void>>();
+  /** The repositories that this or an earlier attempt may have written to, by `keyOfRepository`. */
+  readonly #touched = new Map<string, PinnedRepository>();
+  #substitution: string | undefined;
   #sizeBytes = 0;
   #addedBytes = 0;
 
@@ -68,6 +77,7 @@ export class BackupRun {
     this.#context = context;
     this.#backup = backup;
     this.#earlier = earlier;
+    for (const each of backup.status?.repositories ?? []) this.#touched.set(keyOfRepository(each), each);
   }
 
   /** Resolves with the last status. Rejects only if the signal has aborted, or if the API has failed. */
@@ -88,7 +98,7 @@ export class BackupRun {
   }
 
   async #saveAll(begun: BackupStatus): Promise<BackupStatus> {
-    const { client, engine, signal } = this.#context;
+    const { engine, signal } = this.#context;
     const { target } = this.#backup.spec;
     using repositories = await Repositories.open(this.#context, target);
     const { plan, images } = await this.#plan();
@@ -96,8 +106,8 @@ export class BackupRun {
       throw new Error('no other node is ready to keep the backup; name a place for it with "--to"');
     }
     const planned = [...plan.cluster, ...plan.nodes.flatMap((node) => node.repositories)];
-    const touched = distinctRepositories([...(this.#backup.status?.repositories ?? []), ...planned]);
-    await patchStatus(client, this.#backup, { repositories: touched });
+    for (const name of planned) this.#touched.getOrInsert(keyOfRepository(name), name);
+    await this.#writeRepositories();
     for (const error of [...plan.errors, ...images.errors]) this.#errors.add(error);
 
     // A wrong password or a missing disk must show before new repositories are made for the nodes.
@@ -116,13 +126,28 @@ export class BackupRun {
     ]);
     signal.throwIfAborted();
 
-    const parts = { ...begun, repositories: touched, objects, images: savedImages };
-    using staged = await engine.stageState({ ...this.#backup, status: { ...parts, ...this.#outcome() } });
+    const parts = { ...begun, objects, images: savedImages };
+    const status = { ...parts, ...this.#outcome() };
+    using staged = await engine.stageState({ ...this.#backup, status }, await this.#nodePasswords(repositories));
     const state = await this.#saveHere(repositories, cluster, snapshotContents.state, (repository, options) =>
       repository.saveFolder(staged.path, options),
     );
     signal.throwIfAborted();
     return { ...parts, state, ...this.#outcome(), ...(state.length === 0 && { phase: "Failed" }) };
+  }
+
+  /** Resolves with the passwords of all nodes that have a repository in this location, by node name. */
+  async #nodePasswords(repositories: Repositories): Promise<ReadonlyMap<string, string>> {
+    const all = [...this.#touched.values(), ...this.#earlier.flatMap(copiedRepositories)];
+    const passwords = new Map<string, string>();
+    for (const name of new Set(all.map((each) => each.name))) {
+      if (name !== clusterRepository) passwords.set(name, await repositories.passwordOf(name));
+    }
+    return passwords;
+  }
+
+  #writeRepositories(): Promise<void> {
+    return patchStatus(this.#context.client, this.#backup, { repositories: [...this.#touched.values()] });
   }
 
   #outcome(first: readonly string[] = []): BackupStatus {
@@ -133,6 +158,8 @@ export class BackupRun {
         all.length <= errorsMax
           ? all
           : [...all.slice(0, errorsMax), `There are ${all.length - errorsMax} more errors.`],
+      repositories: [...this.#touched.values()],
+      ...(this.#substitution && { substitution: this.#substitution }),
       volumes: this.#volumes.toSorted((a, b) => a.claim.localeCompare(b.claim)),
       sizeBytes: this.#sizeBytes,
       addedBytes: this.#addedBytes,
@@ -157,24 +184,24 @@ export class BackupRun {
     };
   }
 
-  /** Prepares the repositories that no earlier backup has used, and returns those without a failure. */
+  /** Prepares and pins the repositories, and returns those without a failure. */
   async #usable(repositories: Repositories, names: readonly RepositoryName[]): Promise<readonly RepositoryName[]> {
-    const usable: RepositoryName[] = [];
-    for (const name of names) {
+    const prepare = async (name: RepositoryName): Promise<readonly RepositoryName[]> => {
       try {
-        if (this.#backupsIn(name).length === 0) await this.#prepare(repositories, name);
-        usable.push(name);
+        const keyDigest = await repositories.prepare(name, () => this.#onMissing(name));
+        this.#touched.set(keyOfRepository(name), { ...name, keyDigest });
+        await this.#writeRepositories();
       } catch (error) {
+        if (error instanceof SubstitutionError) this.#substitution ??= error.message;
         this.#errors.add(errorMessage(error));
+        return [];
       }
-    }
-    return usable;
-  }
-
-  #prepare(repositories: Repositories, name: RepositoryName): Promise<void> {
-    return this.#prepared.getOrInsertComputed(keyOfRepository(name), () =>
-      repositories.prepare(name, () => this.#onMissing(name)),
-    );
+      await repositories.revokeUserPassword(name).catch((error: unknown) => {
+        this.#errors.add(`failed to remove your password; use "restic key remove": ${errorMessage(error)}`);
+      });
+      return [name];
+    };
+    return (await Promise.all(names.map(prepare))).flat();
   }
 
   /** A disk that is not mounted looks like an empty folder, and must not get a new repository in silence. */
@@ -212,13 +239,8 @@ export class BackupRun {
     for (const name of names) {
       this.#progress.set(part, `saving to ${name.place}`);
       const tags = [...this.#tags(), `part=${part}`, `place=${name.place}`];
-      const attempt = async () => save(await repositories.onLeader(name, "append"), { host: "kubun", tags });
       try {
-        const saved = await attempt().catch(async (error: unknown) => {
-          if (!hasReason(error, "NoRepository")) throw error;
-          await this.#prepare(repositories, name);
-          return attempt();
-        });
+        const saved = await save(await repositories.onLeader(name, "append"), { host: "kubun", tags });
         this.#count(saved, copies);
         copies.push({ place: name.place, snapshotId: saved.snapshotId });
       } catch (error) {
@@ -236,11 +258,7 @@ export class BackupRun {
       const titles = group.volumes.map(titleOf).join(" and ");
       try {
         if (names.length === 0) throw new Error(`the node ${nodeName} has no repository`);
-        const save = () => this.#askNode(repositories, { nodeName, group, names, titles });
-        let outcome = await save();
-        const unprepared = names.filter((_, index) => needsPreparation(outcome.snapshots[0]![index]!));
-        for (const name of unprepared) await this.#prepare(repositories, name);
-        if (unprepared.length > 0) outcome = await save();
+        const outcome = await this.#askNode(repositories, { nodeName, group, names, titles });
         this.#record(outcome, { nodeName, group, names });
       } catch (error) {
         if (!(await this.#isDeleted(group))) this.#errors.add(`${titles} was not saved: ${errorMessage(error)}`);
@@ -353,9 +371,6 @@ interface GroupOnNode {
   readonly group: VolumeGroup;
   readonly names: readonly RepositoryName[];
 }
-
-const needsPreparation = (saved: SaveOutcome["snapshots"][number][number]): boolean =>
-  "error" in saved && (saved.reason === "NoRepository" || saved.reason === "WrongPassword");
 
 /** A status that the API refuses would let one stolen node spoil the backups of all. */
 const isPlausible = ({ snapshotId, sizeBytes, addedBytes }: Saved): boolean =>

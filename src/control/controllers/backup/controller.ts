@@ -40,13 +40,14 @@ export const backupController: ControllerDescriptor = {
 
     async function verify(backup: Backup): Promise<void> {
       const { verifyBackup } = await import("./upkeep.ts");
-      const error = await runs.run(backup, (signal) =>
-        verifyBackup(contextOf(signal), backup).then(
-          () => null,
-          (cause: unknown) => (signal.throwIfAborted(), errorMessage(cause)),
-        ),
+      const { error, substitution } = await runs.run(backup, (signal) =>
+        verifyBackup(contextOf(signal), backup).catch((cause: unknown) => {
+          signal.throwIfAborted();
+          return { error: errorMessage(cause), substitution: null };
+        }),
       );
-      const verification = { request: backup.spec.verificationRequest, time: formatTime(world.clock.now()), error };
+      const time = formatTime(world.clock.now());
+      const verification = { request: backup.spec.verificationRequest, time, error, substitution };
       await patchStatus(client, backup, { verification });
       if (error !== null) warn(backup, "BackupVerificationFailed", error);
     }

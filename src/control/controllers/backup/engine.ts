@@ -9,10 +9,14 @@ export interface BackupEngine {
   readonly restic: Restic;
   /** `administrator` reads the objects of all namespaces for a backup, and creates them for a restore. */
   readonly administrator: Client;
-  /** Resolves with the password of a node's repository. It tells nothing about the others. Both are in base64. */
-  passwordOfNode(password: string, nodeName: string): Promise<string>;
-  /** Writes the store, its keys and `backup` into a folder with the name `state`. The folder ends with the result. */
-  stageState(backup: Backup): Promise<{ readonly path: string } & Disposable>;
+  /** Derives the password of a repository from the user's password. Both are in base64. */
+  passwordOf(userPassword: string, repositoryName: string): Promise<string>;
+  /**
+   * Writes the store, its keys, `backup` and the passwords into a directory named `state`. Disposing the result removes it.
+   *
+   * @param passwords the password of each node's repository in base64, by node name
+   */
+  stageState(backup: Backup, passwords: ReadonlyMap<string, string>): Promise<{ readonly path: string } & Disposable>;
   /** `images` is absent unless this server has the embedded runtime. */
   readonly images?: {
     readonly architecture: string;

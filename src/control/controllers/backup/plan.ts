@@ -16,9 +16,11 @@ import {
   localNodeOf,
   nodePoolLabel,
   otherNodes,
+  type PinnedRepository,
   placeOnNode,
   type RepositoryName,
   serverLabel,
+  timeOfBackup,
   type VolumeGroup,
 } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
@@ -159,6 +161,27 @@ export const distinctRepositories = (all: readonly RepositoryName[]): readonly R
 /** Returns the repositories that have a snapshot of the backup. */
 export const copiedRepositories = (backup: Backup): readonly RepositoryName[] =>
   distinctRepositories(snapshotsOf(backup));
+
+export interface RepositoryHistory {
+  /** The snapshots that backups have in the repository. */
+  readonly snapshotIds: readonly string[];
+  /** The pinned digest of the master key. Absent if no backup has data here, or if all predate decision 0137. */
+  readonly keyDigest: string | undefined;
+}
+
+/** Returns what the store knows about a repository. The newest pin counts, because a node's lost repository is recreated. */
+export function historyOf(name: RepositoryName, all: readonly Backup[]): RepositoryHistory {
+  const isSame = (other: RepositoryName) => keyOfRepository(other) === keyOfRepository(name);
+  const snapshots = endedBackups(all).flatMap(snapshotsOf).filter(isSame);
+  const pinned: PinnedRepository | undefined = all
+    .toSorted((a, b) => timeOfBackup(a).localeCompare(timeOfBackup(b)))
+    .flatMap(({ status }) => status?.repositories ?? [])
+    .findLast((each) => isSame(each) && each.keyDigest !== undefined);
+  return {
+    snapshotIds: snapshots.map(({ snapshotId }) => snapshotId),
+    keyDigest: snapshots.length === 0 ? undefined : pinned?.keyDigest,
+  };
+}
 
 /** Returns the names of the images that the leader can fetch, and a reason for each of the others. */
 export function planImages(

@@ -1,6 +1,13 @@
-/** Opens the repositories of one target: for this server, and for the kubelets that it sends to them. */
+/**
+ * Opens the repositories of one target: for this server, and for the kubelets that it sends to them.
+ *
+ * The storage is not trusted (decision 0137). Each repository is opened with a password that no other repository has,
+ * and only after its master key has matched the pin in the store.
+ */
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import {
+  type Backup,
+  backups,
   backupSecretNamespace,
   type BackupTarget,
   clusterRepository,
@@ -11,11 +18,17 @@ import {
   repositoryUrl,
   serverPathsOf,
 } from "#api/index.ts";
-import { type Cancel, errorMessage, joinHostPort, linesOf, repeat, type World } from "#lib/base/index.ts";
-import { type OpenRepository, type Repository, type RepositoryAccess, ResticError } from "#lib/restic/index.ts";
+import { assert, type Cancel, errorMessage, joinHostPort, linesOf, repeat, type World } from "#lib/base/index.ts";
+import {
+  explainFailure,
+  type OpenRepository,
+  type Repository,
+  type RepositoryAccess,
+  ResticError,
+} from "#lib/restic/index.ts";
 import { isNodeReady, kubeletOf } from "../volume-move/plan.ts";
 import type { BackupEngine } from "./engine.ts";
-import { keyOfRepository } from "./plan.ts";
+import { historyOf, keyOfRepository } from "./plan.ts";
 
 export interface BackupContext {
   readonly world: World;
@@ -30,10 +43,34 @@ const renewalMs = 5_000;
 const answerMsMax = 60_000;
 const reportLengthMax = 2 ** 20;
 
+/** The storage has answered with another repository than the one that earlier backups used. */
+export class SubstitutionError extends Error {
+  override readonly name = "SubstitutionError";
+
+  constructor(name: RepositoryName) {
+    super(`${labelOf(name)} has another key than it had for earlier backups, so somebody has replaced it`);
+  }
+}
+
+interface Identity {
+  /** The password that opens the repository, in base64. */
+  readonly password: string;
+  readonly keyDigest: string;
+}
+
+interface TargetSecret {
+  readonly userPassword: string;
+  readonly credentials: Readonly<Record<string, string>>;
+}
+
 export class Repositories implements Disposable {
   readonly #context: BackupContext;
-  readonly #password: string;
+  readonly #userPassword: string;
   readonly #credentials: Readonly<Record<string, string>>;
+  /** All Backups of the cluster. They hold the pins. */
+  readonly #backups: readonly Backup[];
+  /** The repositories that have passed the check, by `keyOfRepository`. */
+  readonly #identities = new Map<string, Identity>();
   readonly #renewals: Cancel[] = [];
   /** The key has the repository, the node that may use it, and its rights. */
   readonly #grants = new Map<string, Promise<Pick<Repository, "url" | "credentials" | "isOnNode" | "keeper">>>();
@@ -50,43 +87,95 @@ export class Repositories implements Disposable {
       key,
       new TextDecoder().decode(Uint8Array.fromBase64(value)),
     ]);
-    return new Repositories(context, password, Object.fromEntries(decoded));
+    const { items } = await context.client.list(backups, {});
+    return new Repositories(context, { userPassword: password, credentials: Object.fromEntries(decoded) }, items);
   }
 
-  private constructor(context: BackupContext, password: string, credentials: Readonly<Record<string, string>>) {
+  private constructor(context: BackupContext, { userPassword, credentials }: TargetSecret, all: readonly Backup[]) {
     this.#context = context;
-    this.#password = password;
+    this.#userPassword = userPassword;
     this.#credentials = credentials;
+    this.#backups = all;
   }
 
-  /** This server opens each repository with the password of the user. */
+  /** Rejects with SubstitutionError if the repository does not match its pin. */
   async onLeader(name: RepositoryName, access: RepositoryAccess): Promise<OpenRepository> {
-    return this.#openHere(name, access, this.#password);
+    return this.#openHere(name, access, (await this.#identify(name)).password);
   }
 
-  /** Returns what a kubelet needs to use the repository. It gets the password of this repository only. */
+  /** Returns what a kubelet needs to use a node's repository. Rejects like `onLeader`. */
   async forNode(name: RepositoryName, nodeName: string, access: "read" | "append"): Promise<Repository> {
-    const password = await this.#context.engine.passwordOfNode(this.#password, name.name);
+    assert(name.name !== clusterRepository, "a kubelet never opens the cluster's repository");
+    const { password } = await this.#identify(name);
     return { ...(await this.#reach(name, nodeName, access)), label: labelOf(name), password };
   }
 
-  /** Makes sure that the repository exists, and that its node can open it. `onMissing` may refuse a new one. */
-  async prepare(name: RepositoryName, onMissing: () => Promise<void>): Promise<void> {
-    const repository = await this.onLeader(name, "full");
-    const isNew = await failsWith("NoRepository", repository.unlock());
-    if (isNew) {
+  /** Resolves with the password of the repository with this name, in base64. */
+  passwordOf(repositoryName: string): Promise<string> {
+    return this.#context.engine.passwordOf(this.#userPassword, repositoryName);
+  }
+
+  /**
+   * Checks the repository before a backup writes to it, or creates it.
+   *
+   * @param onMissing rejects to prevent a new repository
+   * @returns the digest of the master key, which the caller pins
+   */
+  async prepare(name: RepositoryName, onMissing: () => Promise<void>): Promise<string> {
+    const password = await this.passwordOf(name.name);
+    const open = () => this.#openHere(name, "full", password);
+    const history = historyOf(name, this.#backups);
+    let identity = await unless("NoRepository", this.#identify(name));
+    if (identity === undefined) {
       await onMissing();
-      await repository.init();
+      await (await open()).init();
+      identity = { password, keyDigest: await (await open()).keyDigest() };
+    } else if (identity.password !== password) {
+      if (history.snapshotIds.length === 0) {
+        throw new Error(`${labelOf(name)} holds no backup of this cluster; move it away, or choose another target`);
+      }
+      await (await this.#openHere(name, "full", identity.password)).addPassword(password);
+      if ((await (await open()).keyDigest()) !== identity.keyDigest) throw new SubstitutionError(name);
     }
-    if (name.name === clusterRepository) return;
-    const password = await this.#context.engine.passwordOfNode(this.#password, name.name);
-    const lacksKey =
-      isNew || (await failsWith("WrongPassword", (await this.#openHere(name, "full", password)).unlock()));
-    if (lacksKey) await repository.addPassword(password);
+    const { keyDigest } = identity;
+    this.#identities.set(keyOfRepository(name), { password, keyDigest });
+
+    // The user's password lets restic alone open the cluster's repository, which holds all other passwords.
+    if (name.name === clusterRepository && keyDigest !== history.keyDigest) {
+      const byUser = await this.#openHere(name, "read", this.#userPassword);
+      if (!(await unless("WrongPassword", byUser.keyDigest()))) await (await open()).addPassword(this.#userPassword);
+    }
+    return keyDigest;
+  }
+
+  /** Before decision 0137, the user's password also opened the repositories of nodes. This removes it from one. */
+  async revokeUserPassword(name: RepositoryName): Promise<void> {
+    const { snapshotIds, keyDigest } = historyOf(name, this.#backups);
+    if (name.name === clusterRepository || snapshotIds.length === 0 || keyDigest !== undefined) return;
+    await (await this.onLeader(name, "full")).removePassword(this.#userPassword);
   }
 
   [Symbol.dispose](): void {
     for (const cancel of this.#renewals) cancel();
+  }
+
+  async #identify(name: RepositoryName): Promise<Identity> {
+    const known = this.#identities.get(keyOfRepository(name));
+    if (known !== undefined) return known;
+    const { snapshotIds, keyDigest: pin } = historyOf(name, this.#backups);
+    // A cluster's repository from before decision 0137 has only the user's password, until `prepare` adds its own.
+    const mayBeOld = name.name === clusterRepository && pin === undefined;
+    for (const password of [await this.passwordOf(name.name), ...(mayBeOld ? [this.#userPassword] : [])]) {
+      const repository = await this.#openHere(name, "read", password);
+      const keyDigest = await unless("WrongPassword", repository.keyDigest());
+      if (keyDigest === undefined) continue;
+      const isGenuine = pin === undefined ? await holdsAny(repository, snapshotIds) : keyDigest === pin;
+      if (!isGenuine) throw new SubstitutionError(name);
+      this.#identities.set(keyOfRepository(name), { password, keyDigest });
+      return { password, keyDigest };
+    }
+    if (snapshotIds.length > 0) throw new SubstitutionError(name);
+    throw explainFailure(labelOf(name), "wrong password or no key found");
   }
 
   async #openHere(name: RepositoryName, access: RepositoryAccess, password: string): Promise<OpenRepository> {
@@ -136,14 +225,20 @@ export const labelOf = ({ place, name }: RepositoryName): string => `the reposit
 export const hasReason = (error: unknown, ...reasons: readonly ResticError["reason"][]): boolean =>
   error instanceof ResticError && reasons.includes(error.reason);
 
-async function failsWith(reason: ResticError["reason"], work: Promise<void>): Promise<boolean> {
+/** Resolves with undefined if restic fails for this reason. */
+async function unless<T>(reason: ResticError["reason"], work: Promise<T>): Promise<T | undefined> {
   try {
-    await work;
-    return false;
+    return await work;
   } catch (error) {
-    if (hasReason(error, reason)) return true;
+    if (hasReason(error, reason)) return undefined;
     throw error;
   }
+}
+
+/** Resolves with true if the master key decrypts one of the snapshots, or if none is expected. */
+async function holdsAny(repository: OpenRepository, snapshotIds: readonly string[]): Promise<boolean> {
+  if (snapshotIds.length === 0) return true;
+  return (await repository.snapshots()).some(({ id }) => snapshotIds.some((prefix) => id.startsWith(prefix)));
 }
 
 /** The connection to a kubelet has failed, so its job may succeed when it is asked again. */

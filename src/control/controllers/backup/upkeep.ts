@@ -1,16 +1,23 @@
-/** Verifies backups, and deletes their data. Only the leader does that, with the password of the user. */
+/** Verifies backups, and deletes their data. Only the leader does that. */
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { type Backup, keeperOf } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { distinctRepositories, keyOfRepository, snapshotsOf } from "./plan.ts";
-import { type BackupContext, hasReason, labelOf, Repositories } from "./repositories.ts";
+import { type BackupContext, hasReason, labelOf, Repositories, SubstitutionError } from "./repositories.ts";
 import { uidTagOf } from "./status.ts";
 
-/** Reads all data of the repositories that have a part of the backup. Rejects with all that is wrong. */
-export async function verifyBackup(context: BackupContext, backup: Backup): Promise<void> {
+/** A null field clears the same field of an earlier verification. */
+export interface Verdict {
+  /** All that is wrong. */
+  readonly error: string | null;
+  readonly substitution: string | null;
+}
+
+/** Reads all data of the repositories that have a part of the backup. */
+export async function verifyBackup(context: BackupContext, backup: Backup): Promise<Verdict> {
   using repositories = await Repositories.open(context, backup.spec.target);
-  const errors: string[] = [];
-  if (backup.status?.phase === "Failed") errors.push("the backup has failed");
+  const errors: unknown[] = [];
+  if (backup.status?.phase === "Failed") errors.push(new Error("the backup has failed"));
   for (const snapshots of Map.groupBy(snapshotsOf(backup), keyOfRepository).values()) {
     const name = snapshots[0]!;
     try {
@@ -20,10 +27,13 @@ export async function verifyBackup(context: BackupContext, backup: Backup): Prom
       if (missing !== undefined) throw new Error(`${labelOf(name)} has lost the snapshot ${missing.snapshotId}`);
       await repository.check();
     } catch (error) {
-      errors.push(errorMessage(error));
+      errors.push(error);
     }
   }
-  if (errors.length > 0) throw new Error(errors.join("; "));
+  return {
+    error: errors.map(errorMessage).join("; ") || null,
+    substitution: errors.find((error) => error instanceof SubstitutionError)?.message ?? null,
+  };
 }
 
 /** Deletes the snapshots of backups with one target. It goes on after a failure, and then rejects with the first one. */

@@ -1,0 +1,139 @@
+/** Attacks on backups by whoever controls a node's repository or the storage, and by a tenant. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { scryptSync } from "node:crypto";
+import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { cannotRun } from "../../support/skip.ts";
+import { Cluster, obstacle, run } from "../harness.ts";
+import { importBusybox } from "../images.ts";
+import { database, secret, shopOf } from "./shop.ts";
+
+const userPassword = "correct horse";
+const derive = (purpose: string) => scryptSync(userPassword, purpose, 32).toHex();
+/** The leader hands this password to the node m1. */
+const nodePassword = derive("kubun backup of the node m1");
+const claim = "default/data-db-0";
+
+describe.skipIf(cannotRun(obstacle))("backups", () => {
+  let cluster: Cluster;
+  let outside: string;
+  let disk: string;
+  const nodes: Record<string, Cluster> = {};
+  const { agent, apply, backups, problem, problems, takesOrders } = shopOf(nodes);
+
+  const restic = (repository: string, password: string, ...words: string[]) =>
+    run(["restic", "--no-cache", "-r", join(disk, repository), ...words], { env: { RESTIC_PASSWORD: password } });
+  const opens = async (repository: string, password: string) =>
+    (await restic(repository, password, "cat", "config")).code === 0;
+  const passwordFlag = () => ["--password-file", join(outside, "key")];
+  const restoreCluster = (...flags: string[]) => {
+    const dataDirectory = mkdtempSync(join(outside, "restored-"));
+    const node = ["--no-start", "--data-dir", dataDirectory, "--node-name", "m1"];
+    return cluster.cli(["backup", "restore", "--from", disk, ...passwordFlag(), ...node, ...flags]);
+  };
+  const patchStatus = (name: string, patch: readonly object[]) =>
+    cluster.must(["patch", "backup", name, "--subresource=status", "--type=json", "-p", JSON.stringify(patch)]);
+
+  /** Replaces a repository with an empty one that has the `config` and `keys` of `source`, until it is disposed. */
+  function substitute(repository: string, source: string): Disposable {
+    const path = join(disk, repository);
+    renameSync(path, `${path}.genuine`);
+    const isKept = (file: string) => !/\/(data|index|snapshots)\/.*[0-9a-f]{64}$/.test(file);
+    cpSync(source, path, { recursive: true, filter: isKept });
+    return {
+      [Symbol.dispose]() {
+        rmSync(path, { recursive: true });
+        renameSync(`${path}.genuine`, path);
+      },
+    };
+  }
+
+  async function expectRefusal(repository: string, verb: "create" | "verify", ...words: string[]): Promise<void> {
+    const { code, stderr } = await cluster.cli(["backup", verb, ...words]);
+    expect(readdirSync(join(disk, repository, "snapshots"))).toEqual([]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining("somebody has replaced it")]);
+    expect(await problem("BackupRepositorySubstituted")).toMatchObject({
+      severity: "critical",
+      detail: expect.stringContaining(`the repository ${repository} `),
+    });
+  }
+
+  beforeAll(async () => {
+    outside = mkdtempSync(join(tmpdir(), "kubun-outside-"));
+    disk = join(outside, "disk");
+    writeFileSync(join(outside, "key"), userPassword);
+    nodes["m1"] = cluster = new Cluster(["--node-name", "m1", "--log-level", "warn", "--disable", "proxy,dns,ingress"]);
+    await cluster.start();
+    await importBusybox(cluster);
+    await apply(secret);
+    await apply(database("db", { node: "m1" }));
+    await takesOrders(claim);
+    await agent("backup", "create", "--to", disk, ...passwordFlag());
+  });
+
+  afterAll(async () => {
+    await cluster[Symbol.asyncDispose]();
+    rmSync(outside, { recursive: true, force: true });
+  });
+
+  test("no password opens both the cluster's repository and a node's", async () => {
+    expect([await opens("_cluster", userPassword), await opens("m1", nodePassword)]).toEqual([true, true]);
+    expect([await opens("_cluster", nodePassword), await opens("m1", userPassword)]).toEqual([false, false]);
+  });
+
+  test("a node that puts its keys in place of the cluster's repository receives no backup", async () => {
+    const name = (await backups())[0]!.metadata.name!;
+    {
+      using _ = substitute("_cluster", join(disk, "m1"));
+      expect(await opens("_cluster", nodePassword)).toBe(true);
+      await expectRefusal("_cluster", "verify", name);
+      await expectRefusal("_cluster", "create");
+    }
+    await agent("backup", "create");
+    await agent("backup", "verify");
+    expect((await problems()).map(({ code }) => code)).not.toContain("BackupRepositorySubstituted");
+  });
+
+  test("a repository with the right password and another master key is refused", async () => {
+    expect((await restic("other", nodePassword, "init")).code).toBe(0);
+    using _ = substitute("m1", join(disk, "other"));
+    expect(await opens("m1", nodePassword)).toBe(true);
+    await expectRefusal("m1", "create");
+  });
+
+  test("repositories of older versions are converted, and a key file that a node kept is useless", async () => {
+    for (const { metadata } of await backups()) await agent("delete", "backup", metadata.name!);
+    disk = join(outside, "old");
+    await agent("backup", "create", "--to", disk, ...passwordFlag());
+    const name = (await backups())[0]!.metadata.name!;
+    // Older versions had no pins and no password for the cluster, and the user's password opened every repository.
+    const unpin = (index: number) => ({ op: "remove", path: `/status/repositories/${index}/keyDigest` });
+    await patchStatus(name, [unpin(0), unpin(1)]);
+    await restic("m1", nodePassword, "key", "add", "--new-password-file", join(outside, "key"));
+    const listed = await restic("_cluster", userPassword, "key", "list", "--json");
+    const keys: { id: string; current: boolean }[] = JSON.parse(listed.stdout);
+    await restic("_cluster", userPassword, "key", "remove", keys.find(({ current }) => !current)!.id);
+    const kept = join(outside, "kept");
+    cpSync(join(disk, "m1"), kept, { recursive: true });
+
+    await agent("backup", "verify", name);
+    expect(await restoreCluster()).toMatchObject({ code: 1, stderr: expect.stringContaining("--allow-unverified") });
+    expect(await restoreCluster("--allow-unverified")).toMatchObject({ code: 0 });
+    const attack = async (): Promise<void> => {
+      using _ = substitute("_cluster", kept);
+      expect(await opens("_cluster", userPassword)).toBe(true);
+      await expectRefusal("_cluster", "create");
+      // The node knows this master key, so it can add a state of its own making.
+      const forged = await restic("_cluster", nodePassword, "backup", "--tag=part=state", join(outside, "key"));
+      expect(forged.code).toBe(0);
+      expect(await restoreCluster()).toMatchObject({ code: 1, stderr: expect.stringContaining("cannot be verified") });
+    };
+    await attack();
+    await agent("backup", "create");
+    expect(await opens("m1", userPassword)).toBe(false);
+    await attack();
+    expect(await restoreCluster(name)).toMatchObject({ code: 0 });
+    await agent("backup", "restore", name, "--claim", "data-db-0", "--as", "converted");
+  });
+});
