@@ -73,11 +73,12 @@ export interface MountAttributes {
 
 /**
  * Opens `path` as a reference (O_PATH), close-on-exec. Fails with ELOOP when any part of the path is a symbolic link.
+ * A relative path starts at the descriptor `directory`.
  */
-export function openWithoutSymlinks(path: string): number {
+export function openWithoutSymlinks(path: string, directory = AT_FDCWD): number {
   const arena = new Arena();
   const how = arena.words([BigInt(O.PATH | O.CLOEXEC), 0n, BigInt(RESOLVE.NO_SYMLINKS | RESOLVE.NO_MAGICLINKS)]);
-  const fd = systemCall("openat2", `open ${path}`, AT_FDCWD, arena.string(path), how, 24);
+  const fd = systemCall("openat2", `open ${path}`, directory, arena.string(path), how, 24);
   arena.release();
   return fd;
 }

@@ -1,6 +1,7 @@
 /** Numbers of the Linux ABI. System calls themselves are in `io.ts`. */
 export * from "./default-path.ts";
 export * from "./executable.ts";
+export * from "./mount-info.ts";
 export * from "./numbers.ts";
 export * from "./seccomp.ts";
 export * from "./system-calls.ts";

@@ -1,6 +1,7 @@
 import { readFile, realpath } from "node:fs/promises";
 import { basename, dirname, join } from "node:path/posix";
 import { isWithin } from "#lib/base/index.ts";
+import { parseMountInfo } from "./mount-info.ts";
 import { MS } from "./numbers.ts";
 import { mount, unmount } from "./calls.ts";
 
@@ -17,19 +18,7 @@ export async function pathsOnRemoteFileSystems(paths: readonly string[]): Promis
   return paths.filter((path) => remote.some(({ point }) => `${path}/`.startsWith(`${point}/`)));
 }
 
-/** mountinfo escapes spaces and some other characters of paths as octal numbers. */
-async function mounts(): Promise<
-  readonly { readonly point: string; readonly type: string; readonly isShared: boolean }[]
-> {
-  const table = await readFile("/proc/self/mountinfo", "utf8");
-  const unescape = (text: string) =>
-    text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(parseInt(digits, 8)));
-  return [...table.matchAll(/^(?:\S+ ){4}(\S+) .*? - (\S+)/gm)].map(([line, point = "", type = ""]) => ({
-    point: unescape(point),
-    type,
-    isShared: line.includes(" shared:"),
-  }));
-}
+const mounts = async () => parseMountInfo(await readFile("/proc/self/mountinfo", "utf8"));
 
 /**
  * Returns the mount points at and below `path`. Links in its parents are followed. `path` itself is not looked at,

@@ -53,7 +53,8 @@ export const MS = {
 export const MNT_DETACH = 2;
 export const OPEN_TREE_CLONE = 1;
 export const MOVE_MOUNT_F_EMPTY_PATH = 4;
-export const MOVE_MOUNT_T_SYMLINKS = 0x10;
+export const MOVE_MOUNT_T_EMPTY_PATH = 0x40;
+export const FSCONFIG_SET_FLAG = 0;
 export const FSCONFIG_SET_STRING = 1;
 export const FSCONFIG_CMD_CREATE = 6;
 export const FSOPEN_CLOEXEC = 1;
@@ -63,6 +64,7 @@ export const MOUNT_ATTR = {
   NOSUID: 2,
   NODEV: 4,
   NOEXEC: 8,
+  STRICTATIME: 0x20,
   IDMAP: 0x100000,
   NOSYMFOLLOW: 0x200000,
 } as const;
@@ -83,6 +85,7 @@ export const O = {
 export const RESOLVE = { NO_MAGICLINKS: 2, NO_SYMLINKS: 4, BENEATH: 8 } as const;
 
 export const S_IFMT = 0o170000;
+export const S_IFREG = 0o100000;
 export const S_IFCHR = 0o020000;
 export const S_IFBLK = 0o060000;
 export const S_IFIFO = 0o010000;
@@ -137,6 +140,7 @@ export const errnos = {
   ENOENT: 2,
   ESRCH: 3,
   EIO: 5,
+  ENXIO: 6,
   E2BIG: 7,
   ENOEXEC: 8,
   ECHILD: 10,
@@ -190,7 +194,6 @@ const errnoTexts: Readonly<Partial<Record<ErrnoName, string>>> = {
 /** `networkErrnos` has the errors of sockets and of the kernel's network configuration, besides `errnos`. */
 const networkErrnos = {
   EINTR: 4,
-  ENXIO: 6,
   EBADF: 9,
   EFAULT: 14,
   ERANGE: 34,

@@ -6,13 +6,24 @@ import {
   defaultPath,
   instructionBytes,
   PR,
+  RESOLVE,
   SECCOMP_SET_MODE_FILTER,
   X_OK,
 } from "#lib/linux/index.ts";
 import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
-import { type Argument, closeAllBut, keepNoFiles, resetSignals, type Step, step, stringList } from "./steps.ts";
+import {
+  type Argument,
+  close,
+  closeAllBut,
+  keepNoFiles,
+  openPath,
+  resetSignals,
+  type Step,
+  step,
+  stringList,
+} from "./steps.ts";
 
 export interface LastStepsPlan {
   readonly architecture: Architecture;
@@ -29,7 +40,7 @@ export function becomeProcess(plan: LastStepsPlan, dropBounding: boolean): Step[
   return [...becomeUser(plan, dropBounding), ...execute(plan.process, confine)];
 }
 
-function installFilter(filter: Uint8Array): Step {
+export function installFilter(filter: Uint8Array): Step {
   const program: Argument = { words: [filter.byteLength / instructionBytes, filter] };
   return step("seccomp", "install seccomp filter", [SECCOMP_SET_MODE_FILTER, 0, program]);
 }
@@ -54,7 +65,6 @@ function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
     }
   }
   const groups = new Uint8Array(Uint32Array.from(user.groups).buffer);
-  const { workingDirectory } = process;
   // SYS_ADMIN stays for the filter of a profile. It is not in the bounding set, so execve takes it.
   const capabilities: readonly Capability[] =
     hasProfile && !process.noNewPrivileges ? [...process.capabilities, "SYS_ADMIN"] : process.capabilities;
@@ -66,11 +76,18 @@ function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
     step("setresuid", `set user ${user.uid}`, [user.uid, user.uid, user.uid]),
     // As with runc, the user needs no permission for the working directory, which is often /root.
     setCapabilities([...capabilities, "DAC_OVERRIDE"]),
-    step("chdir", `chdir to cwd ("${workingDirectory}") set in config failed`, [workingDirectory]),
+    ...enterWorkingDirectory(process.workingDirectory),
     setCapabilities(capabilities),
     step("prctl", "clear ambient capabilities", [PR.CAP_AMBIENT, PR.CAP_AMBIENT_CLEAR_ALL, 0, 0, 0]),
   );
   return steps;
+}
+
+/** A magic link such as `/proc/1/cwd` could lead out of the container (CVE-2024-21626). */
+function enterWorkingDirectory(path: string): Step[] {
+  const what = `chdir to cwd ("${path}") set in config failed`;
+  const open = openPath(AT_FDCWD, path, RESOLVE.NO_MAGICLINKS, what);
+  return [open, step("fchdir", what, [{ resultOf: open }]), close({ resultOf: open })];
 }
 
 function setCapabilities(capabilities: readonly Capability[]): Step {
@@ -78,9 +95,7 @@ function setCapabilities(capabilities: readonly Capability[]): Step {
   return step("capset", "set capabilities", [header, data]);
 }
 
-/**
- * Runs before chdir: with an open directory of the host, `workingDir: /proc/self/fd/N` would lead out of the container.
- */
+/** Closes the host's descriptors early, so that no path such as `/proc/self/fd/7` leads to one. */
 export const closeFiles = (statusFd: number): Step[] => [...closeAllBut([statusFd]), keepNoFiles];
 
 /** Looks the command up as `execvp` does. Messages are those of other runtimes. `confine` runs just before execve. */

@@ -3,7 +3,7 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Arena, systemCall } from "#lib/linux/io.ts";
 import { buildDeviceProgram, deviceRules, formatRule } from "./device-rules.ts";
-import type { DeviceNode } from "./plan.ts";
+import type { DeviceNode } from "./kernel-mounts.ts";
 import type { CgroupLayout } from "./cgroup.ts";
 
 /** The numbers come from <linux/bpf.h>. */

@@ -3,7 +3,7 @@
  * text, version 2 as a BPF program (Documentation/admin-guide/cgroup-v2.rst, "Device controller").
  */
 import { S_IFBLK, S_IFCHR, S_IFMT } from "#lib/linux/index.ts";
-import type { DeviceNode } from "./plan.ts";
+import type { DeviceNode } from "./kernel-mounts.ts";
 
 export interface DeviceRule {
   readonly type: "c" | "b";

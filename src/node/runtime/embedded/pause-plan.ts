@@ -1,8 +1,10 @@
 /** The system calls that make the namespaces of a sandbox, and the process that holds them. */
-import { AT_FDCWD, CLONE, O } from "#lib/linux/index.ts";
+import { type Architecture, CLONE, PR } from "#lib/linux/index.ts";
 import type { SandboxConfig } from "../types.ts";
+import { installFilter } from "./become-process.ts";
 import { becomeResident } from "./resident.ts";
-import { resetSignals, step, waitAt, type Step } from "./steps.ts";
+import { buildDefaultFilter } from "./seccomp/default-filter.ts";
+import { resetSignals, step, waitAt, type Step, writeSetting } from "./steps.ts";
 import { becomeRoot, idsPerSandbox } from "./user-namespace.ts";
 
 /** A pause process has these files. Later versions adopt running ones, so the numbers must stay. */
@@ -17,11 +19,22 @@ export interface PausePlan {
   /** The shim opens it when the process is on record and its users are mapped. */
   readonly gate: number;
   readonly files: Readonly<Record<keyof typeof pauseFiles, number>>;
+  readonly architecture: Architecture;
+  /** An empty read-only file system. Set if the containers share the PID namespace, and so can see the process. */
+  readonly emptyRoot: number | undefined;
 }
 
 /** The process must be born with `pauseCloneFlags`. */
-export function planPause({ config, program, directory, gate, files }: PausePlan): readonly Step[] {
-  const isVisible = sharesProcesses(config);
+export function planPause({
+  config,
+  program,
+  directory,
+  gate,
+  files,
+  architecture,
+  emptyRoot,
+}: PausePlan): readonly Step[] {
+  const isVisible = emptyRoot !== undefined;
   return [
     ...waitAt(gate, "wait for the shim"),
     ...(config.hostUsers ? [] : becomeRoot),
@@ -30,8 +43,24 @@ export function planPause({ config, program, directory, gate, files }: PausePlan
     ...Object.entries(config.sysctls).flatMap(([name, value]) => writeSysctl(name, value)),
     // Signals stay blocked, so that a service manager that ends the agent's group does not end pods. Process 1 of a
     // namespace ignores them anyway, and blocked ones would pile up.
-    ...(isVisible ? resetSignals() : []),
+    ...(isVisible ? [...resetSignals(), ...confine(emptyRoot, architecture)] : []),
     ...becomeResident({ program, argv: isVisible ? ["/pause"] : ["/pause", directory], files, places: pauseFiles }),
+  ];
+}
+
+/** The user of Kubernetes' pause image. */
+const pauseUser = 65_535;
+
+/** A container with SYS_PTRACE can open `/proc/1/root` and run code in this process, so the process keeps nothing of the host. */
+function confine(emptyRoot: number, architecture: Architecture): Step[] {
+  return [
+    step("fchdir", "enter an empty root", [emptyRoot]),
+    step("chroot", "enter an empty root", ["."]),
+    step("setgroups", "leave all groups", [0, 0]),
+    step("setresgid", `set group ${pauseUser}`, [pauseUser, pauseUser, pauseUser]),
+    step("setresuid", `set user ${pauseUser}`, [pauseUser, pauseUser, pauseUser]),
+    step("prctl", "set no_new_privs", [PR.SET_NO_NEW_PRIVS, 1, 0, 0, 0]),
+    installFilter(buildDefaultFilter(architecture, [])),
   ];
 }
 
@@ -61,6 +90,5 @@ function prepareNetwork({ hostname, hostUsers }: SandboxConfig): Step[] {
 function writeSysctl(name: string, value: string): Step[] {
   const what = `sysctl ${name}=${value}`;
   const path = `/proc/sys/${name.includes("/") ? name : name.replaceAll(".", "/")}`;
-  const file = step("openat", what, [AT_FDCWD, path, O.WRONLY | O.CLOEXEC, 0]);
-  return [file, step("write", what, [{ resultOf: file }, value, Buffer.byteLength(value)])];
+  return writeSetting(path, value, what);
 }

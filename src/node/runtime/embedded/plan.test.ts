@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { RESOLVE } from "#lib/linux/index.ts";
 import type { Step } from "./steps.ts";
 import { cpuWeight, detectCgroups, updateSettings, v1Settings, v2Settings } from "./cgroup.ts";
 import { decodeExitStatus } from "./exit-status.ts";
@@ -43,6 +44,7 @@ function containerPlan(change: Partial<ContainerPlan> = {}): ContainerPlan {
       readonlyPaths: ["/proc/sys"],
     },
     mounts: [],
+    gate: 11,
     devptsFd: 9,
     shmFd: 10,
     devices: [],
@@ -64,17 +66,38 @@ describe("a container's plan", () => {
   test("touches nothing of the image before it has left the host", () => {
     const pivot = position("pivot_root");
     expect(steps.slice(0, pivot).filter((step) => step.call === "mkdirat" || step.call === "move_mount")).toEqual([]);
-    expect(steps.slice(pivot).filter((step) => step.call === "mount").length).toBeGreaterThan(5);
     expect(steps[pivot + 1]).toMatchObject({ call: "umount2" });
   });
 
-  test("protects after mounting, and makes the root read-only last of all mounts", () => {
-    const last = steps.findLastIndex((step) => step.call === "mount" || step.call === "move_mount");
-    expect(steps[last]!.what).toBe("make root file system read-only");
+  test("attaches every mount to a descriptor, and follows no magic link", () => {
+    const mounts = [{ fd: 30, containerPath: "/a/b", isDirectory: false, source: "/src" }];
+    const all = planContainer(containerPlan({ mounts }));
+    const inside = all.slice(all.findIndex(({ call }) => call === "pivot_root"));
+    expect(inside.filter(({ call }) => call === "mount" || call === "openat")).toEqual([]);
+    const targets = inside.filter(({ call }) => call === "move_mount").map(({ args }) => args[3]);
+    expect(new Set(targets)).toEqual(new Set([""]));
+    const flags = inside.filter(({ call }) => call === "openat2").map(({ args }) => args[2]);
+    expect(new Set(flags.map((how) => (how as { readonly words: readonly unknown[] }).words[2]))).toEqual(
+      new Set([RESOLVE.NO_SYMLINKS, RESOLVE.NO_MAGICLINKS]),
+    );
+  });
+
+  test("protects /proc before it attaches a volume, and has its mounts checked afterwards", () => {
+    const mounts = [{ fd: 30, containerPath: "/v", isDirectory: true, source: "/src" }];
+    const whats = planContainer(containerPlan({ mounts })).map(({ what }) => what);
+    const order = [
+      whats.lastIndexOf("make /proc/sys read-only"),
+      whats.lastIndexOf("mask /proc/kcore"),
+      whats.indexOf('error mounting "/src" to "/v"'),
+      whats.indexOf("wait for the check of the mounts"),
+      whats.indexOf("make root file system read-only"),
+    ];
+    expect(order).toEqual(order.toSorted((a, b) => a - b));
+    expect(order[0]).toBeGreaterThan(0);
   });
 
   test("files are closed before the working directory is entered, by which nobody gets out", () => {
-    const chdir = position("chdir", "cwd");
+    const chdir = position("openat2", "cwd");
     const close = position("close_range");
     expect(close).toBeGreaterThan(0);
     expect(close).toBeLessThan(chdir);
@@ -113,7 +136,9 @@ describe("a container's plan", () => {
       source: `/src${fd}`,
     });
     const plan = planContainer(containerPlan({ mounts: [mount("/a/b/c", 31), mount("/a", 32), mount("/a/b", 33)] }));
-    const moved = plan.filter((step) => step.what.startsWith("error mounting")).map((step) => step.args[0]);
+    const moved = plan
+      .filter((step) => step.call === "move_mount" && step.what.startsWith("error mounting"))
+      .map((step) => step.args[0]);
     expect(moved).toEqual([32, 33, 31]);
   });
 
@@ -128,7 +153,7 @@ describe("a container's plan", () => {
     const absolute = planExec({
       ...containerPlan(),
       process: { ...containerPlan().process, argv: ["/x"] },
-      namespaces: [],
+      namespaces: { pid: 12, mnt: 13, cgroup: undefined },
     });
     expect(absolute.slice(-3).map((step) => step.call)).toEqual(["newfstatat", "faccessat2", "execve"]);
     expect(describeFailure(undefined, "", "app")).toBe('exec: "app": executable file not found in $PATH');

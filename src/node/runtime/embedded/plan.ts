@@ -1,44 +1,43 @@
 /**
  * Lists the system calls that turn a forked child into a container's process, in order.
  *
- * Container: join control groups → own mount namespace → overlay → pivot_root → everything else is mounted from the
- * inside, so that no symbolic link of an image can point a mount at the host → give up privileges → execve. Sources of
- * bind mounts were opened by the shim before (`mounts[].fd`), since the host is no longer visible then.
+ *     join cgroups → overlay → pivot_root → /proc, /sys, /dev and their protections → volumes
+ *       → gate: the shim checks the mount table → drop privileges → execve
+ *
+ * Everything is mounted from the inside, so no symlink in an image can point a mount at the host. The shim opens the
+ * sources of bind mounts beforehand (`mounts[].fd`), because the host is not visible after `pivot_root`.
  */
+import { isWithin } from "#lib/base/index.ts";
 import {
   AT_FDCWD,
   CLONE,
   KEYCTL_JOIN_SESSION_KEYRING,
   MNT_DETACH,
   MOUNT_ATTR,
+  MOVE_MOUNT_F_EMPTY_PATH,
   MS,
   O,
   OPEN_TREE_CLONE,
+  RESOLVE,
   RLIMIT,
-  S_IFCHR,
   TIOCSCTTY,
 } from "#lib/linux/index.ts";
 import { becomeProcess, closeFiles, type LastStepsPlan } from "./become-process.ts";
-import type { ContainerHook, ContainerSecurity } from "../types.ts";
-import type { CgroupLayout } from "./cgroup.ts";
+import type { ContainerHook } from "../types.ts";
+import { type KernelMountsPlan, planKernelMounts } from "./kernel-mounts.ts";
+import { attachBindMount, type BindMount, cloneMount, restrictMount, segmentsOf, tryDirectory } from "./mount-steps.ts";
 import type { ResolvedImageMount, RootChanges } from "./records.ts";
 import {
   type Argument,
-  depth,
-  directory,
   enterPidNamespace,
   forkSuccessor,
-  makeDirectory,
-  mountAt,
-  moveMount,
-  newFileSystem,
-  parents,
+  openPath,
+  reportAndWaitAt,
   resetSignals,
   type Step,
   step,
   stringList,
-  tryDirectory,
-  waitAt,
+  writeSetting,
 } from "./steps.ts";
 import { enterUsers, type UserNamespace } from "./user-namespace.ts";
 
@@ -51,27 +50,7 @@ export interface ProcessPlan extends LastStepsPlan {
   readonly filesMax: number;
 }
 
-export interface BindMount {
-  /** `fd` is a detached mount with its attributes set. */
-  readonly fd: Argument;
-  readonly containerPath: string;
-  readonly isDirectory: boolean;
-  /** `source` serves only for messages. */
-  readonly source: string;
-}
-
-export interface DeviceNode {
-  readonly path: string;
-  /** The default is the same path as in the container. */
-  readonly hostPath?: string;
-  readonly mode: number;
-  readonly device: number;
-  readonly readOnly?: boolean;
-  /** The default is root. */
-  readonly owner?: { readonly uid: number; readonly gid: number };
-}
-
-export interface ContainerPlan extends ProcessPlan {
+export interface ContainerPlan extends ProcessPlan, KernelMountsPlan {
   /**
    * `layersDirectory` is the working directory for the overlay's relative paths, which keeps its options within the
    * kernel's 4 KiB.
@@ -81,7 +60,6 @@ export interface ContainerPlan extends ProcessPlan {
   readonly upperDirectory: string;
   readonly workDirectory: string;
   readonly rootDirectory: string;
-  readonly security: ContainerSecurity;
   readonly mounts: readonly BindMount[];
   readonly imageMounts?: readonly ResolvedImageMount[] | undefined;
   readonly rootChanges?: RootChanges | undefined;
@@ -90,19 +68,8 @@ export interface ContainerPlan extends ProcessPlan {
    * is no link on the way.
    */
   readonly workingDirectoryTarget?: string;
-  /** The container may use device nodes that it makes in /dev, as far as its control group allows. */
-  readonly mayMakeDevices?: boolean;
-  /** The container gets a detached devpts instance and the shared /dev/shm. */
-  readonly devptsFd: number;
-  readonly shmFd: number;
-  /** The container gets these devices besides the standard ones. */
-  readonly devices: readonly DeviceNode[];
-  readonly cgroups: CgroupLayout | undefined;
-  /**
-   * `gate` says where the child reports that its mounts are complete and then waits, so that hooks can prepare its
-   * files.
-   */
-  readonly gate?: readonly [ready: number, go: number] | undefined;
+  /** The read end of a pipe. The child waits here when its mounts are complete, until the shim has checked them. */
+  readonly gate: number;
   /** If `users` is absent, the container has the users of the host. */
   readonly users?: ContainerUsers | undefined;
 }
@@ -131,42 +98,69 @@ export interface HookPlan {
 
 export interface ExecPlan extends ProcessPlan {
   readonly users?: UserNamespace | undefined;
-  /** The process enters the namespaces of the running container in this order. */
-  readonly namespaces: readonly { readonly fd: number; readonly kind: "mnt" | "cgroup" }[];
+  /** The namespaces of the running container. */
+  readonly namespaces: { readonly pid: number; readonly mnt: number; readonly cgroup: number | undefined };
 }
 
 const mountOptionsMax = 4095;
 
 export function planContainer(plan: ContainerPlan): readonly Step[] {
+  const { security } = plan;
   const images = (plan.imageMounts ?? []).map((image, index) => openImage(image, `${plan.rootDirectory}-${index}`));
   const onHost = images.flatMap(({ steps }) => steps);
-  const mounts = [...plan.mounts, ...images.map(({ mount }) => mount)];
+  const kernel = planKernelMounts(plan);
+  // A volume below a masked path of /sys would be invisible, as it is with runc. In /proc, the shim rejects it.
+  const isMasked = ({ containerPath }: BindMount) =>
+    isWithin(containerPath, "/sys") && security.maskedPaths.some((path) => isWithin(containerPath, path));
+  const volumes = [...kernel.otherDevices, ...plan.mounts, ...images.map(({ mount }) => mount)]
+    .filter((mount) => !isMasked(mount))
+    .toSorted((a, b) => segmentsOf(a.containerPath).length - segmentsOf(b.containerPath).length);
   return [
-    ...joinGroups(plan),
-    ...(plan.users ? changeUsersAndRoot(plan, plan.users, onHost) : changeRoot(plan, onHost)),
-    ...mountFileSystems(plan),
-    ...makeDevices(plan),
-    ...mounts.toSorted((a, b) => depth(a.containerPath) - depth(b.containerPath)).flatMap(attachBind),
+    ...joinCgroup(plan.cgroupProcs),
+    ...setInheritedAttributes(plan),
+    ...(plan.users ? prepareRootInUserNamespace(plan, plan.users, onHost) : prepareRoot(plan, onHost)),
+    ...kernel.create,
+    ...pivot,
+    ...changeImage(plan),
+    ...kernel.attach,
+    ...volumes.flatMap(attachBindMount),
+    ...kernel.protectVolumes(volumes),
     ...tryDirectory(plan.workingDirectoryTarget ?? plan.process.workingDirectory),
-    ...(plan.gate ? waitForHooks(plan.gate) : []),
-    ...protectPaths(plan),
-    ...becomeProcess(plan, !plan.security.privileged),
+    ...reportAndWaitAt(plan.gate, plan.statusFd, "wait for the check of the mounts"),
+    // Hooks run at the gate, and may write to the root file system.
+    ...(security.readOnlyRootFilesystem ? makeRootReadOnly() : []),
+    ...becomeProcess(plan, !security.privileged),
   ];
 }
 
+/**
+ * The first process has the host's root directory, and is born with the files of all pods. It enters the container's
+ * mount namespace and forks, so that the container only ever sees the second process.
+ */
 export function planExec(plan: ExecPlan): readonly Step[] {
+  const { pid, mnt, cgroup } = plan.namespaces;
   return [
-    ...joinGroups(plan),
+    ...setInheritedAttributes(plan),
+    step("setns", "enter mnt namespace", [mnt, 0]),
+    ...enterPidNamespace(pid),
+    ...forkSuccessor(0, plan.statusFd),
+    ...joinCgroup(plan.cgroupProcs),
     ...(plan.users ? enterUsers(plan.users) : []),
     ...enterSession(plan),
-    ...plan.namespaces.map(({ fd, kind }) => step("setns", `enter ${kind} namespace`, [fd, 0])),
+    ...(cgroup === undefined ? [] : [step("setns", "enter cgroup namespace", [cgroup, 0])]),
     ...becomeProcess(plan, true),
   ];
 }
 
-function waitForHooks([ready, go]: readonly [number, number]): Step[] {
-  return [step("write", "tell that mounts are there", [ready, "1", 1]), ...waitAt(go, "wait for hooks")];
+function makeRootReadOnly(): Step[] {
+  const what = "make root file system read-only";
+  const root = openPath(AT_FDCWD, "/", RESOLVE.NO_SYMLINKS, what);
+  return [root, restrictMount({ resultOf: root }, MOUNT_ATTR.RDONLY, what)];
 }
+
+/** Only for paths of the host. Paths in a container need the steps of mount-steps.ts. */
+const moveMount = (fd: Argument, hostPath: string, what: string): Step =>
+  step("move_mount", what, [fd, "", AT_FDCWD, hostPath, MOVE_MOUNT_F_EMPTY_PATH]);
 
 /** A hook sees the host's mounts, with the container's mounts moved to the path that the hook expects. */
 export function planHook({ statusFd, mountNamespace, host, rootDirectory, stdio, hook }: HookPlan): readonly Step[] {
@@ -198,15 +192,11 @@ export function planVolumeCheck(cgroupProcs: readonly number[], paths: readonly 
 const joinCgroup = (procs: readonly number[]): Step[] =>
   procs.map((fd) => step("write", "join control group", [fd, "0", 1]));
 
-/** Plans the steps that need privileges on the host. */
-function joinGroups(plan: ProcessPlan): Step[] {
-  const score = step("openat", "open oom_score_adj", [AT_FDCWD, "/proc/self/oom_score_adj", O.WRONLY | O.CLOEXEC, 0]);
-  const scoreText = String(plan.oomScoreAdj);
+/** These steps need the host's privileges and the host's /proc. Their effects survive a fork. */
+function setInheritedAttributes(plan: ProcessPlan): Step[] {
   return [
-    ...joinCgroup(plan.cgroupProcs),
-    score,
     // Lowering it below what the parent has needs a privilege that a nested host may lack.
-    step("write", "set oom_score_adj", [{ resultOf: score }, scoreText, scoreText.length], ["EACCES", "EPERM"]),
+    ...writeSetting("/proc/self/oom_score_adj", String(plan.oomScoreAdj), "set oom_score_adj", ["EACCES", "EPERM"]),
     ...limit(RLIMIT.NOFILE, plan.filesMax, plan.filesMax),
     // No core files, unless the container asks for them with `ulimit -c`.
     ...limit(RLIMIT.CORE, 0, -1),
@@ -239,15 +229,17 @@ function limit(resource: number, soft: number, hard: number): Step[] {
  */
 function openImage(image: ResolvedImageMount, directory: string): { steps: Step[]; mount: BindMount } {
   const options = overlayOptions([...image.layers, directory]);
-  const copy = step("open_tree", "open image volume", [AT_FDCWD, directory + image.path, OPEN_TREE_CLONE | O.CLOEXEC]);
+  const source = openPath(AT_FDCWD, directory + image.path, RESOLVE.NO_SYMLINKS, "open image volume");
+  const copy = cloneMount({ resultOf: source }, "open image volume");
   const flags = MS.RDONLY | MS.NODEV | MS.NOSUID;
   return {
     steps: [
-      makeDirectory(directory),
+      step("mkdirat", `mkdir ${directory}`, [AT_FDCWD, directory, 0o755], ["EEXIST"]),
       step("mount", "mount image volume", ["overlay", directory, "overlay", flags, options]),
-      copy,
+      source,
+      ...copy.steps,
     ],
-    mount: { ...image, fd: { resultOf: copy }, source: "image volume" },
+    mount: { ...image, fd: copy.fd, source: "image volume" },
   };
 }
 
@@ -258,33 +250,29 @@ function overlayOptions(layers: readonly string[], ...others: readonly string[])
   return options;
 }
 
-/** `onHost` has the steps that run in the directory of the layers, while the host is still visible. */
-function changeRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
+/**
+ * Mounts the root file system and makes it the working directory.
+ *
+ * @param onHost steps that run in the directory of the layers, while the host is still visible
+ */
+function prepareRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
   return [
     ...enterSession(plan),
     ...(plan.cgroups ? [step("unshare", "unshare cgroup namespace", [CLONE.NEWCGROUP])] : []),
     ...mountRoot(plan),
     ...onHost,
     step("chdir", `chdir ${plan.rootDirectory}`, [plan.rootDirectory]),
-    ...pivot,
-    ...changeImage(plan),
-    ...mountAt("/proc", "proc", restricted),
-    ...mountAt("/sys", "sysfs", restricted | readOnlyUnlessPrivileged(plan)),
   ];
 }
 
 /**
- * The first process mounts the root file system, which only root of the host may do. Then it enters the user namespace and
- * forks: the second process has namespaces that belong to the users of the container. The kernel lets it mount /proc
- * and /sys only while it still sees those of the host.
+ * Like `prepareRoot`. The first process mounts the root file system, which only the host's root may do. Then it enters
+ * the user namespace and forks, so that the namespaces of the second process belong to the container's users.
  */
-function changeUsersAndRoot(plan: ContainerPlan, users: ContainerUsers, onHost: readonly Step[]): Step[] {
+function prepareRootInUserNamespace(plan: ContainerPlan, users: ContainerUsers, onHost: readonly Step[]): Step[] {
   const { layersDirectory, rootDirectory } = plan;
   const root = step("open_tree", "open root file system", [AT_FDCWD, rootDirectory, OPEN_TREE_CLONE | O.CLOEXEC]);
   const flags = users.cloneFlags | (plan.cgroups ? CLONE.NEWCGROUP : 0);
-  const proc = newFileSystem("proc", MOUNT_ATTR.NOSUID | MOUNT_ATTR.NODEV | MOUNT_ATTR.NOEXEC);
-  const readOnly = plan.security.privileged ? 0 : MOUNT_ATTR.RDONLY;
-  const sys = newFileSystem("sysfs", MOUNT_ATTR.NOSUID | MOUNT_ATTR.NODEV | MOUNT_ATTR.NOEXEC | readOnly);
   return [
     ...mountRoot(plan, moveMount(users.layers, layersDirectory, "mount the layers for the users of the container")),
     ...onHost,
@@ -293,16 +281,9 @@ function changeUsersAndRoot(plan: ContainerPlan, users: ContainerUsers, onHost: 
     ...enterPidNamespace(users.pidNamespace),
     ...forkSuccessor(flags, plan.statusFd, users.pidFile),
     ...enterSession(plan),
-    ...proc.steps,
-    ...sys.steps,
+    // The container's users cannot reach the runtime's directory, and every host has /proc.
     moveMount({ resultOf: root }, "/proc", "mount root file system"),
     step("chdir", "chdir to the root file system", ["/proc"]),
-    ...pivot,
-    ...changeImage(plan),
-    ...directory("/proc"),
-    moveMount({ resultOf: proc.mount }, "/proc", "mount proc on /proc"),
-    ...directory("/sys"),
-    moveMount({ resultOf: sys.mount }, "/sys", "mount sysfs on /sys"),
   ];
 }
 
@@ -338,161 +319,4 @@ function mountRoot(plan: ContainerPlan, ...before: readonly Step[]): Step[] {
     step("chdir", `chdir ${plan.layersDirectory}`, [plan.layersDirectory]),
     step("mount", "mount root file system", ["overlay", plan.rootDirectory, "overlay", flags, overlay]),
   ];
-}
-
-const restricted = MS.NOSUID | MS.NODEV | MS.NOEXEC;
-const readOnlyUnlessPrivileged = (plan: ContainerPlan) => (plan.security.privileged ? 0 : MS.RDONLY);
-
-function mountFileSystems(plan: ContainerPlan): Step[] {
-  return [
-    ...mountAt("/dev", "tmpfs", MS.NOSUID | MS.STRICTATIME, "mode=755,size=65536k"),
-    ...directory("/dev/pts"),
-    moveMount(plan.devptsFd, "/dev/pts", "mount devpts on /dev/pts"),
-    ...mountAt("/dev/mqueue", "mqueue", restricted),
-    ...directory("/dev/shm"),
-    moveMount(plan.shmFd, "/dev/shm", "mount /dev/shm"),
-    ...mountCgroups(plan.cgroups, restricted | readOnlyUnlessPrivileged(plan)),
-  ];
-}
-
-/** Shows the container its own limits. Language runtimes size their heaps and thread pools by them. */
-function mountCgroups(layout: CgroupLayout | undefined, flags: number): Step[] {
-  if (!layout) return [];
-  if (layout.version === 2) return [step("mount", "mount cgroup", ["cgroup", "/sys/fs/cgroup", "cgroup2", flags, 0])];
-  const hierarchies = new Map<string, string[]>();
-  for (const [controller, mountPoint] of Object.entries(layout.mounts)) {
-    hierarchies.set(mountPoint, [...(hierarchies.get(mountPoint) ?? []), controller]);
-  }
-  const target = "/sys/fs/cgroup";
-  return [
-    step("mount", "mount cgroup", ["tmpfs", target, "tmpfs", MS.NOSUID | MS.NODEV | MS.NOEXEC, "mode=755"]),
-    ...[...hierarchies.values()].flatMap((controllers) =>
-      mountAt(`${target}/${controllers.join(",")}`, "cgroup", flags, controllers.join(",")),
-    ),
-    // Without cpuset, Java ignores all limits. EBUSY means that it shares a hierarchy with other controllers.
-    ...(layout.hasCpuset ? mountAt(`${target}/cpuset`, "cgroup", flags, "cpuset") : []).map((each) => ({
-      ...each,
-      tolerate: ["EEXIST", "EBUSY"] as const,
-    })),
-    // Programs look for a controller under its own name, also where several share a hierarchy.
-    ...[...hierarchies.values()]
-      .filter((controllers) => controllers.length > 1)
-      .flatMap((all) =>
-        all.map((name) => step("symlinkat", `link ${name}`, [all.join(","), AT_FDCWD, `${target}/${name}`])),
-      ),
-    step("mount", "protect cgroup", ["none", target, 0, MS.REMOUNT | MS.BIND | flags, 0]),
-  ];
-}
-
-const standardDevices: readonly DeviceNode[] = [
-  { path: "/dev/null", mode: 0o666, device: (1 << 8) | 3 },
-  { path: "/dev/zero", mode: 0o666, device: (1 << 8) | 5 },
-  { path: "/dev/full", mode: 0o666, device: (1 << 8) | 7 },
-  { path: "/dev/random", mode: 0o666, device: (1 << 8) | 8 },
-  { path: "/dev/urandom", mode: 0o666, device: (1 << 8) | 9 },
-  { path: "/dev/tty", mode: 0o666, device: (5 << 8) | 0 },
-].map((node) => ({ ...node, mode: node.mode | S_IFCHR }));
-
-/** Returns all devices that a container without privileges may open. */
-export const permittedDevices = (given: readonly DeviceNode[]): readonly DeviceNode[] => [...standardDevices, ...given];
-
-const deviceLinks = [
-  ["pts/ptmx", "/dev/ptmx"],
-  ["/proc/self/fd", "/dev/fd"],
-  ["/proc/self/fd/0", "/dev/stdin"],
-  ["/proc/self/fd/1", "/dev/stdout"],
-  ["/proc/self/fd/2", "/dev/stderr"],
-] as const;
-
-function makeDevices(plan: ContainerPlan): Step[] {
-  // Only root of the host can make device nodes. With users of its own, a container has mounts of the host's nodes.
-  const given = plan.users ? [] : permittedDevices(plan.devices);
-  // All other mounts have `nodev`. A device with a path outside of /dev is made in /dev, and mounted at its path.
-  const devices = given.map((each, index) =>
-    each.path.startsWith("/dev/") ? each : { ...each, path: `/dev/.given/${index}` },
-  );
-  return [
-    step("umask", "umask", [0]),
-    ...devices.flatMap(({ path, mode, device, owner }) => [
-      ...parents(path),
-      step("mknodat", `create ${path}`, [AT_FDCWD, path, mode, device], ["EEXIST"]),
-      ...(owner ? [step("fchownat", `give ${path} away`, [AT_FDCWD, path, owner.uid, owner.gid, 0])] : []),
-    ]),
-    step("umask", "umask", [0o022]),
-    ...given.flatMap(({ path }, index) => (path === devices[index]!.path ? [] : bindFile(devices[index]!.path, path))),
-    ...(plan.security.privileged || plan.mayMakeDevices ? [] : confineDevices(devices)),
-    ...deviceLinks.map(([target, path]) => step("symlinkat", `create ${path}`, [target, AT_FDCWD, path])),
-    ...(plan.terminal
-      ? [
-          step("mknodat", "create /dev/console", [AT_FDCWD, "/dev/console", 0o100600, 0], ["EEXIST"]),
-          step("mount", "mount /dev/console", ["/dev/pts/0", "/dev/console", 0, MS.BIND, 0]),
-        ]
-      : []),
-  ];
-}
-
-const bindFile = (source: string, path: string): Step[] => [
-  ...parents(path),
-  createFile(path, `create ${path}`),
-  step("mount", `mount ${path}`, [source, path, 0, MS.BIND, 0]),
-];
-
-/**
- * Each permitted device node becomes a mount of its own, and /dev gets `nodev`: device nodes that the container creates
- * there or on its other mounts cannot be opened.
- */
-function confineDevices(given: readonly DeviceNode[]): Step[] {
-  const flags = MS.REMOUNT | MS.BIND | MS.NOSUID | MS.NODEV | MS.NOEXEC;
-  return [
-    ...given.map(({ path }) => step("mount", `mount ${path}`, [path, path, 0, MS.BIND, 0])),
-    step("mount", "confine /dev", ["none", "/dev", 0, flags, 0]),
-  ];
-}
-
-function attachBind(mount: BindMount): Step[] {
-  const { containerPath } = mount;
-  const what = `error mounting "${mount.source}" to "${containerPath}"`;
-  return [
-    ...(mount.isDirectory ? directory(containerPath) : [...parents(containerPath), createFile(containerPath, what)]),
-    moveMount(mount.fd, containerPath, what),
-  ];
-}
-
-/**
- * Opens (to read: an open writer would keep a mount from turning read-only) instead of mknod: it goes through a
- * dangling link, such as an image's /etc/resolv.conf may be.
- */
-function createFile(path: string, what: string): Step {
-  // An existing file need not be openable. If it is unusable, the mount that follows fails.
-  return step(
-    "openat",
-    what,
-    [AT_FDCWD, path, O.CREAT | O.NOCTTY | O.NONBLOCK | O.CLOEXEC, 0o644],
-    ["EISDIR", "EROFS", "EACCES", "ETXTBSY", "ENODEV"],
-  );
-}
-
-function protectPaths(plan: ContainerPlan): Step[] {
-  const { security } = plan;
-  const steps: Step[] = [];
-  for (const path of security.readonlyPaths) {
-    // procfs and sysfs keep these flags; a remount that left them out would clear them.
-    const flags = MS.NOSUID | MS.NODEV | MS.NOEXEC;
-    steps.push(
-      step("mount", `protect ${path}`, [path, path, 0, MS.BIND | MS.REC, 0], ["ENOENT"], 1),
-      step("mount", `protect ${path}`, ["none", path, 0, MS.BIND | MS.REMOUNT | MS.RDONLY | flags, 0]),
-    );
-  }
-  for (const path of security.maskedPaths) {
-    // A file is covered by the null device, a directory by an empty file system: ENOTDIR tells which it is.
-    steps.push(
-      step("mount", `mask ${path}`, ["/dev/null", path, 0, MS.BIND, 0], ["ENOENT", "ENOTDIR"]),
-      step("mount", `mask ${path}`, ["tmpfs", path, "tmpfs", MS.RDONLY, "size=0k"], ["ENOENT", "ENOTDIR"]),
-    );
-  }
-  if (security.readOnlyRootFilesystem) {
-    const flags = MS.REMOUNT | MS.BIND | MS.RDONLY | (security.privileged ? 0 : MS.NODEV);
-    steps.push(step("mount", "make root file system read-only", ["none", "/", 0, flags, 0]));
-  }
-  return steps;
 }

@@ -4,11 +4,7 @@ import {
   CLONE,
   CLOSE_RANGE_CLOEXEC,
   type ErrnoName,
-  FSCONFIG_CMD_CREATE,
-  FSMOUNT_CLOEXEC,
-  FSOPEN_CLOEXEC,
-  MOVE_MOUNT_F_EMPTY_PATH,
-  MOVE_MOUNT_T_SYMLINKS,
+  O,
   SIG_SETMASK,
   SIGCHLD,
   signals,
@@ -52,50 +48,43 @@ export function stringList(texts: readonly string[]): Argument {
   return { words: [...texts, 0] };
 }
 
-export function mountAt(target: string, type: string, flags: number, data?: string): Step[] {
-  return [...directory(target), step("mount", `mount ${type} on ${target}`, [type, target, type, flags, data ?? 0])];
+/** Runs `first`, and then the steps of `then` unless `first` failed with one of `errors`. */
+export function unlessError(
+  first: Step,
+  errors: readonly ErrnoName[],
+  then: (result: Argument) => readonly Step[],
+): Step[] {
+  const test = { ...first, tolerate: errors, skip: 0 };
+  const rest = then({ resultOf: test });
+  test.skip = rest.length;
+  return [test, ...rest];
 }
 
-/** Makes a detached file system. `mount` is the step whose result is its descriptor. */
-export function newFileSystem(
-  type: string,
-  attributes: number,
-): { readonly steps: readonly Step[]; readonly mount: Step } {
-  const context = step("fsopen", `fsopen ${type}`, [type, FSOPEN_CLOEXEC]);
-  const create = step("fsconfig", `create ${type}`, [{ resultOf: context }, FSCONFIG_CMD_CREATE, 0, 0, 0]);
-  const mount = step("fsmount", `mount ${type}`, [{ resultOf: context }, FSMOUNT_CLOEXEC, attributes]);
-  return { steps: [context, create, mount], mount };
+/** Skips the next `count` steps, by way of a call that always fails. */
+export const jump = (count: number): Step => step("faccessat", "jump", [AT_FDCWD, "", 0], ["ENOENT"], count);
+
+/**
+ * Opens a path as a reference (`O_PATH`). With a trailing slash, the path must be a directory.
+ *
+ * @param resolve a combination of `RESOLVE` flags
+ */
+export function openPath(parent: Argument, path: string, resolve: number, what: string): Step {
+  return step("openat2", what, [parent, path, { words: [O.PATH | O.CLOEXEC, 0, resolve] }, 24]);
 }
 
-export function moveMount(fd: Argument, target: string, what: string): Step {
-  return step("move_mount", what, [fd, "", AT_FDCWD, target, MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_SYMLINKS]);
-}
+export const close = (fd: Argument): Step => step("close", "close", [fd]);
 
-export function directory(path: string): Step[] {
-  return path === "/" ? [] : [...parents(path), makeDirectory(path)];
-}
-
-/** The directory may exist on a read-only mount. A missing one makes its use fail later. */
-export function tryDirectory(path: string): Step[] {
-  const tolerate = ["EEXIST", "EROFS", "ENOTDIR", "EACCES", "EPERM", "ENOENT"] as const;
-  return directory(path).map((made) => ({ ...made, tolerate }));
-}
-
-export function parents(path: string): Step[] {
-  const parts = path.split("/").filter(Boolean).slice(0, -1);
-  return parts.map((_, index) => makeDirectory(`/${parts.slice(0, index + 1).join("/")}`));
-}
-
-export function makeDirectory(path: string): Step {
-  return step("mkdirat", `mkdir ${path}`, [AT_FDCWD, path, 0o755], ["EEXIST", "EROFS"]);
-}
-
-export function depth(path: string): number {
-  return path.split("/").filter(Boolean).length;
+/** Writes a value to a file of the kernel, such as a sysctl. */
+export function writeSetting(path: string, value: string, what: string, tolerate?: readonly ErrnoName[]): Step[] {
+  const open = step("openat", what, [AT_FDCWD, path, O.WRONLY | O.CLOEXEC, 0]);
+  const fd = { resultOf: open };
+  return [open, step("write", what, [fd, value, Buffer.byteLength(value)], tolerate), close(fd)];
 }
 
 /** In a report to the shim, this mark in place of a step's index says that the second word is a pid. */
 export const pidMark = -1;
+/** This mark says that the process has reached its gate. */
+export const gateMark = -2;
 
 export interface ForkOptions {
   readonly flags: number;
@@ -146,6 +135,12 @@ export const goAhead = "/";
 export function waitAt(gate: number, what: string): Step[] {
   const answer = new Uint8Array(2);
   return [step("read", what, [gate, answer, 1]), step("faccessat", what, [AT_FDCWD, answer, 0])];
+}
+
+/** Reports to the shim that the process has reached `gate`, and waits there. */
+export function reportAndWaitAt(gate: number, statusFd: number, what: string): Step[] {
+  const report = new Uint8Array(BigInt64Array.of(BigInt(gateMark), 0n).buffer);
+  return [step("write", what, [statusFd, report, report.byteLength]), ...waitAt(gate, what)];
 }
 
 /** Leaves the standard streams and `kept` open. */

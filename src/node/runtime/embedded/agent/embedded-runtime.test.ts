@@ -390,7 +390,7 @@ describe("a sandbox with users of its own", () => {
     const { containerId: other } = await run({ command: ["sleep", "1001"], name: "other" }, id);
     const { containerId } = await run({ command: ["sleep", "1002"] }, id);
     const text = await execText(runtime, containerId, "ps -o pid,user,args; kill -9 2");
-    expect(text).toMatch(/^ +1 root +\/pause\n +2 root +sleep 1001\n +3 root +sleep 1002$/m);
+    expect(text).toMatch(/^ +1 65535 +\/pause\n +2 root +sleep 1001\n +3 root +sleep 1002$/m);
     expect((await untilExited(runtime, other)).exitCode).toBe(137);
   });
 });

@@ -42,7 +42,7 @@ import { protectBinary } from "./agent-binary.ts";
 import { detectCgroups } from "../cgroup.ts";
 import { bootTimeMs } from "../shim/fence.ts";
 import { readJson, StateFiles, writeJson } from "../files.ts";
-import { layersOf, resolveImageMount, volumeMountsOf } from "./image-mounts.ts";
+import { checkKernelMountPoints, layersOf, resolveImageMount, volumeMountsOf } from "./image-mounts.ts";
 import { checkDirectory, checkHost, readHostFacts } from "./preflight.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
 import { readSeccompProfile } from "../../seccomp-profile.ts";
@@ -288,6 +288,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       if (existing) return existing.record.id;
       if (!sandbox.live) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
       const image = this.#image(config.image);
+      checkKernelMountPoints(host, image);
       const id = this.#newId();
       const own = containerPath(host, id);
       const mounted = [...config.mounts, ...(config.imageMounts ?? [])].map((mount) => mount.containerPath);

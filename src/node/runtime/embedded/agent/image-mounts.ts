@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { LayeredRoot } from "../../images/layered-root.ts";
 import type { FoundImage } from "../../images/service.ts";
 import { type ImageMount, type Mount, RuntimeError } from "../../types.ts";
+import { kernelMountPoints } from "../kernel-mounts.ts";
 import { layersPath, type Paths, type ResolvedImageMount } from "../records.ts";
 
 /**
@@ -12,6 +13,15 @@ export const layersOf = (image: FoundImage): readonly string[] => [...new Set(im
 
 const layeredRootOf = (paths: Paths, layers: readonly string[]) =>
   new LayeredRoot(layers.map((layer) => join(layersPath(paths), layer)));
+
+/** Throws `CreateFailed` if the image has a symlink or a file where the runtime mounts /proc, /sys or /dev. */
+export function checkKernelMountPoints(paths: Paths, image: FoundImage): void {
+  const root = layeredRootOf(paths, layersOf(image));
+  const path = kernelMountPoints.find((each) => root.find(each)?.stats.isDirectory() === false);
+  if (path === undefined) return;
+  const message = `${path} in the image must be a directory, not a symlink or a file. Rebuild the image without it`;
+  throw new RuntimeError("CreateFailed", message);
+}
 
 /**
  * Returns a mount for each `VOLUME` of the image, from a folder below `directory`. Programs such as dockerd count on a file system
@@ -23,7 +33,7 @@ export function volumeMountsOf(
   { mounted, directory }: { mounted: readonly string[]; directory: string },
 ): readonly Mount[] {
   const root = layeredRootOf(paths, layersOf(image));
-  const taken = ["/proc", "/sys", "/dev", ...mounted.map((path) => root.resolve(path))];
+  const taken = [...kernelMountPoints, ...mounted.map((path) => root.resolve(path))];
   const volumes = new Set((image.process.volumes ?? []).slice(0, volumesMax).map((path) => root.resolve(path)));
   return [...volumes]
     .filter((path) => path !== "/" && !taken.some((each) => `${path}/`.startsWith(`${each}/`)))

@@ -262,7 +262,7 @@ describe("one pod does not disturb another", () => {
     const mounts = [{ hostPath, containerPath: "/dev", readOnly: false, propagation: "private" as const }];
     const { containerId } = await run({ command: ["sleep", "1000"], mounts, security: { maskedPaths: [] } });
     const error = await rejection(runtime.exec(containerId, { command: ["true"], tty: true, stdin: false }));
-    expect(error.message).toContain("ENOTDIR");
+    expect(error.message).toContain("/dev/pts in the container is not devpts");
   });
 
   check("a process that a closed session has left behind keeps no file of the shim open", async ({ runtime, run }) => {

@@ -2,7 +2,7 @@
 import { constants, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type DeviceMapping, RuntimeError } from "../../types.ts";
-import type { DeviceNode } from "../plan.ts";
+import type { DeviceNode } from "../kernel-mounts.ts";
 
 /** Returns all devices of the host, for privileged containers. */
 export function hostDevices(): readonly DeviceNode[] {

@@ -4,26 +4,16 @@
  */
 import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { cloneMountTree, kill, pipe } from "#lib/linux/io.ts";
+import { cloneMountTree, kill } from "#lib/linux/io.ts";
 import { MS, signals } from "#lib/linux/index.ts";
 import { type ContainerHook, RuntimeError } from "../../types.ts";
 import { writeJson } from "../files.ts";
 import { planHook } from "../plan.ts";
-import { goAhead } from "../steps.ts";
 import type { Pause } from "./pause.ts";
-import { type ChildTable, closeAll, openPipes } from "./shim-process.ts";
+import { type ChildTable, openPipes } from "./shim-process.ts";
 
 const ociVersion = "1.2.0";
 const timeoutMsMax = 60_000;
-
-/** The container's process and the shim wait for each other by two pipes. */
-export interface HookGate {
-  /** The child writes to the first descriptor when its mounts are complete, and goes on when the second is readable. */
-  readonly child: readonly [ready: number, go: number];
-  /** Call `run` once, right after the fork. If a hook fails, it ends the child and rejects with StartFailed. */
-  readonly run: (pid: number) => Promise<void>;
-  close(): void;
-}
 
 export interface HookOptions {
   readonly children: ChildTable;
@@ -34,34 +24,11 @@ export interface HookOptions {
   readonly hooks: readonly ContainerHook[];
 }
 
-export function openHookGate(options: HookOptions): HookGate {
-  const [readyRead, readyWrite] = pipe();
-  const [goRead, goWrite] = pipe();
-  const open = [readyWrite, goRead, readyRead, goWrite];
-
-  async function runAll(pid: number): Promise<void> {
-    const { value } = await Bun.file(readyRead).stream().getReader().read();
-    // The child has ended and reports the reason itself.
-    if (!value) return;
-    writeJson(join(options.directory, "config.json"), { ociVersion, root: { path: "root" } });
-    for (const hook of options.hooks) await runHook(hook, pid, options);
-    writeSync(goWrite, goAhead);
-  }
-
-  return {
-    child: [readyWrite, goRead],
-    async run(pid) {
-      // The child has its own copies of these descriptors.
-      closeAll(open.splice(0, 2));
-      try {
-        await runAll(pid);
-      } catch (error) {
-        kill(pid, signals.SIGKILL);
-        throw error;
-      }
-    },
-    close: () => closeAll(open.splice(0)),
-  };
+/** Runs the hooks in order for the waiting process `pid`. Rejects with `StartFailed` at the first that fails. */
+export async function runHooks(pid: number, options: HookOptions): Promise<void> {
+  if (options.hooks.length === 0) return;
+  writeJson(join(options.directory, "config.json"), { ociVersion, root: { path: "root" } });
+  for (const hook of options.hooks) await runHook(hook, pid, options);
 }
 
 async function runHook(hook: ContainerHook, pid: number, options: HookOptions): Promise<void> {

@@ -19,7 +19,7 @@ import {
   record as layout,
 } from "../monitor-plan.ts";
 import { containerPath, type ContainerRecord, monitorRecordPath, type Paths } from "../records.ts";
-import { enterPidNamespace, type Step } from "../steps.ts";
+import { enterPidNamespace, goAhead, type Step } from "../steps.ts";
 import { readJson, writeJson } from "../files.ts";
 import type { Pause } from "./pause.ts";
 import { endOfPipe } from "./pump.ts";
@@ -37,10 +37,10 @@ export interface MonitorStart {
   readonly cloneFlags: number;
   readonly pidNamespace: number | undefined;
   /** Returns what the child does, and the descriptors that it needs for that. */
-  readonly steps: (statusFd: number, pidFile: number) => readonly Step[];
+  readonly steps: (files: Readonly<Record<"statusFd" | "pidFile" | "gate", number>>) => readonly Step[];
   readonly files: readonly (number | undefined)[];
-  /** Runs beside the steps, with the pid of the container's process. When it rejects, so does the start. */
-  readonly prepare: ((pid: number) => Promise<void>) | undefined;
+  /** Runs while the container's process waits at its gate. If it rejects, so does the start, and the process exits. */
+  readonly atGate: (pid: number) => Promise<void>;
 }
 
 type OwnFiles = Readonly<Record<"record" | "lifeline" | "release", number>>;
@@ -125,22 +125,30 @@ async function run(start: MonitorStart, own: OwnFiles, lifelineEnd: number): Pro
   const files = { ...own, ...streams, lifelineEnd, fence: pause.fence, sandbox: pause.lifeline };
   const hasSuccessor = pause.users !== undefined;
   const plan = { program, directory: containerPath(paths, container.id), files, cloneFlags, hasSuccessor };
-  const steps = (statusFd: number) => [
-    // A successor joins the namespace by itself, after it has entered that of the users.
-    ...enterPidNamespace(hasSuccessor ? undefined : pidNamespace),
-    ...planMonitor({ ...plan, statusFd }),
-    ...start.steps(statusFd, own.record),
-  ];
+  using stack = new DisposableStack();
   let spawned;
+  let opener;
   try {
-    const used = [program, pidNamespace, ...Object.values(files), ...start.files];
+    const ends = stack.adopt(pipe(), closeAll);
+    const [gate] = ends;
+    opener = ends[1];
+    const steps = (statusFd: number) => [
+      // A successor joins the namespace by itself, after it has entered that of the users.
+      ...enterPidNamespace(hasSuccessor ? undefined : pidNamespace),
+      ...planMonitor({ ...plan, statusFd }),
+      ...start.steps({ statusFd, pidFile: own.record, gate }),
+    ];
+    const used = [program, pidNamespace, gate, ...Object.values(files), ...start.files];
     spawned = spawnProgram(pause.inside({ cloneFlags: 0, files: used, steps }));
   } finally {
     closeSync(lifelineEnd);
   }
   writeJson(monitorRecordPath(paths, container.id), identifyProcess(spawned.pid) ?? {});
   const pid = await spawned.reportedPid;
-  if (pid !== undefined) await start.prepare?.(pid);
+  if (pid !== undefined && (await spawned.reachedGate)) {
+    await start.atGate(pid);
+    writeSync(opener, goAhead);
+  }
   const failure = await spawned.started;
   if (failure) throw startFailure(failure, container.process.argv[0] ?? "");
   if (pid === undefined) throw new Error("the process was killed before it started");

@@ -1,6 +1,16 @@
 /** The pause process of a sandbox, as the shim sees it: its namespaces, its fence and its end. */
 import { openSync, writeFileSync, writeSync } from "node:fs";
-import { copyFiles, identifyProcess, openProcess, pipe, type ProcessIdentity, signalProcess } from "#lib/linux/io.ts";
+import { MOUNT_ATTR } from "#lib/linux/index.ts";
+import {
+  architecture,
+  copyFiles,
+  createFileSystem,
+  identifyProcess,
+  openProcess,
+  pipe,
+  type ProcessIdentity,
+  signalProcess,
+} from "#lib/linux/io.ts";
 import { RuntimeError } from "../../types.ts";
 import { enterSandbox, pauseCloneFlags, pauseFiles, planPause, sharesProcesses } from "../pause-plan.ts";
 import { type Paths, pauseRecordPath, sandboxPath, type SandboxRecord } from "../records.ts";
@@ -38,10 +48,12 @@ export class Pause {
       const [lifeline, lifelineEnd] = open(pipe());
       const [fence] = open([createFence()] as const);
       const files = { lifeline, lifelineEnd, fence };
+      const [emptyRoot] = sharesProcesses(config) ? open([createEmptyRoot()]) : [];
+      const plan = { config, program, directory: sandboxPath(paths, id), gate, files, emptyRoot };
       const { pid, started } = spawnProgram({
         cloneFlags: pauseCloneFlags(config),
-        files: [program, gate, ...Object.values(files)],
-        steps: () => planPause({ config, program, directory: sandboxPath(paths, id), gate, files }),
+        files: [program, gate, emptyRoot, ...Object.values(files)],
+        steps: () => planPause({ ...plan, architecture: architecture() }),
       });
       if (hostId !== undefined)
         for (const ids of ["uid", "gid"]) writeFileSync(`/proc/${pid}/${ids}_map`, idMap(hostId));
@@ -104,3 +116,5 @@ export class Pause {
     closeAll([this.handle, this.lifeline, this.fence, this.pidNamespace, this.users?.namespace]);
   }
 }
+
+const createEmptyRoot = (): number => createFileSystem("tmpfs", { mode: "555" }, MOUNT_ATTR.RDONLY);

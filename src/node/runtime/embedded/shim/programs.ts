@@ -20,8 +20,9 @@ export function createPrograms(paths: Paths): OpenProgram {
 function install(path: string, program: Uint8Array): number {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   writeFileSync(`${path}.tmp`, program);
-  // Whatever the umask is: in a user namespace, an ordinary user executes it.
-  chmodSync(`${path}.tmp`, 0o555);
+  // An ordinary user may execute the program. Because that user cannot read it, the kernel makes the process
+  // non-dumpable, and a container that runs as the same user cannot trace it.
+  chmodSync(`${path}.tmp`, 0o111);
   renameSync(`${path}.tmp`, path);
   // Through a read-only mount, a container cannot change the program of other pods by way of `/proc/1/exe`.
   return cloneMountTree(path, { set: MOUNT_ATTR.RDONLY, clear: MOUNT_ATTR.NOEXEC, propagation: MS.PRIVATE });

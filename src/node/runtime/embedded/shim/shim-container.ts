@@ -1,5 +1,5 @@
 /** One container in the shim: from plan to exit record. */
-import { chownSync, closeSync, constants, existsSync, fstatSync, openSync, readFileSync } from "node:fs";
+import { chownSync, closeSync, constants, existsSync, fstatSync, openSync, readFileSync, statfsSync } from "node:fs";
 import { join, relative } from "node:path";
 import { type Capability, parseCapabilityMask } from "../capabilities.ts";
 import {
@@ -12,11 +12,14 @@ import {
   resizeTerminal,
   architecture,
 } from "#lib/linux/io.ts";
-import { CLONE, MOUNT_ATTR, MS, signals } from "#lib/linux/index.ts";
+import { CLONE, MOUNT_ATTR, MS, O, parseMountInfo, signals } from "#lib/linux/index.ts";
 import { LayeredRoot } from "../../images/layered-root.ts";
 import type { ContainerExit } from "../monitor-plan.ts";
 import { mountPoints } from "../mount-points.ts";
-import { type HookGate, openHookGate } from "./hooks.ts";
+import { type DeviceNode, permittedDevices } from "../kernel-mounts.ts";
+import type { BindMount } from "../mount-steps.ts";
+import { findMountViolation } from "../mount-table.ts";
+import { runHooks } from "./hooks.ts";
 import { type Mount, RuntimeError } from "../../types.ts";
 import {
   cgroupDirectories,
@@ -40,13 +43,9 @@ import type { Pause } from "./pause.ts";
 import type { OpenProgram } from "./programs.ts";
 import { spawnProgram } from "./spawn.ts";
 import { forward, serveSession } from "./session.ts";
-import { enterPidNamespace, forkSuccessor } from "../steps.ts";
 import {
-  type BindMount,
   type ContainerPlan,
   type ContainerUsers,
-  type DeviceNode,
-  permittedDevices,
   planContainer,
   planExec,
   planVolumeCheck,
@@ -199,7 +198,6 @@ export class ShimContainer {
     }
     const opened: number[] = [];
     let stdio: Stdio | undefined;
-    let gate: HookGate | undefined;
     try {
       const pidNamespace = pause.pidNamespace ?? this.#openTarget(opened);
       const given = (config.devices ?? []).map((each) => givenDevice(each, process.user));
@@ -214,11 +212,10 @@ export class ShimContainer {
       opened.push(devptsFd);
       const uid = hostId + process.user.uid;
       stdio = config.tty ? openTerminalStdio(devptsFd, uid) : openPipes({ stdin: config.stdin, uid });
-      gate = this.#openGate();
       const devices = config.security.privileged ? [...hostDevices(), ...given] : given;
       const { users, ...files } = this.#containerPlan(opened, { pidNamespace, devices, isConfined });
       const mayMakeDevices = isConfined && tun.length > 0;
-      const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, mayMakeDevices, gate: gate?.child };
+      const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, mayMakeDevices };
       const monitor = await Monitor.start({
         paths: this.#context.config,
         container: this.record,
@@ -227,9 +224,9 @@ export class ShimContainer {
         streams: stdio,
         program: this.#context.openProgram("monitor"),
         cloneFlags: users ? CLONE.NEWNS : this.#ownNamespaces(),
-        steps: (statusFd, pidFile) => planContainer({ ...plan, statusFd, users: users && { ...users, pidFile } }),
-        files: [...opened, ...stdio.child, ...(gate?.child ?? [])],
-        prepare: gate?.run,
+        steps: ({ pidFile, ...fds }) => planContainer({ ...plan, ...fds, users: users && { ...users, pidFile } }),
+        files: [...opened, ...stdio.child],
+        atGate: (pid) => this.#checkMountsAndRunHooks(pid),
       });
       closeStdio(stdio, "child");
       return monitor;
@@ -237,7 +234,6 @@ export class ShimContainer {
       if (stdio) closeStdio(stdio, "all");
       throw error;
     } finally {
-      gate?.close();
       closeAll(opened);
     }
   }
@@ -264,11 +260,19 @@ export class ShimContainer {
     return opened.at(-1);
   }
 
-  #openGate(): HookGate | undefined {
+  /** Hooks run in a private copy of the mount namespace, so the table that is checked here is final. */
+  async #checkMountsAndRunHooks(pid: number): Promise<void> {
     const { config: shim, children, pause } = this.#context;
     const { id, config } = this.record;
-    if (!config.hooks?.length) return undefined;
-    return openHookGate({ children, pause, containerId: id, directory: containerPath(shim, id), hooks: config.hooks });
+    const { privileged, maskedPaths, readonlyPaths } = config.security;
+    const violation = findMountViolation(parseMountInfo(readFileSync(`/proc/${pid}/mountinfo`, "utf8")), {
+      privileged,
+      maskedPaths: maskedPaths.filter((path) => existsSync(path)),
+      readonlyPaths: readonlyPaths.filter((path) => existsSync(path)),
+    });
+    if (violation !== undefined) throw new RuntimeError("StartFailed", `unsafe mounts: ${violation}`);
+    const directory = containerPath(shim, id);
+    await runHooks(pid, { children, pause, containerId: id, directory, hooks: config.hooks ?? [] });
   }
 
   #containerPlan(opened: number[], { pidNamespace, devices, isConfined }: Surroundings): FilesPlan {
@@ -284,16 +288,17 @@ export class ShimContainer {
     const directory = containerPath(shim, this.record.id);
     const own = relative(layers, directory);
     const root = new LayeredRoot(this.record.layers.map((layer) => join(layers, layer)));
-    const mounts = [...this.#openMounts(opened, root, isConfined)];
+    const mounts = this.#openMounts(opened, root, isConfined);
     const { workingDirectory } = this.record.process;
     const paths = [...this.record.config.mounts.map((mount) => mount.containerPath), workingDirectory];
-    if (users) {
-      // Changed files belong to the users of the host: the kernel cannot translate the upper directory of an overlay.
-      chownSync(join(directory, "upper"), users.hostId, users.hostId);
-      for (const { path, hostPath = path } of permittedDevices(devices)) {
-        mounts.push({ fd: open(hostPath), containerPath: path, isDirectory: false, source: hostPath });
-      }
-    }
+    // Changed files belong to the users of the host: the kernel cannot translate the upper directory of an overlay.
+    if (users) chownSync(join(directory, "upper"), users.hostId, users.hostId);
+    const mountOfDevice = ({ path, hostPath = path }: DeviceNode): BindMount => ({
+      fd: open(hostPath),
+      containerPath: path,
+      isDirectory: false,
+      source: hostPath,
+    });
     return {
       layersDirectory: layers,
       lowerDirectories: this.record.layers,
@@ -303,6 +308,7 @@ export class ShimContainer {
       security,
       mounts,
       devices,
+      hostDeviceMounts: users && permittedDevices(devices).map(mountOfDevice),
       cgroups,
       imageMounts: this.record.imageMounts,
       rootChanges: this.record.rootChanges,
@@ -453,14 +459,13 @@ export class ShimContainer {
       return fd;
     };
     const { user, env } = this.record.process;
-    const { pause, children } = this.#context;
+    const { pause, children, cgroups } = this.#context;
     const { users } = pause;
     const uid = (users?.hostId ?? 0) + user.uid;
     let stdio: Stdio | undefined;
     try {
-      // With a volume on /dev the container decides what is there, and opening a FIFO would block the shim.
       stdio = request.tty
-        ? openTerminalStdio(openFile(`${root}/root/dev/pts`, constants.O_DIRECTORY | constants.O_NOFOLLOW), uid)
+        ? openTerminalStdio(openDevpts(openFile(`${root}/root`, O.PATH), opened), uid)
         : openPipes({ stdin: request.stdin, uid });
       const process = this.#processPlan(stdio, opened);
       const spec = {
@@ -468,15 +473,9 @@ export class ShimContainer {
         argv: request.command,
         env: request.tty && !env.some((entry) => entry.startsWith("TERM=")) ? [...env, "TERM=xterm"] : env,
       };
-      const kinds = this.#context.cgroups ? (["cgroup", "mnt"] as const) : (["mnt"] as const);
-      const namespaces = kinds.map((kind) => ({ kind, fd: openFile(`${root}/ns/${kind}`) }));
-      const pidNamespace = openFile(`${root}/ns/pid`);
-      // Only a second process enters the container's PID namespace: the first one is born with the files of all pods.
-      const steps = (statusFd: number) => [
-        ...enterPidNamespace(pidNamespace),
-        ...forkSuccessor(0, statusFd),
-        ...planExec({ ...process, process: spec, statusFd, namespaces, users }),
-      ];
+      const namespace = (kind: string) => openFile(`${root}/ns/${kind}`);
+      const namespaces = { pid: namespace("pid"), mnt: namespace("mnt"), cgroup: cgroups && namespace("cgroup") };
+      const steps = (statusFd: number) => planExec({ ...process, process: spec, statusFd, namespaces, users });
       const program = pause.inside({ cloneFlags: 0, files: [...opened, ...stdio.child], steps });
       const { pid, exited } = await children.start(program, request.command[0] ?? "");
       closeStdio(stdio, "child");
@@ -548,6 +547,19 @@ function exitCodeOfFailure({ cause }: RuntimeError): number {
   const code = (cause as { readonly code?: string } | undefined)?.code;
   if (code === "ENOENT") return 127;
   return code === "EACCES" || code === "ENOEXEC" || code === "EISDIR" ? 126 : 128;
+}
+
+const DEVPTS_SUPER_MAGIC = 0x1cd1;
+
+/**
+ * Opens /dev/pts below the root directory of a running container. With a volume or `chroot`, the container decides what
+ * is there, and a symlink named `ptmx` would make the shim open any file of the host.
+ */
+function openDevpts(root: number, opened: number[]): number {
+  const directory = openWithoutSymlinks("dev/pts", root);
+  opened.push(directory);
+  if (statfsSync(`/proc/self/fd/${directory}`).type === DEVPTS_SUPER_MAGIC) return directory;
+  throw new RuntimeError("StartFailed", "cannot open a terminal: /dev/pts in the container is not devpts");
 }
 
 /** Examples are /dev/null over a file of the image, or /dev/urandom in the place of /dev/random. */

@@ -1,7 +1,7 @@
 /** The shim's children: start, stdio, reaping. */
 import { closeSync, fchownSync, openSync } from "node:fs";
-import { duplicate, openTerminal, pipe, reapChild, SystemCallError } from "#lib/linux/io.ts";
-import { errnos, errnoText } from "#lib/linux/index.ts";
+import { cloneMountTree, duplicate, openTerminal, pipe, reapChild, SystemCallError } from "#lib/linux/io.ts";
+import { errnos, errnoText, MOUNT_ATTR, MS } from "#lib/linux/index.ts";
 import { spawnProgram, type SpawnOptions, type StepFailure } from "./spawn.ts";
 import { RuntimeError } from "../../types.ts";
 import { decodeExitStatus, type ExitStatus } from "../exit-status.ts";
@@ -33,7 +33,7 @@ export function openPipes(options: { readonly stdin: boolean; readonly uid: numb
     const output = open();
     const error = open();
     if (!options.stdin) {
-      const nothing = openSync("/dev/null", "r");
+      const nothing = openNullDevice();
       const { read: stdout, write } = output;
       return { child: [nothing, write, error.write], stdin: undefined, stdout, stderr: error.read, terminal: false };
     }
@@ -45,6 +45,14 @@ export function openPipes(options: { readonly stdin: boolean; readonly uid: numb
     for (const fd of opened) closeSync(fd);
     throw cause;
   }
+}
+
+let readOnlyNull: number | undefined;
+
+/** Through a writable mount, root in a container could change the owner and mode of the host's /dev/null. */
+function openNullDevice(): number {
+  readOnlyNull ??= cloneMountTree("/dev/null", { set: MOUNT_ATTR.RDONLY, propagation: MS.PRIVATE });
+  return openSync(`/proc/self/fd/${readOnlyNull}`, "r");
 }
 
 /** `directory` is the root of the container's devpts instance. */

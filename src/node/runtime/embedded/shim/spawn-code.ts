@@ -15,7 +15,7 @@ declare const KUBUN_SPAWN_CODE: string | undefined;
 /** Takes the address of a `struct request`. Returns the pid of the child, or a negative errno. */
 export type SpawnFunction = (request: number) => number | bigint;
 
-export const stepsMax = 4096;
+export const stepsMax = 16_384;
 
 const source = `
 struct step { long number; long args[6]; unsigned long references; unsigned long tolerate; long skip; };

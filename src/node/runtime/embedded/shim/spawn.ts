@@ -10,7 +10,7 @@ import { dlopen, ptr } from "bun:ffi";
 import { closeSync } from "node:fs";
 import { duplicate, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
 import { errnos, SIGCHLD } from "#lib/linux/index.ts";
-import { type Argument, closeAllBut, pidMark, type Step } from "../steps.ts";
+import { type Argument, closeAllBut, gateMark, pidMark, type Step } from "../steps.ts";
 import { unplacedFdMin } from "../resident.ts";
 import { loadSpawnFunction, type SpawnFunction, stepsMax } from "./spawn-code.ts";
 
@@ -30,6 +30,8 @@ export interface Spawned {
   readonly pid: number;
   /** `reportedPid` resolves with the pid that a `fork` among the steps reports, or with undefined if none does. */
   readonly reportedPid: Promise<number | undefined>;
+  /** Resolves with true at a `reportAndWaitAt` among the steps, or with false if the program ends without one. */
+  readonly reachedGate: Promise<boolean>;
   /** Resolves with undefined when all processes of the program have reached execve or their exit, else with the step that failed. */
   readonly started: Promise<StepFailure | undefined>;
 }
@@ -76,7 +78,7 @@ export function spawnProgram(options: SpawnOptions): Spawned {
     if (pid < 0) throw new SystemCallError("clone", -pid);
     const reports = readReports(statusRead);
     const started = reports.failure.then((failure) => failure && { ...failure, step: steps[failure.index] });
-    return { pid, started, reportedPid: reports.pid };
+    return { pid, started, reportedPid: reports.pid, reachedGate: reports.gate };
   } catch (error) {
     closeSync(statusRead);
     throw error;
@@ -88,12 +90,14 @@ export function spawnProgram(options: SpawnOptions): Spawned {
 
 interface Reports {
   readonly pid: Promise<number | undefined>;
+  readonly gate: Promise<boolean>;
   readonly failure: Promise<{ readonly index: number; readonly errno: number } | undefined>;
 }
 
 /** Reads pairs of words up to the end, which comes with execve or with the end of the process. */
 function readReports(fd: number): Reports {
   const pid = Promise.withResolvers<number | undefined>();
+  const gate = Promise.withResolvers<boolean>();
   async function read() {
     let rest = new Uint8Array(0);
     let failure: { readonly index: number; readonly errno: number } | undefined;
@@ -102,6 +106,7 @@ function readReports(fd: number): Reports {
       for (; rest.byteLength >= 16; rest = rest.slice(16)) {
         const [first, second] = [...new BigInt64Array(rest.buffer, 0, 2)].map(Number) as [number, number];
         if (first === pidMark) pid.resolve(second);
+        else if (first === gateMark) gate.resolve(true);
         else failure ??= { index: first, errno: second };
       }
     }
@@ -109,9 +114,10 @@ function readReports(fd: number): Reports {
   }
   const failure = read().finally(() => {
     pid.resolve(undefined);
+    gate.resolve(false);
     closeSync(fd);
   });
-  return { pid: pid.promise, failure };
+  return { pid: pid.promise, gate: gate.promise, failure };
 }
 
 function encodeSteps(steps: readonly Step[], arena: Arena): bigint[] {

@@ -1,0 +1,35 @@
+/** A line of `/proc/<pid>/mountinfo`. */
+export interface MountEntry {
+  readonly id: number;
+  readonly parentId: number;
+  /** `major:minor` of the superblock. Bind mounts share it with their source. */
+  readonly device: string;
+  /** The path within the file system that this mount shows. */
+  readonly root: string;
+  /** The mount point, relative to the root directory of the process. */
+  readonly point: string;
+  readonly type: string;
+  /** The flag of this mount, not of its superblock. */
+  readonly isReadOnly: boolean;
+  readonly isShared: boolean;
+}
+
+/** @see https://man7.org/linux/man-pages/man5/proc_pid_mountinfo.5.html */
+export function parseMountInfo(text: string): readonly MountEntry[] {
+  return [...text.matchAll(/^(\d+) (\d+) ([^ ]+) ([^ ]+) ([^ ]+) (r[ow])[^ ]*(.*?) - ([^ ]+)/gm)].map(
+    ([, id, parentId, device = "", root = "", point = "", access, optionalFields = "", type = ""]) => ({
+      id: Number(id),
+      parentId: Number(parentId),
+      device,
+      root: unescape(root),
+      point: unescape(point),
+      type,
+      isReadOnly: access === "ro",
+      isShared: optionalFields.includes(" shared:"),
+    }),
+  );
+}
+
+/** The kernel escapes space, tab, newline and backslash as octal numbers. */
+const unescape = (path: string): string =>
+  path.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(parseInt(digits, 8)));
