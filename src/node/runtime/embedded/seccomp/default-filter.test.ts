@@ -59,8 +59,15 @@ describe("the default seccomp filter", () => {
     expect(judge(withAdmin, { number: 435 })).toBe(ALLOW);
   });
 
+  test("calls of future kernels do not exist, but the private calls of ARM do", () => {
+    expect(judge(withAdmin, { number: 999 })).toBe(ENOSYS);
+    const setTls = { number: 0xf0005, arch: 0x40000028 };
+    expect(judge(buildDefaultFilter("arm64", []), setTls)).toBe(ALLOW);
+  });
+
   test("sockets of the hypervisor, and other ABIs", () => {
     expect(judge(plain, { number: 41, args: [40] })).toBe(EPERM);
+    expect(judge(plain, { number: 41, args: [38] })).toBe(EPERM);
     expect(judge(plain, { number: 41, args: [2] })).toBe(ALLOW);
     expect(judge(plain, { number: 1, arch: 0x12345678 })).toBe(ENOSYS);
     expect(judge(plain, { number: 0x40000000 | 165 })).toBe(ENOSYS);

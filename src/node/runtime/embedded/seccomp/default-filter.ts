@@ -1,8 +1,9 @@
 /**
  * The default seccomp filter is a deny list compiled to classic BPF.
  *
- * It denies what reaches into the kernel or the host and no ordinary program needs. A rule is lifted when the container
- * was given the capability that the call is about, as other runtimes do.
+ * It denies what containerd's default profile denies, which test/attack/runtime/differential.test.ts checks. A rule is
+ * lifted when the container has the capability that the call is about. Calls that are newer than this list fail with
+ * ENOSYS, so a new kernel opens nothing.
  */
 import {
   type Abi,
@@ -13,7 +14,8 @@ import {
   EPERM,
   ifEqual,
   type Instruction,
-  JEQ,
+  JGE,
+  JGT,
   JSET,
   loadArgument,
   numberOfCall,
@@ -37,10 +39,8 @@ const rules: readonly Rule[] = [
       "mount",
       "umount",
       "umount2",
-      "pivot_root",
       "setns",
-      "swapon",
-      "swapoff",
+      "unshare",
       "quotactl",
       "quotactl_fd",
       "fanotify_init",
@@ -48,19 +48,21 @@ const rules: readonly Rule[] = [
       "sethostname",
       "lookup_dcookie",
       "open_tree",
-      "open_tree_attr",
       "move_mount",
       "fsopen",
       "fsconfig",
       "fsmount",
       "fspick",
       "mount_setattr",
+      "lsm_get_self_attr",
+      "lsm_set_self_attr",
+      "lsm_list_modules",
     ],
   },
   // Opens any inode of the host's file system.
   { unless: "DAC_READ_SEARCH", calls: ["open_by_handle_at"] },
   { unless: "SYS_MODULE", calls: ["init_module", "delete_module", "finit_module"] },
-  { unless: "SYS_BOOT", calls: ["reboot", "kexec_load", "kexec_file_load"] },
+  { unless: "SYS_BOOT", calls: ["reboot"] },
   // adjtimex stays allowed, because programs also read the clock's state with it.
   { unless: "SYS_TIME", calls: ["stime", "settimeofday", "clock_settime", "clock_settime64"] },
   { unless: "SYS_RAWIO", calls: ["iopl", "ioperm"] },
@@ -69,17 +71,67 @@ const rules: readonly Rule[] = [
   { unless: "SYS_TTY_CONFIG", calls: ["vhangup"] },
   { unless: "BPF", calls: ["bpf"] },
   { unless: "PERFMON", calls: ["perf_event_open"] },
-  { unless: "SYS_PTRACE", calls: ["kcmp", "process_madvise", "userfaultfd"] },
+  { unless: "SYS_PTRACE", calls: ["kcmp", "process_madvise", "pidfd_getfd"] },
+  { unless: "SYS_NICE", calls: ["get_mempolicy", "set_mempolicy", "set_mempolicy_home_node", "mbind"] },
+  { calls: ["pivot_root", "swapon", "swapoff", "kexec_load", "kexec_file_load"] },
+  // Exploits of the kernel use these calls to win races and to arrange memory.
+  { calls: ["userfaultfd", "move_pages", "migrate_pages", "vm86", "vm86old"] },
   // Keyrings have no namespace.
   { calls: ["add_key", "request_key", "keyctl"] },
   // These calls are a way around the filter.
   { calls: ["io_uring_setup", "io_uring_enter", "io_uring_register"] },
-  { calls: ["uselib", "_sysctl", "sysfs", "ustat", "nfsservctl", "create_module", "get_kernel_syms", "query_module"] },
 ];
+
+/** Programs treat ENOSYS as an older or newer kernel, and fall back on other calls. */
+const hiddenCalls: readonly CallName[] = [
+  // Obsolete, or never implemented.
+  ...([
+    "uselib",
+    "_sysctl",
+    "sysfs",
+    "ustat",
+    "nfsservctl",
+    "create_module",
+    "get_kernel_syms",
+    "query_module",
+  ] as const),
+  ...(["afs_syscall", "getpmsg", "putpmsg", "security", "tuxcall", "vserver", "bdflush", "break", "ftime"] as const),
+  ...(["gtty", "stty", "idle", "lock", "mpx", "nice", "prof", "profil", "readdir", "ulimit"] as const),
+  ...(["oldfstat", "oldlstat", "oldstat", "olduname", "oldolduname"] as const),
+  ...(["sgetmask", "ssetmask", "sigaction", "signal", "sigpending", "sigsuspend"] as const),
+  // Newer than `newestCall`, although its number is lower.
+  "uprobe",
+];
+
+/** The newest call that was reviewed for this filter. */
+const newestCall: CallName = "removexattrat";
+/** 32-bit ARM has private calls from this number on, such as `set_tls`. */
+const armPrivateCallMin = 0xf0000;
+/** PER_LINUX and PER_LINUX32, each with and without UNAME26, and the query. Other flags weaken exploit mitigations. */
+const personalities = [0, 0x8, 0x20000, 0x20008, 0xffffffff];
 
 /** The mask has all CLONE_NEW… bits. */
 const namespaceBits = 0x7e020000;
-const AF_VSOCK = 40;
+/**
+ * Address families of `socket`. vsock reaches the hypervisor and has no network namespace. The others load rarely used
+ * kernel modules on demand, which have a record of privilege escalations.
+ */
+const deniedFamilies = {
+  AX25: 3,
+  IPX: 4,
+  APPLETALK: 5,
+  NETROM: 6,
+  ROSE: 11,
+  DECNET: 12,
+  ECONET: 19,
+  ATMSVC: 20,
+  IRDA: 23,
+  WANPIPE: 25,
+  ISDN: 34,
+  CAIF: 37,
+  ALG: 38,
+  VSOCK: 40,
+};
 
 export function buildDefaultFilter(architecture: Architecture, capabilities: readonly Capability[]): Uint8Array {
   const has = new Set(capabilities);
@@ -96,13 +148,20 @@ function judgeCalls(abi: Abi, has: ReadonlySet<Capability>): readonly Instructio
     if (unless && has.has(unless)) continue;
     for (const call of calls) onCall(call, [returning(EPERM)]);
   }
-  const unlessArgument = (test: Instruction) => [loadArgument(0), test, returning(EPERM), returning(verdicts.allow)];
+  for (const call of hiddenCalls) onCall(call, [returning(ENOSYS)]);
+  const allow = returning(verdicts.allow);
+  const deny = returning(EPERM);
   if (!has.has("SYS_ADMIN")) {
-    // New namespaces: by flag in clone and unshare; clone3 hides its flags in memory, and libc falls back on ENOSYS.
+    // New namespaces: by flag in clone; clone3 hides its flags in memory, and libc falls back on ENOSYS.
     onCall("clone3", [returning(ENOSYS)]);
-    for (const call of ["clone", "unshare"] as const) onCall(call, unlessArgument([JSET, 0, 1, namespaceBits]));
+    onCall("clone", [loadArgument(0), [JSET, 0, 1, namespaceBits], deny, allow]);
   }
-  // vsock reaches the hypervisor and has no network namespace.
-  onCall("socket", unlessArgument([JEQ, 0, 1, AF_VSOCK]));
-  return [...program, returning(verdicts.allow)];
+  const ifFirstIs = (values: readonly number[], verdict: Instruction) => [
+    loadArgument(0),
+    ...values.flatMap((value) => ifEqual(value, [verdict])),
+  ];
+  onCall("socket", [...ifFirstIs(Object.values(deniedFamilies), deny), allow]);
+  onCall("personality", [...ifFirstIs(personalities, allow), deny]);
+  if (abi === "arm") program.push([JGE, 0, 1, armPrivateCallMin], allow);
+  return [...program, [JGT, 0, 1, numberOfCall(newestCall, abi)!], returning(ENOSYS), allow];
 }
