@@ -66,6 +66,7 @@ const tools = {
   },
   // These files are added to those of `guest`.
   "guest-docker": { packages: ["docker.io"], withDependencies: true, binary: "usr/sbin/dockerd" },
+  "guest-apparmor": { packages: ["apparmor"], binary: "usr/bin/aa-enabled" },
   "guest-network": {
     packages: ["nftables", "wireguard-go"],
     withDependencies: true,

@@ -324,7 +324,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/logs/{log-files,read-cri-log}.ts",
   "node/runtime/streams/dial.ts",
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",
-  "node/runtime/{node-stats,seccomp-profile}.ts",
+  "node/runtime/{apparmor,node-stats,seccomp-profile}.ts",
   "playground/{browser/**,cluster-worker.ts}",
   "store/backup/location.ts",
   "store/etcd/snapshot/sha256.ts",

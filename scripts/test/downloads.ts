@@ -85,6 +85,7 @@ export const downloads = {
     obstacle: () => (process.arch === "x64" ? debianObstacle() : "the virtual machine needs x86-64"),
     ensure: () => ensureTool("qemu").then(() => ensureTool("guest")),
   },
+  "guest-apparmor": fromDebian("guest-apparmor"),
   "guest-docker": fromDebian("guest-docker"),
   "guest-network": fromDebian("guest-network"),
   deno: { obstacle: () => undefined, ensure: () => ensureRuntime("deno") },

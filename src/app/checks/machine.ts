@@ -8,7 +8,7 @@ import { isClockSynchronized } from "#lib/linux/io.ts";
 import { installAdvice } from "#lib/restic/index.ts";
 import { findRestic } from "#lib/restic/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
-import { detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
+import { detectAppArmor, detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
 import { bindAddress, clusterFamilies } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { containerdSocket } from "../config/paths.ts";
@@ -31,6 +31,7 @@ export interface Machine {
 export const machineChecks: Readonly<Record<string, Check<Machine>>> = {
   runtime: checkRuntime,
   cgroups: checkControlGroups,
+  apparmor: checkAppArmor,
   nftables: checkPacketFilter,
   memory: checkMemory,
   disk: ({ config }) => checkDisk(config.dataDirectory),
@@ -70,6 +71,16 @@ function checkControlGroups({ config }: Machine): Verdict | Verdict[] {
   return warning(
     `the kernel cannot limit ${missing.join(", ")} of containers`,
     `Add "${parameters}" to its command line (on a Raspberry Pi in /boot/firmware/cmdline.txt), and reboot.`,
+  );
+}
+
+function checkAppArmor({ config }: Machine): Verdict | Verdict[] {
+  const support = config.runtime === "embedded" ? detectAppArmor() : "unavailable";
+  if (support === "unavailable") return [];
+  if (support === "available") return ok("containers run with a default profile");
+  return warning(
+    "the kernel has AppArmor, but containers run unconfined because apparmor_parser is missing",
+    'Install the package "apparmor", and restart the agent.',
   );
 }
 

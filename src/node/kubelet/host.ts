@@ -103,6 +103,8 @@ export interface Machine {
   /** `diskBytes` is the size of the file system that holds the kubelet's directory. */
   readonly diskBytes: number;
   readonly pidsMax: number;
+  /** The `thermal_throttle` directories of the CPUs in /sys. Containers must not read them: they are a side channel. */
+  readonly thermalThrottlePaths?: readonly string[];
 }
 
 export interface HttpProbeRequest {

@@ -188,6 +188,8 @@ export interface RuntimeVersion {
   readonly supplementalGroupsPolicy: boolean;
   /** `imageOverrides` says whether `ContainerConfig.overrides` and `Mount.isFilledFromImage` work. The default is false. */
   readonly imageOverrides?: boolean;
+  /** Whether the runtime enforces AppArmor profiles on this node. Defaults to false. */
+  readonly appArmor?: boolean;
 }
 
 export interface SandboxConfig {
@@ -411,6 +413,12 @@ export interface ContainerSecurity {
   readonly dropCapabilities: readonly string[];
   /** `path` names a profile on the node, which is read when the container is created. */
   readonly seccomp: "runtimeDefault" | "unconfined" | { readonly path: string };
+  /**
+   * `profile` names a profile that is loaded on the node. If the field is absent, an unprivileged container gets the
+   * runtime's default profile on a node that has AppArmor.
+   */
+  readonly appArmor?: "unconfined" | { readonly profile: string };
+  /** Absolute paths below /proc or /sys, as are `readonlyPaths`. */
   readonly maskedPaths: readonly string[];
   readonly readonlyPaths: readonly string[];
 }

@@ -158,7 +158,7 @@ function securityOf({ service, notes, at }: ServiceContext): {
   const settings = (service.security_opt ?? []).map((each) => each.replace("=", ":"));
   for (const [index, setting] of settings.entries()) {
     const path = at("security_opt", index);
-    if (/^(no-new-privileges(:true|:false)?|(seccomp|apparmor):unconfined|label:disable)$/.test(setting)) continue;
+    if (/^(no-new-privileges(:true|:false)?|seccomp:unconfined|apparmor:.+|label:disable)$/.test(setting)) continue;
     if (/^(seccomp|apparmor):/.test(setting))
       notes.refuse(path, "kubun cannot apply this profile, and the container must not run without it");
     else notes.warn(path, "has no effect, because kubun has no such setting");
@@ -174,9 +174,16 @@ function securityOf({ service, notes, at }: ServiceContext): {
     runAsUser: isNumeric ? Number(user) : undefined,
     runAsGroup: isNumeric && group !== undefined ? Number(group) : undefined,
     seccompProfile: { type: settings.includes("seccomp:unconfined") ? "Unconfined" : "RuntimeDefault" },
+    appArmorProfile: appArmorProfileOf(settings),
   });
   // `${UID}:${GID}` without variables leaves only the colon, which Docker takes for root.
   return { securityContext, user: isNumeric ? undefined : service.user || undefined };
+}
+
+function appArmorProfileOf(settings: readonly string[]): SecurityContext["appArmorProfile"] {
+  const name = settings.findLast((each) => each.startsWith("apparmor:"))?.slice("apparmor:".length);
+  if (name === undefined || name === "docker-default") return undefined;
+  return name === "unconfined" ? { type: "Unconfined" } : { type: "Localhost", localhostProfile: name };
 }
 
 function ulimitsOf({ service, notes, at }: ServiceContext): ContainerOptions["ulimits"] {

@@ -82,15 +82,9 @@ export const unservedFeatures: readonly UnservedFeature[] = [
   missing(kinds.pods, "seLinuxOptions has no effect", (pod) =>
     hasContext(pod, ({ seLinuxOptions }) => seLinuxOptions !== undefined),
   ),
-  missing(kinds.pods, "appArmorProfile has no effect", (pod) =>
-    hasContext(pod, ({ appArmorProfile }) => appArmorProfile?.type === "RuntimeDefault"),
-  ),
 ];
 
-function hasContext(
-  { spec }: Pod,
-  matches: (context: Pick<SecurityContext, "appArmorProfile" | "seLinuxOptions">) => boolean,
-): boolean {
+function hasContext({ spec }: Pod, matches: (context: Pick<SecurityContext, "seLinuxOptions">) => boolean): boolean {
   const has = ({ securityContext }: { readonly securityContext?: Parameters<typeof matches>[0] }) =>
     securityContext !== undefined && matches(securityContext);
   return spec !== undefined && (has(spec) || spec.containers.some(has) || (spec.initContainers?.some(has) ?? false));

@@ -7,7 +7,7 @@ import {
   quantityValue,
   zeroQuantity,
 } from "#api/index.ts";
-import type { Container, Pod, SeccompProfile, SecurityContext } from "#api/types/core.v1.ts";
+import type { AppArmorProfile, Container, Pod, SeccompProfile, SecurityContext } from "#api/types/core.v1.ts";
 import type {
   ContainerConfig,
   ContainerSecurity,
@@ -22,6 +22,8 @@ import { type ClusterNames, dnsConfigOf, fqdnOf, hostnameOf } from "./dns.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import type { EnvironmentVariable } from "./environment.ts";
 import { Expander } from "./expansion.ts";
+import { appArmorProfileOf } from "../pod/apparmor.ts";
+import { noAppArmorMessage } from "../pod/supported-fields.ts";
 import { containerHashAnnotation } from "../pod/plan.ts";
 import type { Machine } from "../host.ts";
 import { hugePageLimits } from "../node/huge-pages.ts";
@@ -139,8 +141,9 @@ export interface ContainerConfigInput {
   readonly targetContainerId: string | undefined;
   /** `injection` holds what the devices of the container need, except their mounts, which `mounts` contains. */
   readonly injection: Omit<DeviceInjection, "mounts">;
-  readonly machine: Pick<Machine, "memoryBytes" | "hugePages">;
+  readonly machine: Pick<Machine, "memoryBytes" | "hugePages" | "thermalThrottlePaths">;
   readonly seccomp: NodeSeccomp;
+  readonly hasAppArmor?: boolean | undefined;
 }
 
 export interface NodeSeccomp {
@@ -240,7 +243,7 @@ const defaultReadonlyPaths = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
 function containerSecurity(
   pod: Pod,
   container: Container,
-  { image, injection, seccomp }: ContainerConfigInput,
+  { image, injection, seccomp, machine, hasAppArmor }: ContainerConfigInput,
 ): ContainerSecurity {
   const own: SecurityContext = container.securityContext ?? {};
   const ofPod = specOf(pod).securityContext ?? {};
@@ -248,9 +251,6 @@ function containerSecurity(
   const isUnmasked = privileged || own.procMount === "Unmasked";
   const runAsUser = own.runAsUser ?? ofPod.runAsUser;
   const runAsGroup = own.runAsGroup ?? ofPod.runAsGroup;
-  // Admission has not seen ephemeral containers.
-  if (own.appArmorProfile?.type === "Localhost")
-    throw new ContainerConfigError("this node applies no AppArmor profiles");
   if (own.runAsNonRoot ?? ofPod.runAsNonRoot) {
     verifyNonRoot(pod, container, runAsUser, { user: containerOptionsOf(pod, container.name)?.user ?? image.user });
   }
@@ -267,9 +267,18 @@ function containerSecurity(
     addCapabilities: (own.capabilities?.add ?? []).map(bareCapability),
     dropCapabilities: (own.capabilities?.drop ?? []).map(bareCapability),
     seccomp: privileged ? "unconfined" : seccompOf(own.seccompProfile ?? ofPod.seccompProfile, seccomp),
-    maskedPaths: isUnmasked ? [] : defaultMaskedPaths,
+    ...appArmorOf(appArmorProfileOf(pod, container), hasAppArmor),
+    maskedPaths: isUnmasked ? [] : [...defaultMaskedPaths, ...(machine.thermalThrottlePaths ?? [])],
     readonlyPaths: isUnmasked ? [] : defaultReadonlyPaths,
   };
+}
+
+function appArmorOf(profile: AppArmorProfile | undefined, hasAppArmor = false): Pick<ContainerSecurity, "appArmor"> {
+  if (profile?.type === "Unconfined") return { appArmor: "unconfined" };
+  if (profile?.type !== "Localhost") return {};
+  // The kubelet's admission has not seen ephemeral containers.
+  if (!hasAppArmor) throw new ContainerConfigError(noAppArmorMessage);
+  return { appArmor: { profile: profile.localhostProfile! } };
 }
 
 /** Validation keeps `localhostProfile` below the directory. */

@@ -189,6 +189,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       targetContainerId: targetOf(request),
       machine: options.machine,
       seccomp: options.seccomp,
+      hasAppArmor: features.appArmor,
     });
     if (leftover !== undefined) await runtime.removeContainer(leftover);
     return runtime.createContainer(sandboxId, applyOptions(request, image, { ...config, image: name }));

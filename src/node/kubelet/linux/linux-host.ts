@@ -5,11 +5,12 @@ import { constants, existsSync, watch } from "node:fs";
 import {
   chmod,
   chown,
+  glob,
   lstat,
   mkdir,
   open,
-  readdir,
   readFile,
+  readdir,
   readlink,
   realpath,
   rename,
@@ -267,6 +268,7 @@ async function readMachine(directory: string): Promise<Machine> {
     hugePages: await readHugePages(),
     diskBytes: disk.blocks * disk.bsize,
     pidsMax: Number((await text("/proc/sys/kernel/pid_max")) || 32768),
+    thermalThrottlePaths: await Array.fromAsync(glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle")),
   };
 }
 

@@ -194,7 +194,8 @@ export class PodWorkers {
       events.pod(pod, "Warning", refusal.reason, refusal.message);
       worker.fail({ reason: refusal.reason, message: `Pod was rejected: ${refusal.message}` });
     } else if (isNew(pod)) {
-      for (const message of ignoredFields(pod)) events.pod(pod, "Warning", "FieldIgnored", message);
+      for (const message of ignoredFields(pod, this.#options.features))
+        events.pod(pod, "Warning", "FieldIgnored", message);
       for (const { message, isEssential } of unmetExpectations(pod, this.#options.layout))
         events.pod(pod, isEssential ? "Warning" : "Normal", "NotOnThisNode", message);
     }

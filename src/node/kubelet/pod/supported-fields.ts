@@ -2,6 +2,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";
+import { appArmorProfileOf } from "./apparmor.ts";
 import { graceMsMax } from "./container-stops.ts";
 import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
 
@@ -10,7 +11,7 @@ export interface Refusal {
   readonly message: string;
 }
 
-const appArmorAnnotation = "container.apparmor.security.beta.kubernetes.io/";
+export const noAppArmorMessage = "Cannot enforce AppArmor: this node has no AppArmor, or no apparmor_parser";
 
 /** Without these fields, the pod would get more than its author has allowed. The reasons are those of upstream. */
 export function unsupportedField(pod: Pod, features: RuntimeVersion): Refusal | undefined {
@@ -30,20 +31,20 @@ export function unsupportedField(pod: Pod, features: RuntimeVersion): Refusal | 
     const message = `pod-level limits need a control group for each pod, which ${features.runtimeName} does not have on this node`;
     return { reason: "PodLevelResourcesNotSupported", message };
   }
-  if (!appArmorTypesOf(pod).includes("Localhost")) return undefined;
-  return { reason: "AppArmor", message: "Cannot enforce AppArmor: this node applies no AppArmor profiles" };
+  if (features.appArmor || !appArmorTypesOf(pod).includes("Localhost")) return undefined;
+  return { reason: "AppArmor", message: noAppArmorMessage };
 }
 
 /** Messages about the fields that have no effect on this node. */
-export function ignoredFields(pod: Pod): readonly string[] {
+export function ignoredFields(pod: Pod, features: RuntimeVersion): readonly string[] {
   const { nodeSelector, affinity, hostNetwork, terminationGracePeriodSeconds = 0 } = specOf(pod);
   const hasSctpHostPort = containersOf(pod).some(({ container: { ports } }) =>
     ports?.some(({ hostPort, protocol }) => hostPort && protocol === "SCTP"),
   );
   const hasSeLinux = securityContextsOf(pod).some((each) => Object.keys(each?.seLinuxOptions ?? {}).length > 0);
   return [
-    ...(appArmorTypesOf(pod).includes("RuntimeDefault")
-      ? ["appArmorProfile: this node applies no AppArmor profiles"]
+    ...(!features.appArmor && appArmorTypesOf(pod).includes("RuntimeDefault")
+      ? ["appArmorProfile: this node has no AppArmor, or no apparmor_parser"]
       : []),
     ...(isStaticPod(pod) && (nodeSelector ?? affinity)
       ? ["nodeSelector, affinity: a static pod runs where its file is"]
@@ -61,9 +62,4 @@ const securityContextsOf = (pod: Pod) => [
   ...containersOf(pod).map(({ container }) => container.securityContext),
 ];
 
-function appArmorTypesOf(pod: Pod): readonly (string | undefined)[] {
-  const annotated = Object.entries(pod.metadata.annotations ?? {})
-    .filter(([key, value]) => key.startsWith(appArmorAnnotation) && value !== "unconfined")
-    .map(([, value]) => (value.startsWith("localhost/") ? "Localhost" : "RuntimeDefault"));
-  return [...annotated, ...securityContextsOf(pod).map((each) => each?.appArmorProfile?.type)];
-}
+const appArmorTypesOf = (pod: Pod) => containersOf(pod).map(({ container }) => appArmorProfileOf(pod, container)?.type);

@@ -102,6 +102,7 @@ const SecurityContext = message({
   maskedPaths: strings(13),
   readonlyPaths: strings(14),
   seccomp: one(15, SecurityProfile),
+  apparmor: one(16, SecurityProfile),
   /** 1 means strict. */
   supplementalGroupsPolicy: int(17),
 });

@@ -30,6 +30,7 @@ import {
   type SandboxConfig,
   type SandboxStatus,
 } from "../types.ts";
+import { detectAppArmor } from "../apparmor.ts";
 import { ProcessUsage } from "../usage/process-usage.ts";
 import type { SandboxUsage } from "../usage/types.ts";
 import { cri } from "./api.ts";
@@ -175,7 +176,7 @@ class CriRuntime implements Runtime {
   }
 
   async version(): Promise<RuntimeVersion> {
-    return this.#daemon.version;
+    return { ...this.#daemon.version, appArmor: detectAppArmor() === "available" };
   }
 
   problem(): string | undefined {

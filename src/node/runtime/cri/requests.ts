@@ -152,8 +152,14 @@ function securityOf({ security, targetContainerId }: ContainerConfig, context: C
       typeof security.seccomp === "string"
         ? { profileType: profileTypes[security.seccomp] }
         : { profileType: profileTypes.localhost, localhostRef: security.seccomp.path },
+    apparmor: appArmorOf(security),
     supplementalGroupsPolicy: security.hasStrictGroups ? 1 : 0,
   };
+}
+
+function appArmorOf({ appArmor }: ContainerConfig["security"]): SecurityContext["apparmor"] {
+  if (typeof appArmor === "object") return { profileType: profileTypes.localhost, localhostRef: appArmor.profile };
+  return appArmor && { profileType: profileTypes.unconfined };
 }
 
 /** CRI refuses a group without a user, so the user of the image is named then. */

@@ -61,7 +61,8 @@ export function sandboxOptions(owner: string, config: SandboxConfig, daemon: Dae
       ...(config.hostPid ? { PidMode: "host" } : {}),
       ...(daemon.hasCgroupPaths ? { CgroupParent: `/${config.cgroupParent}` } : {}),
       Sysctls: { ...config.sysctls },
-      SecurityOpt: ["seccomp=unconfined"],
+      // A filter slows the start. It is needed only if the containers can see the process, and so can trace it.
+      SecurityOpt: config.shareProcessNamespace ? [] : ["seccomp=unconfined"],
       CapDrop: ["ALL"],
       LogConfig: { Type: "none", Config: {} },
       RestartPolicy: { Name: "no" },
@@ -84,6 +85,7 @@ export interface ContainerContext {
 export function containerOptions(config: ContainerConfig, context: ContainerContext): ContainerCreateOptions {
   const { owner, sandboxId, sandbox, daemon } = context;
   const { security, resources } = config;
+  const { appArmor } = security;
   const joined = `container:${sandboxId}`;
   const target = config.targetContainerId && `container:${config.targetContainerId}`;
   const pidMode = sandbox.hostPid ? "host" : sandbox.shareProcessNamespace ? joined : target;
@@ -130,6 +132,7 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
       SecurityOpt: [
         ...(security.seccomp === "unconfined" ? ["seccomp=unconfined"] : []),
         ...(context.seccompProfile === undefined ? [] : [seccompOption(context.seccompProfile)]),
+        ...(appArmor ? [`apparmor=${typeof appArmor === "object" ? appArmor.profile : appArmor}`] : []),
         ...(security.allowPrivilegeEscalation ? [] : ["no-new-privileges:true"]),
       ],
       MaskedPaths: [...security.maskedPaths],

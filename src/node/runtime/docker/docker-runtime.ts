@@ -63,6 +63,12 @@ export function createDockerRuntime(options: DockerRuntimeOptions): Runtime {
   return new DockerRuntime(options);
 }
 
+interface DaemonInfo {
+  readonly CgroupDriver?: string;
+  readonly DockerRootDir?: string;
+  readonly SecurityOptions?: readonly string[] | null;
+}
+
 class DockerRuntime implements Runtime {
   readonly name = "docker";
   readonly images: ImageService;
@@ -79,6 +85,7 @@ class DockerRuntime implements Runtime {
   #imageDirectory: string | undefined;
   /** If `#cgroups` is absent, pods have no control groups of their own. */
   #cgroups: CgroupLayout | undefined;
+  #hasAppArmor = false;
   #started: Promise<void> | undefined;
 
   constructor(options: DockerRuntimeOptions) {
@@ -105,7 +112,14 @@ class DockerRuntime implements Runtime {
     const mounts = { imageMounts: false, recursiveReadOnlyMounts: false };
     const users = { userNamespaces: false, supplementalGroupsPolicy: false };
     const podCgroups = this.#cgroups !== undefined;
-    return { runtimeName: "docker", runtimeVersion: Version, podCgroups, ...mounts, ...users };
+    return {
+      runtimeName: "docker",
+      runtimeVersion: Version,
+      podCgroups,
+      appArmor: this.#hasAppArmor,
+      ...mounts,
+      ...users,
+    };
   }
 
   onChange(listener: (sandboxId: string) => void): () => void {
@@ -283,7 +297,8 @@ class DockerRuntime implements Runtime {
   async #start(): Promise<void> {
     const { directory, network } = this.#options;
     try {
-      const info = (await (await this.#docker()).info()) as { CgroupDriver?: string; DockerRootDir?: string };
+      const info = (await (await this.#docker()).info()) as DaemonInfo;
+      this.#hasAppArmor = info.SecurityOptions?.some((each) => each.startsWith("name=apparmor")) ?? false;
       this.#daemon = { hasCgroupPaths: info.CgroupDriver === "cgroupfs" };
       this.#cgroups = this.#daemon.hasCgroupPaths ? detectCgroups() : undefined;
       this.#imageDirectory = info.DockerRootDir;

@@ -197,6 +197,7 @@ function setInheritedAttributes(plan: ProcessPlan): Step[] {
   return [
     // Lowering it below what the parent has needs a privilege that a nested host may lack.
     ...writeSetting("/proc/self/oom_score_adj", String(plan.oomScoreAdj), "set oom_score_adj", ["EACCES", "EPERM"]),
+    ...applyAtExec(plan.process.appArmorProfile),
     ...limit(RLIMIT.NOFILE, plan.filesMax, plan.filesMax),
     // No core files, unless the container asks for them with `ulimit -c`.
     ...limit(RLIMIT.CORE, 0, -1),
@@ -204,6 +205,13 @@ function setInheritedAttributes(plan: ProcessPlan): Step[] {
       step("prlimit64", `set resource limit ${resource} to ${soft}:${hard}`, [0, resource, { words: [soft, hard] }, 0]),
     ),
   ];
+}
+
+/** Goes through the host's /proc, so the container cannot divert the write to a file of its own (CVE-2019-16884). */
+function applyAtExec(appArmorProfile: string | undefined): Step[] {
+  if (appArmorProfile === undefined) return [];
+  const what = `apply AppArmor profile "${appArmorProfile}"`;
+  return writeSetting("/proc/self/attr/apparmor/exec", `exec ${appArmorProfile}`, what);
 }
 
 function enterSession(plan: ProcessPlan): Step[] {
@@ -266,7 +274,7 @@ function prepareRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
 }
 
 /**
- * Like `prepareRoot`. The first process mounts the root file system, which only the host's root may do. Then it enters
+ * Does the work of `prepareRoot` in two processes. The first mounts the root file system, which only the host's root may do. Then it enters
  * the user namespace and forks, so that the namespaces of the second process belong to the container's users.
  */
 function prepareRootInUserNamespace(plan: ContainerPlan, users: ContainerUsers, onHost: readonly Step[]): Step[] {

@@ -30,6 +30,7 @@ export interface ProcessContext {
    * names no profile.
    */
   readonly seccompProfile?: { readonly text: string } & Omit<ProfileContext, "capabilities">;
+  readonly appArmorProfile?: string | undefined;
 }
 
 export function resolveProcess(context: ProcessContext): ProcessSpec {
@@ -60,6 +61,7 @@ export function resolveProcess(context: ProcessContext): ProcessSpec {
       ...(config.overrides?.limits && { limits: config.overrides.limits }),
       noNewPrivileges: !security.allowPrivilegeEscalation && !privileged,
       seccomp: security.seccomp !== "unconfined" && !privileged,
+      appArmorProfile: context.appArmorProfile,
       ...compileProfile(context, capabilities),
     };
   } catch (error) {

@@ -80,6 +80,8 @@ export interface ProcessSpec {
   readonly seccomp: boolean;
   /** `seccompFilter` is `struct sock_filter[]` in base64. If it is absent, the default filter applies. */
   readonly seccompFilter?: string;
+  /** The name of a loaded AppArmor profile. If it is absent, the process is unconfined. */
+  readonly appArmorProfile?: string | undefined;
 }
 
 /** `ContainerState` is the state of a container. The shim writes it atomically, also while no agent runs. */

@@ -12,6 +12,7 @@ import { isAbsolute, join, resolve } from "node:path";
 import { type Cancel, KeyedLock, refuseNewerFormat, repeat, Semaphore, type World } from "#lib/base/index.ts";
 import { architecture, measureDiskUsage } from "#lib/linux/io.ts";
 import type { PodNetwork } from "#node/network/index.ts";
+import { AppArmorProfiles } from "../../apparmor.ts";
 import { readNodeStats } from "../../node-stats.ts";
 import { logFilesOf, measureLog } from "../../logs/log-files.ts";
 import { requireOrdinaryHandler } from "../../runtime-handler.ts";
@@ -122,6 +123,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   readonly #agentCommand: readonly string[];
   readonly #sandboxes = new Map<string, Sandbox>();
   readonly #listeners = new Set<(sandboxId: string) => void>();
+  readonly #appArmor = new AppArmorProfiles();
   readonly #locks = new KeyedLock();
   readonly #starts = new Semaphore(sandboxStartsMax);
   #host: SandboxHost | undefined;
@@ -198,7 +200,8 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async version() {
     const mounts = { imageMounts: true, recursiveReadOnlyMounts: true };
     const users = { userNamespaces: true, supplementalGroupsPolicy: true };
-    return { runtimeName: "kubun", runtimeVersion, podCgroups: true, imageOverrides: true, ...mounts, ...users };
+    const features = { podCgroups: true, imageOverrides: true, appArmor: this.#appArmor.isAvailable };
+    return { runtimeName: "kubun", runtimeVersion, ...features, ...mounts, ...users };
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
@@ -277,6 +280,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async createContainer(sandboxId: string, config: ContainerConfig): Promise<string> {
     return this.#locks.run(sandboxId, async () => {
       const profile = await readSeccompProfile(config.security);
+      const appArmorProfile = await this.#appArmor.profileFor(config.security);
       for (const mount of config.mounts) {
         if (mount.isFilledFromImage) await this.images.fill(this.#image(config.image), mount);
       }
@@ -311,6 +315,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
           hostname: sandbox.hostname,
           passwd: this.images.readFile(image, "etc/passwd"),
           group: this.images.readFile(image, "etc/group"),
+          appArmorProfile,
           ...(profile === undefined
             ? {}
             : { seccompProfile: { text: profile, architecture: architecture(), kernel: release() } }),

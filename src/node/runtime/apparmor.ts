@@ -1,0 +1,70 @@
+/** Detects AppArmor on this machine, and loads the default profile of the embedded runtime into the kernel. */
+import { readFileSync } from "node:fs";
+import { defaultPath } from "#lib/linux/index.ts";
+import { defaultAppArmorProfile, defaultAppArmorProfileText } from "./apparmor-profile.ts";
+import { type ContainerSecurity, RuntimeError } from "./types.ts";
+
+/** `noParser` means that the kernel enforces AppArmor, but `apparmor_parser` is not installed. */
+export type AppArmorSupport = "available" | "noParser" | "unavailable";
+
+const parserTimeoutMs = 60_000;
+
+/** AppArmor counts as unavailable where this process may not see the policy, as in most containers. */
+export function detectAppArmor(): AppArmorSupport {
+  if (loadedProfiles() === undefined) return "unavailable";
+  return findParser() === null ? "noParser" : "available";
+}
+
+/** Chooses and loads the AppArmor profiles of containers. */
+export class AppArmorProfiles {
+  readonly isAvailable = detectAppArmor() === "available";
+  /** False until this process has replaced the profile, which an earlier version may have loaded. */
+  #isCurrent = false;
+  #loading: Promise<void> | undefined;
+
+  /**
+   * Resolves with the name of a loaded profile, or with undefined if the container runs unconfined.
+   * Rejects with `CreateFailed` if the profile cannot be enforced.
+   */
+  async profileFor({ appArmor, privileged }: ContainerSecurity): Promise<string | undefined> {
+    if (typeof appArmor === "object") {
+      if (loadedProfiles()?.has(appArmor.profile)) return appArmor.profile;
+      const advice = "Load it on this node with apparmor_parser";
+      throw new RuntimeError("CreateFailed", `AppArmor profile "${appArmor.profile}" is not loaded. ${advice}`);
+    }
+    if (appArmor === "unconfined" || privileged || !this.isAvailable) return undefined;
+    // `aa-remove-unknown` and `aa-teardown` unload the profile.
+    if (!this.#isCurrent || !loadedProfiles()?.has(defaultAppArmorProfile)) {
+      await (this.#loading ??= loadDefaultProfile().finally(() => (this.#loading = undefined)));
+      this.#isCurrent = true;
+    }
+    return defaultAppArmorProfile;
+  }
+}
+
+async function loadDefaultProfile(): Promise<void> {
+  const parser = Bun.spawn([findParser() ?? "apparmor_parser", "--replace", "--skip-cache"], {
+    stdin: Buffer.from(defaultAppArmorProfileText),
+    stdout: "ignore",
+    stderr: "pipe",
+    timeout: parserTimeoutMs,
+  });
+  const [errors, exitCode] = await Promise.all([parser.stderr.text(), parser.exited]);
+  if (exitCode === 0) return;
+  const reason = errors.trim() || `apparmor_parser exited with code ${exitCode}`;
+  throw new RuntimeError("CreateFailed", `failed to load the AppArmor profile ${defaultAppArmorProfile}: ${reason}`);
+}
+
+const findParser = (): string | null => Bun.which("apparmor_parser", { PATH: defaultPath });
+
+/** Returns undefined if the kernel has no AppArmor, or hides its policy from this process. */
+function loadedProfiles(): ReadonlySet<string> | undefined {
+  try {
+    // A line looks like `name (enforce)`.
+    const lines = readFileSync("/sys/kernel/security/apparmor/profiles", "utf8").split("\n");
+    return new Set(lines.filter(Boolean).map((line) => line.replace(/ \(\w+\)$/, "")));
+  } catch (error) {
+    if (["ENOENT", "EACCES", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
