@@ -31,7 +31,7 @@ export const table: readonly Row[] = [
   ["test/vm/local", "full", "binary", "virtual machine", "guest-docker"],
   ["test/vm/wireguard", "full", "binary", "virtual machine", "guest-network", "programs of hosts"],
   ["test/hosts/pod-network", "full", "binary", "programs of hosts", "earlier agents"],
-  ["test/vm/*", "full", "binary", "virtual machine"],
+  ["test/vm/node", "full", "binary", "virtual machine", "guest-apparmor"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/{nft-listing,mesh/*}", "full", "root", "programs of hosts"],
   ["test/hosts/reverse-tunnel", "full", "binary", "programs of hosts", "restic"],
@@ -59,7 +59,7 @@ export const table: readonly Row[] = [
   ["test/{e2e,attack/agent}/**/*", "full", "binary"],
 
   // Tests that use the kernel as root.
-  ["test/conformance/runtime/cri", "full", "root", "busybox", "containerd"],
+  ["test/{conformance/runtime/cri,attack/runtime/differential}", "full", "root", "busybox", "containerd"],
   ["test/conformance/runtime/docker", "full", "docker", "busybox", "docker"],
   [
     "src/node/runtime/embedded/agent/{embedded-runtime,shim-supervisor,unusual-images,usage}",
@@ -67,6 +67,7 @@ export const table: readonly Row[] = [
     "root",
     "busybox",
   ],
+  ["test/attack/runtime/escapes", "default", "root", "busybox"],
   ["test/{conformance/runtime,integration/kubelet}/embedded", "default", "root", "busybox"],
   ["src/node/runtime/images/images", "default", "root", "registry"],
   ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "default", "root"],

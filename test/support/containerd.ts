@@ -22,7 +22,11 @@ export class Containerd implements AsyncDisposable {
   static async start(program: string, image: string, rootTar: Uint8Array): Promise<Containerd> {
     const containerd = new Containerd(program);
     await containerd.restart();
-    await containerd.#import(image, rootTar);
+    // The image of sandboxes has the same layer.
+    await containerd.import(rootTar, {
+      [image]: { Cmd: ["/bin/sh"] },
+      [pauseImage]: { Cmd: ["/bin/sleep", "100000"] },
+    });
     return containerd;
   }
 
@@ -72,35 +76,33 @@ export class Containerd implements AsyncDisposable {
     await unmountTree(this.directory);
   }
 
-  /** An archive of `docker save`. The image of sandboxes has the same layer. */
-  async #import(image: string, rootTar: Uint8Array): Promise<void> {
-    const rootfs = { type: "layers", diff_ids: [`sha256:${createHash("sha256").update(rootTar).digest("hex")}`] };
+  /** Imports images that have one layer. `configs` maps their names to the field `config` of the OCI configuration. */
+  async import(rootTar: Uint8Array, configs: Readonly<Record<string, object>>): Promise<void> {
+    const rootfs = { type: "layers", diff_ids: [sha256(rootTar)] };
     const json = (name: string, value: unknown) => fileEntry(name, 0o644, Buffer.from(JSON.stringify(value)));
     const platform = { os: "linux", architecture: process.arch === "x64" ? "amd64" : process.arch };
-    const commands = [
-      [image, "sh"],
-      [pauseImage, "sleep 100000"],
-    ] as const;
+    const images = Object.entries(configs);
     const archive = writeTar([
       fileEntry("layer.tar", 0o644, rootTar),
-      ...commands.map(([, command], index) =>
-        json(`${index}.json`, { ...platform, rootfs, config: { Cmd: `/bin/${command}`.split(" ") } }),
-      ),
+      ...images.map(([, config], index) => json(`${index}.json`, { ...platform, rootfs, config })),
       json(
         "manifest.json",
-        commands.map(([name], index) => ({ Config: `${index}.json`, RepoTags: [name], Layers: ["layer.tar"] })),
+        images.map(([name], index) => ({ Config: `${index}.json`, RepoTags: [name], Layers: ["layer.tar"] })),
       ),
     ]);
     const path = join(this.directory, "images.tar");
     writeFileSync(path, Buffer.concat(await Array.fromAsync(archive)));
     await this.ctr("images", "import", path);
     // The CRI plugin gives each image its id as a further name when it has noticed it.
-    await eventually(
-      "CRI has the images",
-      async () => (await this.ctr("images", "ls", "-q")).split("sha256:").length > 2,
-    );
+    const ids = images.map(([, config]) => sha256(Buffer.from(JSON.stringify({ ...platform, rootfs, config }))));
+    await eventually("CRI has the images", async () => {
+      const names = await this.ctr("images", "ls", "-q");
+      return ids.every((id) => names.includes(id));
+    });
   }
 }
+
+const sha256 = (bytes: Uint8Array) => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 
 const pauseImage = "kubun.test/pause:1";
 
