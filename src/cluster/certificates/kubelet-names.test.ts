@@ -44,5 +44,7 @@ test("a certificate by request is refused for a name or an address of the API se
   };
   expect(await check({ dnsNames: ["w1"], ipAddresses: ["10.0.0.9", "fd00::1"] })).toBe(true);
   await expect(check({ dnsNames: ["w1", "kubernetes.default.svc"] })).rejects.toThrow("cannot serve as kubernetes");
+  for (const name of ["Kubernetes.Default.SVC", "*.default", "kubernetes.default.", "W2"])
+    await expect(check({ dnsNames: [name] })).rejects.toThrow(`cannot serve as ${name}`);
   await expect(check({ dnsNames: ["w1"], ipAddresses: ["10.0.0.9", "10.43.0.1"] })).rejects.toThrow("as 10.43.0.1");
 });

@@ -3,6 +3,7 @@
  * others reach kubelets with the CA that pods have. So such a certificate never has a name or an address at which pods
  * reach an API server.
  */
+import { checkDns1123Subdomain } from "#api/index.ts";
 import { canonicalIp, type Cidr, cidrHas, isIp, withoutMapping } from "#lib/base/index.ts";
 import { describeCertificate } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
@@ -18,6 +19,10 @@ const isOfService = (address: string, serviceCidrs: readonly Cidr[]): boolean =>
 /** Checks a certificate that a CertificateSigningRequest asked for. Returns the certificate, or throws. */
 export function refuseNamesOfApi(certificate: string, serviceCidrs: readonly Cidr[]): string {
   for (const value of describeCertificate(certificate, "").names) {
+    // Clients ignore case and a final dot, and expand wildcards, so such a name could stand for any of the refused ones.
+    if (!isIp(value) && checkDns1123Subdomain(value).length > 0) {
+      throw new Error(`a kubelet cannot serve as ${value}; use a DNS name in lower case, without a wildcard`);
+    }
     if (isNameOfApi(value) || isOfService(value, serviceCidrs)) {
       throw new Error(`a kubelet cannot serve as ${value}, where pods find the API server and Services`);
     }

@@ -230,6 +230,8 @@ export interface CertificateSigner {
 export interface CertificateOptions {
   /** `kubernetes.io/kubelet-serving` has an authority of its own: clients of the API must not trust kubelets. */
   readonly signerName: string;
+  /** The certificate must name exactly this user and these groups. */
+  readonly subject: { readonly commonName: string; readonly organizations: readonly string[] };
   readonly usages: readonly string[];
   readonly nowMs: number;
   readonly validSeconds: number;

@@ -1,4 +1,5 @@
 /** Signs PKCS #10 requests. The certificate takes only the key and the names from the request. */
+import { X509Certificate } from "node:crypto";
 import type { KeyPair } from "./certificate.ts";
 import {
   backdateMs,
@@ -16,9 +17,16 @@ export interface SignOptions {
   readonly usages: readonly string[];
   readonly nowMs: number;
   readonly validSeconds: number;
+  /** The user and groups that were approved. An empty `commonName` means that the subject has none. */
+  readonly subject?: Subject;
 }
 
-/** Returns PEM. Rejects a request that is not signed by its own key. */
+interface Subject {
+  readonly commonName: string;
+  readonly organizations: readonly string[];
+}
+
+/** Returns PEM. Rejects a request that is not signed by its own key, or whose certificate would name another subject. */
 export async function signCertificateRequest(
   authority: KeyPair,
   requestPem: string,
@@ -48,7 +56,21 @@ export async function signCertificateRequest(
       ...(names ? [names] : []),
     ],
   });
-  return toPem(certificate);
+  const pem = toPem(certificate);
+  if (options.subject) checkSubject(pem, options.subject);
+  return pem;
+}
+
+/**
+ * The approver, the signer and the TLS listener each parse names with another library. So the finished certificate is
+ * read as the listener reads it.
+ */
+function checkSubject(certificate: string, { commonName, organizations }: Subject): void {
+  const { CN = "", O = [] } = new X509Certificate(certificate).toLegacyObject().subject ?? {};
+  const sorted = (names: readonly string[]) => JSON.stringify(names.toSorted());
+  if (CN !== commonName || sorted([O].flat()) !== sorted(organizations)) {
+    throw new Error("the subject is ambiguous; use one common name, and plain text in all names");
+  }
 }
 
 /** Resolves with whether a request in DER proves that its author has the private key. */

@@ -1,13 +1,15 @@
 /** The certificates and keys of a worker, against the ports of a server, and after the theft was noticed. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { issueCertificate, keyProof } from "#lib/pki/index.ts";
 import { clusterPaths, renewalText } from "#store/cluster/index.ts";
 import { peerCertificate } from "#store/member/index.ts";
 import { PeerFrameQueue } from "#store/member/peers/peer-frame.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
-import { newKeyAndRequest } from "../../support/certificate-request.ts";
+import { newKeyAndRequest, newRequest, type Subject } from "../../support/certificate-request.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
@@ -117,6 +119,36 @@ describe.skipIf(cannotRun(obstacle))("a stolen node", () => {
     });
     return { ...node, files: { "pki/kubelet.crt": certificate }, key: privateKey };
   }
+
+  /** Submits a request for a kubelet's client certificate as the stolen node, and resolves with what the signer did. */
+  async function outcomeOf(request: CertificateSigningRequest): Promise<string> {
+    const path = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
+    expect((await fetchAs(cluster, stolen, path, { method: "POST", body: request })).status).toBe(201);
+    return eventually("the signer has decided", async () => {
+      const answer = await fetchAs(cluster, stolen, `${path}/${request.metadata.name}`);
+      const { status } = (await answer.json()) as CertificateSigningRequest;
+      if (status?.certificate) return new X509Certificate(atob(status.certificate)).subject;
+      return status?.conditions?.find(({ type }) => type === "Failed")?.type;
+    });
+  }
+
+  const signer = "kube-apiserver-client-kubelet";
+  const ownSubject = [{ O: ["system:nodes"] }, { CN: ["system:node:stolen"] }] as Subject;
+
+  test("gets no certificate of a component by a second common name", async () => {
+    const subject = [{ CN: ["system:kube-controller-manager"] }, ...ownSubject];
+    expect(await outcomeOf(await newRequest({ name: "two-names", subject, signer }))).toBe("Failed");
+  });
+
+  test("gets no certificate of an administrator by a second request in the same text", async () => {
+    const subject = [{ O: ["system:masters"] }, { CN: ["intruder"] }] as Subject;
+    const hostile = await newRequest({ name: "hostile", subject, signer });
+    const harmless = await newRequest({ name: "two-requests", subject: ownSubject, signer });
+    // One PEM parser skips a block with two carriage returns, and another one accepts it.
+    const hidden = atob(hostile.spec.request).replace("-----\n", "-----\r\r\n");
+    const spec = { ...harmless.spec, request: btoa(`${hidden}\n${atob(harmless.spec.request)}`) };
+    expect(await outcomeOf({ ...harmless, spec })).toBe("O=system:nodes\nCN=system:node:stolen");
+  });
 
   test("has nothing left when an administrator removes it", async () => {
     const node = await joinAs(cluster, token, "removed");

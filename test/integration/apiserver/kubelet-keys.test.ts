@@ -49,6 +49,14 @@ test("a renewal keeps the former keys for some time, another requester ends them
   expect([await codeFor(api, other), await codeFor(api, last)]).toEqual([401, 404]);
 });
 
+test("a renewal that is signed after the Node was deleted does not bring the node back", async () => {
+  await using api = await startServer();
+  const first = await issue(api, { username: "system:bootstrap:abcdef", groups: [] });
+  expect((await api.call("POST", "/api/v1/nodes", { metadata: { name: "n1" } }, { user: first })).code).toBe(201);
+  await api.call("DELETE", "/api/v1/nodes/n1");
+  expect(await codeFor(api, await issue(api, kubelet))).toBe(401);
+});
+
 test("a certificate for a node that was made without a request is not accepted", async () => {
   await using api = await startServer();
   const user = { ...kubelet, publicKey: "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n" } as UserInfo;

@@ -38,7 +38,9 @@ async function claimKey(
   const { kvs } = await storage.range({ key });
   // Only the node itself keeps its former keys. Another requester replaces the machine.
   const isRenewal = next.spec.username === requested.commonName;
-  const before = isRenewal && kvs[0] ? decode(kvs[0].value) : [];
+  // A node without keys was removed while its request waited, or has joined by a token and is known by its record.
+  if (isRenewal && kvs[0] === undefined) return nothing;
+  const before = isRenewal ? decode(kvs[0]!.value) : [];
   const keys = [...before.filter((each) => each !== requested.publicKey), requested.publicKey].slice(-keysMax);
   const value = new TextEncoder().encode(JSON.stringify(keys));
   return { ...nothing, take: [{ key, value, ...(kvs[0] ? { replaces: kvs[0].modRevision } : {}) }] };

@@ -157,11 +157,12 @@ async function sign(
   nowMs: number,
 ): Promise<{ readonly certificate: string } | { readonly problem: string }> {
   const requested = readRequestedCertificate(request.spec.request);
-  const problem = requested ? signingProblem(request, requested) : "the request cannot be read";
+  if (requested === undefined) return { problem: "the request cannot be read" };
+  const problem = signingProblem(request, requested);
   if (problem !== undefined) return { problem };
   try {
     const { signerName, usages = [] } = request.spec;
-    const options = { signerName, usages, nowMs, validSeconds: validSecondsOf(request) };
+    const options = { signerName, subject: requested, usages, nowMs, validSeconds: validSecondsOf(request) };
     return { certificate: await signer.sign(requestPem(request.spec.request) ?? "", options) };
   } catch (error) {
     return { problem: errorMessage(error) };

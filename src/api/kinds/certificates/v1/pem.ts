@@ -26,8 +26,10 @@ export function readPem(text: string): readonly PemBlock[] {
   return blocks;
 }
 
-export function certificatePem(der: Uint8Array): string {
-  return `-----BEGIN CERTIFICATE-----\n${der.toBase64().replace(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
+export const certificatePem = (der: Uint8Array): string => formatPem("CERTIFICATE", der);
+
+export function formatPem(label: string, der: Uint8Array): string {
+  return `-----BEGIN ${label}-----\n${der.toBase64().replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
 }
 
 /** Returns undefined if the field holds a certificate request. */

@@ -1,5 +1,5 @@
 /** Reads the names for which a certificate request (PKCS#10, RFC 2986) wants a certificate. */
-import { pemBlocks } from "./pem.ts";
+import { formatPem, pemBlocks } from "./pem.ts";
 import { formatIpBytes } from "#lib/base/index.ts";
 import { children, latin1, readElements, type Element } from "./der.ts";
 
@@ -17,7 +17,7 @@ export interface RequestedCertificate {
 
 /** `request` is the field of a CertificateSigningRequest: PEM in base64. Returns undefined if it is invalid. */
 export function readRequestedCertificate(request: string): RequestedCertificate | undefined {
-  const der = pemBlocks(request).find(({ label }) => label === "CERTIFICATE REQUEST")?.bytes;
+  const der = derOf(request);
   return der && readRequest(der);
 }
 
@@ -40,14 +40,17 @@ export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
   };
 }
 
-/** Returns the PEM text in the field `request` of a CertificateSigningRequest, or undefined if it is not base64. */
+/**
+ * Returns the one request that `readRequestedCertificate` reads, as PEM. The field may contain more text, in which the
+ * signer's parser could find another request.
+ */
 export function requestPem(request: string): string | undefined {
-  try {
-    return latin1(Uint8Array.fromBase64(request));
-  } catch {
-    return undefined;
-  }
+  const der = derOf(request);
+  return der && formatPem(requestLabel, der);
 }
+
+const requestLabel = "CERTIFICATE REQUEST";
+const derOf = (request: string) => pemBlocks(request).find(({ label }) => label === requestLabel)?.bytes;
 
 const attributesTag = 0xa0;
 const dnsTag = 0x82;
