@@ -174,6 +174,18 @@ const pods: readonly Attack[] = [
     patch(`${core}/pods/placed/status`, { metadata: { labels: { trusted: "" } } }),
     [403, "cannot update labels through pod status"],
   ],
+  [
+    "gives its pod a backup hook, which a restore takes to another node",
+    "kubelet",
+    patch(`${core}/pods/placed/status`, { metadata: { annotations: { "pre.hook.backup.velero.io/command": "id" } } }),
+    [403, "cannot update annotations through pod status"],
+  ],
+  [
+    "keeps its pod from being replaced by a finalizer",
+    "kubelet",
+    patch(`${core}/pods/placed/status`, { metadata: { finalizers: ["example.com/stay"] } }),
+    [403, "cannot change finalizers"],
+  ],
   ["changes the image of its pod", "kubelet", patch(`${core}/pods/placed`, { spec: {} }), 403],
   ["opens a shell in a pod", "kubelet", post(`${theirs}/pods/placed/exec?command=sh`, ""), 403],
   ["reads logs through the API server", "kubelet", get(`${theirs}/pods/placed/log`), 403],
@@ -205,6 +217,25 @@ const itself: readonly Attack[] = [
     patch(`${nodes}/n1`, { metadata: { ownerReferences: [ownerOf("Pod")] } }),
     403,
   ],
+  [
+    "attracts the pods and local volumes of another node by its host name",
+    "kubelet",
+    patch(`${nodes}/n1`, { metadata: { labels: { "kubernetes.io/hostname": "n2" } } }),
+    [403, "kubernetes.io/hostname"],
+  ],
+  [
+    "survives its deletion by a finalizer, and so keeps its certificates",
+    "kubelet",
+    patch(`${nodes}/n1/status`, { metadata: { finalizers: ["example.com/stay"] } }),
+    [403, "cannot change finalizers"],
+  ],
+  [
+    "undoes its cordon",
+    "kubelet",
+    patch(`${nodes}/n1`, { spec: { unschedulable: false } }),
+    [403, "cannot uncordon"],
+    { before: cordon },
+  ],
   ["deletes its Node, to create it anew", "kubelet", remove(`${nodes}/n1`), 403],
 ];
 
@@ -217,6 +248,16 @@ async function taint(api: AttackedServer): Promise<void> {
   const headers = { "content-type": "application/merge-patch+json" };
   expect((await api.call("PATCH", `${nodes}/n1`, { spec: { taints } }, { headers })).code).toBe(200);
 }
+
+async function cordon(api: AttackedServer): Promise<void> {
+  const headers = { "content-type": "application/merge-patch+json" };
+  expect((await api.call("PATCH", `${nodes}/n1`, { spec: { unschedulable: true } }, { headers })).code).toBe(200);
+}
+
+const stuckEvent = {
+  metadata: { name: "stuck", finalizers: ["example.com/stay"] },
+  involvedObject: { kind: "Pod", namespace: other, name: "p" },
+};
 
 const others: readonly Attack[] = [
   ["reads another Node", "kubelet", get(`${nodes}/n2`), [403, "only its own Node object"]],
@@ -240,6 +281,8 @@ const others: readonly Attack[] = [
   ],
   ["connects to another kubelet", "kubelet", get(`${nodes}/n2/proxy/pods`), 403],
   ["offers devices of another node", "kubelet", post("/apis/resource.k8s.io/v1/resourceslices", slice("n2")), 403],
+  ["blocks the deletion of a namespace", "kubelet", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
+  ["does so as kube-proxy", "proxy", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
   ["moves a Service", "proxy", post(`${core}/services`, service("x")), 403],
   ["names endpoints", "proxy", post(`${core}/endpoints`, { metadata: { name: "x" } }), 403],
 ];

@@ -18,6 +18,7 @@ import {
 import type { CertificateSigningRequest, PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Node, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
+import { workerOf } from "../../authn/worker-group.ts";
 import { isServerKubelet, nodeNameOf } from "../../authz/node-authorizer.ts";
 import { podReferences } from "../../authz/pod-references.ts";
 import type { UserInfo } from "../../types.ts";
@@ -30,13 +31,25 @@ export function nodeRestriction(context: PluginContext): AdmissionPlugin {
   return {
     name: "NodeRestriction",
     operations: ["CREATE", "UPDATE", "DELETE"],
-    matches: ({ definition, user }) => nodeNameOf(user) !== undefined && keyOf(definition) in checks,
+    matches: ({ user }) => nodeNameOf(user) !== undefined || workerOf(user.groups) !== undefined,
     validate(request) {
       const { definition, name, user } = request;
-      const problem = checks[keyOf(definition)]!(request, nodeNameOf(user)!, context);
+      const node = nodeNameOf(user);
+      const check = node === undefined ? undefined : checks[keyOf(definition)];
+      const problem = check?.(request, node!, context) ?? finalizerProblem(request);
       if (problem !== undefined) throw refusal(request, name, problem);
     },
   };
+}
+
+/**
+ * A finalizer on its Node would keep a worker's certificates valid after `kubectl delete node`. On other objects it would
+ * block the replacement of a pod or the deletion of a namespace.
+ */
+function finalizerProblem({ object, old, user }: AdmissionRequest): string | undefined {
+  if (object === undefined || isServerKubelet(user)) return undefined;
+  const isSame = semanticallyEqual(object.metadata?.finalizers ?? [], old?.metadata.finalizers ?? []);
+  return isSame ? undefined : "a worker cannot change finalizers";
 }
 
 function refusal({ definition }: AdmissionRequest, name: string, why: string): ApiError {
@@ -108,6 +121,10 @@ function podStatusProblem({ object, old }: AdmissionRequest, node: string): stri
   if (!semanticallyEqual(object!.metadata.labels ?? {}, old!.metadata.labels ?? {}, "labels")) {
     return `node ${quoted(node)} cannot update labels through pod status`;
   }
+  // Annotations hold backup hooks and container options, which a restore would carry to another node.
+  if (!semanticallyEqual(object!.metadata.annotations ?? {}, old!.metadata.annotations ?? {}, "annotations")) {
+    return `node ${quoted(node)} cannot update annotations through pod status`;
+  }
   const claims = ({ status }: Pod) => [
     status?.resourceClaimStatuses ?? [],
     status?.extendedResourceClaimStatus ?? null,
@@ -134,6 +151,9 @@ const checkNode: Check = ({ operation, subresource, object, old, name, user }, n
   ) {
     return `node ${quoted(node)} is not allowed to modify taints`;
   }
+  if ((old as Node | undefined)?.spec?.unschedulable && !next.spec?.unschedulable) {
+    return `node ${quoted(node)} cannot uncordon itself`;
+  }
   // Other nodes send all packets for the range to this one.
   if (!semanticallyEqual(next.spec?.podCIDRs ?? [], (old as Node | undefined)?.spec?.podCIDRs ?? [])) {
     return `node ${quoted(node)} is not allowed to modify podCIDR`;
@@ -143,6 +163,11 @@ const checkNode: Check = ({ operation, subresource, object, old, name, user }, n
     !semanticallyEqual(next.metadata.ownerReferences ?? [], old.metadata.ownerReferences ?? [])
   ) {
     return `node ${quoted(node)} is not allowed to modify ownerReferences`;
+  }
+  // Local volumes are bound to this label, so another node's name would attract its pods and their Secrets.
+  const hostname = next.metadata.labels?.[hostnameLabel];
+  if (hostname !== undefined && hostname !== node && hostname !== old?.metadata.labels?.[hostnameLabel]) {
+    return `node ${quoted(node)} can only set the label ${hostnameLabel} to its own name`;
   }
   const changed = changedLabels(next, old).filter((label) => !mayLabel(label, user));
   if (changed.length === 0) return undefined;
@@ -158,6 +183,8 @@ function changedLabels(next: KubeObject, old: KubeObject | undefined): string[] 
     .sort();
 }
 
+const hostnameLabel = "kubernetes.io/hostname";
+
 const ownLabels: ReadonlySet<string> = new Set([
   "beta.kubernetes.io/arch",
   "beta.kubernetes.io/instance-type",
@@ -165,7 +192,7 @@ const ownLabels: ReadonlySet<string> = new Set([
   "failure-domain.beta.kubernetes.io/region",
   "failure-domain.beta.kubernetes.io/zone",
   "kubernetes.io/arch",
-  "kubernetes.io/hostname",
+  hostnameLabel,
   "kubernetes.io/os",
   "node.kubernetes.io/instance-type",
   "topology.kubernetes.io/region",
@@ -216,7 +243,6 @@ const checkClusterImage: Check = ({ object, old, user }, node, { list }) => {
   if (!reference.startsWith(workerImagePrefix)) return `a worker can only share images below ${workerImagePrefix}`;
   if (reference.startsWith(unclaimedImagePrefix)) return `names below ${unclaimedImagePrefix} are reserved`;
   if (reference.includes("@") || next.pushedDigest !== undefined) return "a worker can only share images by a tag";
-  if (object!.metadata.finalizers?.length) return "a worker cannot set finalizers";
   if (reference === before?.reference) return undefined;
   const all = list({ group: clusterImages.group, resource: clusterImages.plural }, "") as readonly ClusterImage[];
   const repository = repositoryOf(reference);
