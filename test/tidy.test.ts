@@ -113,7 +113,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/metrics",
     "lib/base",
   ],
-  "node/proxy": ["api/client", "api", "lib/metrics", "lib/netlink", "lib/socket", "lib/base"],
+  "node/proxy": ["api/client", "api", "lib/http", "lib/metrics", "lib/netlink", "lib/socket", "lib/base"],
   "node/policy": ["api/client", "api", "lib/netlink", "lib/base"],
   "node/ingress": [
     "node/proxy",
@@ -129,7 +129,7 @@ const layers: Record<string, readonly string[]> = {
   "node/announcer": ["api/client", "api", "lib/linux", "lib/netlink", "lib/base"],
   "node/dns": ["api/client", "api", "lib/metrics", "lib/linux", "lib/netlink", "lib/socket", "lib/cache", "lib/base"],
 
-  "cluster/certificates": ["api/client", "store/cluster", "store/mvcc", "lib/pki", "lib/base"],
+  "cluster/certificates": ["api/client", "api", "store/cluster", "store/mvcc", "lib/pki", "lib/base"],
   "cluster/membership": [
     "cluster/certificates",
     "api/client",

@@ -1,15 +1,14 @@
 /** The middlewares that every request passes, outermost first. */
 import { acceptsLocalObjects, ApiError, badRequest, internalError, tooManyRequests, unauthorized } from "#api/index.ts";
 import type { AuditMiddleware } from "./audit/middleware.ts";
-import { setAuthenticated } from "./authenticated-requests.ts";
 import type { AuditRecord } from "./audit/record.ts";
 import { impersonate } from "./authn/impersonation.ts";
 import type { IsAccepted } from "./authn/client-certificates.ts";
-import { authenticate, type Credentials } from "./authn/index.ts";
+import { authenticate, type Credentials, isOpenPath } from "./authn/index.ts";
 import { denial, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, Decision } from "./authz/authorizer.ts";
 import { gzip, gzipStream } from "./gzip.ts";
-import { anonymous, type Handler, type RequestContext } from "./context.ts";
+import { anonymous, type Handler, readBodyAhead, type RequestContext } from "./context.ts";
 import type { FlowControl, Seat } from "./flow-control/flow-control.ts";
 import { batchSize, isBatch } from "./handlers/write/batch.ts";
 import { statusResponse } from "./handlers/response/responses.ts";
@@ -26,6 +25,7 @@ import {
   type ResourceRequestInfo,
 } from "./request-info.ts";
 import type { Limits } from "./limits.ts";
+import { connectionOf } from "./remote-address.ts";
 import { serveSites, type Sites } from "./sites.ts";
 
 export type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;
@@ -60,6 +60,7 @@ export function chain(options: ChainOptions): readonly Middleware[] {
     authenticateRequest(options),
     options.audit.auditRequest,
     impersonateUser(options.authorizer),
+    limitUnauthenticatedBody(options.limits),
     takeSeat(options),
     limitRequestsPerTurn,
     compressLarge(options.limits),
@@ -285,8 +286,20 @@ const authenticateRequest =
     if (accepting !== undefined && !(await accepting)) throw unauthorized("the client certificate was revoked");
     const notAfterMs = context.connectionUser?.notAfterMs;
     if (notAfterMs !== undefined) metrics.certificateSeconds.add((notAfterMs - world.clock.now()) / 1000);
-    if (context.user !== anonymous) setAuthenticated(context.request);
+    if (context.user !== anonymous) connectionOf(context.request)?.trust();
     return next(context);
+  };
+
+/**
+ * The handlers of the open paths find their credentials in the body, so the limit applies to every caller there. Their
+ * body is read before flow control, because a client that sends it slowly would otherwise hold a seat.
+ */
+const limitUnauthenticatedBody =
+  ({ unauthenticatedBodyBytesMax }: Limits): Middleware =>
+  (context, next) => {
+    const isOpen = context.info.type === "path" && isOpenPath(context.info.path.replace(/\/+$/, ""));
+    if (isOpen || context.user === anonymous) context.bodyBytesMax = unauthenticatedBodyBytesMax;
+    return isOpen ? readBodyAhead(context).then(() => next(context)) : next(context);
   };
 
 const impersonateUser =

@@ -32,7 +32,10 @@ export interface RequestContext {
   seat: { readonly schema: string; readonly level: string } | undefined;
   /** `warnings` holds the texts for `Warning` headers, in order, without duplicates. */
   readonly warnings: string[];
-  readonly bodyBytesMax: number;
+  /** The chain lowers the limit for unauthenticated requests. */
+  bodyBytesMax: number;
+  /** Set if the chain has read the body for the handler. */
+  body?: Uint8Array;
   readonly size: BodySize;
   readonly eventLoop: EventLoop;
   readonly offloader: Offloader;
@@ -137,10 +140,15 @@ export function addWarning(context: RequestContext, text: string): void {
  * turn of the event loop of its own.
  */
 export async function readBody(context: RequestContext): Promise<Uint8Array> {
-  const bytes = await readBytes(context);
+  const bytes = context.body ?? (await readBytes(context));
   context.size.bytes = bytes.length;
   if (bytes.length >= yieldingBytesMin) await context.eventLoop.yield();
   return bytes;
+}
+
+/** Reads the body, which `readBody` then returns. Throws like `readBody`. */
+export async function readBodyAhead(context: RequestContext): Promise<void> {
+  context.body = await readBytes(context);
 }
 
 async function readBytes(context: RequestContext): Promise<Uint8Array> {

@@ -2,6 +2,8 @@
 export interface Limits {
   /** Larger request bodies are refused with 413. */
   readonly bodyBytesMax: number;
+  /** The same limit for requests without credentials. A join request has about 2 KiB. */
+  readonly unauthenticatedBodyBytesMax: number;
   /** When all objects together have this size, new ones are refused with 403. */
   readonly storeBytesMax: number;
   /**
@@ -40,6 +42,7 @@ export interface Limits {
 
 export const defaultLimits: Limits = {
   bodyBytesMax: 3 * 1024 * 1024,
+  unauthenticatedBodyBytesMax: 8 * 1024,
   storeBytesMax: Infinity,
   inFlightMax: 100,
   queueWaitMs: 15_000,

@@ -3,6 +3,8 @@ export interface ClientConnection {
   readonly address: string;
   /** Returns the descriptor of the socket, while that is open. */
   readonly fd: () => number | undefined;
+  /** Lifts the limits for unauthenticated clients from the connection. */
+  readonly trust: () => void;
 }
 
 const connections = new WeakMap<Request, ClientConnection>();

@@ -13,7 +13,7 @@ describe("a connection that holds too much is closed", () => {
   /** The client gives no window, so that it takes no byte of any response. */
   async function stalledClient(api: TestServer) {
     const { ca, admin } = await testPki();
-    const listener = await listenLocally(api, { heldBytesMax: { strangers: mebibyte, users: 16 * mebibyte } });
+    const listener = await listenLocally(api, { heldBytesMax: 16 * mebibyte });
     const tls = { ca: ca.certificate, cert: admin.certificate, key: admin.key };
     const session = connect(`https://127.0.0.1:${listener.port}`, { ...tls, settings: { initialWindowSize: 0 } });
     session.on("error", () => undefined);
@@ -60,7 +60,7 @@ describe("a connection that holds too much is closed", () => {
     await using api = await startServer();
     await api.call("POST", configMaps, large("large"));
     const { ca, admin } = await testPki();
-    const listener = await listenLocally(api, { heldBytesMax: { strangers: mebibyte, users: 8 * mebibyte } });
+    const listener = await listenLocally(api, { heldBytesMax: 8 * mebibyte });
     const session = connect(`https://127.0.0.1:${listener.port}`, {
       ca: ca.certificate,
       cert: admin.certificate,

@@ -72,7 +72,9 @@ const alwaysAnonymous: ReadonlySet<string> = new Set([
   "/kubun/v1/certificates",
 ]);
 
+export const isOpenPath = (path: string): boolean => alwaysAnonymous.has(path);
+
 function mayBeAnonymous({ enabled, conditions = [] }: AnonymousAccess, { pathname }: URL): boolean {
-  if (alwaysAnonymous.has(pathname)) return true;
+  if (isOpenPath(pathname)) return true;
   return enabled && (conditions.length === 0 || conditions.some(({ path }) => path === pathname));
 }

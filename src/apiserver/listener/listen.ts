@@ -3,7 +3,6 @@ import { totalmem } from "node:os";
 import type { Logger } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
-import { isAuthenticated } from "../authenticated-requests.ts";
 import { setConnection } from "../remote-address.ts";
 import type { ApiServer, CertificateUser } from "../types.ts";
 
@@ -16,8 +15,8 @@ export interface ListenOptions {
   readonly log: Logger;
   /** `Connections` describes this timeout. */
   readonly firstRequestMs?: number;
-  /** The connections of strangers and of users hold at most this much memory. */
-  readonly heldBytesMax?: Readonly<Record<"strangers" | "users", number>>;
+  /** Authenticated connections hold at most this much memory. */
+  readonly heldBytesMax?: number;
 }
 
 export interface Listener {
@@ -33,7 +32,7 @@ const materialOf = ({ key, cert, clientCa }: ListenOptions["tls"]) => ({ key, ce
 
 export async function listen(server: ApiServer, options: ListenOptions): Promise<Listener> {
   const http = serveRequests({
-    heldBytesMax: { strangers: 32 * 1024 * 1024, users: Math.min(1024 * 1024 * 1024, totalmem() / 8) },
+    heldBytesMax: Math.min(1024 * 1024 * 1024, totalmem() / 8),
     ...options,
     tls: materialOf(options.tls),
     clock: systemClock,
@@ -44,9 +43,7 @@ export async function listen(server: ApiServer, options: ListenOptions): Promise
       return async (request, isUpgrade) => {
         setConnection(request, client);
         if (user === "rejected") return server.refuse(request);
-        const answer = await (isUpgrade ? server.upgrade(request, user) : server.handle(request, user));
-        if (user === undefined && isAuthenticated(request)) client.trust();
-        return answer;
+        return isUpgrade ? server.upgrade(request, user) : server.handle(request, user);
       };
     },
   });

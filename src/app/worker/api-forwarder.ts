@@ -5,6 +5,8 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { serverOnlyName, type TunnelClient } from "#cluster/reverse-tunnel/index.ts";
 import { anyAddress, type Cancel, familyOf, repeat, type World } from "#lib/base/index.ts";
+import type { LimitedConnection } from "#lib/http/index.ts";
+import { createClientLimits } from "#lib/http/io.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { askReadyz } from "../checks/ask-readyz.ts";
 import type { Pace } from "../config/pace.ts";
@@ -44,6 +46,8 @@ export class ApiForwarder {
   /** `#unreadyChecks` counts the checks in a row in which the server in use was not ready. */
   #unreadyChecks = 0;
   readonly #clients = new Set<Socket>();
+  /** TLS hides which clients are authenticated, so the limits apply to all. */
+  readonly #limits = createClientLimits();
 
   private constructor(options: ApiForwarderOptions) {
     this.#options = options;
@@ -94,16 +98,22 @@ export class ApiForwarder {
   async #serve(client: Socket): Promise<void> {
     const { world, pace } = this.#options;
     this.#clients.add(client);
-    client.on("close", () => this.#clients.delete(client));
+    const connection: LimitedConnection = { address: client.remoteAddress ?? "", terminate: () => client.destroy() };
+    client.on("close", () => {
+      this.#clients.delete(client);
+      this.#limits.delete(connection);
+    });
     client.on("error", () => client.destroy());
     client.pause();
+    this.#limits.add(connection);
     for (let tries = 0; tries < this.#upstreams.length && !client.destroyed; tries++) {
       const upstream = this.#upstreams[this.#current]!;
       const isAlive = this.tunnelTo(upstream.server.name) === "open";
       const socket = await dial(upstream.server, isAlive ? patientConnectMs : pace.connectMs);
       if (socket !== undefined) {
         upstream.sockets.set(socket.setKeepAlive(true, pace.keepAliveMs), world.clock.monotonicMs());
-        return pipe(client, socket, upstream);
+        pipe(client, socket, upstream);
+        return followHeldBytes([client, socket], (bytes) => this.#limits.setHeld(connection, bytes));
       }
       this.#useNextAfter(upstream);
     }
@@ -205,4 +215,15 @@ function pipe(client: Socket, server: Socket, upstream: Upstream): void {
   client.once("data", (hello: Buffer) => hello.includes(serverOnlyName) && server.destroy());
   client.pipe(server);
   server.pipe(client);
+}
+
+/** The two sockets of a forwarded connection need about this much memory. */
+const connectionBytes = 6 * 1024;
+
+/** Reports the memory of a forwarded connection whenever its buffers may have changed. */
+function followHeldBytes(sockets: readonly Socket[], onChange: (bytes: number) => void): void {
+  const report = (): void =>
+    onChange(sockets.reduce((sum, each) => sum + each.readableLength + each.writableLength, connectionBytes));
+  for (const socket of sockets) socket.on("data", report).on("drain", report);
+  report();
 }

@@ -11,6 +11,8 @@ export interface ConnectionsOptions<T> {
   readonly close: (connection: T) => void;
   /** This time limit is for the handshake and the headers of the first request, however slowly their bytes arrive. */
   readonly firstRequestMs?: number | undefined;
+  /** The limit for new connections. The default is 5,000. */
+  readonly newMax?: number;
   /** The process may open `openFilesMax` files, and each connection needs `filesPerConnection` of them. */
   readonly openFilesMax: number;
   readonly filesPerConnection: number;
@@ -33,7 +35,7 @@ export class Connections<T> {
   constructor(options: ConnectionsOptions<T>) {
     this.#options = options;
     const possible = Math.floor(options.openFilesMax / options.filesPerConnection);
-    this.#newMax = Math.min(5_000, possible >> 2);
+    this.#newMax = Math.min(options.newMax ?? 5_000, possible >> 2);
     this.#authenticatedMax = Math.min(20_000, possible >> 1);
   }
 

@@ -19,6 +19,10 @@ export interface LimitedConnection {
 export interface ConnectionLimits {
   add(connection: LimitedConnection): void;
   setHeld(connection: LimitedConnection, bytes: number): void;
+  /** Returns whether the connection still has to show credentials. Absent on ports that ask for none. */
+  isUnauthenticated?(connection: LimitedConnection): boolean;
+  /** Reports bytes that were read from the connection. */
+  received?(connection: LimitedConnection, bytes: number): void;
   delete(connection: LimitedConnection): void;
 }
 
@@ -74,6 +78,10 @@ export class ClientLimits implements ConnectionLimits {
     const { connections } = isOverShare ? holder : largestClient(this.#holders, (each) => each.connections.size);
     const count = Math.min(this.#connectionsMax * freedShare, connections.size / 2);
     for (const each of [...connections.keys()].slice(0, Math.ceil(count))) this.#terminate(each);
+  }
+
+  has(connection: LimitedConnection): boolean {
+    return this.#holders.get(connection.address)?.connections.has(connection) ?? false;
   }
 
   /** Returns false for a connection that is not there, or no longer. */

@@ -1,20 +1,23 @@
 /** Listens on the health check ports of Services. */
 import type { Logger } from "#lib/base/index.ts";
+import { type RequestServer, serveStatus } from "#lib/http/io.ts";
 import { answerTo, type HealthCheck, type HealthCheckServer } from "./health-check.ts";
 import { TakenPorts } from "./taken-ports.ts";
 
 interface Listening {
   check: HealthCheck;
-  readonly server: Bun.Server<undefined>;
+  readonly server: RequestServer;
 }
 
 export class HealthCheckPorts implements HealthCheckServer {
   readonly takenPorts: TakenPorts;
   /** The key is that of the Service. */
   readonly #listening = new Map<string, Listening>();
+  readonly #log: Logger;
   #isProxyHealthy = true;
 
   constructor(log: Logger) {
+    this.#log = log;
     this.takenPorts = new TakenPorts(log);
   }
 
@@ -40,10 +43,10 @@ export class HealthCheckPorts implements HealthCheckServer {
   }
 
   #listen(service: string, check: HealthCheck): void {
-    const server = Bun.serve({
+    const server = serveStatus({
       port: check.port,
-      idleTimeout: 10,
-      fetch: () => {
+      log: this.#log,
+      respond: () => {
         const current = this.#listening.get(service);
         if (current === undefined) return new Response(null, { status: 404 });
         const { body, ...rest } = answerTo(current.check, this.#isProxyHealthy);
@@ -54,7 +57,7 @@ export class HealthCheckPorts implements HealthCheckServer {
   }
 
   #close(service: string): void {
-    void this.#listening.get(service)?.server.stop(true);
+    void this.#listening.get(service)?.server.close();
     this.#listening.delete(service);
     this.takenPorts.forget((key) => key === service);
   }

@@ -1,5 +1,6 @@
 /** kube-proxy's ports for its health and its mode. They ask for no credentials, so only `--proxy-health-address` opens them. */
 import { joinHostPort, repeat } from "#lib/base/index.ts";
+import { serveStatus } from "#lib/http/io.ts";
 import { respondWithStatus, TakenPorts } from "#node/proxy/index.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { serviceProxy, sharedNodes } from "./proxy.ts";
@@ -28,8 +29,8 @@ export const proxyStatus = defineComponent({
     ]) {
       const port = joinHostPort(at.hostname, at.port);
       const open = (): void => {
-        const server = Bun.serve({ ...at, reusePort: false, idleTimeout: 10, fetch: respond });
-        stack.defer(() => server.stop(true));
+        const server = serveStatus({ ...at, log: world.log, respond });
+        stack.defer(() => server.close());
       };
       await taken.attempt(port, { port, open });
     }

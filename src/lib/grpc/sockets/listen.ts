@@ -1,6 +1,14 @@
 /** Accepts gRPC connections on a Unix socket or a TCP port, which is plain or has TLS with client certificates. */
 import type { Socket } from "bun";
-import { type ListenAddress, type Logger, reopenListener, tlsCiphers } from "#lib/base/index.ts";
+import {
+  clientAddressOf,
+  Connections,
+  type ListenAddress,
+  type Logger,
+  reopenListener,
+  tlsCiphers,
+} from "#lib/base/index.ts";
+import { openFilesMax, systemClock } from "#lib/base/io.ts";
 import { alpnList, SocketWriter } from "#lib/socket/io.ts";
 import type { Method } from "../method.ts";
 import { ServerConnection } from "../server-connection.ts";
@@ -28,7 +36,9 @@ export interface GrpcServer {
 
 /** Further connections are closed at once. */
 const connectionsMax = 10_000;
-const handshakeSeconds = 15;
+/** With more unfinished handshakes, the address that has the most loses its oldest. */
+const handshakesMax = 256;
+const handshakeMs = 15_000;
 /** TCP keep-alive detects clients whose machine is gone. */
 const keepAliveMs = 30_000;
 /** Open calls have this long to finish when the server closes. */
@@ -48,6 +58,14 @@ interface Client {
 /** Throws when the address cannot be had. */
 export function listenGrpc(options: GrpcServerOptions): GrpcServer {
   const clients = new Set<Socket<Client>>();
+  const handshakes = new Connections<Socket<Client>>({
+    clock: systemClock,
+    close: (socket) => socket.terminate(),
+    firstRequestMs: handshakeMs,
+    newMax: handshakesMax,
+    openFilesMax: openFilesMax(),
+    filesPerConnection: 1,
+  });
   let closing: Promise<void> | undefined;
   let onEmpty: (() => void) | undefined;
   const sockets: Bun.SocketHandler<Client> = {
@@ -58,7 +76,7 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
       socket.setNoDelay(true);
       socket.setKeepAlive(true, keepAliveMs);
       if (options.tls === undefined) socket.data.isSecure = true;
-      else socket.timeout(handshakeSeconds);
+      else handshakes.add(clientAddressOf(socket), socket);
       if (socket.data.isSecure) socket.data.writer.flush();
     },
     handshake(socket) {
@@ -70,7 +88,7 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
         });
         return socket.terminate();
       }
-      socket.timeout(0);
+      handshakes.delete(socket);
       data.isSecure = true;
       const early = data.early;
       data.early = [];
@@ -99,11 +117,11 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
         socket.resume();
       }
     },
-    timeout: (socket) => socket.terminate(),
     error: (socket) => void socket.terminate(),
     end: (socket) => void socket.end(),
     close(socket) {
       clients.delete(socket);
+      handshakes.delete(socket);
       socket.data.writer.closed();
       socket.data.connection.closed();
       if (clients.size === 0) onEmpty?.();

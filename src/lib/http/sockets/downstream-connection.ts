@@ -17,7 +17,7 @@ import { Http1ServerConnection, type Http1ServerOptions } from "../http1/server-
 import { Http2ServerConnection, type Http2ServerOptions } from "../http2/server-connection.ts";
 import type { OnRequest, ServerConnection } from "../message.ts";
 import { readProxyHeader } from "../proxy-protocol.ts";
-import { turns } from "./fair-turns.ts";
+import { turns, unauthenticatedClient } from "./fair-turns.ts";
 import { HttpSocket } from "./http-socket.ts";
 
 export interface DownstreamTimeouts {
@@ -47,6 +47,8 @@ export interface DownstreamOptions {
 }
 
 const keepAliveMs = 30_000;
+/** A client whose upload was refused has this long to read the answer, before its connection is reset. */
+const refusalLingerMs = 1_000;
 /** A client with HTTP/2 sends this first. */
 const preface = "PRI * HTTP/2.0";
 /** Input is read in pieces of this size, between which the turn of the client may end. */
@@ -82,6 +84,7 @@ export class DownstreamConnection implements LimitedConnection {
   #phaseSinceMs = performance.now();
   #writtenBytesAtCheck = 0;
   #heldBytes = 0;
+  #discardedBytes = 0;
 
   constructor(socket: Socket<DownstreamConnection>, options: DownstreamOptions) {
     this.#socket = socket;
@@ -157,22 +160,38 @@ export class DownstreamConnection implements LimitedConnection {
   // --- Input
 
   #received(bytes: Uint8Array): void {
-    if (this.#stage === "closed" || this.#http?.isEnding) return;
+    this.#options.limits.received?.(this, bytes.length);
+    if (this.#stage === "closed") return;
+    if (this.#http?.isEnding) return this.#discard(bytes);
     this.#input = this.#input === undefined ? bytes : concatBytes([this.#input, bytes]);
     if (this.#isDeferred) this.#throttle();
     else this.#read();
+  }
+
+  /** Each read costs memory and CPU time, so the rest of a refused upload is not read from an unauthenticated client. */
+  #discard(bytes: Uint8Array): void {
+    const wasWithinLimit = this.#discardedBytes <= pieceBytes;
+    this.#discardedBytes += bytes.length;
+    if (!wasWithinLimit || this.#discardedBytes <= pieceBytes || !this.#isUnauthenticated) return;
+    this.#socket.pause();
+    setTimeout(() => this.terminate(), refusalLingerMs).unref();
+  }
+
+  get #isUnauthenticated(): boolean {
+    return this.#options.limits.isUnauthenticated?.(this) ?? false;
   }
 
   /** Reads the input for as long as the client has time in this turn. */
   readonly #read = (): void => {
     this.#isDeferred = false;
     for (let goesOn = true; goesOn && this.#input !== undefined;) {
-      if (!turns.hasTime(this.#network)) {
+      const client = this.#isUnauthenticated ? unauthenticatedClient(this.#network) : this.#network;
+      if (!turns.hasTime(client)) {
         this.#isDeferred = true;
-        turns.defer(this.#network, this.#read);
+        turns.defer(client, this.#read);
         break;
       }
-      goesOn = turns.charge(this.#network, () => this.#readPiece(this.#input!));
+      goesOn = turns.charge(client, () => this.#readPiece(this.#input!));
     }
     this.#throttle();
     if (this.#hasInputEnded && !this.#isDeferred) this.#ended();

@@ -1,13 +1,15 @@
 /**
  * A port whose handler takes a `Request` and returns a `Response`: that of the API server, and those of the kubelet
- * (decision 0002). It counts all memory that a connection holds. Clients without credentials have limits of their own.
+ * (decision 0002). It counts all memory that a connection holds. Unauthenticated clients share one budget of memory
+ * and one of CPU time among all ports of the process (decision 0136).
  */
 import { X509Certificate } from "node:crypto";
-import { type Clock, Connections, type Logger } from "#lib/base/index.ts";
+import { type Clock, Connections, type Logger, networkOfClient } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
 import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import type { OnRequest, TlsMaterial } from "../message.ts";
+import { turns, unauthenticatedClient } from "./fair-turns.ts";
 import { listenHttp } from "./listen.ts";
 import { Exchange, type Serve } from "./request-exchange.ts";
 import { loadTlsContext } from "./tls-context.ts";
@@ -23,7 +25,7 @@ export interface RequestClient {
 }
 
 export interface VerifiedCertificate {
-  /** `commonName` is the first CN of the subject, and `organizations` are its O values. */
+  /** `commonName` is the last CN of the subject, as in Go, and `organizations` are its O values. */
   readonly commonName: string | undefined;
   readonly organizations: readonly string[];
   /** The key is SPKI in PEM. */
@@ -42,8 +44,8 @@ export interface RequestServerOptions {
   readonly log: Logger;
   /** Only the bytes of a head are limited, because impersonation needs one header for each group. */
   readonly headBytesMax: number;
-  /** The connections of strangers, and those of users, hold at most this much memory. One address may use half of it. */
-  readonly heldBytesMax: Readonly<Record<"strangers" | "users", number>>;
+  /** Authenticated connections hold at most this much memory. One address may use half of it. */
+  readonly heldBytesMax: number;
   /** `Connections` describes this timeout. */
   readonly firstRequestMs?: number | undefined;
   /** The server calls `onClient` once for each connection, after the handshake. */
@@ -61,6 +63,14 @@ export interface RequestServer {
 /** Clients give up idle connections sooner than this, so none of their requests meets one that is being closed. */
 const timeouts = { requestHeadMs: 30_000, idleMs: 15 * 60_000, sendMs: 30 * 60_000 };
 
+/** The memory of all unauthenticated connections of this process. One address may use half of it. */
+const unauthenticated = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: 24 * 1024 * 1024 });
+/** The handler of a request runs after its bytes were read, so its CPU time is an estimate. */
+const unauthenticatedRequestMs = 0.25;
+/** Each read allocates a buffer. With the memory of a large machine, the engine would keep hundreds of megabytes of them. */
+const garbageBytesMax = 4 * 1024 * 1024;
+let garbageBytes = 0;
+
 /** Throws if the port is taken. */
 export function serveRequests(options: RequestServerOptions): RequestServer {
   const { hostname, port, log, headBytesMax } = options;
@@ -72,8 +82,10 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
     const fd = () => connection.fd;
     const serve = options.onClient({ address: client.address, certificate: certificateOf(client), fd, trust });
     const exchangeOptions = { serve, log, hold: (bytes: number) => limits.hold(connection, bytes) };
+    const turnsKey = unauthenticatedClient(networkOfClient(client.address));
     return (head, stream) => {
       limits.connections.requested(connection);
+      if (limits.isUnauthenticated(connection)) turns.chargeMs(turnsKey, unauthenticatedRequestMs);
       return new Exchange(head, stream, exchangeOptions);
     };
   }
@@ -100,7 +112,7 @@ function certificateOf({ certificate }: HttpClient): RequestClient["certificate"
   const parsed = new X509Certificate(certificate.presented.toString());
   const { CN = [], O = [] } = parsed.toLegacyObject().subject ?? {};
   return {
-    commonName: [CN].flat()[0],
+    commonName: [CN].flat().at(-1),
     organizations: [O].flat(),
     publicKey: parsed.publicKey.export({ type: "spki", format: "pem" }).toString(),
     notAfterMs: Date.parse(parsed.validTo),
@@ -108,17 +120,15 @@ function certificateOf({ certificate }: HttpClient): RequestClient["certificate"
   };
 }
 
-/** Strangers have limits of their own, so that they cannot cost a user a connection. */
+/** Unauthenticated clients have separate limits, so they cannot cost a user a connection. */
 class PortLimits {
   readonly connections: Connections<LimitedConnection>;
-  readonly #strangers: ClientLimits;
   readonly #users: ClientLimits;
   /** The map has the bytes of the buffers of each connection, and those that its exchanges hold. */
   readonly #held = new Map<LimitedConnection, { buffers: number; exchanges: number }>();
 
   constructor({ clock, firstRequestMs, heldBytesMax }: RequestServerOptions) {
-    this.#strangers = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: heldBytesMax.strangers });
-    this.#users = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: heldBytesMax.users });
+    this.#users = new ClientLimits({ connectionsMax: Infinity, heldBytesMax });
     this.connections = new Connections({
       clock,
       close: (connection) => connection.terminate(),
@@ -131,12 +141,22 @@ class PortLimits {
 
   add(connection: LimitedConnection): void {
     this.#held.set(connection, { buffers: 0, exchanges: 0 });
-    this.#strangers.add(connection);
+    unauthenticated.add(connection);
     this.connections.add(connection.address, connection);
   }
 
+  isUnauthenticated(connection: LimitedConnection): boolean {
+    return unauthenticated.has(connection);
+  }
+
+  received(connection: LimitedConnection, bytes: number): void {
+    if (!unauthenticated.has(connection) || (garbageBytes += bytes) < garbageBytesMax) return;
+    garbageBytes = 0;
+    Bun.gc(false);
+  }
+
   promote(connection: LimitedConnection): void {
-    if (!this.#strangers.delete(connection)) return;
+    if (!unauthenticated.delete(connection)) return;
     this.#users.add(connection);
     this.connections.authenticated(connection);
   }
@@ -158,13 +178,13 @@ class PortLimits {
 
   delete(connection: LimitedConnection): void {
     this.#held.delete(connection);
-    this.#strangers.delete(connection);
+    unauthenticated.delete(connection);
     this.#users.delete(connection);
     this.connections.delete(connection);
   }
 
   #report(connection: LimitedConnection, bytes: number): void {
-    this.#strangers.setHeld(connection, bytes);
+    unauthenticated.setHeld(connection, bytes);
     this.#users.setHeld(connection, bytes);
   }
 }

@@ -10,7 +10,7 @@ import { tunnelOf } from "./session.ts";
 
 /** The command of an exec is in the URL. The API server takes 64 KiB, which can grow when it encodes them again. */
 const headBytesMax = 256 * 1024;
-const heldBytesMax = { strangers: 16 * 1024 * 1024, users: 256 * 1024 * 1024 };
+const heldBytesMax = 256 * 1024 * 1024;
 
 export interface KubeletServerOptions extends KubeletTls {
   readonly world: World;

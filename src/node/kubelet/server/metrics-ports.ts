@@ -40,7 +40,7 @@ export interface MetricsPortsOptions {
 }
 
 const headBytesMax = 32 * 1024;
-const heldBytesMax = { strangers: 2 * 1024 * 1024, users: 16 * 1024 * 1024 };
+const heldBytesMax = 16 * 1024 * 1024;
 
 export class MetricsPorts {
   readonly #options: MetricsPortsOptions;

@@ -9,8 +9,16 @@
  * reported at once and opened again, after pauses that grow and have a random part.
  */
 import type { TCPSocketListener } from "bun";
-import { assert, type ListenAddress, reopenListener, tlsCiphers } from "#lib/base/index.ts";
+import {
+  assert,
+  clientAddressOf,
+  Connections,
+  type ListenAddress,
+  reopenListener,
+  tlsCiphers,
+} from "#lib/base/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
+import { openFilesMax } from "#lib/base/io.ts";
 import type { MemberId } from "#store/raft/index.ts";
 import { endedInHandshake, PeerConnection, peerSocketHandler } from "./peer-connection.ts";
 import type { PeerConnectionOptions, PeerTls } from "./peer-connection.ts";
@@ -55,8 +63,8 @@ const beatMs = 1_000;
 const retryMinMs = 50;
 const retryMaxMs = 1_000;
 const reasonsMax = 8;
-/** Other members may open this many connections; further ones are closed at once. */
-const incomingMax = 256;
+/** With more connections that have not shown a certificate yet, the address that has the most loses its oldest. */
+const unauthenticatedMax = 256;
 
 /** Listens from now on, but accepts no member before `start`. Throws when the address is not available. */
 export function createPeerTransport(options: TlsPeersOptions): TlsPeers {
@@ -90,7 +98,7 @@ class Transport implements TlsPeers {
   /** `#incoming` holds the newest open connection that each member opened. */
   readonly #incoming = new Map<MemberId, PeerConnection>();
   readonly #connections = new Set<PeerConnection>();
-  #acceptedCount = 0;
+  readonly #accepted: Connections<PeerConnection>;
   readonly #outgoingSnapshots = new Map<PeerConnection, OutgoingSnapshot>();
   readonly #incomingSnapshots = new Map<PeerConnection, IncomingSnapshot>();
   #cancelBeat: Cancel | undefined;
@@ -99,6 +107,13 @@ class Transport implements TlsPeers {
   constructor(options: TlsPeersOptions) {
     this.#options = options;
     this.#tls = options.tls;
+    this.#accepted = new Connections({
+      clock: options.world.clock,
+      close: (connection) => connection.fail("there are too many connections"),
+      newMax: unauthenticatedMax,
+      openFilesMax: openFilesMax(),
+      filesPerConnection: 1,
+    });
     this.#listener = this.#listen(options.listen);
     this.port = this.#listener.port;
   }
@@ -224,19 +239,17 @@ class Transport implements TlsPeers {
         ...peerSocketHandler,
         open: (socket) => {
           socket.data = new PeerConnection({ ...this.#connectionOptions(), expected: undefined, purpose: undefined });
-          this.#accept(socket.data);
+          this.#accept(socket.data, clientAddressOf(socket));
           socket.data.opened(socket);
         },
       },
     });
   }
 
-  #accept(connection: PeerConnection): void {
+  #accept(connection: PeerConnection, address: string): void {
     this.#connections.add(connection);
-    this.#acceptedCount++;
-    void connection.gone.then(() => this.#acceptedCount--);
     if (this.#handler === undefined) connection.fail("the member has not started yet");
-    else if (this.#acceptedCount > incomingMax) connection.fail("there are too many connections");
+    else this.#accepted.add(address, connection);
   }
 
   // --- Connections of both kinds
@@ -255,6 +268,8 @@ class Transport implements TlsPeers {
 
   #opened(connection: PeerConnection): void {
     const { member } = connection;
+    this.#accepted.requested(connection);
+    this.#accepted.authenticated(connection);
     const outgoing = this.#outgoingSnapshots.get(connection);
     if (outgoing !== undefined) return outgoing.opened();
     const peer = this.#peers.get(member);
@@ -288,6 +303,7 @@ class Transport implements TlsPeers {
 
   #closed(connection: PeerConnection, reason: string): void {
     this.#connections.delete(connection);
+    this.#accepted.delete(connection);
     this.#outgoingSnapshots.get(connection)?.closed(reason);
     this.#outgoingSnapshots.delete(connection);
     this.#incomingSnapshots.get(connection)?.closed(reason);
