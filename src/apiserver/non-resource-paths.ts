@@ -18,7 +18,7 @@ import { type OpenApiHandlers, respondV2 } from "./discovery/openapi.ts";
 import { jsonResponse } from "./handlers/response/responses.ts";
 import { mapStorageErrors } from "./registry/errors.ts";
 import { connectionOf } from "./remote-address.ts";
-import type { ExtensionRequest, VersionInfo } from "./types.ts";
+import type { ApiServer, ExtensionRequest, VersionInfo } from "./types.ts";
 
 export interface NonResourcePathsOptions {
   readonly clock: Clock;
@@ -31,11 +31,18 @@ export interface NonResourcePathsOptions {
   readonly tokens: ServiceAccountTokens;
   readonly openApi: OpenApiHandlers;
   readonly extension: ((request: ExtensionRequest) => Promise<Response>) | undefined;
+  readonly handle: ApiServer["handle"];
 }
 
 type PathParameters = Readonly<Record<string, string>>;
 
-export function createNonResourcePaths(options: NonResourcePathsOptions): Handler {
+export interface NonResourcePaths {
+  readonly respond: Handler;
+  /** Each entry has the form `GET /apis/:group`. */
+  readonly routes: readonly string[];
+}
+
+export function createNonResourcePaths(options: NonResourcePathsOptions): NonResourcePaths {
   const { clock, discovery, version, checks, metrics, tokens, openApi, extension } = options;
   const health = new HealthChecks(checks);
   const app = new Hono<{ Bindings: { readonly context: RequestContext } }>();
@@ -77,7 +84,7 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): Handle
   if (extension) {
     app.all("/kubun/*", ({ env: { context } }) => {
       const { request, url } = context;
-      const answering = extension(extensionRequestOf(context));
+      const answering = extension(extensionRequestOf(context, options.handle));
       return mapStorageErrors({ group: "", resource: url.pathname }, request.method, answering);
     });
   }
@@ -89,21 +96,23 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): Handle
   app.onError((error): never => {
     throw error;
   });
-  return async (context) => {
+  const respond: Handler = async (context) => {
     const url = new URL(context.url);
     url.pathname = url.pathname.replace(/\/+$/, "") || "/";
     const { method, headers } = context.request;
     return app.fetch(new Request(url.href, { method, headers }), { context });
   };
+  return { respond, routes: app.routes.map(({ method, path }) => `${method} ${path}`) };
 }
 
-function extensionRequestOf(context: RequestContext): ExtensionRequest {
+function extensionRequestOf(context: RequestContext, handle: ApiServer["handle"]): ExtensionRequest {
   const { request, url, user, isUpgradable } = context;
   const accept = (stream: ByteStream): void => void (context.tunnel = { headers: new Headers(), stream });
   return {
     method: request.method,
     url,
     user,
+    sendAsCaller: (inner) => handle(inner, user),
     body: () => readBody(context),
     connection: connectionOf(request),
     upgrade: isUpgradable ? { protocol: request.headers.get("upgrade") ?? "", accept } : undefined,

@@ -111,7 +111,7 @@ function createHandlers(
 ): { readonly serve: Handler; readonly refuse: Handler } {
   const { world, limits, cache, objects, versions, metrics, authorizer, tokens, access } = parts;
   const { advertise, version, moreMetrics, audit } = options;
-  const respondToPath = createNonResourcePaths({
+  const { respond: respondToPath } = createNonResourcePaths({
     discovery: {
       catalogue: versions,
       serverAddress: joinHostPort(advertise.addresses[0] ?? "127.0.0.1", advertise.port),
@@ -138,6 +138,7 @@ function createHandlers(
     version,
     tokens,
     extension,
+    handle,
   });
   const respond: Handler = (context) => {
     const { info, url } = context;

@@ -16,6 +16,7 @@ export interface ExtensionRequest {
   readonly method: string;
   readonly url: URL;
   readonly user: UserInfo;
+  readonly sendAsCaller: SendAsCaller;
   /** Rejects with RequestEntityTooLarge. */
   readonly body: () => Promise<Uint8Array>;
   /** A request of this process has no connection. */

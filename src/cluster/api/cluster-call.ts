@@ -1,6 +1,6 @@
 /** What the handlers of the cluster API share. */
-import type { Client } from "#api/client/index.ts";
-import { ApiError, badRequest } from "#api/index.ts";
+import { type Client, createClient } from "#api/client/index.ts";
+import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
 import type { DirectPaths, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
@@ -36,7 +36,7 @@ export interface ClusterContext {
   readonly readSnapshotSchedule: () => Promise<object>;
   /** `binaries` is undefined if this server takes no part in upgrades. */
   readonly binaries: BinaryStore | undefined;
-  /** The client acts as an administrator. */
+  /** Acts as an administrator. Each write with it needs an entry in `app/deputies.ts`; prefer `callerClient`. */
   readonly client: Client;
 }
 
@@ -44,8 +44,13 @@ export interface ClusterCall extends ClusterContext {
   readonly request: ExtensionRequest;
 }
 
+/** Workers send these bodies, and parsed JSON can take 60 times the memory of its text. */
+const jsonBytesMax = 128 * 1024;
+
 export async function readJson({ request }: ClusterCall): Promise<Record<string, unknown>> {
-  const text = new TextDecoder().decode(await request.body());
+  const bytes = await request.body();
+  if (bytes.length > jsonBytesMax) throw requestEntityTooLarge(jsonBytesMax);
+  const text = new TextDecoder().decode(bytes);
   try {
     const value: unknown = JSON.parse(text === "" ? "{}" : text);
     if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
@@ -54,6 +59,10 @@ export async function readJson({ request }: ClusterCall): Promise<Record<string,
   }
   throw badRequest("the body of the request must be a JSON object");
 }
+
+/** Returns a client whose requests are authorized, admitted and audited as those of the caller. */
+export const callerClient = ({ request }: ClusterCall): Client =>
+  createClient({ transport: request.sendAsCaller, userAgent: "agent" });
 
 /** Returns the name of the node that calls, or undefined if the caller is no node. */
 export function callingNode({ request }: Pick<ClusterCall, "request">): string | undefined {

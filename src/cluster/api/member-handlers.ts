@@ -23,7 +23,18 @@ import {
   serverAddresses,
   type ServerList,
 } from "#store/cluster/index.ts";
-import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
+import {
+  callerClient,
+  callingNode,
+  type ClusterCall,
+  conflict,
+  deleteKey,
+  findNodeRecord,
+  readJson,
+} from "./cluster-call.ts";
+
+/** The request itself times out after a minute, and a drain must not outlive it. */
+const drainMsMax = 60_000;
 
 /** Workers call this handler to keep their list of servers current. */
 export async function listServers(call: ClusterCall): Promise<Response> {
@@ -87,7 +98,12 @@ export async function leaveNode(call: ClusterCall): Promise<Response> {
     return Response.json((await client.list(volumeMoves, {})).items.filter(({ spec }) => spec.from === name));
   }
   if (step === "drain" && typeof timeoutMs === "number" && timeoutMs >= 0) {
-    const left = await drain({ world: call.world, client, nodeName: name, timeoutMs });
+    const left = await drain({
+      world: call.world,
+      client: callerClient(call),
+      nodeName: name,
+      timeoutMs: Math.min(timeoutMs, drainMsMax),
+    });
     return Response.json({ left } satisfies LeaveAnswer);
   }
   if (step !== "forget") throw badRequest('step must be "drain", with timeoutMs, or "forget"');
@@ -98,8 +114,9 @@ export async function leaveNode(call: ClusterCall): Promise<Response> {
 }
 
 /** The node is cordoned first, so that it gets no further volumes. Pods without a controller end with the node anyway. */
-async function startMoves({ client }: ClusterCall, from: string): Promise<readonly VolumeMove[]> {
-  await cordon(client, from);
+async function startMoves(call: ClusterCall, from: string): Promise<readonly VolumeMove[]> {
+  const { client } = call;
+  await cordon(callerClient(call), from);
   const volumes = await findMovableVolumes(client, from);
   return Promise.all(
     volumes.map(({ metadata }) => startMove(client, { volumeName: metadata.name!, from, force: true })),

@@ -63,6 +63,9 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`POST ${clusterPaths.upgradeReports}`]: exchangeReport,
 };
 
+/** Each entry has the form `DELETE /kubun/v1/tokens/:id`. */
+export const clusterRoutes: readonly string[] = Object.keys(routes);
+
 const route = createRouter(routes, () => {
   throw unknownPath();
 });

@@ -6,7 +6,7 @@ import { sleep, type World } from "#lib/base/index.ts";
 
 export interface DrainOptions {
   readonly world: Pick<World, "clock">;
-  /** `client` acts as an administrator. */
+  /** `client` acts as the node. */
   readonly client: Client;
   readonly nodeName: string;
   readonly timeoutMs: number;

@@ -1,0 +1,227 @@
+/**
+ * Every component that acts with more permissions than the user who triggers it (decision 0135). Such a component skips
+ * that user's authorization and admission, so each entry names the check that replaces them. All other handlers write as
+ * their caller, through `SendAsCaller`.
+ *
+ * `deputies.test.ts` fails if a controller or a client of the administrator is missing here.
+ */
+export interface Deputy {
+  /** Who can make the component act, and how. */
+  readonly trigger: string;
+  /** What the component does that the user may not. */
+  readonly action: string;
+  readonly check: string;
+  /** The ServiceAccounts of the controllers, in `kube-system`. */
+  readonly controllers?: readonly string[];
+  /** The files below `src/app` that create a client of the administrator for it. */
+  readonly administratorIn?: readonly string[];
+}
+
+const handlers: readonly Deputy[] = [
+  {
+    trigger: "Anyone posts to /kubun/v1/join, /membership or /certificates.",
+    action: "Writes the node's record, signs its certificates, and removes the server label from its Node.",
+    check: "A join token or a signature by the node's key. A worker's token cannot take a name that is in use.",
+    administratorIn: ["server/api-server.ts", "server/identities.ts"],
+  },
+  {
+    trigger: "A node posts to /kubun/v1/leave.",
+    action: "Creates VolumeMoves, and deletes a Node with its pods. The cordon and the evictions run as the caller.",
+    check: "The node's name comes from its certificate, and only its own volumes, pods and Node are selected.",
+  },
+  {
+    trigger: "A worker posts to /kubun/v1/promotion.",
+    action: "Sends the keys of the cluster.",
+    check: "The worker joined with a token for servers, the leader has promoted it, and its certificate has its key.",
+  },
+  {
+    trigger: "A node posts a heartbeat, a certificate report or an upgrade report, or opens a tunnel.",
+    action: "Writes records to the store, where no admission applies.",
+    check: "The key is the name in the caller's certificate. Reports are parsed field by field, and limited in size.",
+  },
+  {
+    trigger: "A node requests /kubun/v1/tunnel/nodes/NAME.",
+    action: "Reads another Node, and connects to it.",
+    check: "The target is always the kubelet's port, which authenticates the caller again.",
+  },
+  {
+    trigger: "A user calls /kubun/v1/tokens, /members, /authorities or /upgrade.",
+    action: "Changes records in the store, where no admission applies.",
+    check: "RBAC on the path. Permission to write these paths equals cluster-admin.",
+  },
+  {
+    trigger: "A user pushes an image to /v2/, or pulls one.",
+    action: "The server's kubelet stores the blobs, or copies them from another node.",
+    check: "Permission on all ClusterImages, which nodes lack. The ClusterImages are written as the caller.",
+  },
+  {
+    trigger: "A user requests logs, exec, attach, port-forward, nodes/proxy or metrics.k8s.io.",
+    action: "Calls a kubelet with the API server's certificate, which may do everything there.",
+    check:
+      "RBAC and admission on the subresource. Paths are built from the stored pod, nodes/proxy forwards no upgrade, " +
+      "redirects are not followed, and a node's metrics count only for its own pods.",
+  },
+  {
+    trigger: "A user requests pods/proxy or services/proxy.",
+    action: "Connects from the server's network.",
+    check: "No client certificate is sent. Loopback, link-local addresses and ExternalName Services are refused.",
+  },
+  {
+    trigger: "A user reads /metrics.",
+    action: "Lists backups and problems of the whole cluster.",
+    check: "RBAC on the path. Nothing is written.",
+  },
+];
+
+const controllers: readonly Deputy[] = [
+  {
+    trigger: "A node or a user creates a CertificateSigningRequest.",
+    action: "Approves and signs certificates of kubelets.",
+    check:
+      "A SubjectAccessReview for the requester. The finished certificate must have exactly the approved subject, " +
+      "and no name of the API server or of another node. A renewal does not outlive the node's removal.",
+    controllers: ["certificate-controller"],
+  },
+  {
+    trigger: "A tenant writes a workload, its rollout annotations or its autoscaler.",
+    action: "Creates and changes pods, ReplicaSets, Jobs, PVCs and ResourceClaims, and hashes Secrets.",
+    check:
+      "Only in the namespace of the workload. Pod security and quotas admit each pod. " +
+      "The checksum of a Secret is salted and has 32 bits.",
+    controllers: [
+      "config-restart-controller",
+      "cronjob-controller",
+      "daemon-set-controller",
+      "deployment-controller",
+      "ephemeral-volume-controller",
+      "horizontal-pod-autoscaler",
+      "job-controller",
+      "replicaset-controller",
+      "replication-controller",
+      "resource-claim-controller",
+      "rollout-guard",
+      "service-traffic-controller",
+      "statefulset-controller",
+      "ttl-after-finished-controller",
+    ],
+  },
+  {
+    trigger: "A tenant writes a PersistentVolumeClaim (PVC) or a VolumeSnapshot, or a node reports its volumes.",
+    action: "Creates and binds PersistentVolumes and VolumeSnapshotContents, and has kubelets copy and delete data.",
+    check:
+      "A data source must be in the same namespace, and bound in both directions by UID. " +
+      "Directory names come from UIDs. A node's inventory counts only for its own volumes.",
+    controllers: [
+      "attachdetach-controller",
+      "expand-controller",
+      "local-volume-provisioner",
+      "local-volume-snapshotter",
+      "local-volume-use-controller",
+      "persistent-volume-binder",
+      "snapshot-controller",
+    ],
+  },
+  {
+    trigger: "An administrator creates a Backup, Restore or VolumeMove, or a tenant sets failover-after on a PVC.",
+    action: "Reads and restores all objects, runs hooks, replaces the data of volumes, and deletes their pods.",
+    check:
+      "No built-in role may write these kinds. A failover needs a lost node, and restores only volumes that are " +
+      "bound to the PVC or share a pod with it. A hook runs only in the pod that declares it.",
+    controllers: ["backup-controller", "volume-move-controller"],
+    administratorIn: ["leader/controllers.ts", "leader/restored-backup.ts"],
+  },
+  {
+    trigger: "A tenant writes an Ingress, a Gateway or a route.",
+    action: "Claims hosts, orders certificates, reads and writes Secrets, and creates a Service for a Gateway.",
+    check:
+      "A host has one owner, and DNS-01 needs a zone that lists the namespace. Objects are created in the same " +
+      "namespace, and others are read only with a ReferenceGrant. Only Secrets that kubun issued are replaced.",
+    controllers: [
+      "gateway-controller",
+      "host-claim-controller",
+      "ingress-certificates-controller",
+      "ingress-controller",
+      "route-report-controller",
+    ],
+  },
+  {
+    trigger: "A tenant writes a Service, or a node reports its metrics ports.",
+    action: "Writes endpoints, and assigns addresses and ports of nodes.",
+    check:
+      "Selectors match pods of the same namespace only. Addresses come from an administrator's AddressPools or from " +
+      "nodes, and a metrics port must lie in the pod range of its node.",
+    controllers: [
+      "endpoint-controller",
+      "endpointslice-controller",
+      "endpointslicemirroring-controller",
+      "service-controller",
+    ],
+  },
+  {
+    trigger: "A tenant creates a Secret for the token of a ServiceAccount.",
+    action: "Requests a token.",
+    check: "The ServiceAccount must be in the namespace of the Secret.",
+    controllers: ["service-account-token-controller"],
+  },
+  {
+    trigger: "A user deletes an owner, a namespace or a CRD.",
+    action: "Deletes the objects that depend on it.",
+    check:
+      "Only a writer of the dependent object can name its owner, and an owner in another namespace does not count.",
+    controllers: ["customresourcedefinition-controller", "generic-garbage-collector", "namespace-controller"],
+  },
+  {
+    trigger: "A node changes its Node, Lease or ResourceSlices, or stops reporting.",
+    action: "Taints the node, deletes its pods, removes its record, or promotes it to a server.",
+    check: "NodeRestriction keeps a node to its own objects. A promotion needs a join token for servers.",
+    controllers: ["device-taint-eviction-controller", "node-controller", "pod-garbage-collector"],
+    administratorIn: ["leader/membership.ts"],
+  },
+  {
+    trigger: "Any change of the objects that these controllers watch.",
+    action: "Writes status, finalizers and fixed objects of the cluster.",
+    check: "No tenant or worker chooses the content or the target beyond its own object.",
+    controllers: [
+      "bootstrap-signer",
+      "cluster-dns-controller",
+      "clusterrole-aggregation-controller",
+      "disruption-controller",
+      "flowschema-controller",
+      "kube-apiserver-serving-clustertrustbundle-publisher",
+      "podcertificaterequestcleaner",
+      "pv-protection-controller",
+      "pvc-protection-controller",
+      "resourcequota-controller",
+      "root-ca-cert-publisher",
+      "service-account-controller",
+      "service-cidr-controller",
+      "snapshot-definitions-controller",
+      "storage-version-migrator-controller",
+      "token-cleaner",
+      "unserved-features-controller",
+      "unused-claims-controller",
+      "validatingadmissionpolicy-status-controller",
+      "volumeattributesclass-protection-controller",
+    ],
+  },
+];
+
+const otherComponents: readonly Deputy[] = [
+  {
+    trigger: "A tenant creates a pod that fits on no node.",
+    action: "The scheduler preempts pods. The node autoscaler creates machines and join tokens, and drains nodes.",
+    check: "Priorities and quotas. Only administrators write NodePools, which limit the number of machines.",
+  },
+  {
+    trigger: "An object of a tenant or a node has a problem.",
+    action: "The alert sender reads all objects, and posts the problem's text to a webhook.",
+    check: "Only administrators write AlertReceivers, which choose the address.",
+  },
+  {
+    trigger: "A worker writes a ClusterImage.",
+    action: "Other nodes copy the image, and run it for pods that name it.",
+    check: "NodeRestriction limits it to tags in its own repositories below kubun.local. Digests are verified.",
+  },
+];
+
+export const deputies: readonly Deputy[] = [...handlers, ...controllers, ...otherComponents];
