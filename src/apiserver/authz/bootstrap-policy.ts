@@ -171,7 +171,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   "kubun:alerts": [
     rule("list watch", "*", "*"),
     rule("patch", "kubun.dev", "alertreceivers/status"),
-    paths("get", "/kubun/v1/*"),
+    paths("get", "/kubun/v1/certificates/nodes /kubun/v1/members /kubun/v1/snapshots/schedule"),
   ],
   // No subject has this role until an administrator binds it. It decides what all nodes run under any name.
   "kubun:image-pusher": [rule("create get list update", "kubun.dev", "clusterimages")],

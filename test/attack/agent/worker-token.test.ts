@@ -137,7 +137,7 @@ describe.skipIf(cannotRun(obstacle))("the holder of a worker's token", () => {
     const { body } = joinRequest(token, { node: { name: "n2" } });
     const formerProofs = [keyProof.create(stranger.key, rejoinText(body))];
     await cluster.refuses(409, () => sendJoin(cluster, { ...body, formerProofs }));
-    await cluster.refuses(400, () => sendJoin(cluster, { ...body, formerProofs: Array(100).fill(formerProofs[0]) }));
+    await cluster.refuses(400, () => sendJoin(cluster, { ...body, formerProofs: Array(10).fill(formerProofs[0]) }));
     const question = {
       name: "n2",
       role: "worker",

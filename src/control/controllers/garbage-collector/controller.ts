@@ -15,7 +15,7 @@ const lookUpAgainMs = 30_000;
 export const garbageCollector: ControllerDescriptor = {
   name: "generic-garbage-collector",
   concurrency: 20,
-  permissions: [{ apiGroups: ["*"], resources: ["*"], verbs: ["delete", "get", "list", "patch", "update", "watch"] }],
+  permissions: [{ apiGroups: ["*"], resources: ["*"], verbs: ["delete", "get", "list", "patch", "watch"] }],
   setUp,
 };
 

@@ -38,6 +38,20 @@ interface Call {
 const collectMs = 10 * 60_000;
 const pathPattern = /^\/v2\/(.+)\/(blobs\/uploads|blobs|manifests|tags)\/([^/]*)$/;
 
+/** Each entry is a method and the part of the path that follows the repository. HEAD is served like GET. */
+export const registryRoutes = [
+  "GET blobs",
+  "POST blobs/uploads",
+  "GET blobs/uploads",
+  "PATCH blobs/uploads",
+  "PUT blobs/uploads",
+  "DELETE blobs/uploads",
+  "GET manifests",
+  "PUT manifests",
+  "DELETE manifests",
+  "GET tags",
+] as const;
+
 export class Registry {
   readonly #content: Content;
   readonly #uploads: Uploads;
@@ -80,7 +94,8 @@ export class Registry {
       throw new RegistryError("NAME_INVALID", "a repository has a name such as shop or team/shop");
     }
     const call = { request, caller, url, repository, last: last.replace(/%3A/i, ":") };
-    switch (`${request.method === "HEAD" ? "GET" : request.method} ${kind}`) {
+    const wanted = `${request.method === "HEAD" ? "GET" : request.method} ${kind}`;
+    switch (registryRoutes.find((route) => route === wanted)) {
       case "GET blobs":
         return this.#sendBlob(call);
       case "POST blobs/uploads":
@@ -103,7 +118,7 @@ export class Registry {
         return this.#deleteManifest(call);
       case "GET tags":
         return this.#listTags(call);
-      default:
+      case undefined:
         throw new RegistryError("UNSUPPORTED", `the registry has no ${request.method} for ${kind}`);
     }
   }

@@ -28,6 +28,8 @@ import { runningPods } from "./running-pods.ts";
 import { acceptSession, type Session, type SessionOptions, type Transport, transportOf } from "./session.ts";
 
 export interface KubeletApi {
+  /** Each entry has the form `GET /healthz/:name`. The method `ALL` stands for every method. */
+  readonly routes: readonly string[];
   /** `peer` is the owner of the connection's client certificate. */
   handle(request: Request, peer: Peer): Promise<Response>;
   /** Handles a request with an Upgrade header. A refusal is an ordinary response. */
@@ -192,6 +194,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   });
 
   return {
+    routes: [...new Set(app.routes.map(({ method, path }) => `${method} ${path}`))],
     handle: async (request, peer) => app.fetch(request, { peer }),
     async upgrade(request, peer) {
       const transport = transportOf(request);
