@@ -62,6 +62,16 @@ describe("data that has outlived a node", () => {
   });
 });
 
+test("a forged backup writes no file outside of the data directory", async () => {
+  const folder = testFolder();
+  const genuine = backupOf(["a"]);
+  const files = new Map([...genuine.files, ["pki/../../planted", new Uint8Array(1)]]);
+  await expect(restoreNode({ ...genuine, files }, { dataDirectory: join(folder, "data") })).rejects.toThrow(
+    "is forged",
+  );
+  expect(listing(folder)).toEqual([]);
+});
+
 describe("the other nodes of a backup", () => {
   const dataDirectory = join(testFolder(), "new");
 

@@ -33,6 +33,10 @@ export interface RestoreOutcome {
 
 /** Changes nothing. Throws ConfigError if the backup cannot be restored with these options, whatever is decided. */
 export function planRestore(backup: Backup, options: RestoreOptions): OtherNodes & { readonly nodeName: string } {
+  const stray = [...backup.files.keys()].find((path) => path.split("/").includes(".."));
+  if (stray !== undefined) {
+    throw new ConfigError(`the backup is forged: its file ${JSON.stringify(stray)} lies outside of the data directory`);
+  }
   const root = resolve(options.dataDirectory);
   const obstacles = entriesOf(root).filter((entry) => !isKeptData(entry));
   if (obstacles.length > 0) {

@@ -11,11 +11,19 @@ import {
   repositoryUrl,
   snapshotContents,
 } from "#api/index.ts";
-import { type NodeChoice, type NodeSettings, planRestore, resolveConfig, restoreNode, stateFiles } from "#app/index.ts";
+import {
+  agentCommand,
+  type NodeChoice,
+  type NodeSettings,
+  planRestore,
+  resolveConfig,
+  restoreNode,
+  stateFiles,
+} from "#app/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { ResticError, type Snapshot } from "#lib/restic/index.ts";
 import { createRestic, deriveClusterPassword } from "#lib/restic/io.ts";
-import { openLocation, readBackup } from "#store/backup/index.ts";
+import { openLocation, readBackup, writeFileDurably } from "#store/backup/index.ts";
 import { UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
@@ -92,10 +100,16 @@ async function writeDataDirectory(
   const snapshot = source.states.findLast((each) => name === undefined || tagOf(each, "backup") === name);
   if (snapshot === undefined)
     throw new UsageError(`there is no backup ${name} in ${source.url}; "agent backup list --from" shows all`);
-  await withProgress(io, `reading ${tagOf(snapshot, "backup")}`, () =>
-    source.repository.restore(snapshot.id, source.folder),
-  );
   const state = join(source.folder, snapshotContents.state);
+  // Unlike a restore of the directory, this unpacks no names, links or modes from the repository.
+  await withProgress(io, `reading ${tagOf(snapshot, "backup")}`, async () => {
+    for (const file of [stateFiles.store, stateFiles.keys, stateFiles.backup]) {
+      await writeFileDurably(
+        join(state, file),
+        source.repository.dump(snapshot.id, `${snapshotContents.state}/${file}`),
+      );
+    }
+  });
   const store = await openLocation(state, {}).read(stateFiles.store, readBackup);
   const saved = JSON.parse(readFileSync(join(state, stateFiles.backup), "utf8")) as Backup;
 
@@ -144,7 +158,7 @@ async function openSource(io: Io, options: SourceOptions) {
   using stack = new DisposableStack();
   const { path: folder } = stack.use(temporaryDirectory("kubun-restore-"));
   const label = `the repository ${clusterRepository} in ${url}`;
-  const restic = createRestic({ folder });
+  const restic = createRestic({ folder, ...(process.platform === "linux" && { agentCommand: agentCommand() }) });
   const read = async (key: string, isVerified: boolean) => {
     const location = { url: repositoryUrl(url, clusterRepository), label, credentials };
     const repository = restic.open({ ...location, password: key }, io.signal);

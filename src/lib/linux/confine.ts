@@ -44,14 +44,19 @@ export function confineProcess(id: number): void {
   ] as const) {
     systemCall("prctl", "confine the process", option, value, 0, 0, 0);
   }
-  const filter = bpf.buildFilter(bpf.abisOf[architecture()].slice(0, 1), judgeCalls);
+  installFilter(judgeCalls, "process");
+}
+
+/** Installs a seccomp filter that refuses all ABIs but the native one. `no_new_privs` must be set. */
+export function installFilter(judge: (abi: bpf.Abi) => readonly bpf.Instruction[], scope: "process" | "thread"): void {
+  const filter = bpf.buildFilter(bpf.abisOf[architecture()].slice(0, 1), judge);
   const arena = new Arena();
   const program = arena.words([BigInt(filter.length / bpf.instructionBytes), arena.bytes(filter)]);
   const thread = systemCall(
     "seccomp",
     "install a seccomp filter",
     SECCOMP_SET_MODE_FILTER,
-    SECCOMP_FILTER_FLAG_TSYNC,
+    scope === "process" ? SECCOMP_FILTER_FLAG_TSYNC : 0,
     program,
   );
   arena.release();

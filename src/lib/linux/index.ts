@@ -6,4 +6,5 @@ export * from "./numbers.ts";
 export * from "./seccomp.ts";
 export * from "./system-calls.ts";
 export * from "./terminal.ts";
+export type { Sandbox, SandboxPath } from "./sandbox.ts";
 export type { SocketAddress } from "./sockets.ts";

@@ -11,6 +11,7 @@ export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
 export * from "./processes.ts";
 export { removeTree } from "./remove-tree.ts";
+export { enterSandbox } from "./sandbox.ts";
 export * from "./sockets.ts";
 export * from "./system-call.ts";
 export { unmapUnusedCode } from "./unused-code.ts";

@@ -1,13 +1,15 @@
 /** Runs restic. It works with version 0.14, which Debian 12 has, and with all later ones. */
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { errorMessage, isJsonObject, linesOf } from "#lib/base/index.ts";
+import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
 import { explainFailure, installAdvice, reasonOf } from "./failures.ts";
 import { invocationOf } from "./invocation.ts";
 import { type NodeProxy, openNodeProxy } from "./node-proxy.ts";
-import { watchForStall } from "./stall.ts";
+import { backendPathsOf } from "./sandbox-paths.ts";
+import { watchForStall, watchFreeSpace } from "./stall.ts";
 import {
   type NodeEndpoint,
   type OpenRepository,
@@ -22,7 +24,7 @@ import {
 export interface ResticOptions {
   /** The folder gets restic's cache and temporary files. No other process may use it. */
   readonly folder: string;
-  /** `agentCommand` starts this program. With it, restic never outlives this process. */
+  /** Starts this binary, on Linux only. With it, restic never outlives this process, and root's restic runs in a sandbox. */
   readonly agentCommand?: readonly string[];
   /** Returns the authorities of the nodes that serve repositories, in PEM. */
   readonly nodeAuthorities?: () => string;
@@ -32,7 +34,8 @@ export interface ResticOptions {
 
 interface Run {
   readonly words: readonly string[];
-  readonly cwd?: string;
+  /** The directory that restic reads or fills. restic runs in its parent. */
+  readonly directory?: SandboxPath;
   readonly input?: () => AsyncIterable<Uint8Array>;
   readonly newPassword?: string;
 }
@@ -67,6 +70,8 @@ class ProgramRepository implements OpenRepository {
   }
 
   async init(): Promise<void> {
+    const { url } = this.#repository;
+    if (url.startsWith("/")) mkdirSync(url, { recursive: true, mode: 0o700 });
     await this.#text({ words: ["init"] });
   }
 
@@ -82,7 +87,9 @@ class ProgramRepository implements OpenRepository {
 
   async removePassword(password: string): Promise<void> {
     const other = new ProgramRepository(this.#options, { ...this.#repository, password }, this.#signal);
-    const listed = await other.#text({ words: ["key", "list", "--json", "--no-lock"] }).catch((error: unknown) => {
+    // restic 0.14 takes a lock for this, even with --no-lock.
+    const list = () => other.#text({ words: ["key", "list", "--json"] });
+    const listed = await this.#unlocking(list).catch((error: unknown) => {
       if (error instanceof ResticError && error.reason === "WrongPassword") return "[]";
       throw error;
     });
@@ -91,7 +98,8 @@ class ProgramRepository implements OpenRepository {
   }
 
   saveFolder(path: string, options: SaveOptions): Promise<Saved> {
-    return this.#unlocking(() => this.#save({ words: [basename(path)], cwd: dirname(path) }, options));
+    const run: Run = { words: [basename(path)], directory: { path, access: "readUntrusted" } };
+    return this.#unlocking(() => this.#save(run, options));
   }
 
   saveStream(name: string, input: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<Saved> {
@@ -103,10 +111,10 @@ class ProgramRepository implements OpenRepository {
     return (listed ?? []).toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time));
   }
 
-  async restore(snapshotId: string, target: string): Promise<void> {
+  async restore(snapshotId: string, path: string): Promise<void> {
     const keepsHoles = (await this.#text({ words: ["restore", "--help"] })).includes("--sparse");
-    const flags = ["--quiet", "--no-lock", `--target=${target}`, ...(keepsHoles ? ["--sparse"] : [])];
-    await this.#text({ words: ["restore", ...flags, "--", snapshotId] });
+    const flags = ["--quiet", "--no-lock", `--target=${dirname(path)}`, ...(keepsHoles ? ["--sparse"] : [])];
+    await this.#text({ words: ["restore", ...flags, "--", snapshotId], directory: { path, access: "writeUntrusted" } });
   }
 
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array> {
@@ -198,6 +206,7 @@ class ProgramRepository implements OpenRepository {
       stop();
     };
     if (run.words[0] === "backup") stack.defer(watchForStall(child.pid, this.#repository.url, onStall));
+    if (run.directory?.access === "writeUntrusted") stack.defer(watchFreeSpace(run.directory.path, onStall));
     const complaints = readComplaints(child.stderr, stop);
     const feeding = Promise.allSettled([run.input && feed(child, run.input())]);
     yield* child.stdout;
@@ -219,7 +228,8 @@ class ProgramRepository implements OpenRepository {
     return isPlain ? undefined : openNodeProxy(() => reachNode(keeper));
   }
 
-  #spawn({ words, cwd, newPassword }: Run, folder: string, proxy: NodeProxy | undefined) {
+  #spawn(run: Run, folder: string, proxy: NodeProxy | undefined) {
+    const { words, directory, newPassword } = run;
     const program = findRestic();
     if (program === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${installAdvice}`);
     const { agentCommand } = this.#options;
@@ -232,24 +242,50 @@ class ProgramRepository implements OpenRepository {
       writeFileSync(join(folder, "new-password"), Uint8Array.fromBase64(newPassword), { mode: 0o600 });
       rest.push(`--new-password-file=${folder}/new-password`);
     }
-    const launcher = agentCommand ? [...agentCommand, "exec-child", String(process.pid)] : [];
-    const cache = [`--cache-dir=${join(this.#options.folder, "cache")}`, "--cleanup-cache"];
-    return Bun.spawn([...launcher, program, verb, ...flags, ...cache, ...rest], {
-      cwd: cwd ?? folder,
-      env: {
-        ...Object.fromEntries(inheritedVariables.map((name) => [name, process.env[name]])),
-        ...(this.#repository.isOnNode && { NO_PROXY: "*" }),
-        ...(proxy && { NO_PROXY: "", HTTPS_PROXY: proxy.url }),
-        ...variables,
-        HOME: homedir(),
-        TMPDIR: folder,
-        RESTIC_PROGRESS_FPS: "1",
-      },
+    const env = {
+      ...Object.fromEntries(inheritedVariables.map((name) => [name, process.env[name]])),
+      ...(this.#repository.isOnNode && { NO_PROXY: "*" }),
+      ...(proxy && { NO_PROXY: "", HTTPS_PROXY: proxy.url }),
+      ...variables,
+      HOME: homedir(),
+      TMPDIR: folder,
+      RESTIC_PROGRESS_FPS: "1",
+    };
+    // While restic unpacks a snapshot, it can write nowhere but in the directory that it fills.
+    const isUnpacking = directory?.access === "writeUntrusted";
+    const cacheDirectory = join(this.#options.folder, "cache");
+    const cacheFlags = isUnpacking ? ["--no-cache"] : [`--cache-dir=${cacheDirectory}`, "--cleanup-cache"];
+    const paths: SandboxPath[] = [
+      ...backendPathsOf(url, env),
+      ...[realpathSync(program), ...helpersOf(url)].map((path) => ({ path, access: "system" as const })),
+      { path: folder, access: isUnpacking ? "read" : "write" },
+    ];
+    if (!isUnpacking) paths.push({ path: cacheDirectory, access: "write" });
+    if (url.startsWith("/")) paths.push({ path: url, access: words.includes("--no-lock") ? "read" : "write" });
+    if (directory) paths.push(directory);
+    const sandbox: Sandbox = {
+      root: join(this.#options.folder, "sandbox"),
+      paths,
+      workingDirectory: directory ? dirname(directory.path) : folder,
+    };
+    for (const path of [cacheDirectory, sandbox.root]) mkdirSync(path, { recursive: true, mode: 0o700 });
+    const sandboxJson = JSON.stringify(process.getuid?.() === 0 ? sandbox : null);
+    const launcher = agentCommand ? [...agentCommand, "exec-child", String(process.pid), sandboxJson] : [];
+    return Bun.spawn([...launcher, realpathSync(program), verb, ...flags, ...cacheFlags, ...rest], {
+      cwd: sandbox.workingDirectory,
+      env,
       stdin: "pipe",
       stdout: "pipe",
       stderr: "pipe",
     });
   }
+}
+
+/** Returns the paths of the programs that restic starts for a backend. */
+function helpersOf(url: string): readonly string[] {
+  const name = url.startsWith("sftp:") ? "ssh" : url.startsWith("rclone:") && "rclone";
+  const path = name && Bun.which(name, { PATH: process.env["PATH"] ?? "" });
+  return path ? [path] : [];
 }
 
 /** Resolves with the end of the text. A full target does not mend itself, but restic would try for minutes. */

@@ -51,7 +51,8 @@ describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))
     mkdirSync(join(folder, "volume"));
     writeFileSync(join(folder, "volume/file"), "text");
     const { snapshotId, sizeBytes } = await open("append", "other").saveFolder(join(folder, "volume"), options);
-    await open("read").restore(snapshotId, join(folder, "back"));
+    mkdirSync(join(folder, "back/volume"), { recursive: true });
+    await open("read").restore(snapshotId, join(folder, "back/volume"));
     expect([sizeBytes, readFileSync(join(folder, "back/volume/file"), "utf8")]).toEqual([4, "text"]);
 
     async function* failing() {

@@ -31,6 +31,24 @@ export function watchForStall(pid: number, url: string, onStall: (complaint: str
   return () => clearInterval(timer);
 }
 
+/** A snapshot can be larger than its node has claimed. Below this share of free space, the kubelet would evict pods. */
+const freeShareMin = 0.1;
+const freeSpacePeriodMs = 250;
+
+/** Calls `onFull` with a complaint when a restore has nearly filled the disk of `path`. */
+export function watchFreeSpace(path: string, onFull: (complaint: string) => void): Cancel {
+  const timer = setInterval(() => {
+    try {
+      const { bavail, blocks } = statfsSync(path);
+      if (bavail < blocks * freeShareMin)
+        onFull("the snapshot does not fit: a tenth of the node's disk must stay free");
+    } catch {
+      // The directory is gone, which restic reports.
+    }
+  }, freeSpacePeriodMs);
+  return () => clearInterval(timer);
+}
+
 function activityOf(pid: number): typeof idle {
   const counts = readFileSync(`/proc/${pid}/io`, "utf8").matchAll(/^[rw]char: (\d+)$/gm);
   const { cpuSeconds } = parseProcessUsage(readFileSync(`/proc/${pid}/stat`, "utf8"), 0);

@@ -42,8 +42,8 @@ export interface OpenRepository {
   saveStream(name: string, read: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<Saved>;
   /** Resolves with the snapshots, oldest first. */
   snapshots(): Promise<readonly Snapshot[]>;
-  /** Writes the content of a snapshot into the folder `target`. */
-  restore(snapshotId: string, target: string): Promise<void>;
+  /** Fills the existing directory `path` from a snapshot that `saveFolder` made of a directory with the same name. */
+  restore(snapshotId: string, path: string): Promise<void>;
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array>;
   /** Deletes the snapshots, and then the data that no other one needs. */
   forget(snapshotIds: readonly string[]): Promise<void>;

@@ -1,12 +1,13 @@
 /** Attacks on backups by whoever controls a node's repository or the storage, and by a tenant. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { scryptSync } from "node:crypto";
-import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, obstacle, run } from "../harness.ts";
 import { importBusybox } from "../images.ts";
+import { type ForgedNode, forgeSnapshot } from "./forge.ts";
 import { database, secret, shopOf } from "./shop.ts";
 
 const userPassword = "correct horse";
@@ -20,7 +21,7 @@ describe.skipIf(cannotRun(obstacle))("backups", () => {
   let outside: string;
   let disk: string;
   const nodes: Record<string, Cluster> = {};
-  const { agent, apply, backups, problem, problems, takesOrders } = shopOf(nodes);
+  const { agent, apply, backups, pathOf, problem, problems, takesOrders, volume } = shopOf(nodes);
 
   const restic = (repository: string, password: string, ...words: string[]) =>
     run(["restic", "--no-cache", "-r", join(disk, repository), ...words], { env: { RESTIC_PASSWORD: password } });
@@ -75,6 +76,44 @@ describe.skipIf(cannotRun(obstacle))("backups", () => {
   afterAll(async () => {
     await cluster[Symbol.asyncDispose]();
     rmSync(outside, { recursive: true, force: true });
+  });
+
+  /** Reports a forged snapshot for the volume, as its node can, and restores it into a new claim. */
+  async function restoreForged(as: string, children: readonly ForgedNode[]) {
+    const key = JSON.parse((await restic("m1", nodePassword, "cat", "masterkey", "--quiet")).stdout);
+    const value = forgeSnapshot(join(disk, "m1"), key, [{ name: "volume", children }]);
+    const name = (await backups())[0]!.metadata.name!;
+    await patchStatus(name, [{ op: "replace", path: "/status/volumes/0/copies/0/snapshotId", value }]);
+    return cluster.cli(["backup", "restore", name, "--claim", "data-db-0", "--as", as]);
+  }
+
+  test("a forged snapshot changes no file outside of the volume", async () => {
+    const markers = mkdtempSync(join(outside, "markers-"));
+    const marker = join(markers, "present");
+    writeFileSync(marker, "marker", { mode: 0o600 });
+    const linkAndFile = (name: string) => [
+      { name, type: "symlink", mode: 2 ** 27 + 0o777, linktarget: join(markers, name) },
+      { name, type: "file", mode: 0o666, content: [] },
+    ];
+    const { stderr } = await restoreForged("linked", [...linkAndFile("missing"), ...linkAndFile("present")]);
+    expect([readdirSync(markers), readFileSync(marker, "utf8"), statSync(marker).mode & 0o777]).toEqual([
+      ["present"],
+      "marker",
+      0o600,
+    ]);
+    // This is the kernel's answer when restic tries to follow the link.
+    expect(stderr).toContain("too many levels of symbolic links");
+    await agent("delete", "restores", "--all");
+  });
+
+  test("a forged snapshot plants no device of the machine", async () => {
+    const outcome = await restoreForged("devices", [
+      { name: "disk", type: "dev", mode: 2 ** 26 + 0o666, device: 0x801 },
+      { name: "null", type: "chardev", mode: 2 ** 26 + 2 ** 21 + 0o666, device: 0x103 },
+    ]);
+    expect(outcome).toMatchObject({ code: 0 });
+    expect(readdirSync(pathOf(await volume("default/devices")))).toEqual(["null"]);
+    await agent("delete", "pvc", "devices", "linked");
   });
 
   test("no password opens both the cluster's repository and a node's", async () => {

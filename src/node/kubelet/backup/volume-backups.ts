@@ -53,7 +53,7 @@ export class VolumeBackups {
 
   async restore({ repository, snapshotId, folder, ...sizes }: RestoreJob, { signal }: JobControl): Promise<void> {
     const { restic, volumes } = this.#options;
-    const write = (parent: string, until: AbortSignal) => restic.open(repository, until).restore(snapshotId, parent);
+    const write = (path: string, until: AbortSignal) => restic.open(repository, until).restore(snapshotId, path);
     await volumes.fill(folder, { ...sizes, write }, signal);
   }
 

@@ -46,7 +46,7 @@ export interface LocalVolumesOptions {
 }
 
 export interface VolumeFilling extends Pick<LocalFill, "capacityBytes" | "sizeBytes"> {
-  readonly write: (parent: string, signal: AbortSignal) => Promise<void>;
+  readonly write: (path: string, signal: AbortSignal) => Promise<void>;
 }
 
 /** Each path ends with `volume`, and stays the same from one backup to the next, so that restic finds its last snapshot. */
@@ -158,8 +158,8 @@ export class LocalVolumes implements VolumePlugin {
   }
 
   /**
-   * Makes the folder of a volume from a backup, unless it exists. `write` fills the folder `volume` inside of the one that
-   * it is given. No pod sees a part of the files.
+   * Makes the folder of a volume from a backup, unless it exists. `write` fills an empty directory named `volume`.
+   * No pod sees a part of the files.
    */
   async fill(name: string, { write, ...sizes }: VolumeFilling, signal: AbortSignal): Promise<void> {
     const { host, inventory } = this.#options;
@@ -170,7 +170,7 @@ export class LocalVolumes implements VolumePlugin {
       const parent = await host.storage.beginFill(fill);
       if (parent === undefined) return;
       try {
-        await write(parent, until);
+        await write(`${parent}/${fill.inner}`, until);
         await host.storage.endFill(fill);
       } catch (error) {
         await host.storage.removeLeftovers([parent], []);

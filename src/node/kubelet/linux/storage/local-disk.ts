@@ -16,6 +16,7 @@ import type {
   Writers,
 } from "../../storage/storage-host.ts";
 import * as btrfs from "./btrfs.ts";
+import { removeHostDevices } from "./devices.ts";
 import { withDirectory } from "./directory-calls.ts";
 import { freezePods, thawPods } from "./freezer.ts";
 import * as projects from "./project-quotas.ts";
@@ -105,6 +106,7 @@ export function endFill({ path, inner, capacityBytes }: LocalFill): void {
   const filled = `${besideFolder(path, "partial")}/${inner}`;
   // The content comes from another node, and a link in place of the folder would lead pods anywhere.
   if (!lstatSync(filled).isDirectory()) throw new Error("the backup holds no folder");
+  removeHostDevices(filled);
   withDirectory(filled, syncFileSystem);
   renameSync(filled, path);
   withDirectory(dirname(path), fsyncSync);

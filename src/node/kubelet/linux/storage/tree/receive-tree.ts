@@ -1,5 +1,6 @@
 /** The side of a transfer that gets the volume. One call makes one pass. */
 import { closeSync, ftruncateSync } from "node:fs";
+import { isHostDevice } from "../devices.ts";
 import { clear, type Range, writeAt } from "./content.ts";
 import { type Entry, typeOf } from "./entry.ts";
 import type { PassOutcome, TargetTree } from "./target-tree.ts";
@@ -39,11 +40,15 @@ export async function receiveTree(target: TargetTree, options: ReceiveOptions): 
   const receiver = new PartReceiver(target, options);
   for await (const message of await answerTo({ type: "entries" }, options)) {
     if (message.type !== "entries") throw unexpected(message);
-    for (const entry of message.entries) if (target.offer(entry)) await receiver.want(entry);
+    for (const entry of message.entries.map(withoutHostDevice)) if (target.offer(entry)) await receiver.want(entry);
   }
   await receiver.flush();
   return target.endPass();
 }
+
+/** No driver has the device number 0. The entry stays, because the pass must account for every path. */
+const withoutHostDevice = (entry: Entry): Entry =>
+  isHostDevice(entry.mode, entry.device) ? { ...entry, device: 0 } : entry;
 
 const answerTo = async (request: TransferRequest, { ask }: ReceiveOptions) =>
   decodeMessages(await ask(requestFormat.pack(request)));

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { mulberry32, streamOf } from "#lib/base/index.ts";
 import { getExtendedAttribute, setExtendedAttribute } from "#lib/linux/io.ts";
 import { firstSeed } from "#test/support/seed.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { copyTrees } from "./copy-tree.ts";
 import type { Entry } from "./entry.ts";
@@ -219,6 +220,16 @@ describe("a hostile node", () => {
       await expect(setUp().pass({ answer: sending([file(path)], "") })).rejects.toThrow("is no path in a volume");
     },
   );
+
+  test.skipIf(cannotRun(noRoot))("cannot plant a device of the machine", async () => {
+    const { folder, pass } = setUp();
+    const devices = [
+      { ...entry("disk", 0o60666), device: 0x801 },
+      { ...entry("null", 0o20666), device: 0x103 },
+    ];
+    await pass({ answer: sending(devices, "") });
+    expect(devices.map(({ path }) => fs.lstatSync(join(folder, "to", path)).rdev)).toEqual([0, 0x103]);
+  });
 
   test.each([
     ["in the same pass", [[link("way"), file("way/planted")]]],

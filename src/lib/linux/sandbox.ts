@@ -1,0 +1,92 @@
+/** Confines a program that must run as root, and that handles untrusted data, to the few paths that it needs. */
+import { closeSync, mkdirSync, openSync, statSync } from "node:fs";
+import { dirname } from "node:path/posix";
+import { bindWithAttributes, mount, processControl, unmount, unshare } from "./calls.ts";
+import { installFilter } from "./confine.ts";
+import { CLONE, MOUNT_ATTR, MS, PR } from "./numbers.ts";
+import * as bpf from "./seccomp.ts";
+import { Arena, systemCall, trySystemCall } from "./system-call.ts";
+
+const { RDONLY, NOSUID, NODEV, NOEXEC, NOSYMFOLLOW } = MOUNT_ATTR;
+
+const attributesOf = {
+  /** Programs, libraries, settings and devices of the machine. */
+  system: RDONLY | NOSUID,
+  read: RDONLY | NOSUID | NODEV | NOEXEC,
+  write: NOSUID | NODEV | NOEXEC,
+  /** The kernel follows no symbolic link in an untrusted directory. */
+  readUntrusted: RDONLY | NOSUID | NODEV | NOEXEC | NOSYMFOLLOW,
+  writeUntrusted: NOSUID | NODEV | NOEXEC | NOSYMFOLLOW,
+} as const;
+
+export interface SandboxPath {
+  /** The absolute path is the same inside the sandbox. A path that does not exist is left out. */
+  readonly path: string;
+  readonly access: keyof typeof attributesOf;
+}
+
+export interface Sandbox {
+  /** An empty directory, on which the new root is mounted. */
+  readonly root: string;
+  readonly paths: readonly SandboxPath[];
+  readonly workingDirectory: string;
+}
+
+/** The capabilities that preserve owners, modes and all extended attributes of files. See capabilities(7). */
+const keptCapabilities = { CHOWN: 0, DAC_OVERRIDE: 1, FOWNER: 3, FSETID: 4, SYS_ADMIN: 21, MKNOD: 27, SETFCAP: 31 };
+
+/** SYS_ADMIN is kept only for `trusted.*` attributes. With these calls, it would undo the sandbox. */
+const deniedCalls = `
+  mount umount2 pivot_root chroot unshare setns open_tree open_tree_attr move_mount mount_setattr fsopen fspick fsmount
+  open_by_handle_at fanotify_init ptrace process_vm_writev pidfd_getfd bpf perf_event_open keyctl swapon quotactl`
+  .trim()
+  .split(/\s+/);
+
+/**
+ * Moves the calling thread into a mount namespace whose read-only root has only the sandbox's paths. The caller must be
+ * root, and must call execve(2) next, which ends the other threads and drops the other capabilities. The network stays.
+ *
+ * @throws SystemCallError if a step fails
+ */
+export function enterSandbox({ root, paths, workingDirectory }: Sandbox): void {
+  unshare(CLONE.NEWNS);
+  mount({ source: "none", target: "/", flags: MS.REC | MS.PRIVATE });
+  mount({ source: "tmpfs", target: root, type: "tmpfs", flags: MS.NOSUID | MS.NODEV, data: "mode=0755" });
+  // A parent comes before the paths in it.
+  for (const each of paths.toSorted((a, b) => a.path.length - b.path.length)) bindInto(root, each);
+  mkdirSync(root + workingDirectory, { recursive: true });
+  mount({ source: "none", target: root, flags: MS.REMOUNT | MS.BIND | MS.RDONLY | MS.NOSUID | MS.NODEV });
+
+  const arena = new Arena();
+  systemCall("chdir", `chdir ${root}`, arena.string(root));
+  systemCall("pivot_root", "pivot_root", arena.string("."), arena.string("."));
+  unmount(".");
+  systemCall("chdir", `chdir ${workingDirectory}`, arena.string(workingDirectory));
+  arena.release();
+
+  const kept = Object.values(keptCapabilities);
+  for (let capability = 0; trySystemCall("prctl", PR.CAPBSET_READ, capability, 0, 0, 0) >= 0; capability++) {
+    if (!kept.includes(capability)) processControl(PR.CAPBSET_DROP, capability);
+  }
+  processControl(PR.SET_NO_NEW_PRIVS, 1);
+  installFilter(judgeCalls, "thread");
+}
+
+function bindInto(root: string, { path, access }: SandboxPath): void {
+  const source = statSync(path, { throwIfNoEntry: false });
+  if (source === undefined) return;
+  const target = root + path;
+  if (statSync(target, { throwIfNoEntry: false }) === undefined) {
+    mkdirSync(source.isDirectory() ? target : dirname(target), { recursive: true });
+    if (!source.isDirectory()) closeSync(openSync(target, "wx"));
+  }
+  bindWithAttributes(path, target, { set: attributesOf[access], propagation: MS.PRIVATE, isRecursiveReadOnly: true });
+}
+
+function judgeCalls(abi: bpf.Abi): readonly bpf.Instruction[] {
+  const denied = deniedCalls.flatMap((name) => bpf.numberOfCall(name, abi) ?? []);
+  return [
+    ...denied.flatMap((number) => bpf.ifEqual(number, [bpf.returning(bpf.EPERM)])),
+    bpf.returning(bpf.verdicts.allow),
+  ];
+}

@@ -1,0 +1,32 @@
+/** Which files of the machine restic may see, besides the directory that it reads or fills (decision 0138). Pure. */
+import type { SandboxPath } from "#lib/linux/index.ts";
+
+/** Programs and libraries, name resolution, users, and CA certificates, as the common distributions lay them out. */
+const systemPaths = `
+  /usr /bin /sbin /lib /lib64 /nix/store /etc/alternatives /etc/ld.so.cache /etc/localtime
+  /dev/null /dev/urandom
+  /etc/resolv.conf /etc/hosts /etc/host.conf /etc/gai.conf /etc/nsswitch.conf /etc/services /etc/passwd /etc/group
+  /etc/ssl/certs /etc/ssl/cert.pem /etc/ssl/ca-bundle.pem /etc/pki/tls/certs /etc/pki/ca-trust /etc/ca-certificates
+  /var/lib/ca-certificates`
+  .trim()
+  .split(/\s+/);
+
+/** The settings and credentials that each backend reads by itself. `~` is the home directory. */
+const backendPaths: Readonly<Record<string, readonly string[]>> = {
+  gs: ["~/.config/gcloud"],
+  rclone: ["~/.config/rclone", "~/.rclone.conf"],
+  s3: ["~/.aws"],
+  sftp: ["~/.ssh", "/etc/ssh/ssh_config", "/etc/ssh/ssh_config.d", "/etc/ssh/ssh_known_hosts", "/etc/crypto-policies"],
+};
+
+/** The values of these variables are paths. */
+const pathVariable = /_(FILE|CERTIFICATE_PATH)$|^(GOOGLE_APPLICATION_CREDENTIALS|SSH_AUTH_SOCK)$/;
+
+/** Returns what restic needs to reach the repository at `url` with the environment `variables`. */
+export function backendPathsOf(url: string, variables: Readonly<Record<string, string | undefined>>): SandboxPath[] {
+  const ofBackend = (backendPaths[url.split(":")[0]!] ?? []).map((path) => path.replace("~", variables["HOME"] ?? ""));
+  const named = Object.entries(variables).flatMap(([name, value]) =>
+    pathVariable.test(name) && value?.startsWith("/") ? [value] : [],
+  );
+  return [...systemPaths, ...ofBackend, ...named].map((path) => ({ path, access: "system" }));
+}
