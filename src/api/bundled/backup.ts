@@ -10,7 +10,14 @@ export interface BackupTarget {
   readonly secretName: string;
   /** With the location `nodes`, this many other nodes keep each repository, if there are so many. The default is 2. */
   readonly copies?: number;
+  /** The total time for the hooks of one namespace on one node, per backup. */
+  readonly hookBudgetSeconds?: number;
+  /** The time for each node, and for each use of a repository. */
+  readonly timeoutSeconds?: number;
 }
+
+export const backupLimitDefaults = { hookBudgetSeconds: 600, timeoutSeconds: 6 * 3600 } as const;
+export const backupLimitSecondsMax = 7 * 24 * 3600;
 
 export interface Backup extends KubeObject {
   readonly spec: {
@@ -128,6 +135,10 @@ const setting = (description: string, value: number, minimum = 0): JSONSchemaPro
   default: value,
   description,
 });
+const limit = (description: string, value: number): JSONSchemaProps => ({
+  ...setting(description, value, 1),
+  maximum: backupLimitSecondsMax,
+});
 const copies = listOf(object({ place: text, snapshotId: text }));
 
 const target = object(
@@ -139,6 +150,14 @@ const target = object(
     },
     secretName: described("A Secret in kube-system with the key password, and the credentials of the location."),
     copies: setting("With the location nodes, this many other nodes keep each backup.", 2, 1),
+    hookBudgetSeconds: limit(
+      "The total time for the hooks of one namespace on one node.",
+      backupLimitDefaults.hookBudgetSeconds,
+    ),
+    timeoutSeconds: limit(
+      "The time for each node, and for each use of a repository.",
+      backupLimitDefaults.timeoutSeconds,
+    ),
   },
   ["location", "secretName"],
 );

@@ -24,7 +24,7 @@ export {
   alertSecretNamespace,
   type SentAlert,
 } from "./alert-receiver.ts";
-export { backups, backupSchedules } from "./backup.ts";
+export { backupLimitDefaults, backupLimitSecondsMax, backups, backupSchedules } from "./backup.ts";
 export type * from "./backup.ts";
 export {
   type ClusterImage,

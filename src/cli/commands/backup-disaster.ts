@@ -4,6 +4,7 @@ import { join } from "node:path";
 import {
   type Backup,
   clusterRepository,
+  earlyStateTag,
   formatAge,
   keeperOf,
   otherNodes,
@@ -51,6 +52,8 @@ const tagOf = ({ tags = [] }: Snapshot, name: string): string =>
 const unverifiedText = (url: string): string =>
   `the repository ${clusterRepository} in ${url} cannot be verified: an older version of kubun wrote it, or a node forged it.`;
 
+const isEarly = ({ tags = [] }: Snapshot): boolean => tags.includes(earlyStateTag);
+
 export async function listStoredBackups(io: Io, options: SourceOptions): Promise<void> {
   using source = await openSource(io, options);
   if (!source.isVerified) io.error(`Warning: ${unverifiedText(source.url)}\n`);
@@ -58,12 +61,18 @@ export async function listStoredBackups(io: Io, options: SourceOptions): Promise
     name: tagOf(each, "backup"),
     time: each.time,
     clusterId: tagOf(each, "cluster"),
+    isFinished: !isEarly(each),
   }));
   if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
   io.out(
     formatTable(
-      ["BACKUP", "AGE", "CLUSTER"],
-      listed.map(({ name, time, clusterId }) => [name, formatAge(time, Date.now()), clusterId]),
+      ["BACKUP", "AGE", "CLUSTER", "FINISHED"],
+      listed.map(({ name, time, clusterId, isFinished }) => [
+        name,
+        formatAge(time, Date.now()),
+        clusterId,
+        isFinished ? "yes" : "no",
+      ]),
     ),
   );
 }
@@ -97,9 +106,15 @@ async function writeDataDirectory(
       `${unverifiedText(source.url)}\nIf you made no backup there since you upgraded kubun, and you trust all who could write there, pass --allow-unverified.`,
     );
   }
-  const snapshot = source.states.findLast((each) => name === undefined || tagOf(each, "backup") === name);
+  const named = source.states.filter((each) => name === undefined || tagOf(each, "backup") === name);
+  const snapshot = named.findLast((each) => !isEarly(each)) ?? named.at(-1);
   if (snapshot === undefined)
     throw new UsageError(`there is no backup ${name} in ${source.url}; "agent backup list --from" shows all`);
+  if (snapshot !== named.at(-1)) {
+    io.error(
+      `Warning: ${tagOf(named.at(-1)!, "backup")} has a newer store, but did not finish. Name it to restore it instead.\n`,
+    );
+  }
   const state = join(source.folder, snapshotContents.state);
   // Unlike a restore of the directory, this unpacks no names, links or modes from the repository.
   await withProgress(io, `reading ${tagOf(snapshot, "backup")}`, async () => {
@@ -171,7 +186,10 @@ async function openSource(io: Io, options: SourceOptions) {
       throw error;
     }),
   );
-  const states = all.filter((each) => tagOf(each, "part") === snapshotContents.state);
+  const stored = all.filter((each) => tagOf(each, "part") === snapshotContents.state);
+  // The last snapshot of a backup supersedes its early one.
+  const lastOfBackups = new Set(new Map(stored.map((each) => [tagOf(each, "uid"), each])).values());
+  const states = stored.filter((each) => lastOfBackups.has(each));
   if (states.length === 0) throw new UsageError(`${url} holds no backup that has come to its end`);
   const kept = stack.move();
   return {

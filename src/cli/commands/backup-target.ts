@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import {
+  backupLimitSecondsMax,
   backups,
   backupSchedules,
   backupSecretNamespace as namespace,
@@ -14,6 +15,7 @@ import {
   placeOnNode,
 } from "#api/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
+import { parseDuration } from "#lib/base/index.ts";
 import { backends, variablesFor } from "#lib/restic/index.ts";
 import { trimPassword } from "#lib/restic/io.ts";
 import { checkNodeName } from "../arguments/node-name.ts";
@@ -32,6 +34,8 @@ export interface CredentialOptions {
 export interface TargetOptions extends CredentialOptions, LocalNodeOptions {
   readonly to?: string;
   readonly copies?: string;
+  readonly hookBudget?: string;
+  readonly timeout?: string;
 }
 
 export interface Place {
@@ -113,6 +117,9 @@ export async function prepareTarget(
   const name = before?.secretName ?? `backup-${createHash("sha256").update(location).digest("hex").slice(0, 10)}`;
   const copies =
     options.copies === undefined ? before?.copies : parseWholeNumber("--copies", options.copies, { min: 1 });
+  const limitsBefore = usual ?? before;
+  const hookBudgetSeconds = parseLimit("--hook-budget", options.hookBudget) ?? limitsBefore?.hookBudgetSeconds;
+  const timeoutSeconds = parseLimit("--timeout", options.timeout) ?? limitsBefore?.timeoutSeconds;
   if (location === otherNodes && (await client.list(resourceReferences.nodes, { limit: 2 })).items.length < 2) {
     throw new UsageError(
       "the cluster has no other node that could keep a backup; name a place, such as --to /mnt/disk/kubun",
@@ -146,7 +153,21 @@ export async function prepareTarget(
       `The backups get this password. Keep it outside of the cluster: without it, they cannot be restored.\n\n  ${atob(password)}\n\n`,
     );
   }
-  return { location, secretName: name, ...(copies !== undefined && { copies }) };
+  return {
+    location,
+    secretName: name,
+    ...(copies !== undefined && { copies }),
+    ...(hookBudgetSeconds && { hookBudgetSeconds }),
+    ...(timeoutSeconds && { timeoutSeconds }),
+  };
+}
+
+/** Returns seconds, or undefined if the flag is absent. */
+function parseLimit(flag: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const seconds = Math.ceil((parseDuration(text) ?? 0) / 1000);
+  if (seconds >= 1 && seconds <= backupLimitSecondsMax) return seconds;
+  throw new UsageError(`${flag} must be a time from 1s to ${backupLimitSecondsMax / 3600}h, such as 30m`);
 }
 
 const newPassword = (): string => crypto.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");

@@ -31,7 +31,9 @@ const withTarget = (command: AgentCommand): AgentCommand =>
   withCredentials(
     command
       .option("--to <place>", "nodes, a folder of this machine, or a URL of restic (default: the last one, or nodes)")
-      .option("--copies <n>", "with --to nodes: how many other nodes keep it (default: 2)"),
+      .option("--copies <n>", "with --to nodes: how many other nodes keep it (default: 2)")
+      .option("--hook-budget <time>", "total time for the hooks of one namespace on one node (default: 10m)")
+      .option("--timeout <time>", "time for each node, and for each use of a repository (default: 6h)"),
   )
     .outputs("table", "json", "yaml")
     .connected();

@@ -4,11 +4,12 @@ import { scryptSync } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, obstacle, run } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 import { type ForgedNode, forgeSnapshot } from "./forge.ts";
-import { database, secret, shopOf } from "./shop.ts";
+import { database, secret, shopOf, waitMs } from "./shop.ts";
 
 const userPassword = "correct horse";
 const derive = (purpose: string) => scryptSync(userPassword, purpose, 32).toHex();
@@ -21,7 +22,7 @@ describe.skipIf(cannotRun(obstacle))("backups", () => {
   let outside: string;
   let disk: string;
   const nodes: Record<string, Cluster> = {};
-  const { agent, apply, backups, pathOf, problem, problems, takesOrders, volume } = shopOf(nodes);
+  const { agent, apply, backups, pathOf, problem, problems, read, takesOrders, volume } = shopOf(nodes);
 
   const restic = (repository: string, password: string, ...words: string[]) =>
     run(["restic", "--no-cache", "-r", join(disk, repository), ...words], { env: { RESTIC_PASSWORD: password } });
@@ -139,6 +140,35 @@ describe.skipIf(cannotRun(obstacle))("backups", () => {
     using _ = substitute("m1", join(disk, "other"));
     expect(await opens("m1", nodePassword)).toBe(true);
     await expectRefusal("m1", "create");
+  });
+
+  test("a hook that never ends holds up neither the store nor other volumes, and ends with its budget", async () => {
+    const annotations = {
+      "pre.hook.backup.velero.io/command": '["sh", "-c", "echo >> /data/started; sleep 9999"]',
+      "pre.hook.backup.velero.io/timeout": "1h",
+    };
+    await cluster.must(["create", "namespace", "tenant"]);
+    await apply(secret, "tenant");
+    for (const name of ["a", "b"]) await apply(database(name, { node: "m1", annotations }), "tenant");
+    const paths = [pathOf(await takesOrders("tenant/data-a-0")), pathOf(await takesOrders("tenant/data-b-0"))];
+    const startedHooks = () => paths.filter((path) => readdirSync(path).includes("started")).length;
+    disk = join(outside, "stalled");
+    const { stderr } = await cluster.cli(["backup", "create", "--to", disk, "--hook-budget", "2s"]);
+    expect([startedHooks(), stderr]).toEqual([1, expect.stringContaining("has used up the time for hooks")]);
+    expect((await backups()).at(-1)!.status).toMatchObject({ phase: "PartiallyFailed", volumes: [{ claim }] });
+
+    const creating = cluster.cli(["backup", "create", "--hook-budget", "1h", "--timeout", "90s"]);
+    const listStored = () =>
+      read<{ name: string; isFinished: boolean }[]>("backup", "list", "--from", disk, ...passwordFlag());
+    const early = await eventually("the store is saved", async () => (await listStored())[1], waitMs, 5000);
+    expect([early.isFinished, (await backups()).at(-1)!.status!.phase]).toEqual([false, "Running"]);
+    expect(await restoreCluster(early.name)).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining("is incomplete"),
+    });
+    expect((await creating).stderr).toContain("the node m1 did not finish within 90 s");
+    expect((await listStored()).map(({ isFinished }) => isFinished)).toEqual([true, true]);
+    await agent("delete", "namespace", "tenant");
   });
 
   test("repositories of older versions are converted, and a key file that a node kept is useless", async () => {

@@ -23,6 +23,9 @@ export const snapshotContents = {
   images: "images.tar",
 } as const;
 
+/** The tag of a snapshot of the store that was made before the other parts of its backup were complete. */
+export const earlyStateTag = "early";
+
 /** Returns the node that has a place, and its folder there. The folder is absent if it lies in the data directory. */
 export function keeperOf(place: string): { readonly nodeName: string; readonly folder?: string } | undefined {
   const [, nodeName, folder] = /^node:([^:]+)(?::(.+))?$/.exec(place) ?? [];
@@ -100,6 +103,8 @@ export interface SaveJob {
   readonly volumes: readonly { readonly folder: string; readonly tags: readonly string[] }[];
   /** The hooks of these pods run before and after that point. */
   readonly podUids: readonly string[];
+  /** The total time for these hooks. A leader of an older version sends none. */
+  readonly hookBudgetMs?: number;
   readonly repositories: readonly Repository[];
 }
 
@@ -108,6 +113,8 @@ export interface SaveOutcome {
   readonly snapshots: readonly (readonly (Saved | JobFailure)[])[];
   /** A hook that fails after the point in time does not spoil the snapshots. */
   readonly hookErrors: readonly string[];
+  /** The time that the hooks took. Absent if there were none. */
+  readonly hookMs?: number;
 }
 
 /** A RestoreJob asks a kubelet to make the folder of a volume from a snapshot. It does nothing if the folder exists. */

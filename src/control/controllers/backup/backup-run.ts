@@ -5,14 +5,17 @@
  *          ├─► the objects ───────────────┤
  *          └─► the images ────────────────┘
  *
- * The store comes last, so a backup that a restore finds in a repository has all of its parts.
+ * The store comes last, so a backup that a restore finds in a repository has all of its parts. If these take long, the
+ * store is also saved early, so that neither a tenant's hook nor a worker can hold it up (decision 0138).
  */
 import { resourceReferences } from "#api/client/index.ts";
 import {
   type Backup,
+  backupLimitDefaults,
   type BackupStatus,
   clusterImages,
   clusterRepository,
+  earlyStateTag,
   formatTime,
   isReason,
   localFolderOf,
@@ -27,8 +30,9 @@ import {
   storageBytes,
   type VolumeGroup,
 } from "#api/index.ts";
-import { errorMessage, repeat, Semaphore, sleep, untilAborted } from "#lib/base/index.ts";
+import { errorMessage, repeat, Semaphore, sleep, untilAborted, within } from "#lib/base/index.ts";
 import type { OpenRepository, Saved, SaveOptions } from "#lib/restic/index.ts";
+import { timeLimitOf, withDeadline } from "./deadline.ts";
 import { exportObjects } from "./export-objects.ts";
 import {
   claimOfVolume,
@@ -39,17 +43,13 @@ import {
   planImages,
   titleOf,
 } from "./plan.ts";
-import {
-  type BackupContext,
-  labelOf,
-  NodeSilentError,
-  Repositories,
-  runJob,
-  SubstitutionError,
-} from "./repositories.ts";
+import type { BackupContext } from "./engine.ts";
+import { labelOf, NodeSilentError, Repositories, runJob, SubstitutionError } from "./repositories.ts";
 import { patchStatus, uidTagOf } from "./status.ts";
 
 const nodesAtOnce = 8;
+/** The store waits this long for the other parts before it is saved early. */
+const earlyStateMs = 30_000;
 const progressMs = 3_000;
 /** A node that does not answer is asked again for this long, which is enough for its agent to restart. */
 const silentNodeMsMax = 60_000;
@@ -98,7 +98,7 @@ export class BackupRun {
   }
 
   async #saveAll(begun: BackupStatus): Promise<BackupStatus> {
-    const { engine, signal } = this.#context;
+    const { world, engine, signal } = this.#context;
     const { target } = this.#backup.spec;
     using repositories = await Repositories.open(this.#context, target);
     const { plan, images } = await this.#plan();
@@ -119,21 +119,40 @@ export class BackupRun {
     const readObjects = () =>
       exportObjects(engine.administrator, { signal, onError: (text) => this.#errors.add(text) });
     const readImages = () => engine.images!.archive(images.references, signal);
-    const [objects, savedImages] = await Promise.all([
-      saveStream(snapshotContents.objects, readObjects),
-      images.references.length === 0 ? [] : saveStream(snapshotContents.images, readImages),
+    const parts = { ...begun, objects: [] as readonly SnapshotCopy[], images: [] as readonly SnapshotCopy[] };
+    const saveObjects = async () => void (parts.objects = await saveStream(snapshotContents.objects, readObjects));
+    const saveImages = async () => void (parts.images = await saveStream(snapshotContents.images, readImages));
+    const saving = Promise.all([
+      saveObjects(),
+      images.references.length === 0 ? undefined : saveImages(),
       ...plan.nodes.map((node) => turns.run(() => this.#saveNode(repositories, node))),
     ]);
+    if ((await within(world.clock, earlyStateMs, { result: saving, late: undefined })) === undefined) {
+      const status = { ...parts, ...this.#outcome(["the store was saved before the other parts were complete"]) };
+      // The last attempt below reports a failure that lasts.
+      await this.#saveState(repositories, cluster, status, [earlyStateTag]).catch((error: unknown) => {
+        world.log.warn("failed to save the store early", { error });
+      });
+    }
+    await saving;
     signal.throwIfAborted();
 
-    const parts = { ...begun, objects, images: savedImages };
-    const status = { ...parts, ...this.#outcome() };
-    using staged = await engine.stageState({ ...this.#backup, status }, await this.#nodePasswords(repositories));
-    const state = await this.#saveHere(repositories, cluster, snapshotContents.state, (repository, options) =>
-      repository.saveFolder(staged.path, options),
-    );
+    const state = await this.#saveState(repositories, cluster, { ...parts, ...this.#outcome() }, []);
     signal.throwIfAborted();
     return { ...parts, state, ...this.#outcome(), ...(state.length === 0 && { phase: "Failed" }) };
+  }
+
+  async #saveState(
+    repositories: Repositories,
+    names: readonly RepositoryName[],
+    status: BackupStatus,
+    moreTags: readonly string[],
+  ): Promise<readonly SnapshotCopy[]> {
+    const passwords = await this.#nodePasswords(repositories);
+    using staged = await this.#context.engine.stageState({ ...this.#backup, status }, passwords);
+    return await this.#saveHere(repositories, names, snapshotContents.state, (repository, options) =>
+      repository.saveFolder(staged.path, { ...options, tags: [...options.tags, ...moreTags] }),
+    );
   }
 
   /** Resolves with the passwords of all nodes that have a repository in this location, by node name. */
@@ -235,32 +254,46 @@ export class BackupRun {
     part: string,
     save: (repository: OpenRepository, options: SaveOptions) => Promise<Saved>,
   ): Promise<readonly SnapshotCopy[]> {
-    const copies: SnapshotCopy[] = [];
-    for (const name of names) {
-      this.#progress.set(part, `saving to ${name.place}`);
+    const saveTo = async (name: RepositoryName) => {
       const tags = [...this.#tags(), `part=${part}`, `place=${name.place}`];
-      try {
-        const saved = await save(await repositories.onLeader(name, "append"), { host: "kubun", tags });
-        this.#count(saved, copies);
-        copies.push({ place: name.place, snapshotId: saved.snapshotId });
-      } catch (error) {
-        this.#errors.add(errorMessage(error));
+      return save(await repositories.onLeader(name, "append"), { host: "kubun", tags });
+    };
+    this.#progress.set(part, `saving to ${names.map(({ place }) => place).join(" and ")}`);
+    // The copies are made at once, so a repository host that stalls does not hold up the others.
+    const results = await Promise.allSettled(names.map(saveTo));
+    this.#progress.delete(part);
+    const copies: SnapshotCopy[] = [];
+    for (const [index, result] of results.entries()) {
+      if (result.status === "rejected") this.#errors.add(errorMessage(result.reason));
+      else {
+        this.#count(result.value, copies);
+        copies.push({ place: names[index]!.place, snapshotId: result.value.snapshotId });
       }
     }
-    this.#progress.delete(part);
     return copies;
   }
 
   /** Never rejects. */
   async #saveNode(repositories: Repositories, { nodeName, groups, repositories: planned }: NodePlan): Promise<void> {
     const names = await this.#usable(repositories, planned);
+    const { target } = this.#backup.spec;
+    using context = withDeadline(this.#context, timeLimitOf(target, `the node ${nodeName}`));
+    const budgetMs = (target.hookBudgetSeconds ?? backupLimitDefaults.hookBudgetSeconds) * 1000;
+    const hookMsByNamespace = new Map<string, number>();
     for (const group of groups) {
+      const namespace = group.pods[0]?.metadata.namespace ?? "";
+      const usedMs = hookMsByNamespace.get(namespace) ?? 0;
+      const hookBudgetMs = Math.max(0, budgetMs - usedMs);
+      const startMs = context.world.clock.monotonicMs();
       const titles = group.volumes.map(titleOf).join(" and ");
       try {
         if (names.length === 0) throw new Error(`the node ${nodeName} has no repository`);
-        const outcome = await this.#askNode(repositories, { nodeName, group, names, titles });
+        const outcome = await this.#askNode(context, repositories, { nodeName, group, names, titles, hookBudgetMs });
+        hookMsByNamespace.set(namespace, usedMs + (outcome.hookMs ?? 0));
         this.#record(outcome, { nodeName, group, names });
       } catch (error) {
+        // A job that fails does not say how long its hooks took, so all of its time counts.
+        hookMsByNamespace.set(namespace, usedMs + context.world.clock.monotonicMs() - startMs);
         if (!(await this.#isDeleted(group))) this.#errors.add(`${titles} was not saved: ${errorMessage(error)}`);
       }
       this.#progress.delete(titles);
@@ -279,22 +312,30 @@ export class BackupRun {
   }
 
   async #askNode(
+    context: BackupContext,
     repositories: Repositories,
-    { nodeName, group, names, titles }: GroupOnNode & { readonly titles: string },
+    {
+      nodeName,
+      group,
+      names,
+      titles,
+      hookBudgetMs,
+    }: GroupOnNode & { readonly titles: string; readonly hookBudgetMs: number },
   ): Promise<SaveOutcome> {
-    const { world, signal } = this.#context;
+    const { world, signal } = context;
     const job: SaveJob = {
       volumes: group.volumes.map((volume) => ({
         folder: localFolderOf(volume),
         tags: [...this.#tags(), `claim=${claimOfVolume(volume)}`, `volume=${volume.metadata.name}`],
       })),
       podUids: group.pods.flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.uid!] : [])),
+      hookBudgetMs,
       repositories: await Promise.all(names.map((name) => repositories.forNode(name, nodeName, "append"))),
     };
     const onProgress = (text: string) => this.#progress.set(titles, text.slice(0, errorLengthMax));
     for (let silentSinceMs: number | undefined; ; await untilAborted(sleep(world.clock, silentNodePauseMs), signal)) {
       try {
-        return await runJob<SaveOutcome>(this.#context, { nodeName, path: "save" }, job, onProgress);
+        return await runJob<SaveOutcome>(context, { nodeName, path: "save" }, job, onProgress);
       } catch (error) {
         silentSinceMs ??= world.clock.monotonicMs();
         if (!(error instanceof NodeSilentError) || world.clock.monotonicMs() - silentSinceMs > silentNodeMsMax)
@@ -305,7 +346,7 @@ export class BackupRun {
   }
 
   #record({ snapshots, hookErrors }: SaveOutcome, { nodeName, group, names }: GroupOnNode): void {
-    for (const error of hookErrors) this.#errors.add(String(error));
+    for (const error of hookErrors.slice(0, errorsMax)) this.#errors.add(String(error));
     for (const [index, volume] of group.volumes.entries()) {
       const copies: SnapshotCopy[] = [];
       let sizeBytes = 0;

@@ -1,7 +1,16 @@
 /** What the controllers of backups need of the server on which they run. */
 import type { Client } from "#api/client/index.ts";
 import type { Backup } from "#api/index.ts";
+import type { World } from "#lib/base/index.ts";
 import type { Restic } from "#lib/restic/index.ts";
+
+export interface BackupContext {
+  readonly world: World;
+  readonly client: Client;
+  readonly engine: BackupEngine;
+  /** `signal` ends all work. */
+  readonly signal: AbortSignal;
+}
 
 export interface BackupEngine {
   readonly nodeName: string;

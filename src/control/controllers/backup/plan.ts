@@ -105,8 +105,14 @@ function groupsOf(volumes: readonly PersistentVolume[], pods: readonly Pod[]): r
     for (const each of group.volumes) grouped.add(each);
     groups.push(group);
   }
-  return groups;
+  // Hooks can take long, and must not use up the node's time before the volumes of other tenants are saved.
+  return groups.sort((a, b) => Number(hasHooks(a)) - Number(hasHooks(b)));
 }
+
+const hasHooks = ({ pods }: VolumeGroup): boolean =>
+  pods.some(({ metadata }) =>
+    Object.keys(metadata.annotations ?? {}).some((name) => name.endsWith("hook.backup.velero.io/command")),
+  );
 
 /**
  * Among nodes, a repository stays where it is, so that the next backup is incremental. New ones go to servers first,

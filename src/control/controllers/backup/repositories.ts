@@ -4,7 +4,7 @@
  * The storage is not trusted (decision 0137). Each repository is opened with a password that no other repository has,
  * and only after its master key has matched the pin in the store.
  */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { ifFound, resourceReferences } from "#api/client/index.ts";
 import {
   type Backup,
   backups,
@@ -18,7 +18,7 @@ import {
   repositoryUrl,
   serverPathsOf,
 } from "#api/index.ts";
-import { assert, type Cancel, errorMessage, joinHostPort, linesOf, repeat, type World } from "#lib/base/index.ts";
+import { assert, type Cancel, errorMessage, joinHostPort, linesOf, repeat } from "#lib/base/index.ts";
 import {
   explainFailure,
   type OpenRepository,
@@ -27,20 +27,15 @@ import {
   ResticError,
 } from "#lib/restic/index.ts";
 import { isNodeReady, kubeletOf } from "../volume-move/plan.ts";
-import type { BackupEngine } from "./engine.ts";
+import { type TimeLimit, timeLimitOf, withDeadline } from "./deadline.ts";
+import type { BackupContext } from "./engine.ts";
 import { historyOf, keyOfRepository } from "./plan.ts";
-
-export interface BackupContext {
-  readonly world: World;
-  readonly client: Client;
-  readonly engine: BackupEngine;
-  /** `signal` ends all work. */
-  readonly signal: AbortSignal;
-}
 
 /** A kubelet forgets a grant after a minute, and when it starts again. restic repeats a request for about a minute. */
 const renewalMs = 5_000;
 const answerMsMax = 60_000;
+/** Reading a key takes a second. The store waits for this check, so a repository host must not drag it out. */
+const identifyMsMax = 5 * 60_000;
 const reportLengthMax = 2 ** 20;
 
 /** The storage has answered with another repository than the one that earlier backups used. */
@@ -58,13 +53,16 @@ interface Identity {
   readonly keyDigest: string;
 }
 
-interface TargetSecret {
+interface OpenTarget {
+  readonly target: BackupTarget;
   readonly userPassword: string;
   readonly credentials: Readonly<Record<string, string>>;
 }
 
 export class Repositories implements Disposable {
   readonly #context: BackupContext;
+  readonly #target: BackupTarget;
+  readonly #deadlines = new DisposableStack();
   readonly #userPassword: string;
   readonly #credentials: Readonly<Record<string, string>>;
   /** All Backups of the cluster. They hold the pins. */
@@ -76,7 +74,8 @@ export class Repositories implements Disposable {
   readonly #grants = new Map<string, Promise<Pick<Repository, "url" | "credentials" | "isOnNode" | "keeper">>>();
 
   /** Rejects if the Secret of the target has no password. */
-  static async open(context: BackupContext, { secretName: name }: BackupTarget): Promise<Repositories> {
+  static async open(context: BackupContext, target: BackupTarget): Promise<Repositories> {
+    const { secretName: name } = target;
     const secret = await ifFound(
       context.client.get(resourceReferences.secrets, { namespace: backupSecretNamespace, name }),
     );
@@ -88,11 +87,20 @@ export class Repositories implements Disposable {
       new TextDecoder().decode(Uint8Array.fromBase64(value)),
     ]);
     const { items } = await context.client.list(backups, {});
-    return new Repositories(context, { userPassword: password, credentials: Object.fromEntries(decoded) }, items);
+    return new Repositories(
+      context,
+      { target, userPassword: password, credentials: Object.fromEntries(decoded) },
+      items,
+    );
   }
 
-  private constructor(context: BackupContext, { userPassword, credentials }: TargetSecret, all: readonly Backup[]) {
+  private constructor(
+    context: BackupContext,
+    { target, userPassword, credentials }: OpenTarget,
+    all: readonly Backup[],
+  ) {
     this.#context = context;
+    this.#target = target;
     this.#userPassword = userPassword;
     this.#credentials = credentials;
     this.#backups = all;
@@ -100,7 +108,8 @@ export class Repositories implements Disposable {
 
   /** Rejects with SubstitutionError if the repository does not match its pin. */
   async onLeader(name: RepositoryName, access: RepositoryAccess): Promise<OpenRepository> {
-    return this.#openHere(name, access, (await this.#identify(name)).password);
+    const { password } = await this.#identify(name);
+    return this.#openHere(name, access, password, timeLimitOf(this.#target, labelOf(name)));
   }
 
   /** Returns what a kubelet needs to use a node's repository. Rejects like `onLeader`. */
@@ -152,11 +161,13 @@ export class Repositories implements Disposable {
   async revokeUserPassword(name: RepositoryName): Promise<void> {
     const { snapshotIds, keyDigest } = historyOf(name, this.#backups);
     if (name.name === clusterRepository || snapshotIds.length === 0 || keyDigest !== undefined) return;
-    await (await this.onLeader(name, "full")).removePassword(this.#userPassword);
+    const { password } = await this.#identify(name);
+    await (await this.#openHere(name, "full", password)).removePassword(this.#userPassword);
   }
 
   [Symbol.dispose](): void {
     for (const cancel of this.#renewals) cancel();
+    this.#deadlines.dispose();
   }
 
   async #identify(name: RepositoryName): Promise<Identity> {
@@ -178,8 +189,16 @@ export class Repositories implements Disposable {
     throw explainFailure(labelOf(name), "wrong password or no key found");
   }
 
-  async #openHere(name: RepositoryName, access: RepositoryAccess, password: string): Promise<OpenRepository> {
-    const { engine, signal } = this.#context;
+  async #openHere(
+    name: RepositoryName,
+    access: RepositoryAccess,
+    password: string,
+    limit: TimeLimit = {
+      ms: identifyMsMax,
+      complaint: `${labelOf(name)} did not answer within ${identifyMsMax / 1000} s`,
+    },
+  ): Promise<OpenRepository> {
+    const { engine, signal } = this.#deadlines.use(withDeadline(this.#context, limit));
     return engine.restic.open(
       { ...(await this.#reach(name, engine.nodeName, access)), label: labelOf(name), password },
       signal,
@@ -257,7 +276,7 @@ export async function runJob<Result>(
     const report = JSON.parse(line) as JobReport<Result>;
     if ("result" in report) return report.result;
     if ("error" in report) throw new ResticError(report.reason, `on ${nodeName}, ${report.error}`);
-    onProgress(report.progress);
+    onProgress(String(report.progress));
   }
   throw new NodeSilentError(`the node ${nodeName} has closed the connection`);
 }

@@ -16,7 +16,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { defineController } from "../controller.ts";
 import { deleteObject, writeStatus } from "../shared/writes.ts";
 import { identity, LongRuns, permissions, restorePendingMs } from "./descriptor.ts";
-import type { BackupContext } from "./repositories.ts";
+import type { BackupContext } from "./engine.ts";
 import { fromAnyCopy, RestoreRefusal } from "./restore-copies.ts";
 
 const pollMs = 1_000;

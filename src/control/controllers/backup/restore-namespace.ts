@@ -11,7 +11,8 @@ import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
 import { createIfAbsent } from "../shared/writes.ts";
 import { type PlannedObject, planNamespace } from "./namespace-plan.ts";
-import { type BackupContext, Repositories } from "./repositories.ts";
+import type { BackupContext } from "./engine.ts";
+import { Repositories } from "./repositories.ts";
 import { fromAnyCopy, RestoreRefusal } from "./restore-copies.ts";
 
 /** The API accepts no larger object. */

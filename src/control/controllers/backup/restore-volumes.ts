@@ -32,7 +32,9 @@ import type { ChooseNodeForVolumes } from "../controller.ts";
 import { removeFromNode } from "../local-volumes/node-disks.ts";
 import { deleteObject } from "../shared/writes.ts";
 import { isNodeReady } from "../volume-move/plan.ts";
-import { type BackupContext, Repositories, runJob } from "./repositories.ts";
+import { timeLimitOf, withDeadline } from "./deadline.ts";
+import type { BackupContext } from "./engine.ts";
+import { Repositories, runJob } from "./repositories.ts";
 import { fromAnyCopy, RestoreRefusal } from "./restore-copies.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
@@ -125,7 +127,8 @@ export class VolumeRestore {
       const read: Parameters<typeof fromAnyCopy>[2] = async (name, snapshotId) => {
         const repository = await repositories.forNode(name, nodeName, "read");
         const job: RestoreJob = { repository, snapshotId, folder: folders[index]!, ...sizes };
-        await runJob(this.#context, { nodeName, path: "restore" }, job);
+        using context = withDeadline(this.#context, timeLimitOf(this.#backup.spec.target, `the node ${nodeName}`));
+        await runJob(context, { nodeName, path: "restore" }, job);
       };
       await fromAnyCopy(`the volume ${saved.name}`, saved.copies, read, saved.node);
     }

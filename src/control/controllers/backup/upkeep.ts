@@ -3,7 +3,8 @@ import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { type Backup, keeperOf } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { distinctRepositories, keyOfRepository, snapshotsOf } from "./plan.ts";
-import { type BackupContext, hasReason, labelOf, Repositories, SubstitutionError } from "./repositories.ts";
+import type { BackupContext } from "./engine.ts";
+import { hasReason, labelOf, Repositories, SubstitutionError } from "./repositories.ts";
 import { uidTagOf } from "./status.ts";
 
 /** A null field clears the same field of an earlier verification. */

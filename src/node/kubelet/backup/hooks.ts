@@ -18,7 +18,6 @@ export interface Hook {
 }
 
 const timeoutMsDefault = 30_000;
-/** A tenant's hook holds up the backups of the whole node. */
 const timeoutMsMax = 60 * 60_000;
 const outputBytesMax = 400;
 
@@ -57,22 +56,43 @@ export interface HookDependencies {
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
 }
 
-/** Resolves with the reason if the hook has failed. */
-export async function runHook(dependencies: HookDependencies, hook: Hook): Promise<string | undefined> {
-  const failure = await execute(dependencies, hook).catch(errorMessage);
+/** Resolves with the reason if the hook has failed. `budgetMs` is what the administrator's budget has left for it. */
+export async function runHook(
+  dependencies: HookDependencies,
+  hook: Hook,
+  budgetMs: number,
+): Promise<string | undefined> {
+  const limitMs = Math.min(hook.timeoutMs, budgetMs);
+  const late =
+    limitMs < hook.timeoutMs
+      ? "its namespace has used up the time for hooks, which an administrator sets with --hook-budget"
+      : `it has not ended within ${limitMs / 1000} s`;
+  using end = new DisposableStack();
+  const failure =
+    limitMs <= 0
+      ? late
+      : await within(dependencies.clock, limitMs, {
+          result: execute(dependencies, hook, end).catch(errorMessage),
+          late,
+        });
   return failure && `the ${hook.phase} hook of the pod ${keyOf(hook.pod)} has failed: ${failure}`;
 }
 
-async function execute({ clock, runtime, runtimePod }: HookDependencies, hook: Hook): Promise<string | undefined> {
-  const { pod, container, command, timeoutMs } = hook;
+/** The command ends when `end` is disposed. */
+async function execute(
+  { runtime, runtimePod }: HookDependencies,
+  hook: Hook,
+  end: DisposableStack,
+): Promise<string | undefined> {
+  const { pod, container, command } = hook;
   const { containerId } = findRunning(pod, (await runtimePod(pod.metadata.uid!)).containers, container);
   const session = await runtime.exec(containerId, { command, tty: false, stdin: false });
-  try {
-    const result = Promise.all([session.exited, readText(session.stderr, outputBytesMax), readText(session.stdout, 0)]);
-    const [exitCode, complaint] = (await within(clock, timeoutMs, { result, late: undefined })) ?? [];
-    if (exitCode === undefined) return `it has not ended within ${timeoutMs / 1000} s`;
-    return exitCode === 0 ? undefined : `exit code ${exitCode}${complaint ? `: ${complaint.trim()}` : ""}`;
-  } finally {
-    session.close();
-  }
+  if (end.disposed) return void session.close();
+  end.defer(() => session.close());
+  const [exitCode, complaint] = await Promise.all([
+    session.exited,
+    readText(session.stderr, outputBytesMax),
+    readText(session.stdout, 0),
+  ]);
+  return exitCode === 0 ? undefined : `exit code ${exitCode}${complaint ? `: ${complaint.trim()}` : ""}`;
 }

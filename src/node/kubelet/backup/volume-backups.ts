@@ -1,5 +1,5 @@
 /** Saves the local volumes of this node with restic, and restores them. The leader says when, and where to. */
-import { type JobFailure, type RestoreJob, type SaveJob, type SaveOutcome } from "#api/index.ts";
+import { backupLimitDefaults, type JobFailure, type RestoreJob, type SaveJob, type SaveOutcome } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, Semaphore } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
@@ -27,6 +27,9 @@ interface Hooks {
   readonly before: readonly Hook[];
   readonly after: readonly Hook[];
 }
+
+/** The hooks after a snapshot release locks, so together they get this long even if the budget is used up. */
+const cleanupMsMin = 10_000;
 
 export class VolumeBackups {
   readonly #options: VolumeBackupsOptions;
@@ -87,11 +90,21 @@ export class VolumeBackups {
     const { signal, onProgress } = control;
     await using stack = new AsyncDisposableStack();
     const hookErrors: string[] = [];
+    const { clock } = this.#options;
+    const { hookBudgetMs = backupLimitDefaults.hookBudgetSeconds * 1000 } = job;
+    let hookMs = 0;
+    const run = async (hook: Hook, untilHookMs: number): Promise<string | undefined> => {
+      const startMs = clock.monotonicMs();
+      const failure = await this.#run(hook, untilHookMs - hookMs);
+      hookMs += clock.monotonicMs() - startMs;
+      return failure;
+    };
     let paths: readonly string[];
     try {
       onProgress("its hooks run");
       for (const hook of before) {
-        const failure = await this.#run(hook);
+        signal.throwIfAborted();
+        const failure = await run(hook, hookBudgetMs);
         if (failure !== undefined) throw new Error(failure);
       }
       onProgress("taking a snapshot");
@@ -99,9 +112,10 @@ export class VolumeBackups {
       ({ paths } = stack.use(await this.#options.volumes.stage(folders, signal)));
     } finally {
       // A hook may have locked tables, so its counterpart runs whatever has happened.
-      for (const hook of after) hookErrors.push(...[await this.#run(hook)].filter((each) => each !== undefined));
+      const untilHookMs = hookBudgetMs === 0 ? 0 : Math.max(hookBudgetMs, hookMs + cleanupMsMin);
+      for (const hook of after) hookErrors.push(...[await run(hook, untilHookMs)].filter((each) => each !== undefined));
     }
-    return { snapshots: await this.#saveFolders(job, { paths, readsAll: false }, control), hookErrors };
+    return { snapshots: await this.#saveFolders(job, { paths, readsAll: false }, control), hookErrors, hookMs };
   }
 
   async #saveFolders(
@@ -124,8 +138,8 @@ export class VolumeBackups {
   }
 
   /** Resolves with the reason if the hook has failed, and must not. */
-  async #run(hook: Hook): Promise<string | undefined> {
-    const failure = await runHook(this.#options, hook);
+  async #run(hook: Hook, budgetMs: number): Promise<string | undefined> {
+    const failure = await runHook(this.#options, hook, budgetMs);
     if (failure !== undefined) this.#options.events.pod(hook.pod, "Warning", "BackupHookFailed", failure);
     return hook.mayFail ? undefined : failure;
   }
