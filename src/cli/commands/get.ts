@@ -19,6 +19,7 @@ import {
 import { TablePrinter } from "../output/table.ts";
 import type { Io } from "../terminal/io.ts";
 import { LiveView } from "../terminal/live-view.ts";
+import { writeStyled } from "../terminal/styled.ts";
 
 export interface GetOptions extends ConnectionOptions, Selection, ObjectOptions {
   readonly output?: OutputFormat;
@@ -211,7 +212,7 @@ async function watchLive(io: Io, session: Session, target: Target, options: GetO
           ...row,
           cells: row.cells.with(ageColumn, formatAge(objectOf(row).metadata.creationTimestamp, io.clock.now())),
         };
-  const view = new LiveView(io.out);
+  const view = new LiveView((text) => writeStyled(io, "stdout", text));
   const draw = () => {
     const size = io.screen!();
     const all = sorted(

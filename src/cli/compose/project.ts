@@ -8,6 +8,7 @@ import { UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import type { Progress } from "../terminal/progress.ts";
+import { writeStyled } from "../terminal/styled.ts";
 import { localFiles } from "./local-files.ts";
 import { readBounded } from "./read-bounded.ts";
 
@@ -90,12 +91,15 @@ export async function connect(io: Io, options: ConnectionOptions, project: strin
 }
 
 /** Steps and warnings go to standard error, as those of Docker Compose do. */
-export function reportsOn(io: Io, { error }: Pick<Progress, "error">): Pick<Site, "report" | "warn"> {
+export function reportsOn(io: Io, output: Pick<Progress, "write">): Pick<Site, "report" | "warn"> {
   const beganMs = performance.now();
+  const error = (text: string) => writeStyled(output, "stderr", text);
   const seconds = () => `${((performance.now() - beganMs) / 1000).toFixed(1)} s`;
   return {
     report: (subject, text) =>
-      error(` ${coloured(io.interactive, 32, "✔")} ${oneLine(subject).padEnd(24)} ${text.padEnd(10)} ${seconds()}\n`),
+      error(
+        ` ${coloured(io.interactive, 32, "✔")} ${oneLine(subject).padEnd(24)} ${oneLine(text).padEnd(10)} ${seconds()}\n`,
+      ),
     warn: (text) => error(`${coloured(io.interactive, 33, "Warning:")} ${oneLine(text)}\n`),
   };
 }

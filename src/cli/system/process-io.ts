@@ -1,4 +1,5 @@
 /** The `Io` of a process. */
+import { escapeControls } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import type { Io, ScreenSize } from "../terminal/io.ts";
 import { systemFiles } from "./files.ts";
@@ -25,8 +26,8 @@ export function processIo(): Io {
     });
   }
   return {
-    out: (text) => void write(process.stdout, text),
-    error: (text) => void write(process.stderr, text),
+    out: (text) => void write(process.stdout, escapeControls(text)),
+    error: (text) => void write(process.stderr, escapeControls(text)),
     write: (bytes, to = "stdout") => writeFully(process[to], bytes),
     interactive: process.stderr.isTTY === true,
     ...(process.stdout.isTTY && process.env["TERM"] !== "dumb" && { screen }),
@@ -73,7 +74,7 @@ function writeFully(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void
 }
 
 async function ask(question: string): Promise<string> {
-  process.stderr.write(question);
+  process.stderr.write(escapeControls(question));
   for await (const line of console) return line;
   return "";
 }

@@ -3,9 +3,10 @@ import type { Clock } from "#lib/base/index.ts";
 import type { Connection, ConnectionOptions } from "../connection/connection.ts";
 
 export interface Io {
+  /** `out`, `error` and `ask` make control characters visible, because other users write much of what commands print. */
   readonly out: (text: string) => void;
   readonly error: (text: string) => void;
-  /** Writes a part of a stream. Resolves when the reader is ready for more. */
+  /** Writes a part of a stream, unfiltered. Resolves when the reader is ready for more. */
   readonly write: (bytes: Uint8Array, to?: "stdout" | "stderr") => Promise<void>;
   /** Standard error is a terminal, so progress can be shown there. */
   readonly interactive: boolean;

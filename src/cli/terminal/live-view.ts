@@ -1,4 +1,5 @@
 /** Lines that are drawn again in place. They stay on the screen when the command ends. */
+import { oneLine } from "../output/text.ts";
 import { widthOf } from "../output/width.ts";
 import type { Io, ScreenSize } from "./io.ts";
 
@@ -18,7 +19,7 @@ export class LiveView {
     const room = Math.max(2, rows - 1);
     const fitting =
       all.length > room ? [...all.slice(0, room - 1), `… and ${all.length + unlisted - room + 1} more`] : all;
-    const lines = fitting.map((line) => cut(line, columns - 1));
+    const lines = fitting.map((line) => cut(oneLine(line), columns - 1));
     if (lines.join("\n") === this.#drawn.join("\n")) return;
     const up = this.#drawn.length > 0 ? `\x1b[${this.#drawn.length}F` : "";
     this.#out(`${up}${lines.map((line) => `${line}\x1b[K\n`).join("")}\x1b[J`);

@@ -18,7 +18,8 @@ test("the progress line is cleared before output and at the end, also when the w
   const { io } = bufferIo({
     interactive: true,
     out: (text) => seen.push(`out ${text}`),
-    error: (text) => {
+    write: async (bytes) => {
+      const text = new TextDecoder().decode(bytes);
       seen.push(text);
       if (text.includes("second")) resolve();
     },

@@ -1,5 +1,7 @@
 /** A progress line on standard error, for work that takes more than a second. */
+import { oneLine } from "../output/text.ts";
 import type { Io } from "./io.ts";
+import { writeStyled } from "./styled.ts";
 
 const showAfterMs = 1000;
 const frameMs = 200;
@@ -14,6 +16,8 @@ export interface Progress {
   readonly out: (text: string) => void;
   /** `error` does the same on standard error. */
   readonly error: (text: string) => void;
+  /** Removes the line, and then works like `write` of `Io`. */
+  readonly write: Io["write"];
 }
 
 /** A terminal that shows a progress line has its `error` function in this set. */
@@ -21,7 +25,8 @@ const busy = new WeakSet<Io["error"]>();
 
 /** Shows `text` while `work` runs, if standard error is a terminal. Work inside of other work has no line of its own. */
 export async function withProgress<T>(io: Io, text: string, work: (progress: Progress) => Promise<T>): Promise<T> {
-  if (!io.interactive || busy.has(io.error)) return work({ update: () => undefined, out: io.out, error: io.error });
+  if (!io.interactive || busy.has(io.error))
+    return work({ update: () => undefined, out: io.out, error: io.error, write: io.write });
   busy.add(io.error);
   const startedAt = performance.now();
   let shown = false;
@@ -31,10 +36,10 @@ export async function withProgress<T>(io: Io, text: string, work: (progress: Pro
     if (elapsedMs < showAfterMs) return;
     shown = true;
     frame = (frame + 1) % frames.length;
-    io.error(`${clearLine}${frames[frame]} ${text} … ${Math.floor(elapsedMs / 1000)} s`);
+    writeStyled(io, "stderr", `${clearLine}${frames[frame]} ${oneLine(text)} … ${Math.floor(elapsedMs / 1000)} s`);
   };
   const clear = () => {
-    if (shown) io.error(clearLine);
+    if (shown) writeStyled(io, "stderr", clearLine);
     shown = false;
   };
   const timer = setInterval(draw, frameMs);
@@ -48,6 +53,10 @@ export async function withProgress<T>(io: Io, text: string, work: (progress: Pro
       error: (output) => {
         clear();
         io.error(output);
+      },
+      write: (bytes, to) => {
+        clear();
+        return io.write(bytes, to);
       },
     });
   } finally {

@@ -16,6 +16,7 @@ export { crc32 } from "./crc32.ts";
 export { digestOf } from "./digest.ts";
 export { parseDuration } from "./duration.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
+export { escapeControls } from "./escape-controls.ts";
 export { formatConflicts, formats, type FormatTable, refuseNewerFormat } from "./formats.ts";
 export { compareNumbers, type Int64, isNumeric, jsonInteger, jsonNumber, parseJson, readJson } from "./int64.ts";
 export * from "./ip.ts";

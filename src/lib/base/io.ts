@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { IdleCollections, lookIntervalMs } from "./idle-collections.ts";
+import { escapeControls } from "./escape-controls.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
@@ -34,7 +35,7 @@ export function createSystemWorld(options: { readonly level: LogLevel }): World 
   const log = createTextLogger({
     level: options.level,
     clock: systemClock,
-    write: (line) => void process.stderr.write(line),
+    write: (line) => void process.stderr.write(escapeControls(line)),
   });
   return { clock: systemClock, random: systemRandom, log };
 }

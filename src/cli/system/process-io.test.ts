@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+
+const hostile = "a\x1b]0;title\x07\x1b[2J\r\x9b1m\tb\n";
+
+/** Runs `code` in a process that has `io` and `hostile`, and returns its output. */
+function outputOf(code: string): readonly string[] {
+  const script = `
+    const io = (await import(${JSON.stringify(`${import.meta.dir}/process-io.ts`)})).processIo();
+    const hostile = ${JSON.stringify(hostile)};
+    ${code}`;
+  const { stdout, stderr } = Bun.spawnSync([process.execPath, "-e", script]);
+  return [stdout.toString(), stderr.toString()];
+}
+
+test("commands print no terminal escapes of other users", () => {
+  const shown = "a^[]0;title\\u0007^[[2J\\r\\u009b1m\tb\n";
+  expect(outputOf("io.out(hostile); io.error(hostile); await io.ask(hostile)")).toEqual([shown, shown + shown]);
+});
+
+test("JSON keeps its meaning, and streams such as logs stay raw", () => {
+  const [json, raw] = outputOf('io.out(JSON.stringify(hostile)); await io.write(Buffer.from(hostile), "stderr")');
+  expect([JSON.parse(json!), /\p{Cc}/u.test(json!), raw]).toEqual([hostile, false, hostile]);
+});
