@@ -80,7 +80,7 @@ test("a call of gRPC may pause, and its response may go on after the end of its 
   const { exchange, seen, respond, wait } = start(true);
   await wait(600);
   respond();
-  exchange.onEnd([]);
+  exchange.onEnd();
   await wait(600);
   expect(seen).toEqual([200]);
 });

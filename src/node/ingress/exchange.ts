@@ -138,11 +138,12 @@ export class Exchange implements BodyEvents {
     else this.#downstream.consume(bytes.length);
   }
 
-  onEnd(trailers: readonly Header[]): void {
+  /** Drops the trailers, as nginx does. Backends may merge them into the headers, past all of the route's filters. */
+  onEnd(): void {
     const attempt = this.#activeAttempt;
     if (attempt === undefined) return;
-    this.#body.trailers = trailers;
-    attempt.writer.end(trailers);
+    this.#body.isComplete = true;
+    attempt.writer.end();
     if (this.#state.type === "awaitingResponse") this.#startResponseTimeout();
   }
 
@@ -326,8 +327,7 @@ class RequestBody {
   length = 0;
   /** At this time the client last sent bytes, or was allowed to send again. */
   idleSinceMs = 0;
-  /** The trailers are set, perhaps to an empty list, when the body is complete. */
-  trailers: readonly Header[] | undefined;
+  isComplete = false;
   #retryBuffer: Uint8Array[] | undefined = [];
   #keptBytes = 0;
   readonly #budget: RetryBudget;
@@ -358,6 +358,6 @@ class RequestBody {
 
   replay(writer: BodyWriter): void {
     for (const bytes of this.#retryBuffer ?? []) writer.write(bytes);
-    if (this.trailers !== undefined) writer.end(this.trailers);
+    if (this.isComplete) writer.end();
   }
 }

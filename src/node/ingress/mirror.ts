@@ -64,7 +64,7 @@ export function withCopies(exchange: BodyEvents, writers: readonly BodyWriter[])
       exchange.onData(bytes);
     },
     onEnd(trailers: readonly Header[]) {
-      for (const copy of copies) copy.end(trailers);
+      for (const copy of copies) copy.end();
       exchange.onEnd(trailers);
     },
     onDrained: () => exchange.onDrained(),

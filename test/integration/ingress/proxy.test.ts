@@ -1,5 +1,6 @@
 /** The HTTP proxy for Ingresses with real sockets, between real clients and servers. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { once } from "node:events";
 import {
   connect as connectHttp2,
   createServer as createHttp2Server,
@@ -168,6 +169,49 @@ describe("what passes through", () => {
     const winner = await Promise.race([isFull.promise.then(() => "all"), Bun.sleep(1_500).then(() => "stopped")]);
     client.destroy();
     expect([winner, written < 50_000_000]).toEqual(["stopped", true]);
+  });
+});
+
+describe.each(["HTTP/1.1", "HTTP/2"])("a client with %s", (protocol) => {
+  /** Posts a body with forged trailers. Resolves with all bytes that the backend has received. */
+  async function post(name: string, query: Buffer): Promise<string> {
+    let received = "";
+    const port = await rawServer((socket) =>
+      socket.on("data", (bytes: Buffer) => {
+        received += bytes.toString("latin1");
+        if (/\r\n0\r\n(.+\r\n)*\r\n$/.test(received)) socket.end("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n");
+      }),
+    );
+    const service = `${name}-${protocol.at(-1)}`;
+    serve(service, [port]);
+    const target = `/${service}?${query.toString("latin1")}`;
+    const trailers = { "x-forwarded-for": "forged", "x-real-ip": "forged", forwarded: "forged", "x-user": "forged" };
+    if (protocol === "HTTP/2") {
+      const client = connectHttp2(url);
+      const stream = client.request({ ":method": "POST", ":path": target }, { waitForTrailers: true });
+      stream.on("wantTrailers", () => stream.sendTrailers(trailers)).end("body");
+      const [headers] = await once(stream, "response");
+      client.destroy();
+      expect(headers[":status"]).toBe(200);
+    } else {
+      const lines = Object.entries(trailers).map(([field, value]) => `${field}: ${value}\r\n`);
+      const head = `POST ${target} HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n`;
+      const socket = connect(front.port, address);
+      socket.write(`${head}4\r\nbody\r\n0\r\n${lines.join("")}\r\n`, "latin1");
+      const [response] = await once(socket, "data");
+      socket.destroy();
+      expect(String(response)).toStartWith("HTTP/1.1 200");
+    }
+    return received;
+  }
+
+  test("cannot pass forwarded headers in trailers", async () => {
+    const received = await post("trailers", Buffer.from("a"));
+    expect([received.includes("body"), received.includes("forged")]).toEqual([true, false]);
+  });
+
+  test("may send raw UTF-8 in a query", async () => {
+    expect(await post("utf8", Buffer.from("q=é한"))).toContain("?q=%C3%A9%ED%95%9C HTTP/1.1");
   });
 });
 

@@ -49,7 +49,7 @@ export function headLength(bytes: Uint8Array, { bytesMax }: HeadLimits): number 
 export function parseRequestHead(bytes: Uint8Array, length: number, limits: HeadLimits): ParsedRequest {
   const text = latin1Of(bytes, length);
   const methodEnd = skip(bytes, 0, token);
-  const targetEnd = skip(bytes, methodEnd + 1, visible);
+  const targetEnd = skip(bytes, methodEnd + 1, inTarget);
   const minor = minorAt(text, targetEnd + 1);
   const hasParts =
     methodEnd > 0 && bytes[methodEnd] === SPACE && targetEnd > methodEnd + 1 && bytes[targetEnd] === SPACE;
@@ -103,7 +103,7 @@ function fieldsOf(bytes: Uint8Array, text: string, start: number, { headersMax }
 
 // Each of these is a bit in `kinds`.
 const token = 1;
-const visible = 2;
+const inTarget = 2;
 const inValue = 4;
 const blank = 8;
 const digit = 16;
@@ -113,7 +113,7 @@ const kinds = Uint8Array.from({ length: 256 }, (_, byte) => {
   const isVisible = byte > SPACE && byte < 127;
   return (
     (/[!#$%&'*+.^_`|~0-9A-Za-z-]/.test(character) ? token : 0) |
-    (isVisible ? visible : 0) |
+    (isVisible || byte >= 0x80 ? inTarget : 0) |
     (isVisible || isBlank || byte > 127 ? inValue : 0) |
     (isBlank ? blank : 0) |
     (/\d/.test(character) ? digit : 0)

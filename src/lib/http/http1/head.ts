@@ -27,7 +27,7 @@ export function parseRequest(bytes: Uint8Array, length: number, limits: HeadLimi
   const { method, target: uri, minor, fields: received } = parseRequestHead(bytes, length, limits);
   const fields = sortFields(received);
   const framing = requestFraming(fields, minor);
-  const target = parseTarget(uri, method);
+  const target = parseTarget(escapeTarget(uri), method);
   // RFC 9112 §3.2.2: the host of an absolute address takes precedence.
   const authority = (target.authority ?? fields.host ?? "").toLowerCase();
   if (fields.hosts > 1 || (fields.hosts === 0 && minor === 1) || !isAuthority(authority)) {
@@ -192,6 +192,13 @@ function parseTarget(uri: string, method: string): { readonly authority?: string
   const [, authority = "", path = "/"] = match;
   return { authority, path: path.startsWith("/") ? path : `/${path}` };
 }
+
+/**
+ * Percent-encodes the bytes outside of ASCII in a Latin-1 string. Clients such as curl send raw UTF-8, which nginx serves
+ * although RFC 3986 forbids it. Encoded, it has one reading for routes and for every backend.
+ */
+export const escapeTarget = (target: string): string =>
+  target.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`);
 
 /** An authority is a host name or an IP address, with or without a port. It may be empty with HTTP/1.0. */
 export function isAuthority(text: string): boolean {

@@ -1,5 +1,5 @@
 /** The head of an HTTP/2 message is a list of headers in which pseudo-headers come first (RFC 9113 §8.3). */
-import { isAuthority } from "../http1/head.ts";
+import { escapeTarget, isAuthority } from "../http1/head.ts";
 import { type Header, HttpError, type InterimHead, type RequestHead, type ResponseHead } from "../message.ts";
 
 /** HTTP/2 does not have these headers. HTTP/1.1 would understand them as instructions. */
@@ -38,7 +38,7 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
   }
   if (cookies.length > 0) headers.push(["cookie", cookies.join("; ")]);
   const method = pseudo.get(":method") ?? "";
-  const target = pseudo.get(":path") ?? "";
+  const target = escapeTarget(pseudo.get(":path") ?? "");
   const authority = (pseudo.get(":authority") ?? host ?? "").toLowerCase();
   const isTarget = /^\/[!-~]*$/.test(target) || (target === "*" && method === "OPTIONS");
   if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(method) || !isTarget) throw invalid();
