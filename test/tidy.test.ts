@@ -279,7 +279,7 @@ const filesWithIo: readonly string[] = [
   "cli/**",
   "cluster/certificates/certificate-source.ts",
   "cluster/membership/join-client.ts",
-  "cluster/reverse-tunnel/{local-ports,locate-server,sockets}.ts",
+  "cluster/reverse-tunnel/{local-sockets,locate-server,sockets}.ts",
   "cluster/upgrade/{binaries,binary-store,follower,state}.ts",
   "control/autoscaler/providers/**",
   "dashboard/browser/**",

@@ -114,6 +114,8 @@ export interface KubeletTarget {
   readonly nodeName: string;
   readonly address: string;
   readonly port: number;
+  /** If set, the connection goes through this Unix socket, which leads into a tunnel. */
+  readonly socketPath?: string | undefined;
 }
 
 /** Connects to kubelets. `createKubeletConnector` is the real implementation. */

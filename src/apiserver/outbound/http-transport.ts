@@ -17,6 +17,8 @@ import { requestUpgrade } from "./http-upgrade.ts";
 export interface OutboundRequest {
   /** The form is `host:port`. */
   readonly address: string;
+  /** If set, the connection goes through this Unix socket, which leads into a tunnel. */
+  readonly socketPath?: string | undefined;
   readonly target: Target;
   /** The query begins with its `?`, or is empty. */
   readonly query: string;
@@ -65,6 +67,7 @@ export const httpTransport: Transport = {
     const { target, query, method, headers, body, trust, signal } = request;
     const options: RequestOptions = {
       ...placeOf(request),
+      socketPath: request.socketPath,
       method,
       signal,
       path: `${target.path || "/"}${query}`,
@@ -95,7 +98,7 @@ export const httpTransport: Transport = {
     const { serverName, host } = target;
     const own = [...headers, ["host", host], ["connection", "Upgrade"]] as const;
     return requestUpgrade(
-      { hostname, port, serverName, tls: trust && tlsOf(trust), peer: host },
+      { hostname, port, socketPath: request.socketPath, serverName, tls: trust && tlsOf(trust), peer: host },
       formatHead(`${method} ${target.path}${query} HTTP/1.1`, own),
     );
   },

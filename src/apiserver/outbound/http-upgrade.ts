@@ -12,6 +12,8 @@ import type { Tunnel } from "../types.ts";
 export interface UpgradeTarget {
   readonly hostname: string;
   readonly port: number;
+  /** If set, the connection goes through this Unix socket, which leads into a tunnel. */
+  readonly socketPath?: string | undefined;
   /** `serverName` is the name that the certificate must be valid for. */
   readonly serverName: string;
   /** If `tls` is undefined, the connection has no TLS. */
@@ -53,15 +55,15 @@ interface PeerData {
 
 /** `head` is the request up to its empty line. When the peer refuses, the result is its response. */
 export function requestUpgrade(target: UpgradeTarget, head: string): Promise<Response | Tunnel> {
-  const { hostname, port, serverName, tls, peer } = target;
+  const { hostname, port, socketPath, serverName, tls, peer } = target;
   return new Promise((resolve, reject) => {
     const fail = (socket: Socket<PeerData>, why: string) => {
       reject(new Error(why));
       socket.terminate();
     };
     Bun.connect<PeerData>({
-      hostname,
-      port,
+      // Each of the two forms is an overload of its own.
+      ...((socketPath === undefined ? { hostname, port } : { unix: socketPath }) as { hostname: string; port: number }),
       allowHalfOpen: true,
       ...(tls ? { tls: { ...tls, serverName, ALPNProtocols: alpnList("http/1.1") } } : {}),
       socket: {

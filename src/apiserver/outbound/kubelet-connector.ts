@@ -19,15 +19,23 @@ export function createKubeletConnector(tls: KubeletConnectorOptions): KubeletCon
     request: (target, path, init) =>
       fetch(`https://${hostOf(target)}${path}`, {
         ...init,
+        unix: target.socketPath,
         proxy: false,
         timeout: false,
         redirect: "manual",
         tls: { ca: tls.ca, cert: tls.cert, key: tls.key, serverName: target.nodeName },
       } as RequestInit),
     upgrade(target, path, headers) {
-      const { nodeName, address, port } = target;
+      const { nodeName, address, port, socketPath } = target;
       const { ca, cert, key } = tls;
-      const peer = { hostname: address, port, serverName: nodeName, tls: { ca, cert, key }, peer: "the kubelet" };
+      const peer = {
+        hostname: address,
+        port,
+        socketPath,
+        serverName: nodeName,
+        tls: { ca, cert, key },
+        peer: "the kubelet",
+      };
       return requestUpgrade(peer, requestHead(target, path, headers));
     },
   };

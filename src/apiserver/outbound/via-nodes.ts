@@ -1,6 +1,6 @@
 /** Sends the requests for kubelets and pods where the `NodeDialer` says, because a node may be on another site. */
 import type { Node } from "#api/types/core.v1.ts";
-import { errorMessage, joinHostPort, splitHostPort } from "#lib/base/index.ts";
+import { errorMessage, splitHostPort } from "#lib/base/index.ts";
 import type { KubeletConnector, KubeletTarget, NodeDialer } from "../types.ts";
 import type { OutboundRequest, Transport } from "./http-transport.ts";
 import type { Backends } from "./target.ts";
@@ -24,8 +24,8 @@ export function viaNodes({ kubelet, transport }: Clients, { dialer, backends, fi
     if (node === undefined) return send(target);
     const endpoint = await dialer.toKubelet(node);
     return send({ ...target, ...endpoint }).catch((cause: unknown) => {
-      // The error of a port on the loopback address would explain nothing.
-      if (endpoint.port === target.port) throw cause;
+      // The error of a Unix socket would explain nothing.
+      if (endpoint.socketPath === undefined) throw cause;
       throw new Error(`the connection through its reverse tunnel has failed (${errorMessage(cause)}); is it on-line?`, {
         cause,
       });
@@ -36,8 +36,8 @@ export function viaNodes({ kubelet, transport }: Clients, { dialer, backends, fi
     const nodeName = nodeNameOf(request, host, backends);
     const node = nodeName === undefined ? undefined : findNode(nodeName);
     if (node === undefined) return request;
-    const endpoint = await dialer.toPort(node, { address: host, port: Number(port) });
-    return { ...request, address: joinHostPort(endpoint.address, endpoint.port) };
+    const { socketPath } = await dialer.toPort(node, { address: host, port: Number(port) });
+    return { ...request, socketPath };
   };
   return {
     kubelet: {

@@ -1,6 +1,7 @@
 /** Checks of the way from this node to the others. */
 import { internalAddressOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
+import type { Route } from "#cluster/reverse-tunnel/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import { failed, orElse, type Verdict } from "./finding.ts";
 import { tryConnect } from "./try-connect.ts";
@@ -12,7 +13,7 @@ export interface Endpoint {
   readonly port: number;
   readonly purpose: string;
   /** Connections go here instead, for a node on another site. */
-  readonly via?: Pick<Endpoint, "address" | "port"> | undefined;
+  readonly via?: Route | undefined;
 }
 
 const answerWithinMs = 2_500;

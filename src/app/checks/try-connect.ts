@@ -1,6 +1,7 @@
 /** Tries to open a TCP connection, to learn whether a machine is alive and a program listens on it. */
 import { connect } from "node:net";
-import type { ProbeAnswer, ProbeTarget } from "#store/cluster/index.ts";
+import type { Route } from "#cluster/reverse-tunnel/index.ts";
+import type { ProbeAnswer } from "#store/cluster/index.ts";
 
 /** The kernel repeats a lost SYN after one second. */
 const defaultTimeoutMs = 1_400;
@@ -12,12 +13,9 @@ const readMs = 100;
  * the packets. The promise never rejects, even though `connect` throws for an impossible port, which a kubelet may have
  * written into its Node.
  */
-export function tryConnect(
-  { address, port }: Pick<ProbeTarget, "address" | "port">,
-  timeoutMs = defaultTimeoutMs,
-): Promise<ProbeAnswer> {
+export function tryConnect({ address, port, socketPath }: Route, timeoutMs = defaultTimeoutMs): Promise<ProbeAnswer> {
   return new Promise<ProbeAnswer>((resolve) => {
-    const socket = connect({ host: address, port });
+    const socket = connect(socketPath === undefined ? { host: address, port } : { path: socketPath });
     const finish = (answer: ProbeAnswer): void => {
       clearTimeout(timer);
       socket.destroy();

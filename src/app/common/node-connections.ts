@@ -3,7 +3,7 @@ import {
   accepts,
   connectTcp,
   DirectPaths,
-  LocalPorts,
+  LocalSockets,
   NodeDialer,
   provesName,
   TunnelServer,
@@ -31,12 +31,12 @@ export const nodeConnections = defineComponent({
       isKubeletOf: (name, endpoint) => provesName(endpoint, { name, ca: folder.read("kubelet-client-ca.crt") }),
     });
     const tunnels = new TunnelServer(world);
-    const ports = new LocalPorts(world);
+    const sockets = new LocalSockets(world, paths.tunnels);
     const dialer = new NodeDialer({
       clock,
       nodeName,
       direct,
-      ports,
+      sockets,
       connect: async (endpoint) => byteStreamOf(await connectTcp(endpoint)),
       tunnels: identity.cluster.role === "server" ? tunnels : undefined,
       servers: () => own.current()?.clients ?? new Map(),
@@ -48,7 +48,7 @@ export const nodeConnections = defineComponent({
       return known === undefined ? tunnels.probe(name) : tryConnect({ address: known, port });
     };
     return started({ direct, tunnels, dialer, probe }, () => {
-      ports.close();
+      sockets.close();
       tunnels.close();
     });
   },

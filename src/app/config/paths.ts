@@ -42,6 +42,8 @@ export interface DataPaths {
   readonly ingressSocket: string;
   /** `sockets` says which subprocesses serve the ports of DNS and of the HTTP proxy. */
   readonly sockets: string;
+  /** `tunnels` has the Unix sockets that lead into reverse tunnels. */
+  readonly tunnels: string;
   /** `upgrade` holds the state and the programs of an upgrade that is under way. */
   readonly upgrade: string;
   /** `previousProgram` is the program that this node ran before its last upgrade. */
@@ -82,6 +84,7 @@ export function dataPaths(root: string): DataPaths {
     apiSocket: join(root, "api.sock"),
     ingressSocket: join(root, "http.sock"),
     sockets: join(root, "sockets"),
+    tunnels: join(root, "tunnels"),
     upgrade: join(root, "upgrade"),
     previousProgram: join(root, "agent.previous"),
     rejoin: join(root, "rejoin"),

@@ -4,7 +4,7 @@
  */
 import type { MeasuredComponent } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { Endpoint } from "#cluster/reverse-tunnel/index.ts";
+import type { Route } from "#cluster/reverse-tunnel/index.ts";
 import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import type { CachePart, LinkState, LocalView } from "#node/autonomy/index.ts";
@@ -32,7 +32,7 @@ export interface AgentMethods extends AutonomyMethods {
   /** Resolves with Prometheus' text format. Rejects while the source does not run. */
   readonly readMetrics: (source: MetricsSource) => Promise<string>;
   /** Resolves with where to connect to now, in order to reach the kubelet of the node. */
-  readonly reachKubelet: (node: Node) => Promise<Endpoint>;
+  readonly reachKubelet: (node: Node) => Promise<Route>;
 }
 
 export interface AutonomyMethods {

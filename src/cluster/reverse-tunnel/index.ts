@@ -1,6 +1,6 @@
 export { DirectPaths } from "./direct-paths.ts";
 export { firstPreferred } from "./first-preferred.ts";
-export { LocalPorts } from "./local-ports.ts";
+export { LocalSockets } from "./local-sockets.ts";
 export { locateServer } from "./locate-server.ts";
 export { NodeDialer } from "./node-dialer.ts";
 export {
@@ -10,6 +10,7 @@ export {
   isEndpoint,
   type Measure,
   type Measured,
+  type Route,
   serverOnlyName,
   tunnelProtocol,
 } from "./protocol.ts";

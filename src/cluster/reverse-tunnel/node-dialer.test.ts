@@ -5,7 +5,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { errorMessage, sleep, streamPair } from "#lib/base/index.ts";
 import { DirectPaths } from "./direct-paths.ts";
 import { NodeDialer } from "./node-dialer.ts";
-import { DialError, type Endpoint } from "./protocol.ts";
+import { DialError, type Endpoint, type Route } from "./protocol.ts";
 
 const internal = "192.168.1.1";
 const external = "203.0.113.9";
@@ -40,13 +40,18 @@ function dialerWith(...ways: readonly string[]) {
     clock,
     nodeName: "s",
     direct: new DirectPaths({ clock, accepts: answers, isKubeletOf: (_name, endpoint) => answers(endpoint) }),
-    ports: { open: async (_key, connect) => (await connect(), { address: taken, port: 0 }) },
+    sockets: { open: async (_key, connect) => (await connect(), taken) },
     connect: ({ address }) => take(address),
     tunnels: { idOf: () => (working.has("tunnel") ? 1 : undefined), dial: () => take("tunnel") },
     servers: () => new Map([["other", { state: "open", connections: 1, relay: () => take("relay") } as const]]),
   });
-  const wayOf = async (found: Promise<Endpoint>) =>
-    (await Promise.all([found.then(({ address }) => address, errorMessage), world.advance(20_000)]))[0];
+  const wayOf = async (found: Promise<Route>) =>
+    (
+      await Promise.all([
+        found.then(({ address, socketPath }) => socketPath ?? address, errorMessage),
+        world.advance(20_000),
+      ])
+    )[0];
   return { dialer, working, wayOf };
 }
 

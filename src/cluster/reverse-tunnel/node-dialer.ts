@@ -6,8 +6,8 @@ import { internalAddressOf, serverPathsOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type ByteStream, type Clock, errorMessage, isIp, joinHostPort, within } from "#lib/base/index.ts";
 import type { DirectPaths, KubeletAddresses } from "./direct-paths.ts";
-import type { LocalPorts } from "./local-ports.ts";
-import { DialError, type Endpoint } from "./protocol.ts";
+import type { LocalSockets } from "./local-sockets.ts";
+import { DialError, type Endpoint, type Route } from "./protocol.ts";
 import type { TunnelClient } from "./tunnel-client.ts";
 import type { TunnelServer } from "./tunnel-server.ts";
 
@@ -15,7 +15,7 @@ export interface NodeDialerOptions {
   readonly clock: Clock;
   readonly nodeName: string;
   readonly direct: Pick<DirectPaths, "find" | "measure">;
-  readonly ports: Pick<LocalPorts, "open">;
+  readonly sockets: Pick<LocalSockets, "open">;
   readonly connect: (endpoint: Endpoint) => Promise<ByteStream>;
   /** Only a server has the tunnels of other nodes. */
   readonly tunnels: Pick<TunnelServer, "idOf" | "dial"> | undefined;
@@ -35,8 +35,8 @@ export class NodeDialer {
   }
 
   /** Resolves with where to connect to now, in order to reach the kubelet. Rejects with DialError. */
-  async toKubelet(node: Node): Promise<Endpoint> {
-    const { nodeName, direct, ports, tunnels } = this.#options;
+  async toKubelet(node: Node): Promise<Route> {
+    const { nodeName, direct, sockets, tunnels } = this.#options;
     const kubelet = kubeletOf(node);
     const { addresses, port } = kubelet;
     // A kubelet of an earlier version, or of another distribution, opens no tunnel.
@@ -45,7 +45,10 @@ export class NodeDialer {
     const known = await this.#directAddress(kubelet);
     if (known !== undefined) return { address: known, port };
     try {
-      return await ports.open(this.#keyOf(kubelet.nodeName), () => this.#throughTunnels(kubelet.nodeName));
+      const socketPath = await sockets.open(this.#keyOf(kubelet.nodeName), () =>
+        this.#throughTunnels(kubelet.nodeName),
+      );
+      return { address: addresses[0]!, port, socketPath };
     } catch (error) {
       const address = await direct.measure(kubelet);
       if (address !== undefined) return { address, port };
@@ -57,19 +60,20 @@ export class NodeDialer {
    * Resolves with where to connect to now, in order to reach a port of the node or of one of its pods. Within a site, that
    * is `target` itself. Between sites the tunnel comes first, because the pod network needs UDP. Rejects with DialError.
    */
-  async toPort(node: Node, target: Endpoint): Promise<Endpoint> {
-    const { nodeName, ports, connect } = this.#options;
+  async toPort(node: Node, target: Endpoint): Promise<Route> {
+    const { nodeName, sockets, connect } = this.#options;
     const name = node.metadata.name!;
     const paths = serverPathsOf(node);
     const isNear = paths.some(({ server, reachedAt }) => server === nodeName && reachedAt === internalAddressOf(node));
     if (name === nodeName || paths.length === 0 || isNear) return target;
-    return ports.open(`${this.#keyOf(name)} ${joinHostPort(target.address, target.port)}`, () =>
+    const socketPath = await sockets.open(`${this.#keyOf(name)} ${joinHostPort(target.address, target.port)}`, () =>
       this.#throughTunnels(name, target).catch((error: DialError) => {
         // The pod network also works while the agent restarts. The node's own address may be that of a stranger here.
         if (error.code === "ECONNREFUSED" || target.address === internalAddressOf(node)) throw error;
         return connect(target).catch(() => Promise.reject(error));
       }),
     );
+    return { ...target, socketPath };
   }
 
   /** Opens a connection for another node. A request of a server is not passed on again, so none goes round in circles. */

@@ -27,6 +27,12 @@ export interface Endpoint {
   readonly port: number;
 }
 
+/** A Route says how to connect to an endpoint now. */
+export interface Route extends Endpoint {
+  /** If set, connect to this Unix socket instead. It leads to the endpoint through a tunnel. */
+  readonly socketPath?: string | undefined;
+}
+
 export interface Hello {
   readonly type: "hello";
   readonly server: string;

@@ -1,7 +1,9 @@
 /**
  * Leads restic to a node that it cannot reach at the node's own address. restic checks the certificate against the host in
  * the URL. So the URL gets the name of the node, and a proxy (RFC 9110 §9.3.6) takes all connections to the right place.
+ * restic cannot use a proxy on a Unix socket, so a password keeps the other users of the machine out.
  */
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
@@ -10,21 +12,30 @@ export interface NodeProxy extends Disposable {
   readonly url: string;
 }
 
-type Locate = () => Promise<{ readonly address: string; readonly port: number }>;
+export interface NodeRoute {
+  readonly address: string;
+  readonly port: number;
+  /** If set, the connection goes through this Unix socket, which leads into a tunnel. */
+  readonly socketPath?: string | undefined;
+}
+
+type Locate = () => Promise<NodeRoute>;
 
 const connectionsMax = 64;
+const headMsMax = 10_000;
 
 export async function openNodeProxy(locate: Locate): Promise<NodeProxy> {
   const stop = new AbortController();
+  const credentials = `kubun:${randomUUID()}`;
   const server = createServer({ noDelay: true }, (client) => {
     client.on("error", () => client.destroy());
     // restic repeats a request that has failed, and reports the failure in the end.
-    forward(client, locate, stop.signal).catch(() => client.destroy());
+    forward(client, credentials, locate, stop.signal).catch(() => client.destroy());
   });
   server.maxConnections = connectionsMax;
   await once(server.listen(0, "127.0.0.1"), "listening");
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `http://${credentials}@127.0.0.1:${(server.address() as AddressInfo).port}`,
     [Symbol.dispose]() {
       stop.abort();
       server.close();
@@ -32,12 +43,13 @@ export async function openNodeProxy(locate: Locate): Promise<NodeProxy> {
   };
 }
 
-async function forward(client: Socket, locate: Locate, signal: AbortSignal): Promise<void> {
-  // Go writes the head in one piece and then waits. The proxy has one destination, so the head does not matter.
-  await once(client, "data", { signal });
+async function forward(client: Socket, credentials: string, locate: Locate, signal: AbortSignal): Promise<void> {
+  // Go writes the head in one piece and then waits. The proxy has one destination, so only the password matters.
+  const [head] = await once(client, "data", { signal: AbortSignal.any([signal, AbortSignal.timeout(headMsMax)]) });
+  if (!String(head).includes(`Basic ${btoa(credentials)}\r\n`)) return void client.destroy();
   client.pause();
-  const { address, port } = await locate();
-  const node = connect({ host: address, port, noDelay: true });
+  const { address, port, socketPath } = await locate();
+  const node = connect(socketPath === undefined ? { host: address, port, noDelay: true } : { path: socketPath });
   client.write("HTTP/1.1 200 OK\r\n\r\n");
   await Promise.all([pipeline(client, node, { signal }), pipeline(node, client, { signal })]);
 }

@@ -7,7 +7,7 @@ import { errorMessage, isJsonObject, linesOf } from "#lib/base/index.ts";
 import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
 import { explainFailure, installAdvice, reasonOf } from "./failures.ts";
 import { invocationOf } from "./invocation.ts";
-import { type NodeProxy, openNodeProxy } from "./node-proxy.ts";
+import { type NodeProxy, type NodeRoute, openNodeProxy } from "./node-proxy.ts";
 import { backendPathsOf } from "./sandbox-paths.ts";
 import { watchForStall, watchFreeSpace } from "./stall.ts";
 import {
@@ -29,7 +29,7 @@ export interface ResticOptions {
   /** Returns the authorities of the nodes that serve repositories, in PEM. */
   readonly nodeAuthorities?: () => string;
   /** Resolves with where to connect to, in order to reach such a node. */
-  readonly reachNode?: (node: NodeEndpoint) => Promise<Omit<NodeEndpoint, "nodeName">>;
+  readonly reachNode?: (node: NodeEndpoint) => Promise<NodeRoute>;
 }
 
 interface Run {
@@ -221,10 +221,11 @@ class ProgramRepository implements OpenRepository {
     const { keeper, label } = this.#repository;
     const { reachNode } = this.#options;
     if (keeper === undefined || reachNode === undefined) return undefined;
-    const { address, port } = await reachNode(keeper).catch((error: unknown) => {
+    const { address, port, socketPath } = await reachNode(keeper).catch((error: unknown) => {
       throw explainFailure(label, `dial tcp ${keeper.nodeName}: ${errorMessage(error)}`);
     });
-    const isPlain = address === keeper.address && port === keeper.port && !keeper.isBehindNat;
+    const isPlain =
+      socketPath === undefined && address === keeper.address && port === keeper.port && !keeper.isBehindNat;
     return isPlain ? undefined : openNodeProxy(() => reachNode(keeper));
   }
 

@@ -32,13 +32,14 @@ export function connectToPeer(peer: Peer, { clock, tls, reach }: PeerOptions): B
   return {
     name: `node ${nodeName}`,
     async open(digest, bytesMax) {
-      const { address, port } = await reach(peer).catch((error: unknown) => {
+      const { address, port, socketPath } = await reach(peer).catch((error: unknown) => {
         throw failed(`no connection (${errorMessage(error)})`, error);
       });
       const giveUp = new AbortController();
       const url = `https://${joinHostPort(address, port)}/images/blobs/${digest}`;
       // A redirect would let a stolen node send this node's certificate to another kubelet.
       const result = fetch(url, {
+        unix: socketPath,
         proxy: false,
         redirect: "manual",
         decompress: false,

@@ -91,6 +91,8 @@ export interface Peer {
   readonly nodeName: string;
   readonly address: string;
   readonly port: number;
+  /** If set, the connection goes through this Unix socket, which leads into a tunnel. */
+  readonly socketPath?: string | undefined;
 }
 
 /** Each peer that is silent costs a time limit. */

@@ -125,7 +125,9 @@ export interface Writers {
   readonly freezeMsMax: number;
 }
 
-export interface LocalReceipt extends Pick<LocalTransfer, "from" | "sizeBytes"> {
+export interface LocalReceipt extends Pick<LocalTransfer, "sizeBytes"> {
+  /** With `socketPath`, the connection goes through that Unix socket, which leads into a tunnel. */
+  readonly from: LocalTransfer["from"] & { readonly socketPath?: string | undefined };
   readonly to: string;
   readonly isLast: boolean;
   readonly tls: PeerTls;

@@ -157,6 +157,7 @@ export async function receiveLocal({ from, to, sizeBytes, isLast, tls }: LocalRe
     const options = { method: "POST", body, redirect: "manual", decompress: false, signal: silence.signal } as const;
     const response = await fetch(url, {
       ...options,
+      unix: from.socketPath,
       proxy: false,
       timeout: false,
       tls: { ...tls, serverName: from.nodeName },
