@@ -1,5 +1,6 @@
 /** Other users of the machine, web pages and tenants against the server of `agent dashboard`, and against tokens of WebSockets. */
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
+import { cannotRun, noRoot } from "../support/skip.ts";
 import { tokenProtocol } from "#api/index.ts";
 import { startLocalServer } from "#cli/dashboard/local-server.ts";
 import { codeLifeMs, SignIns } from "#cli/dashboard/sign-ins.ts";
@@ -40,6 +41,16 @@ describe("agent dashboard", () => {
 
   beforeEach(() => void arrived.splice(0));
   afterAll(() => Promise.all([local[Symbol.asyncDispose](), upstream.stop(true)]));
+
+  test.skipIf(cannotRun(noRoot))("the link in the arguments of the browser is useless to another user", async () => {
+    const code = local.newOwnLink().split("#code=")[1]!;
+    const script = `
+      process.setuid(65534);
+      const response = await fetch("http://127.0.0.1:${local.port}/session", { method: "POST", body: "${code}" });
+      console.log(await response.text());`;
+    expect(await Bun.spawn([process.execPath, "-e", script]).stdout.text()).toContain("is for another user");
+    expect((await redeem(code)).status).toBe(200);
+  });
 
   test("nothing reaches the API without the secret", async () => {
     const secret = await signIn();

@@ -56,12 +56,12 @@ export const problemTexts = {
   NodeNotReturned: {
     what: "The worker {name} has not returned since the cluster was restored. Pods on it: {pods}.",
     remedy:
-      'Start its machine. If it runs, stop its agent and run "agent join SERVER --token TOKEN" there, which keeps its volumes. If it is lost, "agent delete node {name}" lets other nodes run its pods.',
+      'Start its machine. If it runs, stop its agent and run "agent join SERVER --token-file FILE" there, which keeps its volumes. If it is lost, "agent delete node {name}" lets other nodes run its pods.',
   },
   NodeMustJoin: {
     what: "The node {name} cannot return to the restored cluster by itself. Pods on it: {pods}.",
     remedy:
-      'Stop its agent and run "agent join SERVER --token TOKEN" there, which keeps its volumes. If it is lost, "agent delete node {name}" lets other nodes run its pods.',
+      'Stop its agent and run "agent join SERVER --token-file FILE" there, which keeps its volumes. If it is lost, "agent delete node {name}" lets other nodes run its pods.',
   },
   NodeInOldCluster: {
     what: "The worker {name} stays with the cluster of the backup, which still works. Pods on it: {pods}.",

@@ -347,10 +347,14 @@ const store = {
 const joining = {
   token: {
     flag: "--token <token>",
-    description: 'from "agent token create" (default: $KUBUN_TOKEN)',
+    description: 'from "agent token create"; other users can glimpse it (default: $KUBUN_TOKEN)',
     read: read.text,
   },
-  tokenFile: { flag: "--token-file <file>", description: "file with the token", read: read.text },
+  tokenFile: {
+    flag: "--token-file <file>",
+    description: "file with the token, or - for standard input",
+    read: read.text,
+  },
   role: {
     flag: "--role <role>",
     description: "auto, voter or worker",

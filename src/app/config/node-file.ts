@@ -129,7 +129,7 @@ function checkCluster(path: string, { cluster }: NodeFile, { join }: NodeConfig)
   const root = dirname(path);
   if (cluster.hasLeft && join?.token === undefined) {
     throw new ConfigError(
-      `this node has left its cluster; to join one with its volumes, run "agent join SERVER --token TOKEN --data-dir ${root}"`,
+      `this node has left its cluster; to join one with its volumes, run "agent join SERVER --token-file FILE --data-dir ${root}"`,
     );
   }
   const here = readMachineId();

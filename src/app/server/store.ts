@@ -131,7 +131,7 @@ async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStor
     await member.close();
     throw new ConfigError(
       `${paths.root} holds the log of another node than ${paths.node} says; if "agent recover" was interrupted, repeat it. ` +
-        'Else run "agent member remove NODE" on another server, then "agent join SERVER --token TOKEN" here',
+        'Else run "agent member remove NODE" on another server, then "agent join SERVER --token-file FILE" here',
     );
   }
   return {

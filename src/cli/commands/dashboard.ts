@@ -30,7 +30,7 @@ export async function dashboard(io: Io, options: DashboardOptions): Promise<void
 
   io.out(`The dashboard of ${session.server}, as ${user}:\n\n  ${link()}\n\n`);
   io.out(`The link signs in one browser within ${codeLifeMs / 60_000} minutes.\n`);
-  const isOpened = options.open !== false && openBrowser(link);
+  const isOpened = options.open !== false && openBrowser(() => server.newOwnLink(namespace));
   if (!isOpened) io.out(`If the browser is on another machine, run this there first:\n\n  ${tunnel(server.port)}\n\n`);
   io.out(`${io.canAsk ? "Enter prints a new link. " : ""}Ctrl-C signs all browsers out.\n`);
 

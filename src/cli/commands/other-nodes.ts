@@ -45,7 +45,7 @@ export function describeNodes(nodes: readonly OtherNode[]): string {
     awaited.length < nodes.length &&
       "Claims and volumes stay. A pod whose local volume is in no backup waits for a node with the name of the volume's node.",
     'Any other node can join with its old data directory, and keeps its volumes. Print a token with "agent token create",\n' +
-      "stop the agent of that node, and run there:\n\n  agent join SERVER --token TOKEN    # for a service: agent install --join SERVER --token TOKEN",
+      "stop the agent of that node, and run there:\n\n  agent join SERVER --token-file FILE    # for a service: agent install --join SERVER --token-file FILE",
   ];
   return `\n${formatNodes(nodes)}\n${notes.filter((note) => note !== false).join("\n")}\n`;
 }

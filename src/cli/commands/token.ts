@@ -45,7 +45,9 @@ async function create(io: Io, options: TokenOptions, settings: Record<string, un
   const until = created.expires === "" ? "does not expire" : `expires ${created.expires}`;
   const { usesMax, role } = created;
   const forWhom = usesMax === 0 ? `any number of ${role}s` : usesMax === 1 ? `one ${role}` : `${usesMax} ${role}s`;
-  io.error(`For ${forWhom}; it ${until}. On the new node: agent join <this node's address> --token <token>\n`);
+  io.error(
+    `For ${forWhom}; it ${until}. Save it in a file on the new node, and run there: agent join <this node's address> --token-file <file>\n`,
+  );
 }
 
 export async function listTokens(io: Io, options: TokenOptions): Promise<void> {

@@ -140,11 +140,11 @@ export async function join(io: Io, peer: string | undefined, settings: NodeSetti
   const hasNode = readNodeFile(dataPaths(config.dataDirectory).node) !== undefined;
   // The file of the token is often deleted after the first start.
   const isTokenGone =
-    hasNode && config.token === undefined && config.tokenFile !== undefined && !existsSync(config.tokenFile);
+    hasNode && config.token === undefined && (config.tokenFile ?? "-") !== "-" && !existsSync(config.tokenFile!);
   if (hasNode && peer === undefined) return up(io, settings);
   const token = isTokenGone ? undefined : readToken(config);
   if (hasNode) return up(io, token ? { ...settings, token } : settings, peer);
-  if (peer === undefined) throw new UsageError("name any node of the cluster: agent join 10.0.0.5 --token …");
+  if (peer === undefined) throw new UsageError("name any node of the cluster: agent join 10.0.0.5 --token-file token");
   if (token === undefined) {
     throw new UsageError('a new node needs a token: print one with "agent token create" on a node of the cluster');
   }
@@ -153,13 +153,13 @@ export async function join(io: Io, peer: string | undefined, settings: NodeSetti
 
 export function readToken({ token, tokenFile }: NodeConfig): string | undefined {
   if (token !== undefined) {
-    // Other users of this machine can list processes.
+    // Other users of this machine can list processes. They could read the token until now, so a file is safer.
     hideArgument(token);
     return token;
   }
   if (tokenFile === undefined) return process.env["KUBUN_TOKEN"];
   try {
-    return readFileSync(tokenFile, "utf8").trim();
+    return readFileSync(tokenFile === "-" ? process.stdin.fd : tokenFile, "utf8").trim();
   } catch (error) {
     throw new UsageError(`--token-file cannot be read: ${(error as Error).message}`);
   }

@@ -11,6 +11,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import type { WebSocketConnection } from "../connection/connection.ts";
 import { openWebSocket, UpgradeRefused } from "../connection/websocket.ts";
 import { SignIns } from "./sign-ins.ts";
+import { isOwnConnection } from "./socket-owner.ts";
 
 export interface LocalServerOptions {
   /** `server` is `https://host:port` of the API server. */
@@ -26,6 +27,8 @@ export interface LocalServer extends AsyncDisposable {
   readonly port: number;
   /** Returns an address that signs in one browser. The code is in the fragment, which browsers send to no server. */
   newLink(namespace?: string): string;
+  /** Like `newLink`, for the arguments of a browser, which other users can read. It works only for this user. */
+  newOwnLink(namespace?: string): string;
 }
 
 interface Relay {
@@ -56,7 +59,8 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
     const { pathname, search } = new URL(request.url);
     const target = base + pathname + search;
     if (pathname === "/") return Response.redirect("/ui/");
-    if (pathname === "/session" && request.method === "POST") return redeem(await request.text());
+    if (pathname === "/session" && request.method === "POST")
+      return redeem(await request.text(), server.requestIP(request)?.port ?? 0);
     if (publicPaths.test(pathname) && request.method === "GET") return forward(asNobody, target, request);
 
     const { token, protocols } = offeredProtocols(request.headers.get("sec-websocket-protocol"));
@@ -82,7 +86,13 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
     return refusal(badRequest("the request is not a WebSocket handshake"));
   }
 
-  function redeem(code: string): Response {
+  /** The codes of `newOwnLink`. */
+  const ownCodes = new Set<string>();
+
+  function redeem(code: string, clientPort: number): Response {
+    if (ownCodes.has(code) && !isOwnConnection({ clientPort, serverPort: port })) {
+      return refusal(unauthorized('this link is for another user; open the link that "agent dashboard" has printed'));
+    }
     const redemption = signIns.redeem(code, Date.now());
     if (redemption.type === "signedIn") return Response.json({ secret: redemption.secret });
     if (redemption.type === "reused") options.onReuse();
@@ -107,11 +117,16 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
     },
   });
   const port = listener.port!;
+  const linkOf = (code: string, namespace: string | undefined) =>
+    `http://127.0.0.1:${port}/ui/${namespace ? `?namespace=${encodeURIComponent(namespace)}` : ""}#code=${code}`;
   return {
     port,
-    newLink: (namespace) =>
-      `http://127.0.0.1:${port}/ui/${namespace ? `?namespace=${encodeURIComponent(namespace)}` : ""}` +
-      `#code=${signIns.issue(Date.now())}`,
+    newLink: (namespace) => linkOf(signIns.issue(Date.now()), namespace),
+    newOwnLink(namespace) {
+      const code = signIns.issue(Date.now());
+      ownCodes.add(code);
+      return linkOf(code, namespace);
+    },
     [Symbol.asyncDispose]: () => listener.stop(true),
   };
 }

@@ -30,6 +30,8 @@ test("only the first node publishes ports, and only on the loopback address", ()
     { HostIp: "127.0.0.1", HostPort: "7443" },
   ]);
   expect(containerOf(cluster, 2, "token").HostConfig!.PortBindings).toEqual({});
+  const { Cmd, Env } = containerOf(cluster, 2, "secret");
+  expect([Cmd!.join().includes("secret"), Env]).toEqual([false, ["KUBUN_TOKEN=secret"]]);
   expect(addressOf(cluster, 2)).toBe("192.168.16.3");
 });
 

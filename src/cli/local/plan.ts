@@ -41,13 +41,15 @@ export function containerOf(cluster: LocalCluster, number: number, token?: strin
   const Labels = { [clusterLabel]: cluster.name };
   const ports =
     number === 1 ? [[6443, apiPort], ...[httpPort, httpsPort, ...otherPorts].map((port) => [port, port])] : [];
-  const start = token === undefined ? ["up"] : ["join", addressOf(cluster, 1), "--token", token];
+  const start = token === undefined ? ["up"] : ["join", addressOf(cluster, 1)];
   return {
     name,
     Hostname: name,
     Image: cluster.image,
     Labels,
     Entrypoint: ["/usr/bin/agent", "init", "node"],
+    // Other users of the machine can read the arguments of processes in containers.
+    Env: token === undefined ? [] : [`KUBUN_TOKEN=${token}`],
     Cmd: [...start, "--http-port", String(httpPort), "--https-port", String(httpsPort)],
     ExposedPorts: Object.fromEntries(ports.map(([inner]) => [`${inner}/tcp`, {}])),
     HostConfig: {

@@ -21,7 +21,7 @@ const retryMs = 250;
 
 /** A node that is no member any more gets this advice. */
 export const rejoinAdvice =
-  'to join again with its volumes, stop its agent and run "agent join SERVER --token TOKEN" there, or for a service "agent install --join SERVER --token TOKEN"';
+  'to join again with its volumes, stop its agent and run "agent join SERVER --token-file FILE" there, or for a service "agent install --join SERVER --token-file FILE"';
 
 export interface JoinOptions {
   readonly world: Pick<World, "clock">;

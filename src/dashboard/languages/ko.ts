@@ -58,12 +58,12 @@ const problemTexts: ProblemTexts = {
   NodeNotReturned: {
     what: "클러스터를 복원한 뒤 {name} 워커가 돌아오지 않았습니다. 이 노드의 파드: {pods}개.",
     remedy:
-      '머신을 켜세요. 이미 실행 중이면 그 머신에서 에이전트를 멈추고 "agent join SERVER --token TOKEN"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
+      '머신을 켜세요. 이미 실행 중이면 그 머신에서 에이전트를 멈추고 "agent join SERVER --token-file FILE"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
   },
   NodeMustJoin: {
     what: "{name} 노드는 복원된 클러스터에 스스로 돌아올 수 없습니다. 이 노드의 파드: {pods}개.",
     remedy:
-      '그 머신에서 에이전트를 멈추고 "agent join SERVER --token TOKEN"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
+      '그 머신에서 에이전트를 멈추고 "agent join SERVER --token-file FILE"을 실행하세요. 볼륨은 유지됩니다. 머신을 잃었다면 "agent delete node {name}" 명령으로 다른 노드가 파드를 실행하게 하세요.',
   },
   NodeInOldCluster: {
     what: "{name} 워커는 아직 동작 중인 백업의 원래 클러스터에 남아 있습니다. 이 노드의 파드: {pods}개.",

@@ -85,8 +85,8 @@ export class Agent<Place extends Machine = SegmentMachine> {
   /** Resolves when the agent reports that it is ready. `join`: the cluster to join at the first start. */
   async start(join?: { readonly peer: string; readonly token: string }): Promise<void> {
     const { command, machine } = this.#options;
-    const how = join === undefined ? ["up"] : ["join", join.peer, "--token", join.token];
-    await this.#spawn([...command, ...how, ...this.#flags(machine)]);
+    const how = join === undefined ? ["up"] : ["join", join.peer];
+    await this.#spawn([...command, ...how, ...this.#flags(machine)], join?.token);
   }
 
   /** Starts the agent again on its data. */
@@ -100,12 +100,16 @@ export class Agent<Place extends Machine = SegmentMachine> {
     return ["--data-dir", this.dataDirectory, "--node-name", name, "--etcd-listen", address, ...this.#options.flags];
   }
 
-  async #spawn(command: readonly string[]): Promise<void> {
+  async #spawn(command: readonly string[], token?: string): Promise<void> {
     const log = this.#logFile;
     const file = openSync(log, "a");
     const from = statSync(log).size;
     const options = { stdout: file, stderr: file, detached: this.#options.isDetached ?? false };
-    const child = Bun.spawn([...this.machine.inside(command)], { stdin: "ignore", ...options });
+    const child = Bun.spawn([...this.machine.inside(command)], {
+      stdin: "ignore",
+      env: { ...process.env, KUBUN_TOKEN: token },
+      ...options,
+    });
     closeSync(file);
     this.#process = child;
     const { clock } = this.#options.world;

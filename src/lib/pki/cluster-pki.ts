@@ -230,7 +230,7 @@ class PkiFiles {
     if (missing.length === 0) return;
     throw new Error(
       `${this.#folder.path} lacks ${missing.join(", ")}; copy them from another server or a backup, ` +
-        'or run "agent member remove NODE" on another server, then "agent join SERVER --token TOKEN" here',
+        'or run "agent member remove NODE" on another server, then "agent join SERVER --token-file FILE" here',
     );
   }
 

@@ -42,7 +42,7 @@ export function readFileHeader(
 
 export const restoreAdvice =
   "Acknowledged writes would be lost by going on. Restore the data directory from a backup; in a cluster of several " +
-  'members, run "agent member remove NODE" on another one, then "agent join SERVER --token TOKEN" here.';
+  'members, run "agent member remove NODE" on another one, then "agent join SERVER --token-file FILE" here.';
 
 function parse(payload: Uint8Array): FileHeader & { readonly format: number } {
   try {
