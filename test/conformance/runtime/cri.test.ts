@@ -1,14 +1,15 @@
 import { expect } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createCriRuntime, destroyCriRuntime } from "#node/runtime/io.ts";
 import { Containerd } from "../../support/containerd.ts";
 import { eventually } from "../../support/eventually.ts";
-import { collectLog, containerConfig, finish, rejection, runtimeContract } from "./contract.ts";
+import { collectLog, finish, runtimeContract } from "./contract.ts";
 import { createLoopbackNetwork, testAgentCommand, testImage } from "./embedded-harness.ts";
 import { containersObstacle, createBusyboxRoot } from "./packages.ts";
+import { checkPinnedMounts } from "./pinned-mounts.ts";
 import type { Check } from "./pod-features.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { noTool } from "../../support/skip.ts";
@@ -81,23 +82,5 @@ function moreChecks(check: Check): void {
     expect(readdirSync(dirname(log))).toEqual([]);
   });
 
-  check("a link that appears in a volume is not followed", "real", async ({ harness, runtime, sandbox }) => {
-    const hostPath = join(harness.directory, "volume");
-    mkdirSync(hostPath);
-    writeFileSync(join(hostPath, "inside"), "");
-    const mounts = [
-      { hostPath, isResolved: true, containerPath: "/v", readOnly: false, propagation: "private" },
-    ] as const;
-    const { id } = await sandbox();
-    const create = (name: string) =>
-      runtime.createContainer(id, containerConfig(harness, name, { command: ["ls", "/v"], mounts }));
-    const containerId = await create("early");
-    renameSync(hostPath, `${hostPath}.moved`);
-    symlinkSync("/etc", hostPath);
-    await runtime.startContainer(containerId);
-    expect(await collectLog(runtime.readLog(containerId, { follow: true }))).toBe("inside\n");
-    expect((await rejection(create("late"))).type).toBe("CreateFailed");
-    await runtime.removeSandbox(id);
-    expect(readdirSync(`${hostPath}.moved`)).toEqual(["inside"]);
-  });
+  checkPinnedMounts(check);
 }

@@ -1,6 +1,6 @@
 /** Pods on a runtime that speaks CRI, such as containerd. It must run on this machine. */
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { type Cancel, KeyedLock, repeat, sleep, timerMsMax, within, type World } from "#lib/base/index.ts";
 import { kill } from "#lib/linux/io.ts";
@@ -41,7 +41,7 @@ import type { AddRequest } from "./cni-plugin.ts";
 import { removeCni, serveCni } from "./cni.ts";
 import { CriConnection, defaultTimeoutMs, hasCode, ignoreNotFound, rethrowAs } from "./connection.ts";
 import { createCriImages, findImage } from "./images.ts";
-import { pinMounts, unpinMounts } from "./pinned-mounts.ts";
+import { pinMounts, unpinAll, unpinMounts } from "../pinned-mounts.ts";
 import { createPodCgroup, removePodCgroup } from "./pod-cgroups.ts";
 import { CriState } from "./state.ts";
 import { bufferedSession, openSession } from "./streams.ts";
@@ -137,7 +137,7 @@ class CriRuntime implements Runtime {
     await this.#untilReady("NetworkReady");
     await this.#state.start();
     await network.retain(new Set(this.#ips.keys()));
-    await unpinAll(directory, (name) => !this.#state.sandboxes.has(name.split("_")[0]!));
+    await unpinAll(join(directory, "mounts"), (name) => !this.#state.sandboxes.has(name.split("_")[0]!));
     this.#stopUpkeep = repeat(world.clock, upkeepPeriodMs, () =>
       this.#upkeep().catch((error: unknown) => world.log.warn("the logs of containers cannot be rotated", { error })),
     );
@@ -261,7 +261,7 @@ class CriRuntime implements Runtime {
     await this.stopSandbox(id);
     const containers = [...this.#state.containers.values()].filter(({ status }) => status.sandboxId === id);
     await Promise.all(containers.map(({ status }) => this.removeContainer(status.id)));
-    await unpinAll(this.#options.directory, (name) => name.startsWith(id));
+    await unpinAll(join(this.#options.directory, "mounts"), (name) => name.startsWith(id));
     await this.#changing(this.#connection.call(cri.removeSandbox, { id }).catch(ignoreNotFound));
     this.#removeCgroupIfUnused(sandbox.config);
   }
@@ -499,15 +499,10 @@ export async function destroyCriRuntime(world: World, directory: string): Promis
     throw new RuntimeError("Unsupported", `${(error as Error).message}. ${advice}`, error);
   } finally {
     await connection.close();
-    await unpinAll(directory, () => true);
+    await unpinAll(join(directory, "mounts"), () => true);
   }
   removeCni(installation.cni);
   rmSync(installationPath(directory));
-}
-
-async function unpinAll(directory: string, isWanted: (name: string) => boolean): Promise<void> {
-  const mounts = join(directory, "mounts");
-  for (const name of readdirSync(mounts).filter(isWanted)) await unpinMounts(join(mounts, name));
 }
 
 const sigterm = 15;

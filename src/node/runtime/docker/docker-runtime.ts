@@ -29,6 +29,7 @@ import {
   type SandboxConfig,
   type SandboxStatus,
 } from "../types.ts";
+import { pinMounts, unpinAll, unpinMounts } from "../pinned-mounts.ts";
 import { readSeccompProfile } from "../seccomp-profile.ts";
 import { DockerContainers } from "./containers.ts";
 import {
@@ -178,6 +179,7 @@ class DockerRuntime implements Runtime {
     await this.stopSandbox(id);
     await Promise.all(this.#containers.ofSandbox(id).map((each) => this.removeContainer(each.id)));
     await this.removeContainer(id);
+    await unpinAll(join(this.#options.directory, "mounts"), (name) => name.startsWith(id));
     const config = await this.#configOf(id).catch(() => undefined);
     if (config && this.#cgroups) removeCgroup(this.#cgroups, config.cgroupParent);
     await rm(this.#directoryOf(id), { recursive: true, force: true });
@@ -213,7 +215,9 @@ class DockerRuntime implements Runtime {
       daemon: this.#daemon,
       seccompProfile: await readSeccompProfile(config.security),
     };
-    const id = await this.#create(containerName(this.#owner, sandboxId, config), containerOptions(config, context));
+    const mounts = await pinMounts(this.#mountsOf({ ...config, sandboxId }), config.mounts);
+    const options = containerOptions({ ...config, mounts }, context);
+    const id = await this.#create(containerName(this.#owner, sandboxId, config), options);
     await this.#containers.refresh(id);
     return id;
   }
@@ -247,9 +251,11 @@ class DockerRuntime implements Runtime {
   }
 
   async removeContainer(id: string): Promise<void> {
+    const record = this.#containers.get(id);
     // 409: the daemon is removing it already.
     await ignoring([404, 409], (await this.#container(id)).remove({ force: true, v: true }));
     this.#containers.forget(id);
+    if (record && !isSandbox(record)) await unpinMounts(this.#mountsOf(containerStatusOf(record)));
   }
 
   async nodeStats(directory: string): Promise<NodeStats> {
@@ -367,6 +373,10 @@ class DockerRuntime implements Runtime {
     return join(this.#options.directory, "sandboxes", sandboxId);
   }
 
+  #mountsOf({ sandboxId, name, attempt }: Pick<ContainerStatus, "sandboxId" | "name" | "attempt">): string {
+    return join(this.#options.directory, "mounts", `${sandboxId}-${name}-${attempt}`);
+  }
+
   #docker(): Promise<Docker> {
     return (this.#client ??= connectDocker(this.#options.socketPath));
   }
@@ -378,6 +388,7 @@ class DockerRuntime implements Runtime {
 
 /** Removes every container that the runtime of this directory made. */
 export async function destroyDockerRuntime(directory: string, socketPath?: string): Promise<void> {
+  await unpinAll(join(directory, "mounts"), () => true);
   const api = await connectDocker(socketPath);
   const filters = { label: [`${labels.owner}=${ownerOf(directory)}`] };
   for (const { Id } of await api.listContainers({ all: true, filters })) {

@@ -1,5 +1,5 @@
 /**
- * Sources of mounts that containers can write to, such as a `subPath`. The runtime follows links, and a container could
+ * Sources of mounts that containers can write to, such as a `subPath`. containerd and Docker follow links, and a container could
  * put one there after the kubelet has looked (CVE-2017-1002101). So the source is opened without links and mounted at
  * a path that only root can change, and the runtime gets that path.
  */
@@ -17,7 +17,7 @@ import {
 import { join } from "node:path";
 import { mount, openWithoutSymlinks, unmountTree } from "#lib/linux/io.ts";
 import { MS } from "#lib/linux/index.ts";
-import { type Mount, RuntimeError } from "../types.ts";
+import { type Mount, RuntimeError } from "./types.ts";
 
 /** `directory` belongs to one container. */
 export async function pinMounts(directory: string, mounts: readonly Mount[]): Promise<readonly Mount[]> {
@@ -45,6 +45,12 @@ function pin(source: string, target: string): string {
   } finally {
     closeSync(fd);
   }
+}
+
+/** Unpins the mounts of all containers below `parent` whose directory name passes `isWanted`. */
+export async function unpinAll(parent: string, isWanted: (name: string) => boolean): Promise<void> {
+  if (!existsSync(parent)) return;
+  for (const name of readdirSync(parent).filter(isWanted)) await unpinMounts(join(parent, name));
 }
 
 /** Removes nothing recursively, so that a mount which is still there cannot lose its files. */
