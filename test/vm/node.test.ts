@@ -136,10 +136,10 @@ describe.skipIf(cannotRun(obstacle, noVirtualMachine(), noTool("guest-apparmor")
 
     step("containers and their execs get the default AppArmor profile, unless the pod says otherwise", async () => {
       expect(await inPod("web", "cat /proc/1/attr/current /proc/self/attr/current")).toBe(defaultProfile.repeat(2));
-      const script = `${showProfile}; mount -t tmpfs none /tmp; echo marker >/proc/sys/kernel/domainname; sleep 9 & kill $!`;
-      const securityContext = { capabilities: { add: ["SYS_ADMIN"] }, procMount: "Unmasked" };
+      const script = `${showProfile}; mount -t tmpfs none /tmp; echo 99 >/proc/sys/net/ipv4/ip_default_ttl; sleep 9 & kill $!`;
+      const securityContext = { capabilities: { add: ["SYS_ADMIN", "NET_ADMIN"] }, procMount: "Unmasked" };
       expect(await logOf("confined", script, { securityContext }, { hostUsers: false })).toMatch(
-        /^kubun-default \(enforce\)\nmount: .*denied.*\n.*domainname: Permission denied\n$/,
+        /^kubun-default \(enforce\)\nmount: .*denied.*\n.*ip_default_ttl: Permission denied\n$/,
       );
       const unconfined = { ...securityContext, appArmorProfile: { type: "Unconfined" } };
       expect(await logOf("unconfined", script, { securityContext: unconfined }, { hostUsers: false })).toBe(
