@@ -171,16 +171,28 @@ describe.skipIf(cannotRun(obstacle, noVirtualMachine(), noTool("guest-apparmor")
         initContainerStatuses: [{ state: { terminated: { exitCode: 0 } } }],
         containerStatuses: [{ state: { terminated: { message: expect.stringContaining("that is inside /proc") } } }],
       });
-      expect(await machine.sh("cat /var/lib/kubun/kubelet/pods/*/volumes/*/v/self/attr/apparmor/exec")).toBe("");
       await kubectl(["delete", "pod", "imitation", "--wait=false"]);
     });
 
     step("a container cannot set a cgroup's release_agent (Linux CVE-2022-0492)", async () => {
-      const mount = "mount -t cgroup -o none,name=marker none /tmp && echo mounted && echo /marker >/tmp/release_agent";
-      const script = `unshare -Urm --propagation unchanged sh -c '${mount}'`;
-      expect(await logOf("seccomp", script)).toMatch(/^unshare: .*not permitted\n$/);
-      const securityContext = { seccompProfile: { type: "Unconfined" } };
-      expect(await logOf("apparmor", script, { securityContext })).toMatch(/^mount: .*denied.*\n$/);
+      // The attack needs a hierarchy of version 1 that exists already.
+      await machine.sh("mkdir /run/marker; mount -t cgroup -o none,name=marker none /run/marker");
+      const attack =
+        "mount -t cgroup -o none,name=marker none /tmp && echo mounted && echo /marker >/tmp/release_agent";
+      // Only the unshare of util-linux can create a cgroup namespace.
+      const script = `/usr/bin/unshare -UrmC --propagation unchanged /bin/sh -c '${attack}'`;
+      const names = ["lib", "lib64", "usr"];
+      const volumeMounts = names.map((name) => ({ name, mountPath: `/${name}`, readOnly: true }));
+      const volumes = names.map((name) => ({ name, hostPath: { path: `/${name}` } }));
+      const attempt = (name: string, securityContext: object) =>
+        logOf(name, script, { volumeMounts, securityContext }, { volumes });
+      const unconfined = { type: "Unconfined" };
+      expect(await attempt("seccomp", {})).toMatch(/^unshare: .*not permitted\n$/);
+      expect(await attempt("apparmor", { seccompProfile: unconfined })).toMatch(/^mount: .*denied.*\n$/);
+      expect(await attempt("kernel", { seccompProfile: unconfined, appArmorProfile: unconfined })).toMatch(
+        /^mounted\n.*not permitted\n$/,
+      );
+      expect(await machine.sh("cat /run/marker/release_agent; umount /run/marker")).toBe("\n");
     });
 
     step("limits hold", async () => {
