@@ -245,7 +245,9 @@ describe.skipIf(cannotRun(obstacle))("a joining node", () => {
   const refused = async (n: number, secret: string, more: readonly string[] = []) => {
     const stranger = node(n, more);
     const flags = ["--bind", `127.0.0.${n}`, "--data-dir", stranger.dataDirectory, ...stranger.flags];
-    const { code, stderr } = await run([agentPath, "join", "127.0.0.1", "--token", secret, ...flags]);
+    const { code, stderr } = await run([agentPath, "join", "127.0.0.1", "--token-file", "-", ...flags], {
+      stdin: secret,
+    });
     expect([code, existsSync(join(stranger.dataDirectory, "node.json"))]).toEqual([1, false]);
     return stderr;
   };

@@ -41,7 +41,7 @@ export async function planRejoin(
   }
   if (token !== undefined) return { type: "join" };
   throw new ConfigError(
-    `the cluster of ${peer.address} does not have this node as a member; to join it and keep the volumes, add --token ` +
+    `the cluster of ${peer.address} does not have this node as a member; to join it and keep the volumes, add --token-file ` +
       'with a token of "agent token create". To start as before, name no peer',
   );
 }

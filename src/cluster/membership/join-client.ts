@@ -53,7 +53,9 @@ export async function joinCluster(options: JoinOptions): Promise<JoinAnswer> {
   const { keys, prove } = options.keys;
   const token = parseToken(text);
   if (token === undefined) {
-    throw new JoinError('--token is not a join token; print one with "agent token create" on a node of the cluster');
+    throw new JoinError(
+      'the given token is not a join token; print one with "agent token create" on a node of the cluster',
+    );
   }
   const url = `https://${joinHostPort(peer.address, peer.port)}`;
   const known = await fetchAuthorities(clock, url);
