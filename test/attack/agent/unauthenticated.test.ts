@@ -10,7 +10,7 @@ import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 
 const connections = 30;
-const requestsEach = 5;
+const requestsEach = 10;
 const growthBytesMax = 50e6;
 /** Nested arrays take the most memory when they are parsed. */
 const nested = Buffer.from("[".repeat(1_500_000) + "]".repeat(1_500_000));

@@ -269,6 +269,18 @@ describe("a connection is refused", () => {
     expect(a.reasons()).toHaveLength(2);
   });
 
+  test("when unauthenticated clients fill the port, but a member still gets in", async () => {
+    const clock = new ManualClock();
+    const [a, b] = [await End.open(1), await End.open(2, { clock })];
+    const silent: Socket[] = [];
+    for (let count = 0; count < 300; count++)
+      silent.push(await Bun.connect({ hostname: "127.0.0.1", port: b.transport.port, socket: { data() {} } }));
+    await until(() => b.reasons().includes("there are too many connections"));
+    a.knows([2, b.address]);
+    await a.reach(b, 2);
+    for (const socket of silent) socket.terminate();
+  });
+
   test("before the receiving member has started", async () => {
     const tls = await peerTls({ clusterId, memberId: 1 });
     const world = { clock: systemClock, random: systemRandom, log: ends[0]?.transport as never };

@@ -10,6 +10,7 @@ import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import type { OnRequest, TlsMaterial } from "../message.ts";
 import { turns, unauthenticatedClient } from "./fair-turns.ts";
+import { countGarbage } from "./garbage.ts";
 import { listenHttp } from "./listen.ts";
 import { Exchange, type Serve } from "./request-exchange.ts";
 import { loadTlsContext } from "./tls-context.ts";
@@ -67,9 +68,8 @@ const timeouts = { requestHeadMs: 30_000, idleMs: 15 * 60_000, sendMs: 30 * 60_0
 const unauthenticated = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: 24 * 1024 * 1024 });
 /** The handler of a request runs after its bytes were read, so its CPU time is an estimate. */
 const unauthenticatedRequestMs = 0.25;
-/** Each read allocates a buffer. With the memory of a large machine, the engine would keep hundreds of megabytes of them. */
-const garbageBytesMax = 4 * 1024 * 1024;
-let garbageBytes = 0;
+/** A small body leaves about this much garbage once it is parsed. */
+const parsedBodyBytes = 64 * 1024;
 
 /** Throws if the port is taken. */
 export function serveRequests(options: RequestServerOptions): RequestServer {
@@ -85,7 +85,10 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
     const turnsKey = unauthenticatedClient(networkOfClient(client.address));
     return (head, stream) => {
       limits.connections.requested(connection);
-      if (limits.isUnauthenticated(connection)) turns.chargeMs(turnsKey, unauthenticatedRequestMs);
+      if (limits.isUnauthenticated(connection)) {
+        turns.chargeMs(turnsKey, unauthenticatedRequestMs);
+        if (head.hasBody) countGarbage(parsedBodyBytes);
+      }
       return new Exchange(head, stream, exchangeOptions);
     };
   }
@@ -150,9 +153,7 @@ class PortLimits {
   }
 
   received(connection: LimitedConnection, bytes: number): void {
-    if (!unauthenticated.has(connection) || (garbageBytes += bytes) < garbageBytesMax) return;
-    garbageBytes = 0;
-    Bun.gc(false);
+    if (unauthenticated.has(connection)) countGarbage(bytes);
   }
 
   promote(connection: LimitedConnection): void {

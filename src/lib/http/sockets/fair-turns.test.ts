@@ -1,0 +1,16 @@
+import { expect, test } from "bun:test";
+import { turns, unauthenticatedClient } from "./fair-turns.ts";
+
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+
+test("unauthenticated clients share one budget, take turns in it, and leave users their own time", async () => {
+  await nextTurn();
+  const clients = Array.from({ length: 10 }, (_, index) => unauthenticatedClient(`192.0.2.${index}`));
+  const served: string[] = [];
+  // Each piece of work uses up the shared budget.
+  for (const client of [...clients, ...clients]) turns.run(client, () => served.push(client), 10);
+  expect(served).toEqual([clients[0]!]);
+  expect(turns.hasTime("192.0.2.1")).toBe(true);
+  while (served.length < 2 * clients.length) await nextTurn();
+  expect(new Set(served.slice(1, 11))).toEqual(new Set(clients));
+});
