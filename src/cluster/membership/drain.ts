@@ -63,7 +63,8 @@ async function evict(client: Client, { metadata }: Pod): Promise<void> {
     await client.createSubresource(resourceReferences.pods, { name: name!, namespace }, "eviction", eviction);
   } catch (error) {
     // TooManyRequests means that the disruption budget does not allow it yet. The next round tries again.
-    if (!isReason(error, "NotFound", "TooManyRequests", "Conflict")) throw error;
+    // A node gets Forbidden for a pod that has just been deleted, or replaced on another node.
+    if (!isReason(error, "NotFound", "TooManyRequests", "Conflict", "Forbidden")) throw error;
   }
 }
 
