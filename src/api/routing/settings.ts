@@ -24,7 +24,7 @@ export interface ProxySettings {
   readonly proxyProtocolFrom: readonly Cidr[];
   /** These Services of type LoadBalancer, as `namespace/name`, may take the ports of the proxy. */
   readonly yieldsTo: readonly string[];
-  /** Gateways on the addresses of the nodes may open these ports below 1024, besides 80 and 443. */
+  /** The proxies listen on these ports for all Gateways, on every address of the nodes including loopback. */
   readonly gatewayPorts: readonly number[];
   /** These two are the defaults of all routes. An empty `hsts` turns that header off. */
   readonly hsts: string | undefined;
@@ -55,7 +55,7 @@ export function readSettings({ metadata }: IngressClass): ProxySettings {
     trustedProxies: given.own("trusted-proxies", values.networks) ?? [],
     proxyProtocolFrom: given.own("proxy-protocol-from", values.networks) ?? [],
     yieldsTo: given.own("yields-to", values.listOf(values.objectKey)) ?? [],
-    gatewayPorts: given.own("gateway-ports", values.listOf(values.numberFrom(1, 1023))) ?? [],
+    gatewayPorts: given.own("gateway-ports", values.listOf(values.numberFrom(1, 65_535))) ?? [],
     hsts: given.own("hsts", values.hsts),
     compresses: given.own("compression", values.flag) ?? false,
   };

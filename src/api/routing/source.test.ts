@@ -28,7 +28,7 @@ async function callsAfterPlanOf(hosts: number): Promise<readonly number[]> {
   source.subscribe(() => calls++);
   calls = 0;
   const beganMs = world.clock.monotonicMs();
-  source.plan({ userOfPort: () => undefined });
+  source.plan({ ports: [80, 443], userOfPort: () => undefined });
   await world.advance(20);
   source.pauseAfter(beganMs);
   for (let index = 0; index < 1_000; index++) ingresses.put({ metadata: { namespace: "n", name: `a${index}` } });

@@ -24,6 +24,11 @@ export interface Pace {
   readonly share: number;
 }
 
+export interface PlanOptions extends Pick<GatewayFacts, "userOfPort">, Partial<Pick<GatewayFacts, "problemOfData">> {
+  /** The HTTP and HTTPS ports of the nodes. */
+  readonly ports: readonly number[];
+}
+
 /** A plan with fewer entries is slow only on a busy machine, where a pause would not help. */
 const manyEntries = 200;
 /** No change waits for longer. */
@@ -83,23 +88,26 @@ export class RoutingSource {
   }
 
   /** If `problemOfData` is absent, all Secrets and ConfigMaps count as valid. */
-  plan({
-    userOfPort,
-    problemOfData = () => undefined,
-  }: Pick<GatewayFacts, "userOfPort"> & Partial<Pick<GatewayFacts, "problemOfData">>): RoutingPlan {
+  plan({ ports, userOfPort, problemOfData = () => undefined }: PlanOptions): RoutingPlan {
     const beganMs = this.#pace.clock.monotonicMs();
     this.#usedServices.clear();
     const objects = this.informers.gateways?.objects;
     const services = { get: (key: string) => this.findService(key) };
     const { gatewayPorts } = settingsOf(this.informers.classes);
-    // A tenant would take the port of a program of the machine in the moment in which that starts again.
-    const keeperOf = (port: number) =>
+    const isSharedPort = (port: number) => ports.includes(port) || gatewayPorts.includes(port);
+    const userOfLowPort = (port: number) =>
       port >= 1024 || [80, 443, ...gatewayPorts].includes(port)
         ? undefined
         : "their own programs, unless the annotation kubun.dev/gateway-ports of the IngressClass kubun names it";
     const plan = planRouting(
       this.served,
-      objects && { ...objects, services, userOfPort: (port) => userOfPort(port) ?? keeperOf(port), problemOfData },
+      objects && {
+        ...objects,
+        services,
+        isSharedPort,
+        userOfPort: (port) => userOfPort(port) ?? userOfLowPort(port),
+        problemOfData,
+      },
       this.informers.claims.list(),
     );
     const entries = [plan.ingresses.routes, plan.ingresses.problems, plan.uses, plan.gateways?.routes ?? []];

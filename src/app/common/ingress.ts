@@ -8,7 +8,7 @@ import { isServedGateway, servedIngresses } from "#api/routing/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { LogFile, standardOutput } from "#lib/log-file/index.ts";
 import { defineComponent, started } from "../components/component.ts";
-import { bindAddress } from "../config/addresses.ts";
+import { proxyBindAddress } from "../config/addresses.ts";
 import { portUser } from "../config/cluster-ports.ts";
 import { hasIngress } from "../config/features.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -46,7 +46,7 @@ export const ingressProcess = defineComponent({
     });
     stack.use(
       await startSubprocess(subprocess, lifecycle, async () => {
-        await subprocess.call("start", { api: relay.access, address: bindAddress(config) });
+        await subprocess.call("start", { api: relay.access });
         const at = `ports ${config.httpPort} and ${config.httpsPort}`;
         world.log.info("the HTTP proxy for Ingresses is ready", { at });
       }),
@@ -72,7 +72,7 @@ const configOfProxy = (config: NodeConfig) =>
 function openPort(config: NodeConfig, { port }: { readonly port: number }, open: AgentMethods["openSocket"]): boolean {
   const user = portUser(config, port);
   if (user === "SSH" || user === "the cluster") throw new Error(`the nodes use port ${port} for ${user}`);
-  const address = bindAddress(config);
+  const address = proxyBindAddress(config, port);
   try {
     return open({ protocol: "tcp", address, port });
   } catch (error) {

@@ -74,6 +74,12 @@ export function bindAddress(config: NodeConfig): string {
   return config.bind ?? anyAddress[clusterFamilies(config).includes("IPv6") ? "IPv6" : "IPv4"];
 }
 
+/** Returns where the HTTP proxy listens on a port. `--bind` does not apply to node ports, to which load balancers lead. */
+export function proxyBindAddress(config: NodeConfig, port: number): string {
+  const { first, last } = config.nodePorts;
+  return bindAddress(port >= first && port <= last ? { ...config, bind: undefined } : config);
+}
+
 /** Returns the server's address for clients on this machine. */
 export function localServer(config: NodeConfig): string {
   return `https://${joinHostPort(localAddress(config), config.apiPort)}`;

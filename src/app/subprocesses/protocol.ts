@@ -98,6 +98,4 @@ export type ServicesSetup = Pick<NodeCredentials, "proxy" | "dns">;
 export interface IngressSetup {
   /** `api` leads to the relay in the agent. */
   readonly api: ApiAccess;
-  /** The ports are opened at this address. */
-  readonly address: string;
 }

@@ -268,7 +268,7 @@ export class IngressProxy {
     const { world, ports, classes, userOfPort, onPorts } = this.#options;
     const startMs = world.clock.monotonicMs();
     // Secrets and ConfigMaps are looked at when they are used.
-    const { ingresses, gateways, owners } = this.#source.plan({ userOfPort });
+    const { ingresses, gateways, owners } = this.#source.plan({ ports, userOfPort });
     const ofGateways = gateways?.ports ?? new Map<number, never>();
     const hasIngresses = this.#source.served.length > 0;
     const all = [...new Set([...ports, ...ofGateways.keys()])].map((port) => {

@@ -5,7 +5,8 @@
 import { type HttpServer, type HttpServerOptions, listenHttp } from "#lib/http/io.ts";
 import type { GatewayPort, IngressProxy } from "./ingress.ts";
 
-export interface ListenerOptions extends GatewayPort, Pick<HttpServerOptions, "at" | "limits" | "timeouts"> {
+export interface ListenerOptions
+  extends GatewayPort, Pick<HttpServerOptions, "acceptsClient" | "at" | "limits" | "timeouts"> {
   /** The node listens on this port. For a Gateway, it can differ from `port`. */
   readonly localPort: number;
 }

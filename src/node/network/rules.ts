@@ -14,7 +14,7 @@ import {
   loopbackNetworks,
 } from "#lib/base/index.ts";
 import { nft, NftBatch, type Element, type Expression } from "#lib/netlink/index.ts";
-import { overlayPort, routeProbePort } from "./overlay-port.ts";
+import { podNetworkPorts } from "./overlay-port.ts";
 import type { Reservation } from "./pool.ts";
 import type { Listener } from "./listeners.ts";
 
@@ -191,7 +191,7 @@ const overlap = (a: string, b: string): boolean =>
   });
 
 export const isReserved = ({ protocol, hostPort }: PortMapping, reserved: Reserved | undefined): boolean =>
-  protocol === "TCP" ? reserved?.ports.includes(hostPort) === true : [overlayPort, routeProbePort].includes(hostPort);
+  protocol === "TCP" ? reserved?.ports.includes(hostPort) === true : podNetworkPorts.includes(hostPort);
 
 /** Pods that an earlier version has started can have reserved ports. */
 function hostPortElements(reservation: Reservation, family: IpFamily, reserved: Reserved | undefined): Element[] {

@@ -105,7 +105,8 @@ describe("frontends", () => {
     ];
     const ingress = ["203.0.113.1", "203.0.113.2"].map((ip) => ({ ip, ports: given }));
     web.status = { loadBalancer: { ingress } };
-    const planned = planService(web, [], { ...options, ownAddresses: ["203.0.113.1", "10.0.0.1", "node-1"] })
+    const ownAddresses = ["203.0.113.1", "10.0.0.1", "node-1"];
+    const planned = planService(web, [], { ...options, ownAddresses, yieldedPorts: [80] })
       .filter(({ address }) => !address.startsWith("10.43."))
       .map(({ key, yieldsToPrograms }) => `${key}${yieldsToPrograms ? " yields" : ""}`);
     expect(planned).toEqual([

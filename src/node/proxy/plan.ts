@@ -42,6 +42,8 @@ export interface Frontend {
   readonly sourceRanges?: readonly string[];
   /** A program of this machine that listens on the port keeps it. */
   readonly yieldsToPrograms?: boolean;
+  /** The node port is not served at loopback addresses. */
+  readonly skipsLoopback?: boolean;
 }
 
 export type Target =
@@ -71,6 +73,8 @@ export interface PlanOptions {
    * a packet arrives. The default is none.
    */
   readonly ownAddresses?: readonly string[];
+  /** The administrator lets the Service take these TCP ports even while a program listens on them. The default is none. */
+  readonly yieldedPorts?: readonly number[];
   /** An autoscaler starts a pod for the first client. Without endpoints, packets are dropped, so clients repeat them. */
   readonly holdsConnections?: boolean;
 }
@@ -99,6 +103,8 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
     spec.sessionAffinity === "ClientIP"
       ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? defaultAffinitySeconds)
       : 0;
+
+  const loopback = metadata.annotations?.[onLoopbackAnnotation] === "false" ? { skipsLoopback: true } : {};
 
   const sources = sourcesByPort(slices, family);
   const countMax = Math.ceil(endpointsMax / (spec.ports?.length || 1));
@@ -132,7 +138,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
       ...clusterIps.map((address): Frontend => ({ ...frontend(address, port.port), ...common, target: internal })),
       ...externalIps.filter(isFree).map(atOutside),
       ...balanced.map(({ address, ...more }) => ({ ...atOutside(address), ...sourceRanges, ...more })),
-      ...(hasNodePort ? [{ ...frontend("", port.nodePort ?? 0), ...common, ...outside }] : []),
+      ...(hasNodePort ? [{ ...frontend("", port.nodePort ?? 0), ...common, ...outside, ...loopback }] : []),
     ];
   });
 }
@@ -164,6 +170,7 @@ export function isSameFrontend(a: Frontend, b: Frontend): boolean {
     a.affinitySeconds === b.affinitySeconds &&
     a.sourceRanges?.join() === b.sourceRanges?.join() &&
     a.yieldsToPrograms === b.yieldsToPrograms &&
+    a.skipsLoopback === b.skipsLoopback &&
     isSameTarget(a.target, b.target) &&
     (a.internalTarget === b.internalTarget ||
       (a.internalTarget !== undefined &&
@@ -202,9 +209,6 @@ function clusterIpsOf(service: Service): string[] {
 const ofFamily = (addresses: readonly string[], family: IpFamily): string[] =>
   canonicalIpsOf(addresses, family).filter((address) => address !== anyAddress[family]);
 
-/** The nodes serve Ingresses on these ports, and leave them to a Service that asks for them. */
-const ingressPorts: ReadonlySet<number> = new Set([80, 443]);
-
 /**
  * Returns the addresses of load balancers at which this node itself serves the port. An address that lists its ports
  * belongs to a node, which shares it among Services and with its own programs. Only this node has rules for it.
@@ -212,7 +216,7 @@ const ingressPorts: ReadonlySet<number> = new Set([80, 443]);
 function balancedAddresses(
   { metadata, spec, status }: Service,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },
-  { ownAddresses = [], family }: PlanOptions,
+  { ownAddresses = [], yieldedPorts = [], family }: PlanOptions,
 ): (Pick<Frontend, "address"> & Pick<Frontend, "yieldsToPrograms">)[] {
   if (spec?.type !== "LoadBalancer") return [];
   const ingress = (status?.loadBalancer?.ingress ?? []).filter(({ ipMode }) => ipMode !== "Proxy");
@@ -223,7 +227,7 @@ function balancedAddresses(
   const loopback = metadata.annotations?.[onLoopbackAnnotation] === "true" && port >= 1024 ? ["127.0.0.1"] : [];
   const shared = ofFamily(isHere ? [...ownAddresses, ...loopback] : [], family).map((address) => ({
     address,
-    ...(ingressPorts.has(port) ? {} : { yieldsToPrograms: true }),
+    ...(protocol === "TCP" && yieldedPorts.includes(port) ? {} : { yieldsToPrograms: true }),
   }));
   const alone = ingress.filter(({ ports }) => !ports?.length).map(({ ip = "" }) => ip);
   return [...ofFamily(alone, family).map((address) => ({ address })), ...shared];

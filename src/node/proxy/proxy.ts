@@ -6,6 +6,7 @@
  * (later only when changes come faster than they can be applied). One transaction carries the whole change, so the new
  * endpoint is in force at the moment the old one is removed. Existing connections go on.
  */
+import type { IngressClass } from "#api/types/networking.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { keyOf, serverPathsAnnotation, type ServiceTraffic, serviceNameLabel } from "#api/index.ts";
@@ -43,6 +44,13 @@ export interface ProxyOptions {
   };
   /** `listenersOf` lists the sockets of the node. Without it, its own clients lose ports of programs to load balancers. */
   readonly listenersOf?: ListenersOf | undefined;
+  /** If `httpProxy` is absent, no Service takes a port from a program. The rules do not wait for its informer. */
+  readonly httpProxy?: {
+    readonly ports: readonly number[];
+    /** Returns the keys of the Services that may take `ports`. The result changes only with `classes`. */
+    readonly yieldsTo: () => readonly string[];
+    readonly classes: Informer<IngressClass>;
+  };
   /** If `healthChecks` is absent, load balancers do not learn which nodes have endpoints. */
   readonly healthChecks?: HealthCheckServer;
   /**
@@ -100,6 +108,8 @@ class ServiceProxy implements Proxy {
   readonly #log: Logger;
   readonly #servedAddresses: ReadonlySet<string>;
   #nodeAddresses: ReadonlySet<string> = new Set();
+  /** The keys of the Services that may take the ports of the HTTP proxy. */
+  #yieldsTo: ReadonlySet<string> = new Set();
   readonly #tables: ReadonlyMap<Dataplane, RuleTable>;
   /** `#dirty` has the `namespace/name` of Services whose rules must be planned again. */
   readonly #dirty = new Set<string>();
@@ -153,7 +163,7 @@ class ServiceProxy implements Proxy {
   start(): void {
     if (this.#isStarted || this.#isStopped) return;
     this.#isStarted = true;
-    const { services, endpointSlices, dataplanes, reserved, measured } = this.#options;
+    const { services, endpointSlices, dataplanes, reserved, measured, httpProxy } = this.#options;
     for (const { description, family } of dataplanes) this.#log.info(description, { family });
     endpointSlices.addIndex(serviceIndex, (slice) => (isForDnsOnly(slice) ? [] : serviceOf(slice)));
     this.#unsubscribe = [
@@ -162,6 +172,7 @@ class ServiceProxy implements Proxy {
     ];
     if (reserved) this.#unsubscribe.push(reserved.nodes.subscribe((change) => this.#onNode(change)));
     if (measured) this.#unsubscribe.push(measured.traffic.subscribe((change) => this.#onTraffic(change)));
+    if (httpProxy) this.#unsubscribe.push(httpProxy.classes.subscribe(() => this.#onClass()));
     void Promise.all([services.synced, endpointSlices.synced, reserved?.nodes.synced]).then(() => this.#schedule());
   }
 
@@ -215,6 +226,12 @@ class ServiceProxy implements Proxy {
     const nodes = [...this.#options.reserved!.nodes.list()];
     this.#nodeAddresses = new Set(nodes.flatMap(addressesOf));
     this.#markDirty([...this.#options.services.list()].map(keyOf));
+  }
+
+  #onClass(): void {
+    const before = this.#yieldsTo;
+    this.#yieldsTo = new Set(this.#options.httpProxy!.yieldsTo());
+    this.#markDirty([...before.symmetricDifference(this.#yieldsTo)]);
   }
 
   #markDirty(services: readonly string[]): void {
@@ -283,8 +300,10 @@ class ServiceProxy implements Proxy {
       const slices = key === apiServiceKey && node ? reachableApiSlices(listed, { own: node, nodeOf }) : listed;
       const traffic = measured?.traffic.get(key);
       const holdsConnections = traffic?.spec.holdRequests === true;
+      const yieldedPorts = this.#yieldsTo.has(key) ? this.#options.httpProxy!.ports : [];
+      const ofService = { ...options, holdsConnections, yieldedPorts };
       for (const [{ family }, table] of this.#tables) {
-        const planned = service ? planService(service, slices, { ...options, family, holdsConnections }) : [];
+        const planned = service ? planService(service, slices, { ...ofService, family }) : [];
         const frontends = this.#programs.admit(key, family, planned);
         table.set(key, frontends);
         measured?.meters.get(family)?.set(key, traffic ? frontends : []);

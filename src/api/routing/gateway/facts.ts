@@ -38,6 +38,8 @@ export interface GatewayObjects {
 export interface GatewayFacts extends GatewayObjects {
   /** Returns what already uses a port of the nodes: `HTTP` and `HTTPS` can be shared. */
   readonly userOfPort: (port: number) => string | undefined;
+  /** Returns whether the proxies listen on this port themselves. For any other port, a Gateway needs a load balancer. */
+  readonly isSharedPort: (port: number) => boolean;
   /** Says why a Secret or ConfigMap cannot be used. Returns undefined if it can. */
   readonly problemOfData: (reference: DataReference) => string | undefined;
 }

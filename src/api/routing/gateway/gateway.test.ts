@@ -63,6 +63,7 @@ function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Part
     namespaces: collection({ metadata: { name: "b", labels: { team: "b" } } }),
     services: collection(service("a/web"), service("b/web")),
     userOfPort: () => undefined,
+    isSharedPort: () => true,
     problemOfData: () => undefined,
     tlsRoutes: collection(),
     tlsPolicies: collection(),

@@ -1,9 +1,16 @@
 /**
- * A Gateway can have an address of its own: that of a Service of type LoadBalancer. The nodes then listen on the node ports of
- * this Service, which no other Gateway has. Pure.
+ * A Gateway gets an address of its own, or a port of the nodes, through a Service of type LoadBalancer. The proxies listen on the
+ * node ports of this Service, which no other Gateway has. So quotas and the port allocator apply to Gateways (decision 0139). Pure.
  */
 import type { Gateway } from "#api/bundled/index.ts";
-import { familiesOf, fnv1a32, isControlledBy, newControllerRef, nodeAddressOf } from "#api/index.ts";
+import {
+  familiesOf,
+  fnv1a32,
+  isControlledBy,
+  newControllerRef,
+  nodeAddressOf,
+  onLoopbackAnnotation,
+} from "#api/index.ts";
 import type { Node, Service, ServicePort } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 
@@ -11,17 +18,32 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 const gatewayLabel = "gateway.networking.k8s.io/gateway-name";
 const lengthMax = 63;
 
+/**
+ * - `address`: the Service has an address from a pool, and all ports of the Gateway.
+ * - `ports`: the Service has the addresses of the nodes, and only the ports that Gateways do not share.
+ */
+type ServicePurpose = "address" | "ports";
+
+export interface ServiceRequest {
+  readonly purpose: ServicePurpose;
+  readonly ports: readonly number[];
+}
+
+const namePrefixes: Readonly<Record<ServicePurpose, string>> = { address: "gateway", ports: "listeners" };
+
 /** Names of Services are shorter than those of Gateways, and have no dots. */
-function ownServiceName({ metadata: { name = "" } }: Gateway): string {
-  const full = `gateway-${name}`;
-  return full.length <= lengthMax && !name.includes(".") ? full : `gateway-${fnv1a32(name).toString(16)}`;
+export function ownServiceName({ metadata: { name = "" } }: Gateway, purpose: ServicePurpose): string {
+  const prefix = namePrefixes[purpose];
+  const full = `${prefix}-${name}`;
+  return full.length <= lengthMax && !name.includes(".") ? full : `${prefix}-${fnv1a32(name).toString(16)}`;
 }
 
 export function ownServiceOf(
   gateway: Gateway,
   services: { get(key: string): Service | undefined },
+  purpose: ServicePurpose = "address",
 ): Service | undefined {
-  const service = services.get(`${gateway.metadata.namespace}/${ownServiceName(gateway)}`);
+  const service = services.get(`${gateway.metadata.namespace}/${ownServiceName(gateway, purpose)}`);
   return service !== undefined && isControlledBy(service, gateway) ? service : undefined;
 }
 
@@ -29,17 +51,29 @@ export function ownServiceOf(
 export const ownPortsOf = ({ spec }: Service): ReadonlyMap<number, number> =>
   new Map((spec?.ports ?? []).flatMap(({ port, nodePort }) => (nodePort ? [[port, nodePort] as const] : [])));
 
+/** Returns whether the load balancer controller has granted this port of the nodes to the Service. */
+export const hasPortOfNodes = ({ status }: Service, port: number): boolean =>
+  (status?.loadBalancer?.ingress ?? []).some(({ ports = [] }) =>
+    ports.some((each) => each.port === port && each.error === undefined),
+  );
+
 /** The result keeps what the API server has chosen in `before`. */
-export function ownService(gateway: Gateway, before: Service | undefined): Service {
+export function ownService(
+  gateway: Gateway,
+  before: Service | undefined,
+  wanted: ServiceRequest = { purpose: "address", ports: gateway.spec.listeners.map(({ port }) => port) },
+): Service {
   const { namespace = "", name = "" } = gateway.metadata;
-  const serviceName = ownServiceName(gateway);
-  const ports = [...new Set(gateway.spec.listeners.map(({ port }) => port))].map((port): ServicePort => {
+  const serviceName = ownServiceName(gateway, wanted.purpose);
+  const ports = [...new Set(wanted.ports)].map((port): ServicePort => {
     const known = before?.spec?.ports?.find((each) => each.port === port);
     return known ?? { name: `p${port}`, protocol: "TCP", port, targetPort: port };
   });
   return {
     ...before,
     metadata: {
+      // Pod security withdraws this request in the namespaces of tenants.
+      ...(wanted.purpose === "ports" && { annotations: { [onLoopbackAnnotation]: "true" } }),
       ...before?.metadata,
       namespace,
       name: serviceName,

@@ -17,7 +17,7 @@ import {
 } from "./facts.ts";
 import { claimantsOf, gatewayKeyOf, hostsOf, isNamed } from "./host-uses.ts";
 import { admitsNamespace, backendCertificateOf, type JudgedListener, judgeListeners, portUseOf } from "./listeners.ts";
-import { ownPortsOf, ownServiceOf } from "./own-address.ts";
+import { hasPortOfNodes, ownPortsOf, ownServiceName, ownServiceOf } from "./own-address.ts";
 import { type JudgedRules, judgeRules, type RuleRoute } from "./rules.ts";
 
 export interface GatewayPlan {
@@ -29,7 +29,7 @@ export interface GatewayPlan {
 }
 
 export interface PlannedPort {
-  /** This is the port of the listener. It differs from that of the nodes for a Gateway with an address of its own. */
+  /** This is the port of the listener. The proxies listen on another port if a load balancer is in front of them. */
   readonly port: number;
   readonly isSecure: boolean;
   /** Some listener of the port does not pass TLS through. */
@@ -43,6 +43,8 @@ export interface PlannedGateway {
   readonly gateway: Gateway;
   readonly findings: readonly Finding[];
   readonly listeners: readonly PlannedListener[];
+  /** The ports of the nodes for which the Gateway needs a load balancer. */
+  readonly balancedPorts: readonly number[];
 }
 
 export interface PlannedListener {
@@ -79,6 +81,8 @@ interface OpenPort extends PlannedPort {
 interface Listener extends JudgedListener {
   /** `open` is undefined if the listener gets no requests, or the Service of its Gateway is too new. */
   readonly open: OpenPort | undefined;
+  /** The listener needs a load balancer on the addresses of the nodes. */
+  readonly isBalanced: boolean;
   readonly backendCertificate: ReturnType<typeof backendCertificateOf>;
   attachedRoutes: number;
 }
@@ -110,11 +114,28 @@ class Planner {
     const userOfPort = (port: number) => (ownPorts ? undefined : (facts.userOfPort(port) ?? this.#protocols.get(port)));
     const listeners = judgeListeners(gateway, facts, userOfPort).map((judged): Listener => {
       const { port } = judged.listener;
-      if (judged.isAccepted && !ownPorts) this.#protocols.set(port, portUseOf(judged.listener));
-      const open = this.#open(judged, ownPorts ? ownPorts.get(port) : port);
-      return { ...judged, open, backendCertificate: backendCertificateOf(gateway, facts), attachedRoutes: 0 };
+      const common = { ...judged, backendCertificate: backendCertificateOf(gateway, facts), attachedRoutes: 0 };
+      if (ownPorts) return { ...common, isBalanced: false, open: this.#open(judged, ownPorts.get(port)) };
+      if (!facts.isSharedPort(port)) return { ...common, ...this.#openBehindBalancer(judged) };
+      if (judged.isAccepted) this.#protocols.set(port, portUseOf(judged.listener));
+      return { ...common, isBalanced: false, open: this.#open(judged, port) };
     });
     this.#listeners.set(keyOf(gateway), listeners);
+  }
+
+  /** The listener is pending until its Service has been granted the port. */
+  #openBehindBalancer(judged: JudgedListener): Pick<Listener, "isBalanced" | "open" | "findings"> {
+    const { gateway, listener, isAccepted, isProgrammed, findings } = judged;
+    const service = ownServiceOf(gateway, this.#facts.services, "ports");
+    const open = this.#open(judged, service && ownPortsOf(service).get(listener.port));
+    if (!isProgrammed || (service && hasPortOfNodes(service, listener.port))) {
+      return { isBalanced: isAccepted, open, findings };
+    }
+    const message =
+      `the Service ${ownServiceName(gateway, "ports")} has not been granted port ${listener.port} of the nodes; check the events ` +
+      "of the namespace, or ask an administrator to add the port to the annotation kubun.dev/gateway-ports of the IngressClass kubun";
+    const pending = finding("Programmed", false, "Pending", message);
+    return { isBalanced: true, open, findings: findings.map((each) => (each.type === pending.type ? pending : each)) };
   }
 
   /** `at` says where the nodes listen. */
@@ -233,6 +254,7 @@ class Planner {
     return {
       gateway,
       findings: [acceptedOf(listeners), ...findingsOfTls(listeners)],
+      balancedPorts: listeners.filter(({ isBalanced }) => isBalanced).map(({ listener }) => listener.port),
       listeners: listeners.map(({ listener: { name }, kinds: supportedKinds, findings, attachedRoutes }) => ({
         name,
         supportedKinds,

@@ -1,7 +1,7 @@
 /** The subprocess of the HTTP proxy for Ingresses. It gives up root before it reads a byte of a client or of a tenant. */
 import { hostClaims, routesComponent, serviceTraffic } from "#api/index.ts";
 import { createInformerSet, GatewayInformers, resourceReferences } from "#api/client/index.ts";
-import { cidrsOf, errorMessage, within } from "#lib/base/index.ts";
+import { cidrsOf, errorMessage, isLoopbackIp, within } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
 import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
@@ -11,6 +11,7 @@ import { acceptConnections, machineParts } from "#node/ingress/io.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
 import { defineComponent, defineSlot, type Environment, type Started, started } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
+import { proxyBindAddress } from "../../config/addresses.ts";
 import { portUser } from "../../config/cluster-ports.ts";
 import { type AgentLink, agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
@@ -60,7 +61,7 @@ async function startHttpProxy({
   world,
   config,
   paths,
-  setup: { api, address },
+  setup: { api },
   agent,
   cache,
 }: Environment & { readonly setup: IngressSetup; readonly agent: AgentLink; readonly cache: OfflineCache }): Promise<
@@ -87,12 +88,15 @@ async function startHttpProxy({
     [config.httpPort, { port: config.httpPort, isSecure: false }],
     [config.httpsPort, { port: config.httpsPort, isSecure: true }],
   ] as const;
+  const socketAt = (port: number) => ({ protocol: "tcp", address: proxyBindAddress(config, port), port }) as const;
   const ports = new OpenPorts(world, {
     async open(port, wanted) {
-      const { fd } = await agent.openSocket({ protocol: "tcp", address, port });
-      return acceptConnections(ingress, { ...wanted, at: { fd }, localPort: port, limits });
+      const { fd } = await agent.openSocket(socketAt(port));
+      // A tenant can choose the node port of a Gateway's load balancer, and must not get it on loopback.
+      const acceptsClient = portUser(config, port) === "NodePorts" ? (from: string) => !isLoopbackIp(from) : undefined;
+      return acceptConnections(ingress, { ...wanted, at: { fd }, localPort: port, limits, acceptsClient });
     },
-    release: (port) => agent.call("closeSocket", { protocol: "tcp", address, port }),
+    release: (port) => agent.call("closeSocket", socketAt(port)),
   });
   const ingress: IngressProxy = new IngressProxy({
     ...machineParts,

@@ -1,6 +1,7 @@
 /** The Service proxy, and the announcer of the addresses of load balancers. */
 import { serviceTraffic } from "#api/index.ts";
 import { createInformerSet, RequestMetrics, resourceReferences } from "#api/client/index.ts";
+import { settingsOf } from "#api/routing/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
 import { withCache } from "#node/autonomy/index.ts";
@@ -49,6 +50,7 @@ export const serviceProxy = defineComponent({
     const informers = createInformerSet({ client, world });
     stack.defer(() => informers.stop());
     const services = informers.informer(resourceReferences.services);
+    const classes = informers.informer(resourceReferences.ingressClasses);
     const reporter = new TrafficReporter({ world, client, name: `${nodeName}/proxy` });
     stack.defer(() => reporter.stop());
     const meters = new Map(
@@ -68,6 +70,11 @@ export const serviceProxy = defineComponent({
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
       healthChecks: new HealthCheckPorts(world.log),
       reserved: { nodes, ports: clusterPorts(config), tunnelPorts: podNetworkPorts },
+      httpProxy: {
+        classes,
+        yieldsTo: () => settingsOf(classes).yieldsTo,
+        ports: [config.httpPort, config.httpsPort],
+      },
       measured: { traffic: informers.informer(serviceTraffic), meters },
     });
     proxy.start();

@@ -32,6 +32,8 @@ const resources = resourceReferences;
 const all = "all";
 /** While the definitions of the Gateway API are new, or replaced. */
 const definitionsMs = 1_000;
+/** No watch reports that a quota has room again, so a refused Service is retried. */
+const refusedServiceRetryMs = 15_000;
 const routeResources = {
   HTTPRoute: gatewayResources.httpRoutes,
   GRPCRoute: gatewayResources.grpcRoutes,
@@ -52,7 +54,7 @@ export const gatewayController: ControllerDescriptor = {
       verbs: ["update"],
     },
     referencePermission,
-    { apiGroups: [""], resources: ["services"], verbs: ["create", "update"] },
+    { apiGroups: [""], resources: ["services"], verbs: ["create", "update", "delete"] },
     { apiGroups: ["discovery.k8s.io"], resources: ["endpointslices"], verbs: ["create", "update"] },
     eventPermission,
   ],
@@ -128,6 +130,15 @@ export const gatewayController: ControllerDescriptor = {
         const shared = addressesOf(eligible);
         // One that is newer than these may get an address of its own.
         const judged = plan.gateways.filter(({ gateway }) => own.includes(gateway));
+        const balancers = await Promise.all(
+          judged.map(async ({ gateway, balancedPorts }) => {
+            const result = await addresses.keepPorts(gateway, balancedPorts, eligible);
+            if (typeof result !== "string") return result;
+            recorder.event(gateway, { type: "Warning", reason: "PortUnavailable", message: result });
+            return "refused";
+          }),
+        );
+        if (balancers.includes(false)) return { requeueAfterMs: catchUpMs };
         await writeAll(judged, (each) => {
           const next = statusOfGateway(each, { now, addresses: addresses.of(each.gateway) ?? shared });
           return report(gatewayResources.gateways, each.gateway, next);
@@ -138,7 +149,7 @@ export const gatewayController: ControllerDescriptor = {
         await writeAll(plan.policies, (each) =>
           report(gatewayResources.tlsPolicies, each.policy, statusOfPolicy(each, now)),
         );
-        return undefined;
+        return balancers.includes("refused") ? { requeueAfterMs: refusedServiceRetryMs } : undefined;
       },
     };
   },

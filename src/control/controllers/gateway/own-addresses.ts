@@ -1,11 +1,11 @@
-/** Gives Gateways addresses of their own where the cluster has AddressPools. */
+/** Keeps the load balancers of Gateways: for an address from an AddressPool, or for ports of the nodes. */
 import { type AddressPool, type Gateway, isControlledBy, isReason } from "#api/index.ts";
 import { type Client, ifAbsent, type Informer, resourceReferences } from "#api/client/index.ts";
-import { ownEndpoints, ownService, ownServiceOf } from "#api/routing/index.ts";
+import { ownEndpoints, ownService, ownServiceOf, type ServiceRequest } from "#api/routing/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { equalJson } from "#lib/base/index.ts";
-import { unlessChanged } from "../shared/writes.ts";
+import { equalJson, errorMessage } from "#lib/base/index.ts";
+import { deleteObject, unlessChanged } from "../shared/writes.ts";
 
 const resources = resourceReferences;
 
@@ -28,24 +28,35 @@ export class OwnAddresses {
    * no such Service shares the addresses of the nodes.
    */
   async keep(gateway: Gateway, nodes: readonly Node[]): Promise<boolean> {
-    try {
-      return await this.#keep(gateway, nodes);
-    } catch (error) {
-      if (isReason(error, "Forbidden", "Invalid", "NotFound")) return true;
-      throw error;
-    }
+    const { services, pools } = this.#options;
+    // The address of a Gateway must not change.
+    const isShared = (gateway.status?.addresses ?? []).length > 0 || [...pools.list()].length === 0;
+    if (isShared && ownServiceOf(gateway, services) === undefined) return true;
+    const ports = gateway.spec.listeners.map(({ port }) => port);
+    return (await orRefusal(this.#keepService(gateway, { purpose: "address", ports }, nodes))) !== false;
   }
 
-  async #keep(gateway: Gateway, nodes: readonly Node[]): Promise<boolean> {
+  /**
+   * Keeps the Service that requests `ports` of the nodes for the Gateway, and deletes it if there are none.
+   *
+   * @returns false if the informers do not show the change yet, or the API server's message if it refused the Service
+   */
+  async keepPorts(gateway: Gateway, ports: readonly number[], nodes: readonly Node[]): Promise<boolean | string> {
+    if (ports.length > 0) return orRefusal(this.#keepService(gateway, { purpose: "ports", ports }, nodes));
+    const { client, services } = this.#options;
+    const unused = ownServiceOf(gateway, services, "ports");
+    if (unused !== undefined) await deleteObject(client, resources.services, unused);
+    return true;
+  }
+
+  async #keepService(gateway: Gateway, request: ServiceRequest, nodes: readonly Node[]): Promise<boolean> {
     const { client, services, slices } = this.#options;
     if (gateway.metadata.deletionTimestamp !== undefined) return true;
-    const before = ownServiceOf(gateway, services);
-    const wanted = ownService(gateway, before);
+    const before = ownServiceOf(gateway, services, request.purpose);
+    const wanted = ownService(gateway, before, request);
     if (before === undefined) {
-      // Its address must not change.
-      const isShared = (gateway.status?.addresses ?? []).length > 0;
       const isTaken = services.get(`${wanted.metadata.namespace}/${wanted.metadata.name}`) !== undefined;
-      if (isShared || isTaken || [...this.#options.pools.list()].length === 0) return true;
+      if (isTaken) return true;
       await ifAbsent(client.create(resources.services, wanted));
       return false;
     }
@@ -69,5 +80,15 @@ export class OwnAddresses {
   of(gateway: Gateway): readonly string[] | undefined {
     const service = ownServiceOf(gateway, this.#options.services);
     return service && (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [ip] : []));
+  }
+}
+
+/** Turns a refusal of the API server, such as an exceeded quota, into its message. */
+async function orRefusal(write: Promise<boolean>): Promise<boolean | string> {
+  try {
+    return await write;
+  } catch (error) {
+    if (isReason(error, "Forbidden", "Invalid", "NotFound")) return errorMessage(error);
+    throw error;
   }
 }

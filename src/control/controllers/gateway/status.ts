@@ -140,7 +140,10 @@ export function newProblems<T extends Gateway | GatewayRoute | BackendTlsPolicy>
   next: T,
 ): readonly Problem[] {
   const known = problemsOf(before);
-  return [...problemsOf(next)].flatMap(([key, problem]) => (known.has(key) ? [] : [problem]));
+  // Every listener behind a load balancer is pending at first. If it remains so, the refusal has an Event of its own.
+  return [...problemsOf(next)].flatMap(([key, problem]) =>
+    known.has(key) || problem.reason === "Pending" ? [] : [problem],
+  );
 }
 
 type Problem = Pick<Condition, "reason" | "message">;

@@ -1,6 +1,7 @@
 /**
  * Gives Services of type LoadBalancer their addresses. They share the ports of the nodes, so all of them are planned
- * together, from one state.
+ * together, from one state. This is the allocator of those ports: Gateways and Compose request theirs through Services, and
+ * host ports are taken into account (decision 0139).
  */
 import { addressPools, serviceNameLabel } from "#api/index.ts";
 import { settingsOf } from "#api/routing/index.ts";
@@ -14,11 +15,13 @@ import type { PoolFacts, ProxyPorts } from "./facts.ts";
 import { concernsAddresses } from "./node-addresses.ts";
 import { planBalances } from "./plan.ts";
 import { planPoolStatus } from "./pool-status.ts";
+import { hostPortsOf } from "./ports.ts";
 import { usablePools } from "./pools.ts";
 import { planRelease, planStatus, responsibilityFor, type ServiceChange } from "./status.ts";
 
 const resources = resourceReferences;
 const byService = "service";
+const byHostPort = "hostPort";
 const all = "all";
 
 export const loadBalancerController: ControllerDescriptor = {
@@ -38,6 +41,8 @@ export const loadBalancerController: ControllerDescriptor = {
     const nodes = informers.informer(resources.nodes);
     const slices = informers.informer(resources.endpointSlices);
     slices.addIndex(byService, serviceOf);
+    const pods = informers.informer(resources.pods);
+    pods.addIndex(byHostPort, hostPortsOf);
     const written = createOwnWrites(services);
     const pools = informers.informer(addressPools);
     const isOn = settings !== undefined;
@@ -66,6 +71,7 @@ export const loadBalancerController: ControllerDescriptor = {
             services: balanced,
             nodes: [...nodes.list()],
             nodesWithEndpoints,
+            podsWithHostPort: (port) => pods.byIndex(byHostPort, port),
             reserved: settings,
             proxy: balanced.length === 0 ? undefined : proxyPorts(),
             pools: usable,
@@ -112,6 +118,10 @@ export const loadBalancerController: ControllerDescriptor = {
         watch(services, (service) => (responsibilityFor(service, isOn) === "none" ? [] : [all])),
         routing.watch,
         watch(slices, (slice) => (isLocal(slice) ? [all] : [])),
+        watchChanges(pods, (change, enqueue) => {
+          const before = change.type === "updated" ? hostPortsOf(change.old) : [];
+          if (hostPortsOf(change.object).join() !== before.join()) enqueue(all);
+        }),
         watchChanges(nodes, (change, enqueue) => {
           if (concernsAddresses(change)) enqueue(all);
         }),

@@ -1,5 +1,5 @@
 /** What planning needs to know, and what it yields. */
-import type { LoadBalancerIngress, Node, Service } from "#api/types/core.v1.ts";
+import type { LoadBalancerIngress, Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { AddressRange } from "./pools.ts";
 
 export interface BalancerFacts {
@@ -13,6 +13,8 @@ export interface BalancerFacts {
    */
   readonly nodesWithEndpoints: (service: Service) => ReadonlySet<string>;
   readonly reserved: ReservedPorts;
+  /** Returns the pods that have a host port such as `80/TCP`. The default is none. */
+  readonly podsWithHostPort?: (port: string) => readonly Pod[];
   /** `proxy` is undefined if the nodes serve no Ingresses. */
   readonly proxy?: ProxyPorts | undefined;
   /** `pools` is undefined if there is no address pool. */
@@ -23,7 +25,7 @@ export interface BalancerFacts {
 export interface ProxyPorts {
   /** Routes use these ports for HTTP and HTTPS. A Service loses them, also if it was there first. */
   readonly web: readonly number[];
-  /** A Service keeps such a port if it has it, because any tenant can create a Gateway. */
+  /** The other ports on which the proxies listen. A Service that already has such a port keeps it. */
   readonly ofGateways: readonly number[];
   /** An administrator lets these Services take the ports. */
   readonly yieldsTo: readonly string[];

@@ -36,23 +36,59 @@ export function balanceOnNodes(services: readonly Service[], facts: BalancerFact
     const nodes = nodesFor(service, facts);
     const all = nodes === facts.eligible ? ofAll : addressesOf(nodes);
     const addresses = familiesOf(service).flatMap((family) => all.filter((address) => familyOf(address) === family));
-    return [key, balance(service, grants.get(key)!, addresses)];
+    return [key, balance(service, grants.get(key)!, addresses, hostPortConflicts(service, facts))];
   });
 }
 
-function balance(service: Service, { granted, refused }: PortGrant, addresses: readonly string[]): Balance {
+interface HostPortConflict {
+  readonly port: string;
+  readonly nodeName: string;
+  readonly addresses: readonly string[];
+}
+
+/**
+ * A host port wins on its node, whichever came first, because only pods that the administrator trusts can have one. A Service
+ * may cover the host ports of its own namespace, as the charts of many ingress controllers do.
+ */
+function hostPortConflicts(service: Service, { eligible, podsWithHostPort }: BalancerFacts): HostPortConflict[] {
+  return (service.spec?.ports ?? []).map(textOf).flatMap((port) => {
+    const pods = podsWithHostPort?.(port).filter(({ metadata }) => metadata.namespace !== service.metadata.namespace);
+    if (!pods?.length) return [];
+    const nodeNames = new Set(pods.map(({ spec }) => spec?.nodeName));
+    return eligible
+      .filter(({ metadata }) => nodeNames.has(metadata.name))
+      .map((node) => ({ port, nodeName: node.metadata.name!, addresses: addressesOf([node]) }));
+  });
+}
+
+function problemOf({ refused }: PortGrant, [hostPort]: readonly HostPortConflict[]): Pick<Balance, "problem"> {
   const [conflict] = refused;
-  const problem =
-    conflict === undefined ? {} : { problem: `port ${conflict[0]} of the nodes belongs to ${ownerText(conflict[1])}` };
+  if (conflict) return { problem: `port ${conflict[0]} of the nodes belongs to ${ownerText(conflict[1])}` };
+  if (hostPort === undefined) return {};
+  const { port, nodeName } = hostPort;
+  return { problem: `port ${port} of the node ${nodeName} is the host port of a pod; give the Service another port` };
+}
+
+function balance(
+  service: Service,
+  grant: PortGrant,
+  addresses: readonly string[],
+  conflicts: readonly HostPortConflict[],
+): Balance {
+  const { granted } = grant;
+  const problem = problemOf(grant, conflicts);
   if (granted.size === 0) return { ingress: [], ...problem };
   // The present addresses stay, because others may have published them.
   if (addresses.length === 0) return { ingress: ingressOf(service), problem: noNodes };
-  const ports = (service.spec?.ports ?? []).map((port): PortStatus => ({
-    port: port.port,
-    protocol: port.protocol ?? "TCP",
-    ...(granted.has(textOf(port)) ? {} : { error: portInUse }),
-  }));
-  return { ingress: addresses.map((ip) => ({ ip, ipMode: "VIP", ports })), ...problem };
+  const isGranted = (port: string, ip: string) =>
+    granted.has(port) && !conflicts.some((each) => each.port === port && each.addresses.includes(ip));
+  const portsAt = (ip: string) =>
+    (service.spec?.ports ?? []).map((port): PortStatus => ({
+      port: port.port,
+      protocol: port.protocol ?? "TCP",
+      ...(isGranted(textOf(port), ip) ? {} : { error: portInUse }),
+    }));
+  return { ingress: addresses.map((ip) => ({ ip, ipMode: "VIP", ports: portsAt(ip) })), ...problem };
 }
 
 function claimOf(service: Service): PortClaim {

@@ -1,5 +1,6 @@
 /** Which Service has a port of the nodes, when several want it. Pure. */
-import type { ServicePort } from "#api/types/core.v1.ts";
+import { isLoopbackIp } from "#lib/base/index.ts";
+import type { Pod, ServicePort } from "#api/types/core.v1.ts";
 
 export interface PortClaim {
   /** `service` is the `namespace/name` of the Service. */
@@ -55,5 +56,15 @@ export function grantPorts(
 
 export const textOf = ({ port, protocol = "TCP" }: Pick<ServicePort, "port" | "protocol">): string =>
   `${port}/${protocol}`;
+
+/** Returns the host ports, such as `80/TCP`, that a scheduled pod holds at an address that load balancers share. */
+export function hostPortsOf({ spec, status }: Pod): string[] {
+  if (!spec?.nodeName || status?.phase === "Succeeded" || status?.phase === "Failed") return [];
+  return [...(spec.initContainers ?? []), ...spec.containers]
+    .flatMap(({ ports = [] }) => ports)
+    .flatMap(({ hostPort: port, hostIP = "", protocol = "TCP" }) =>
+      port && !isLoopbackIp(hostIP) ? [textOf({ port, protocol })] : [],
+    );
+}
 
 const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

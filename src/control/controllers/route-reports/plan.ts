@@ -104,8 +104,11 @@ function ofGateways(facts: ReportFacts, takers: ReadonlyMap<number, string>): re
     apiVersion: `${gatewayGroup}/v1`,
     spec: { kind, name: object.metadata.name!, ...more },
   });
-  const sharedPortsOf = (gateway: Gateway) =>
-    ownServiceOf(gateway, services) ? [] : gateway.spec.listeners.map(({ port }) => port);
+  const sharedPortsOf = (gateway: Gateway) => {
+    if (ownServiceOf(gateway, services)) return [];
+    const balanced = plan.gateways?.gateways.find((each) => each.gateway === gateway)?.balancedPorts ?? [];
+    return gateway.spec.listeners.map(({ port }) => port).filter((port) => !balanced.includes(port));
+  };
   const attached = new Set(plan.gateways?.routes.flatMap(({ route, parents }) => (parents.length > 0 ? [route] : [])));
   return [
     ...[...objects.gateways.list()]

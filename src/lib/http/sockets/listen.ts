@@ -1,5 +1,5 @@
 /** Accepts HTTP connections on a TCP port, with or without TLS. Clients choose between HTTP/1.1 and HTTP/2. */
-import { Counts, type ListenAddress } from "#lib/base/index.ts";
+import { clientAddressOf, Counts, type ListenAddress } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
 import { ClientLimits, type ConnectionLimits } from "../client-limits.ts";
 import { exchangeBytes } from "../message.ts";
@@ -13,6 +13,8 @@ export interface HttpServerOptions extends Omit<
   readonly at: ListenAddress | { readonly fd: number };
   /** One client may have this many running streams of HTTP/2, on all its connections together. By default, any number. */
   readonly streamsOfClientMax?: number;
+  /** Connections from addresses for which this returns false are reset. By default, all clients are accepted. */
+  readonly acceptsClient?: ((address: string) => boolean) | undefined;
   readonly timeouts?: DownstreamTimeouts;
   /** The listeners of one process should share the limits. By default, a listener has its own. */
   readonly limits?: ConnectionLimits;
@@ -45,6 +47,7 @@ export function listenHttp({
   timeouts = timeoutsDefault,
   limits = createClientLimits(),
   streamsOfClientMax = Infinity,
+  acceptsClient,
   ...given
 }: HttpServerOptions): HttpServer {
   const connections = new Set<DownstreamConnection>();
@@ -65,6 +68,7 @@ export function listenHttp({
         socket.data = new DownstreamConnection(socket, options);
         connections.add(socket.data);
         limits.add(socket.data);
+        if (acceptsClient?.(clientAddressOf(socket)) === false) socket.data.terminate();
       },
     },
   });

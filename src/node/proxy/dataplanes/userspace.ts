@@ -5,7 +5,7 @@
  * Open connections survive changes and the removal of their frontend. A frontend that stays keeps its listener.
  */
 import type { Socket, SocketHandler, TCPSocketListener } from "bun";
-import { anyAddress, type Cancel, type IpFamily, type World } from "#lib/base/index.ts";
+import { anyAddress, type Cancel, clientAddressOf, isLoopbackIp, type IpFamily, type World } from "#lib/base/index.ts";
 import { BufferedWriter } from "#lib/socket/io.ts";
 import type { Dataplane } from "../dataplane.ts";
 import type { Frontend } from "../plan.ts";
@@ -141,6 +141,7 @@ class TcpNodePort implements NodePort {
         ...passOn,
         open: (socket) => {
           socket.data = newSide(socket);
+          if (!isServed(this.frontend, clientAddressOf(socket))) return void socket.terminate();
           socket.pause();
           void this.#connect(socket);
         },
@@ -272,6 +273,7 @@ class UdpNodePort implements NodePort {
   }
 
   #receive(bytes: Uint8Array, address: string, port: number): void {
+    if (!isServed(this.frontend, address)) return;
     const client = `${address}:${port}`;
     const flow = this.#flows.get(client);
     if (flow === "opening") return;
@@ -350,3 +352,6 @@ function sendDatagram(socket: Bun.udp.ConnectedSocket<"uint8array">, bytes: Uint
     // No program listens at the endpoint. The client gets no answer, as without a proxy.
   }
 }
+
+/** A client of a loopback address has a loopback address itself. */
+const isServed = ({ skipsLoopback }: Frontend, client: string): boolean => !skipsLoopback || !isLoopbackIp(client);

@@ -82,7 +82,7 @@ function guardTable(frontends: readonly Frontend[], { family }: IptablesLayout):
       ...restricted.flatMap((frontend) => {
         const chain = chainOf(frontend, "S");
         return [
-          `-A KUBUN-GUARD -m conntrack --ctstate NEW ${match(frontend)} -j ${chain}`,
+          `-A KUBUN-GUARD -m conntrack --ctstate NEW ${match(frontend, family)} -j ${chain}`,
           ...frontend.sourceRanges!.map((range) => `-A ${chain} -s ${range} -j RETURN`),
           `-A ${chain} -j DROP`,
         ];
@@ -105,7 +105,7 @@ function filterTable(frontends: readonly Frontend[], layout: IptablesLayout): Ta
       target.type === "drop"
         ? "DROP"
         : `REJECT --reject-with ${frontend.protocol === "TCP" ? "tcp-reset" : unreachable}`;
-    rules.push(`-A ${chain}${outside}${local} ${match(frontend)} -j ${action}`);
+    rules.push(`-A ${chain}${outside}${local} ${match(frontend, layout.family)} -j ${action}`);
   }
   const stray = `-m addrtype ! --dst-type LOCAL -d ${formatCidr(layout.serviceCidr)}`;
   rules.push(`-A ${chain} -p tcp -m conntrack --ctstate NEW ${stray} -j REJECT --reject-with tcp-reset`);
@@ -128,14 +128,14 @@ function natTable(frontends: readonly Frontend[], layout: IptablesLayout): Table
       const chain = chainOf(frontend, "I");
       chains.push(chain);
       rules.push(...endpointRules(chain, frontend, frontend.internalTarget, mark));
-      dispatch.push(`-A ${from} -s ${cluster} ${match(frontend)} -j ${chain}`);
-      dispatch.push(`-A ${from} -m addrtype --src-type LOCAL ${match(frontend)} -j ${chain}`);
+      dispatch.push(`-A ${from} -s ${cluster} ${match(frontend, layout.family)} -j ${chain}`);
+      dispatch.push(`-A ${from} -m addrtype --src-type LOCAL ${match(frontend, layout.family)} -j ${chain}`);
     }
     if (frontend.target.type === "endpoints") {
       const chain = chainOf(frontend, "E");
       chains.push(chain);
       rules.push(...endpointRules(chain, frontend, frontend.target, mark));
-      dispatch.push(`-A ${from} ${match(frontend)} -j ${chain}`);
+      dispatch.push(`-A ${from} ${match(frontend, layout.family)} -j ${chain}`);
     }
   }
   dispatch.push(`-A KUBUN-SERVICES${nodePorts} -m addrtype --dst-type LOCAL -j KUBUN-NODEPORTS`);
@@ -176,10 +176,11 @@ function endpointRules(chain: string, frontend: Frontend, target: Target, mark: 
   return rules;
 }
 
-function match(frontend: Frontend): string {
+function match(frontend: Frontend, family: IpFamily): string {
   const protocol = frontend.protocol.toLowerCase();
   const address = frontend.address === "" ? "-m addrtype --dst-type LOCAL" : `-d ${hostCidr(frontend.address)}`;
-  return `${address} -p ${protocol} -m ${protocol} --dport ${frontend.port}`;
+  const scope = frontend.skipsLoopback ? `! -d ${dialects[family].loopback} ` : "";
+  return `${scope}${address} -p ${protocol} -m ${protocol} --dport ${frontend.port}`;
 }
 
 /** The name has at most 28 characters, the limit of iptables. A frontend has the same name on every node. */

@@ -53,6 +53,7 @@ export const setNames = {
   restricted: "restricted",
   sources: "sources",
   yielding: "yielding",
+  offLoopback: "off-loopback",
 } as const;
 /** Sets whose keys are address, protocol and port of a frontend. */
 export const serviceSets = [
@@ -101,6 +102,7 @@ export function beginTable(layout: Layout): NftBatch {
   batch.addSet(table, setNames.affinity, { key: ["address", "number"], dynamic: { sizeMax: affineClientsMax } });
   batch.addSet(table, setNames.restricted, { key: service });
   batch.addSet(table, setNames.yielding, { key: service });
+  batch.addSet(table, setNames.offLoopback, { key: service });
   batch.addSet(table, setNames.sources, { key: [...service, "address", "address"] });
   if (layout.family === "IPv4") addLoopbackGuard(batch, layout);
   addSourceCheck(batch, layout);
@@ -125,6 +127,7 @@ export function elementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
     elements.push(...targetElements(frontend, key, internalTarget, { internal: true, refused: "refused" }));
   }
   if (frontend.yieldsToPrograms === true) elements.push({ set: setNames.yielding, key });
+  if (frontend.skipsLoopback === true) elements.push({ set: setNames.offLoopback, key });
   if (frontend.sourceRanges !== undefined) elements.push(...sourceElements(key, frontend.sourceRanges));
   return elements;
 }
@@ -236,6 +239,17 @@ function leaveToPrograms(batch: NftBatch, { table, family, seesSockets }: Layout
   ]);
 }
 
+/** Leaves the loopback addresses to the programs of the node, for node ports with `skipsLoopback`. ::1 never has node ports. */
+function skipLoopback(batch: NftBatch, { table, family }: Layout, chain: string): void {
+  if (family !== "IPv4") return;
+  batch.addRule(table, chain, [
+    ...nft.inNetwork("destination", "==", loopbackNetworks.IPv4),
+    ...loadServiceKey(family, { nodePort: true }),
+    nft.lookup({ set: setNames.offLoopback, key: 8 }),
+    nft.verdict({ type: "accept" }),
+  ]);
+}
+
 /** The set has the first and the last address of each range. There is one lookup for each length that a prefix can have. Only new connections to restricted frontends come here. */
 function addSourceCheck(batch: NftBatch, { table, family }: Layout): void {
   const source = 8 + nft.addressRegisters(family) + 2;
@@ -280,6 +294,7 @@ function addRefusals(batch: NftBatch, layout: Layout): void {
     const chain = `refuse-${hook}`;
     batch.addChain(table, chain, { type: "filter", hook, priority: priorities.refuse });
     batch.addRule(table, chain, [...established(8), nft.verdict({ type: "accept" })]);
+    skipLoopback(batch, layout, chain);
     if (hook === "prerouting") {
       leaveToPrograms(batch, layout, chain);
       batch.addRule(table, chain, [
@@ -313,6 +328,7 @@ function addDispatch(batch: NftBatch, layout: Layout): void {
     batch.addChain(table, hook, { type: "nat", hook, priority: priorities.destinationNat });
     const when = hook === "prerouting" ? fromCluster(layout, "==") : [];
     if (hook === "prerouting") leaveToPrograms(batch, layout, hook);
+    else skipLoopback(batch, layout, hook);
     addLookups(batch, layout, hook, { set: setNames.servicesInternal, when });
     addLookups(batch, layout, hook, { set: setNames.services });
   }

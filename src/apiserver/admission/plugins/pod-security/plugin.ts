@@ -3,7 +3,7 @@
  * notes violations of the level for audits in the audit log.
  */
 import { forbidden, invalid, type KubeObject, onLoopbackAnnotation } from "#api/index.ts";
-import type { Namespace, Pod } from "#api/types/core.v1.ts";
+import type { Namespace, Pod, Service } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
 import type { SubjectPod } from "./checks.ts";
@@ -35,13 +35,15 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       (subresource === "" && definition.group === "" && ["pods", "namespaces", "services"].includes(definition.plural)),
     /** Programs of a node trust its loopback address, so a port there is a host port. The Service works without it. */
     async admit(request) {
-      const { annotations } = request.object!.metadata;
-      if (request.definition.plural !== "services" || annotations?.[onLoopbackAnnotation] === undefined) return;
+      if (!usesLoopback(request)) return;
       const { enforce } = (await policyFor(request)).modes;
       if (enforce.level === "privileged" || exemptionOf(exemptions, request, {}) !== undefined) return;
-      delete annotations[onLoopbackAnnotation];
+      const { metadata } = request.object!;
+      const isRequested = metadata.annotations?.[onLoopbackAnnotation] === "true";
+      metadata.annotations = { ...metadata.annotations, [onLoopbackAnnotation]: "false" };
+      if (!isRequested) return;
       request.warn(
-        `PodSecurity ${levelText(enforce)} allows no port at 127.0.0.1 of a node, so ${onLoopbackAnnotation} is dropped`,
+        `PodSecurity ${levelText(enforce)} allows no port at 127.0.0.1 of a node, so ${onLoopbackAnnotation} is set to false`,
       );
     },
     async validate(request) {
@@ -60,6 +62,14 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       else report(request, { metadata: pod.metadata ?? {}, spec: pod.spec }, await policyFor(request));
     },
   };
+}
+
+/** Returns whether the object would use the loopback addresses of the nodes. */
+function usesLoopback({ definition, object }: AdmissionRequest): boolean {
+  if (definition.plural !== "services") return false;
+  const { metadata, spec } = object as Service;
+  const hasNodePorts = spec?.type === "NodePort" || spec?.type === "LoadBalancer";
+  return hasNodePorts || metadata.annotations?.[onLoopbackAnnotation] !== undefined;
 }
 
 const annotationPrefix = "pod-security.kubernetes.io/";

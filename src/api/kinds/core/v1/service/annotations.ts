@@ -7,7 +7,12 @@ export const aliasesAnnotation = "kubun.dev/aliases";
 /** With `true`, the name of a headless Service leads to endpoints that are not ready only while no other one is. */
 export const readyFirstAnnotation = "kubun.dev/ready-first";
 
-/** With `true`, the ports from 1024 on that a load balancer has on a node are open at 127.0.0.1, too. */
+/**
+ * Says whether an object may use the loopback addresses of the nodes. Pod security sets it to `false` for tenants.
+ *
+ * - On a Service, `true` opens its load balancer ports from 1024 on at 127.0.0.1, and `false` closes its node ports there.
+ * - On a pod, `false` keeps the kubelet from a registry or an NFS server that the pod names by a loopback address.
+ */
 export const onLoopbackAnnotation = "kubun.dev/on-loopback";
 
 const aliasesMax = 64;

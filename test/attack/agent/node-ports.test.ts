@@ -1,0 +1,92 @@
+/** A tenant who wants ports of the node: on loopback, of its programs, of other namespaces, or beyond a quota. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { obstacle } from "../../e2e/harness.ts";
+import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
+import { startTenantNode, tenant, type TenantNode, webPod, webService } from "./node-network.ts";
+
+/** Returns a Gateway with one listener, and a route for all hosts to the Service `evil`. */
+function gatewayOn(port: number): readonly object[] {
+  const common = { apiVersion: "gateway.networking.k8s.io/v1", metadata: { name: `g${port}` } };
+  const listeners = [{ name: "http", port, protocol: "HTTP" }];
+  const rules = [{ backendRefs: [{ name: "evil", port: 80 }] }];
+  return [
+    { ...common, kind: "Gateway", spec: { gatewayClassName: "kubun", listeners } },
+    { ...common, kind: "HTTPRoute", spec: { parentRefs: [common.metadata], rules } },
+  ];
+}
+
+describe.skipIf(cannotRun(obstacle))("a tenant", () => {
+  let it: TenantNode;
+  const atNode = (port: number) => `http://${it.host.address}:${port}/`;
+  const atLoopback = (port: number) =>
+    Promise.all(["127.0.0.1", "127.0.0.9", "[::1]"].map((address) => it.get(`http://${address}:${port}/`)));
+
+  beforeAll(async () => {
+    it = await startTenantNode();
+    await it.apply(tenant, webPod("evil"), webService("evil", "evil", "ClusterIP", { port: 80 }));
+  });
+
+  afterAll(() => it?.[Symbol.asyncDispose]());
+
+  test("gets no loopback port through a Gateway, and blocks no program", async () => {
+    await it.apply(tenant, ...gatewayOn(5000));
+    await it.answers(atNode(5000), "evil");
+    expect(await atLoopback(5000)).toEqual(["", "", ""]);
+    const nodePort = Number(await it.node.must(["-n", tenant, "get", "services", "-o", "jsonpath={..nodePort}"]));
+    await it.answers(atNode(nodePort), "evil");
+    expect(await atLoopback(nodePort)).toEqual(["", "", ""]);
+    it.listen("0.0.0.0", 5000);
+    expect(await it.get("http://127.0.0.1:5000/")).toBe("program");
+    await it.answers(atNode(5000), "program");
+  });
+
+  test("gets no loopback port through a NodePort or a load balancer, while the administrator does", async () => {
+    const service = webService("doors", "evil", "LoadBalancer", { port: 5001, nodePort: 30501 });
+    const metadata = { name: "doors", annotations: { "kubun.dev/on-loopback": "true" } };
+    await it.apply(tenant, { ...service, metadata });
+    await it.node.must(["-n", tenant, "annotate", "service/doors", "kubun.dev/on-loopback-"]);
+    await it.answers(atNode(5001), "evil");
+    await it.answers(atNode(30501), "evil");
+    expect([...(await atLoopback(5001)), ...(await atLoopback(30501))].join("")).toBe("");
+    it.listen("127.0.0.1", 30501);
+    expect(await it.get("http://127.0.0.1:30501/")).toBe("program");
+
+    const own = webService("doors", "good", "LoadBalancer", { port: 5002, nodePort: 30502 });
+    await it.apply("default", webPod("good"), { ...own, metadata });
+    await it.answers("http://127.0.0.1:5002/", "good");
+    await it.answers("http://127.0.0.1:30502/", "good");
+  });
+
+  test("does not take port 80 from a program of the node", async () => {
+    const program = it.listen("0.0.0.0", 80);
+    await it.apply(tenant, webService("web", "evil", "LoadBalancer", { port: 80 }));
+    const isReported = async () =>
+      (await it.host.agent("status")).stdout.includes("80/TCP of the load balancer tenant");
+    await eventually("a verdict", async () => (await it.get(atNode(80))) === "evil" || isReported());
+    expect(await it.get(atNode(80))).toBe("program");
+    await program.stop(true);
+    await it.answers(atNode(80), "evil");
+  });
+
+  test("does not take the host port of another namespace", async () => {
+    await it.apply(tenant, webService("squatter", "evil", "LoadBalancer", { port: 5003 }));
+    await it.answers(atNode(5003), "evil");
+    await it.apply("default", webPod("owner", { ports: [{ containerPort: 8080, hostPort: 5003 }] }));
+    await it.answers(atNode(5003), "owner");
+    await it.hasEvent(tenant, "is the host port of a pod");
+  });
+
+  test("does not avoid a quota through a Gateway, unless the administrator shares the port", async () => {
+    await it.node.must(["-n", tenant, "create", "quota", "none", "--hard=services.loadbalancers=0"]);
+    await it.node.must(["-n", tenant, "wait", "quota/none", "--for=jsonpath={.status.used}"]);
+    await it.apply(tenant, ...gatewayOn(5004));
+    await it.hasEvent(tenant, "exceeded quota: none");
+    await eventually("a condition", async () =>
+      (await it.node.must(["-n", tenant, "get", "gateway/g5004", "-o", "json"])).includes("gateway-ports"),
+    );
+    expect(await it.get(atNode(5004))).toBe("");
+    await it.node.must(["annotate", "ingressclass", "kubun", "kubun.dev/gateway-ports=5004"]);
+    await it.answers("http://127.0.0.1:5004/", "evil");
+  });
+});
