@@ -81,6 +81,7 @@ const layers: Record<string, readonly string[]> = {
   "control/autoscaler": ["control/scheduler", "api/client", "api", "lib/netlink", "lib/base"],
 
   "node/autonomy": ["api/client", "api", "lib/base"],
+  "node/egress": ["api", "lib/base"],
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],
   "node/runtime": [
     "node/network",
@@ -95,6 +96,7 @@ const layers: Record<string, readonly string[]> = {
   ],
   "node/images": ["node/runtime", "api/client", "api", "lib/base"],
   "node/kubelet": [
+    "node/egress",
     "node/autonomy",
     "lib/spdy",
     "lib/pack",
@@ -116,6 +118,7 @@ const layers: Record<string, readonly string[]> = {
   "node/proxy": ["api/client", "api", "lib/http", "lib/metrics", "lib/netlink", "lib/socket", "lib/base"],
   "node/policy": ["api/client", "api", "lib/netlink", "lib/base"],
   "node/ingress": [
+    "node/egress",
     "node/proxy",
     "api/client",
     "api/routing",
@@ -179,6 +182,7 @@ const layers: Record<string, readonly string[]> = {
     "node/runtime",
     "node/proxy",
     "node/dns",
+    "node/egress",
     "node/ingress",
     "control/controllers",
     "control/scheduler",
@@ -305,6 +309,8 @@ const filesWithIo: readonly string[] = [
   "node/dns/{tcp-listener,udp-listener,upstream}.ts",
   "node/images/io.ts",
   "node/images/registry/{content,manifests,registry,uploads}.ts",
+  "node/egress/io.ts",
+  "lib/base/lookup.ts",
   "node/ingress/{io,listener,password-hashes}.ts",
   "node/kubelet/linux/**",
   "node/kubelet/server/{https-server,metrics-ports,sockets}.ts",

@@ -45,6 +45,7 @@ export { podSummary } from "./kinds/core/v1/pod/columns.ts";
 export type { PodSummary } from "./kinds/core/v1/pod/columns.ts";
 export * from "./kinds/core/v1/pod/default-tolerations.ts";
 export * from "./kinds/core/v1/pod/container-options.ts";
+export * from "./kinds/core/v1/pod/loopback.ts";
 export * from "./kinds/core/v1/service/annotations.ts";
 export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
 export { classOfResource, deviceResources } from "./kinds/core/v1/pod/device-resources.ts";

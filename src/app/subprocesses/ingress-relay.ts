@@ -6,7 +6,7 @@ import type { Transport } from "#api/client/index.ts";
 import type { ApiAccess } from "./api-access.ts";
 
 const readable = [
-  /^\/api\/v1\/(services|namespaces|namespaces\/[^/]+\/(secrets|configmaps))$/,
+  /^\/api\/v1\/(services|nodes|namespaces|namespaces\/[^/]+\/(secrets|configmaps))$/,
   /^\/apis\/discovery\.k8s\.io\/v1\/endpointslices$/,
   /^\/apis\/networking\.k8s\.io\/v1\/(ingresses|ingressclasses|networkpolicies)$/,
   /^\/apis\/gateway\.networking\.k8s\.io\/\w+\/\w+$/,

@@ -15,6 +15,7 @@ export { Connections } from "./connections.ts";
 export { crc32 } from "./crc32.ts";
 export { digestOf } from "./digest.ts";
 export { parseDuration } from "./duration.ts";
+export * from "./egress.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
 export { escapeControls } from "./escape-controls.ts";
 export { formatConflicts, formats, type FormatTable, refuseNewerFormat } from "./formats.ts";

@@ -9,7 +9,8 @@ import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
 export { writePrivate } from "./private-file.ts";
 export { createTextLogger, type LogLevel };
-export { proxyOptionFor } from "./proxy-option.ts";
+export { lookupAddresses } from "./lookup.ts";
+export { isProxied, proxyOptionFor } from "./proxy-option.ts";
 
 export const systemClock: Clock = {
   now: () => Date.now(),

@@ -15,3 +15,20 @@ export function proxyOptionFor(url: string | URL): { readonly proxy?: false } {
   const isOwn = () => Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === host));
   return host === "localhost" || isLoopbackIp(host) || isOwn() ? { proxy: false } : {};
 }
+
+/** Returns whether `fetch` with `proxyOptionFor` sends the request through a proxy of the environment. */
+export function isProxied(url: URL): boolean {
+  const variable = (name: string) => process.env[name] || process.env[name.toUpperCase()] || "";
+  const proxy = variable(url.protocol === "https:" ? "https_proxy" : "http_proxy") || variable("all_proxy");
+  if (proxy === "" || proxyOptionFor(url).proxy === false) return false;
+  const exceptions = variable("no_proxy")
+    .split(",")
+    .map((each) =>
+      each
+        .trim()
+        .toLowerCase()
+        .replace(/^\*?\./, ""),
+    );
+  const matches = (name: string) => exceptions.some((each) => each === "*" || `.${name}`.endsWith(`.${each}`));
+  return !matches(url.hostname) && !matches(url.host);
+}

@@ -6,18 +6,17 @@
  * - otherwise to the address that DNS has for the name.
  *
  * The host of another namespace is not looked up in the routes, because a tenant could claim the name of an outside service.
- * A question comes from the node, which no NetworkPolicy stops. So it never goes to the bare address of a pod, and a Service in another
- * namespace that has policies must agree to it.
+ * A question comes from the node, which no NetworkPolicy stops. So the egress guard decides where it may go.
  */
 import type { Informer } from "#api/client/index.ts";
 import type { ForwardAuth, RouteBackend } from "#api/routing/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { type Cidr, cidrsOf, errorMessage, isIp, withoutMapping, type World } from "#lib/base/index.ts";
+import { EgressRefusal, errorMessage, isIp, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { BodyEvents, Header, RequestHead, ResponseHead, Server, ServerStream } from "#lib/http/index.ts";
+import { type ClusterFacts, EgressGuard, missingConsent } from "#node/egress/index.ts";
 import type { Upstream } from "./exchange.ts";
 import { changeHeaders, withoutHeaders } from "./filters.ts";
-import { isIn } from "./forwarded.ts";
 import type { RecentFailures } from "./recent-failures.ts";
 import type { ReferencedData } from "./referenced-data.ts";
 import { expand, type ProxyRequest, schemeOf } from "./request.ts";
@@ -27,13 +26,9 @@ export interface ForwardAuthOptions {
   readonly upstream: Pick<Upstream, "request">;
   readonly data: Pick<ReferencedData, "headers">;
   readonly failures: RecentFailures;
-  /** Resolves with an address of the host name. */
-  readonly resolve: (host: string) => Promise<string>;
+  readonly egress: Omit<ClusterFacts, "clock" | "services">;
   readonly clusterDomain: string;
-  /** Pods and Services have their addresses in these ranges. */
-  readonly clusterRanges: readonly Cidr[];
-  readonly services: Pick<Informer<Service>, "get">;
-  readonly hasNetworkPolicies: (namespace: string) => boolean;
+  readonly services: Pick<Informer<Service>, "get" | "list">;
   readonly toService: (question: ProxyRequest, backend: RouteBackend, stream: ServerStream) => BodyEvents;
   /** Returns undefined if the request's own host or namespace has no route for the question. */
   readonly toRoute: (about: ProxyRequest, question: RequestHead, stream: ServerStream) => BodyEvents | undefined;
@@ -41,20 +36,25 @@ export interface ForwardAuthOptions {
 
 const answerMsMax = 30_000;
 const addressAgeMs = 30_000;
-/** The proxy runs in the network of the node, where these lead to its private ports and to the credentials of a cloud. */
-const forbidden = cidrsOf("0.0.0.0/8,127.0.0.0/8,169.254.0.0/16,::/96,::ffff:0:0/96,fe80::/10,fd00:ec2::/32");
-/** This annotation of a Service lists the namespaces whose routes may ask it, or is `*`. */
-const consentAnnotation = "kubun.dev/auth-for";
 /** A longer body of an answer is not read to its end, which costs its connection. */
 const bodyBytesMax = 64 * 1024;
 
 export class AuthServices {
   readonly #options: ForwardAuthOptions;
-  readonly #addresses: LoadingCache<string>;
+  readonly #egress: EgressGuard;
 
   constructor(options: ForwardAuthOptions) {
     this.#options = options;
-    this.#addresses = new LoadingCache(options.world.clock, { name: "auth-addresses", bytesMax: 1024 * 1024 });
+    const { world, egress, services } = options;
+    const { clock } = world;
+    const addresses = new LoadingCache<readonly string[]>(clock, { name: "auth-addresses", bytesMax: 1024 * 1024 });
+    const lookup = async (host: string) =>
+      addresses.get(
+        host,
+        () => egress.lookup(host),
+        () => addressAgeMs,
+      );
+    this.#egress = new EgressGuard({ ...egress, clock, lookup, services: () => services.list() });
   }
 
   /** Resolves with the head of the answer, or with undefined if there is none. */
@@ -91,7 +91,7 @@ export class AuthServices {
   }
 
   async #send(request: ProxyRequest, auth: ForwardAuth, answer: Answer): Promise<void> {
-    const { upstream, resolve, clusterDomain, clusterRanges, toService, toRoute } = this.#options;
+    const { upstream, clusterDomain, toService, toRoute } = this.#options;
     if (request.isQuestion) throw new Error("its own route asks for authentication");
     const url = new URL(expand(auth.url, request));
     const head = this.#questionOf(request, auth, url);
@@ -112,27 +112,15 @@ export class AuthServices {
     if (routed) return answer.follow(routed);
     // A client could name its own server as the host.
     if (!isFixed) throw new Error("its host has a variable, and this cluster has no route for the result");
-    const address = isIp(host)
-      ? host
-      : await this.#addresses.get(
-          host,
-          () => resolve(host),
-          () => addressAgeMs,
-        );
-    if (isIn(forbidden, withoutMapping(address))) throw new Error(`${address} is a loopback or link-local address`);
-    if (isIn(clusterRanges, withoutMapping(address))) {
-      throw new Error(`${address} is inside of the cluster, where a service needs the name NAME.NAMESPACE.svc`);
-    }
+    const address = await this.#egress.resolve({ host, port, namespace: request.route.namespace }).catch(addRemedy);
     answer.request(upstream, { address, port, tls }, head);
   }
 
-  #checkConsent(asking: string, { namespace, service }: Pick<RouteBackend, "namespace" | "service">): void {
-    const { services, hasNetworkPolicies } = this.#options;
-    if (asking === namespace || !hasNetworkPolicies(namespace)) return;
-    const agreed = services.get(`${namespace}/${service}`)?.metadata.annotations?.[consentAnnotation] ?? "";
-    if (agreed.split(",").some((each) => ["*", asking].includes(each.trim()))) return;
-    const command = `kubectl -n ${namespace} annotate service ${service} --overwrite ${consentAnnotation}=${[agreed || [], asking].flat().join()}`;
-    throw new Error(`the namespace ${namespace} has NetworkPolicies, so its owner must agree with "${command}"`);
+  #checkConsent(asking: string, { namespace, service: name }: Pick<RouteBackend, "namespace" | "service">): void {
+    const { services, egress } = this.#options;
+    const service = services.get(`${namespace}/${name}`) ?? { metadata: { namespace, name } };
+    const refusal = missingConsent(service, asking, egress.hasNetworkPolicies(namespace));
+    if (refusal !== undefined) throw new Error(refusal);
   }
 
   /** The question has the headers of the request, without its body. The further ones are those of ingress-nginx. */
@@ -153,6 +141,11 @@ export class AuthServices {
     const headers = changeHeaders([...own, ...about], set && { set });
     return { method: auth.method, authority: url.host, target: url.pathname + url.search, headers, hasBody: false };
   }
+}
+
+function addRemedy(error: unknown): never {
+  if (!(error instanceof EgressRefusal)) throw error;
+  throw new Error(`${error.message}; name a Service as NAME.NAMESPACE.svc instead`);
 }
 
 function hasFixedHost({ url }: ForwardAuth): boolean {

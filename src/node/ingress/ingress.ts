@@ -46,7 +46,7 @@ export interface IngressOptions
     RoutingInformers,
     Omit<ForwarderOptions, "data" | "failures">,
     ReferencedDataOptions,
-    Pick<ForwardAuthOptions, "resolve" | "clusterDomain" | "clusterRanges" | "hasNetworkPolicies">,
+    Pick<ForwardAuthOptions, "clusterDomain" | "egress">,
     Pick<RequestFiltersOptions, "hashes" | "createGzipEncoder"> {
   /** Returns the answer for the probe of the node, which asks from this address. */
   readonly proofForProbe?: (clientAddress: string) => string;

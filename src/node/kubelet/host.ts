@@ -2,6 +2,7 @@
  * What the kubelet needs of its machine besides containers. linux/linux-host.ts is the real one, memory-host.ts the one
  * for tests.
  */
+import type { EgressGuard } from "#node/egress/index.ts";
 import type { FileSystemUsage, MachineUsage } from "./stats/machine-usage.ts";
 import type { StorageHost } from "./storage/storage-host.ts";
 import type { DiskSpace, DnsConfig, HugePages } from "#node/runtime/index.ts";
@@ -57,6 +58,8 @@ export interface KubeletHost {
   usage(): Promise<MachineUsage>;
   /** Returns the file system that holds `path`. */
   fileSystem(path: string): Promise<FileSystemUsage>;
+  /** Guards connections to addresses that pods name. Only a host that makes no real connections may lack it. */
+  readonly egress?: Pick<EgressGuard, "checkFor" | "resolve">;
   httpGet(request: HttpProbeRequest): Promise<HttpProbeResponse>;
   /** Rejects with a message as in Go: `dial tcp 10.42.0.5:80: connect: connection refused`. */
   connectTcp(target: { readonly host: string; readonly port: number; readonly timeoutMs: number }): Promise<void>;

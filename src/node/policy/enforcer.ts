@@ -27,6 +27,7 @@ const verifyMs = 1_000;
 export class Enforcer {
   readonly #planners: readonly PolicyPlanner[];
   readonly #loop: ApplyLoop;
+  readonly #pods: Informer<Pod>;
   readonly #stops: readonly (() => void)[];
 
   constructor(options: EnforcerOptions) {
@@ -34,6 +35,7 @@ export class Enforcer {
     const planners = tables.map(({ family }) => new PolicyPlanner(family));
     this.#planners = planners;
     const pods = createInformer({ world, client, resource: resourceReferences.pods, transform: slimPod });
+    this.#pods = pods;
     const namespaces = createInformer({ world, client, resource: resourceReferences.namespaces, metadataOnly: true });
     this.#loop = new ApplyLoop({
       world,
@@ -92,6 +94,14 @@ export class Enforcer {
       const known = planner.pod(pod.metadata.namespace ?? "", keyOf(pod))?.addresses ?? [];
       return canonicalIpsOf(addresses, planner.family).every((address) => known.includes(address));
     });
+  }
+
+  /** Returns the namespaces of the running pods with this address. It takes time in proportion to the number of pods. */
+  namespacesAt(address: string): readonly string[] {
+    return [...this.#pods.list()]
+      .filter(({ status }) => status?.podIPs?.some(({ ip }) => ip === address))
+      .filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed")
+      .map(({ metadata }) => metadata.namespace!);
   }
 
   get problem(): string | undefined {

@@ -75,6 +75,20 @@ export class NetworkPolicies {
     return `NetworkPolicies are not enforced on this node: ${this.#obstacle}. Run "modprobe nf_tables", and start the agent again`;
   }
 
+  /** Returns whether the namespace has a policy. Returns true while the policies are unknown. */
+  protects(namespace: string): boolean {
+    const policies = this.#policies;
+    return !policies.hasSynced || [...policies.list()].some(({ metadata }) => metadata.namespace === namespace);
+  }
+
+  /** Returns whether `address` is certain to belong to no pod of another namespace that has policies. */
+  mayReachPod(address: string, asking: string): boolean {
+    const [any] = this.#policies.list();
+    if (any === undefined) return this.#policies.hasSynced;
+    const owners = this.#enforcer?.namespacesAt(address) ?? [];
+    return owners.length > 0 && owners.every((owner) => owner === asking || !this.protects(owner));
+  }
+
   /** The rules stay in force. */
   stop(): void {
     this.#policies.stop();

@@ -5,7 +5,7 @@
  * Every mutating call is idempotent, because the kubelet may repeat it after a crash. For unknown ids, calls that stop
  * or remove succeed, and all others reject with RuntimeError `NotFound`.
  */
-import type { ByteStream } from "#lib/base/index.ts";
+import type { AddressCheck, ByteStream } from "#lib/base/index.ts";
 import type { SandboxUsage } from "./usage/types.ts";
 
 export type { ByteStream };
@@ -125,11 +125,25 @@ export interface ContainerDiskSpace {
   readonly logs: DiskSpace;
 }
 
+export interface PullOptions {
+  readonly auth?: RegistryAuth;
+  readonly signal?: AbortSignal;
+  /** A pull for a pod has a guard. Without one, an administrator has named the registry. Only the embedded runtime applies it. */
+  readonly guard?: PullGuard;
+}
+
+export interface PullGuard {
+  /** Applies to each host that `registries.yaml` does not name. */
+  readonly check: AddressCheck;
+  /** Exempts the registry of the reference, but not other hosts to which it refers. */
+  readonly trustsRegistry: boolean;
+}
+
 export interface ImageService {
   /**
    * `reference` looks like `docker.io/library/busybox:1.36`, or has a digest. Resolves with the image id (sha256:…).
    */
-  pull(reference: string, options: { readonly auth?: RegistryAuth; readonly signal?: AbortSignal }): Promise<string>;
+  pull(reference: string, options: PullOptions): Promise<string>;
   status(reference: string): Promise<ImageStatus | undefined>;
   list(): Promise<readonly ImageStatus[]>;
   /** Resolves when the space is free. */

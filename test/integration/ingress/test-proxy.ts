@@ -5,7 +5,7 @@ import type { ConfigMap, Secret, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { cidrsOf } from "#lib/base/index.ts";
-import { createSystemWorld } from "#lib/base/io.ts";
+import { createSystemWorld, lookupAddresses } from "#lib/base/io.ts";
 import { ConnectionPool, createClientLimits } from "#lib/http/io.ts";
 import { limitReceiveWindow, openServerSocket } from "#lib/linux/io.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
@@ -50,8 +50,14 @@ export async function startTestProxy(
     world: system,
     nodeName: "n1",
     clusterDomain: "cluster.local",
-    clusterRanges: cidrsOf("10.42.0.0/15"),
-    hasNetworkPolicies: (namespace) => namespace === "guarded",
+    egress: {
+      lookup: lookupAddresses,
+      clusterRanges: cidrsOf("10.42.0.0/15"),
+      webPorts: [80, 443],
+      localAddresses: () => [],
+      nodes: () => [],
+      hasNetworkPolicies: (namespace) => namespace === "guarded",
+    },
     upstream,
     ingresses,
     classes,

@@ -1,5 +1,5 @@
 /** The target of a request to `…/proxy`, from its path and the objects that it names. Pure. */
-import { canonicalIp, cidrHas, cidrOf, joinHostPort, splitHostPort, withoutMapping } from "#lib/base/index.ts";
+import { checkNotNodeLocal, dialedForm, joinHostPort, splitHostPort } from "#lib/base/index.ts";
 import { badRequest, notFound, serviceUnavailable, type KubeObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { serviceAddresses, type Backends } from "../../outbound/target.ts";
@@ -66,13 +66,8 @@ export function serviceEndpoints(
  */
 export function checkReachable(address: string): void {
   const { host } = splitHostPort(address);
-  const ip = canonicalIp(host);
-  if (ip === undefined || unreachable.some((block) => cidrHas(block, withoutMapping(ip)))) {
+  const ip = dialedForm(host);
+  if (ip === undefined || checkNotNodeLocal(ip) !== undefined) {
     throw badRequest(`address not allowed: ${host}`);
   }
 }
-
-/** `::/96` has the loopback address, and IPv4 addresses in an old form. The last one is EC2's metadata service. */
-const unreachable = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "::/96", "fe80::/10", "fd00:ec2::254/128"].map(
-  cidrOf,
-);

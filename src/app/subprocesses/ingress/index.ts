@@ -1,7 +1,7 @@
 /** The subprocess of the HTTP proxy for Ingresses. It gives up root before it reads a byte of a client or of a tenant. */
 import { hostClaims, routesComponent, serviceTraffic } from "#api/index.ts";
 import { createInformerSet, GatewayInformers, resourceReferences } from "#api/client/index.ts";
-import { cidrsOf, errorMessage, isLoopbackIp, within } from "#lib/base/index.ts";
+import { errorMessage, isLoopbackIp, within } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
 import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
@@ -15,6 +15,7 @@ import { proxyBindAddress } from "../../config/addresses.ts";
 import { portUser } from "../../config/cluster-ports.ts";
 import { type AgentLink, agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
+import { egressFactsOf } from "../egress-facts.ts";
 import { type IngressState, proofFor, serveIngressSocket } from "../ingress-socket.ts";
 import { offlineCache, offlineCacheIn } from "../offline-cache.ts";
 import type { IngressSetup, SubprocessMethods } from "../protocol.ts";
@@ -79,6 +80,7 @@ async function startHttpProxy({
   const classes = informers.informer(resourceReferences.ingressClasses);
   const policies = informers.informer(resourceReferences.networkPolicies);
   policies.addIndex("namespace", ({ metadata }) => [metadata.namespace!]);
+  const nodes = informers.informer(resourceReferences.nodes);
   const gateways = new GatewayInformers(informers);
   const accessLog =
     config.accessLogPath === undefined
@@ -106,8 +108,11 @@ async function startHttpProxy({
     gateways,
     nodeName: config.nodeName,
     clusterDomain: config.clusterDomain,
-    clusterRanges: cidrsOf(`${config.podCidr},${config.serviceCidr}`),
-    hasNetworkPolicies: (namespace) => !policies.hasSynced || policies.byIndex("namespace", namespace).length > 0,
+    egress: {
+      ...egressFactsOf(config),
+      nodes: () => nodes.list(),
+      hasNetworkPolicies: (namespace) => !policies.hasSynced || policies.byIndex("namespace", namespace).length > 0,
+    },
     ingresses: informers.informer(resourceReferences.ingresses),
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),

@@ -5,13 +5,15 @@ import { RequestMetrics } from "#api/client/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { createRestic, serveRepository } from "#lib/restic/io.ts";
 import { withCache } from "#node/autonomy/index.ts";
-import { createKubelet, hostForSimulation, type KubeletOptions } from "#node/kubelet/index.ts";
+import { EgressGuard } from "#node/egress/index.ts";
+import { createKubelet, hostForSimulation, type Kubelet, type KubeletOptions } from "#node/kubelet/index.ts";
 import { createLinuxHost, createLogind, MetricsPorts, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { agentCommand } from "../../config/agent-command.ts";
 import { kubernetesVersion } from "../../config/version.ts";
 import { agentLink } from "../agent-link.ts";
 import { connectToApi } from "../api-access.ts";
+import { egressFactsOf } from "../egress-facts.ts";
 import { readIngressMetrics } from "../ingress-socket.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
@@ -53,12 +55,20 @@ export const kubelet = defineComponent({
     const requests = new RequestMetrics(world.clock);
     const client = withCache(connectToApi(api.kubelet, "kubelet", requests), cache);
     const reachNode = kubeletReacher(agent, nodes);
-    const instance = await createKubelet({
+    const egress = new EgressGuard({
+      ...egressFactsOf(config),
+      clock: world.clock,
+      nodes: () => nodes?.list() ?? [],
+      services: () => instance.services.list(),
+      hasNetworkPolicies: (namespace) => policies.current()?.protects(namespace) ?? true,
+      mayReachPod: (address, namespace) => policies.current()?.mayReachPod(address, namespace) ?? false,
+    });
+    const instance: Kubelet = await createKubelet({
       world,
       client,
       offlineCache: cache,
       runtime: runtime.runtime,
-      host: isSimulated ? hostForSimulation(host, paths.kubelet) : host,
+      host: isSimulated ? hostForSimulation(host, paths.kubelet) : { ...host, egress },
       nodeName: config.nodeName,
       directory: paths.kubelet,
       driverDirectory: config.driverDir,

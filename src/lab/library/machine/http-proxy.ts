@@ -35,15 +35,20 @@ export async function startHttpProxy(boot: Boot, client: Client, informers: Info
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
     watch: watchWith(world, client),
     clusterDomain: settings.clusterDomain,
-    clusterRanges: cidrsOf(`${settings.podCidr},${settings.serviceCidr}`),
+    egress: {
+      lookup: lacks("hosts outside of the cluster"),
+      clusterRanges: cidrsOf(`${settings.podCidr},${settings.serviceCidr}`),
+      webPorts: settings.ingress.ports,
+      localAddresses: () => [],
+      nodes: () => [],
+      hasNetworkPolicies: () => false,
+    },
     ...settings.ingress,
     onPorts: () => undefined,
-    hasNetworkPolicies: () => false,
     defaultCertificate: {},
     loadTlsContext: () => ({}),
     hashes: { digestOf: lacks("passwords"), matchesHash: lacks("passwords") },
     createGzipEncoder: lacks("compression"),
-    resolve: lacks("hosts outside of the cluster"),
   });
   await gateways.synced();
   await proxy.start();

@@ -243,7 +243,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   async function runPostStart({ pod, container, facts }: StartRequest, containerId: string): Promise<void> {
     const hook = container.lifecycle?.postStart;
     if (!hook) return;
-    const target = { container, containerId, podIp: facts.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
+    const target = { pod, container, containerId, podIp: facts.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
     const { ok, output } = await runHandler({ world, runtime, host }, hook, target);
     if (ok) return;
     events.container(pod, container, "Warning", "FailedPostStartHook", "PostStartHook failed");

@@ -47,6 +47,7 @@ export function createContainersPart(
     world,
     runtime,
     events,
+    egress: host.egress,
     shared: settings.sharedImages,
     privateImages: new PrivateImages({ host, images: runtime.images, file: `${directory}/private-images.json` }),
     onPulled: node.refresh,

@@ -1,9 +1,11 @@
 /** Makes the image of a container present, as its pull policy says, with back-off and events. */
+import { mayUseLoopback } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import { formatGoDuration } from "../duration.ts";
 import type { KubeletEvents } from "../events.ts";
+import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backoff.ts";
 import type { StartFailure } from "../pod/start-history.ts";
@@ -64,6 +66,7 @@ export function createImageManager(options: {
   readonly world: World;
   readonly runtime: Runtime;
   readonly events: KubeletEvents;
+  readonly egress: KubeletHost["egress"];
   readonly shared: SharedImages | undefined;
   readonly privateImages: PrivateImages;
   readonly onPulled: () => void;
@@ -81,11 +84,18 @@ export function createImageManager(options: {
   /** Containers that need the same image with the same credentials share one pull. */
   function pull(image: string, request: ImageRequest): Promise<void> {
     const auth = registryAuthFor(image, secretsOf(request));
-    const key = JSON.stringify([image, auth]);
+    const { pod } = request;
+    const guard = options.egress && {
+      check: options.egress.checkFor({ namespace: pod.metadata.namespace! }),
+      trustsRegistry: mayUseLoopback(pod, image),
+    };
+    const key = JSON.stringify([image, auth, guard?.trustsRegistry]);
     const recorded = privateImages.record(image, auth ? secretUidsOf(request) : [], () => {
       let running = pulls.get(key);
       if (!running) {
-        running = (shared ?? runtime.images).pull(image, auth ? { auth } : {}).finally(() => pulls.delete(key));
+        running = (shared ?? runtime.images)
+          .pull(image, { ...(auth && { auth }), ...(guard && { guard }) })
+          .finally(() => pulls.delete(key));
         pulls.set(key, running);
       }
       return running;

@@ -74,7 +74,7 @@ export class ContainerStops {
     const preStop = container.lifecycle?.preStop;
     const timeoutMs = this.#remainingMs(containerId);
     if (!preStop || timeoutMs <= 0) return;
-    const target = { container, containerId, podIp: await this.#options.podIp(), timeoutMs };
+    const target = { pod, container, containerId, podIp: await this.#options.podIp(), timeoutMs };
     const { ok, output } = await runHandler(this.#options, preStop, target);
     if (ok) return;
     events.container(pod, container, "Warning", "FailedPreStopHook", "PreStopHook failed");

@@ -426,7 +426,16 @@ export class PodWorker {
       const isSame = last?.containerID?.endsWith(`//${id}`) ?? false;
       const reported = { started: isSame && last?.started === true, ready: isSame && last?.ready === true };
       return [
-        { containerId: id, container, healthcheck: healthcheckOf(status), podIp, startedAtMs, reported, isTerminating },
+        {
+          pod: this.#pod,
+          containerId: id,
+          container,
+          healthcheck: healthcheckOf(status),
+          podIp,
+          startedAtMs,
+          reported,
+          isTerminating,
+        },
       ];
     });
     this.#options.probes.watch(this.#uid, targets);

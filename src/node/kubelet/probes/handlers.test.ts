@@ -2,7 +2,13 @@ import { expect, test } from "bun:test";
 import { createMemoryHost } from "../memory-host.ts";
 import { type HandlerDependencies, httpRequestOf, runHandler } from "./handlers.ts";
 
-const target = { container: { name: "app" }, containerId: "c", podIp: "192.0.2.1", timeoutMs: 1000 };
+const target = {
+  pod: { metadata: {} },
+  container: { name: "app" },
+  containerId: "c",
+  podIp: "192.0.2.1",
+  timeoutMs: 1000,
+};
 
 test("a loop of redirects fails", async () => {
   const host = createMemoryHost();

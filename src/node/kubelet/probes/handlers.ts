@@ -6,10 +6,11 @@ import type {
   GRPCAction,
   HTTPGetAction,
   HTTPHeader,
+  Pod,
   SleepAction,
   TCPSocketAction,
 } from "#api/types/core.v1.ts";
-import { errorMessage, type World } from "#lib/base/index.ts";
+import { EgressRefusal, errorMessage, joinHostPort, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { HttpProbeRequest, KubeletHost } from "../host.ts";
 
@@ -22,6 +23,7 @@ export interface Handler {
 }
 
 export interface HandlerTarget {
+  readonly pod: Pod;
   readonly container: Container;
   readonly containerId: string;
   readonly podIp: string;
@@ -111,7 +113,7 @@ async function runHttp(
 ): Promise<HandlerOutcome> {
   let request = httpRequestOf(action, target);
   for (let redirects = 0; ; redirects++) {
-    const { status, body, location } = await host.httpGet(request);
+    const { status, body, location } = await host.httpGet(await pinned(host, request, target));
     if (location) {
       const next = new URL(location, request.url);
       // A redirect to another host is a success, as in upstream: this server has answered.
@@ -123,6 +125,35 @@ async function runHttp(
     }
     const ok = status >= 200 && status < 400;
     return { ok, output: ok ? body : `HTTP probe failed with statuscode: ${status}` };
+  }
+}
+
+/** Returns the request with the permitted address in place of its host. The header `Host` keeps the name. */
+async function pinned(host: KubeletHost, request: HttpProbeRequest, target: HandlerTarget): Promise<HttpProbeRequest> {
+  const url = new URL(request.url);
+  const name = url.hostname.replace(/^\[|\]$/g, "");
+  const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
+  const address = await addressOf(host, { name, port }, target);
+  if (address === name) return request;
+  const hasHost = request.headers.some((each) => each.name.toLowerCase() === "host");
+  const headers = hasHost ? request.headers : [...request.headers, { name: "Host", value: url.host }];
+  return { ...request, headers, url: `${url.protocol}//${joinHostPort(address, port)}${url.pathname}${url.search}` };
+}
+
+/** Returns where to connect for `name`. A pod with `hostNetwork` can reach all that the kubelet can, so it needs no guard. */
+async function addressOf(
+  { egress }: KubeletHost,
+  { name, port }: { readonly name: string; readonly port: number },
+  { pod, podIp }: HandlerTarget,
+): Promise<string> {
+  // A socket takes an empty host for localhost.
+  if (name === "") throw new Error("the pod has no address");
+  if (egress === undefined || name === podIp || pod.spec?.hostNetwork) return name;
+  try {
+    return await egress.resolve({ host: name, port, namespace: pod.metadata.namespace! });
+  } catch (error) {
+    if (!(error instanceof EgressRefusal)) throw error;
+    throw new Error(`${error.message}; remove the field host to reach the pod itself, or set hostNetwork`);
   }
 }
 
@@ -146,19 +177,24 @@ export function httpRequestOf(action: HTTPGetAction, { container, podIp, timeout
 async function runTcp(
   { host }: HandlerDependencies,
   action: TCPSocketAction,
-  { container, podIp, timeoutMs }: HandlerTarget,
+  target: HandlerTarget,
 ): Promise<HandlerOutcome> {
-  await host.connectTcp({ host: action.host || podIp, port: portOf(container, action.port), timeoutMs });
+  const { container, podIp, timeoutMs } = target;
+  const port = portOf(container, action.port);
+  const address = await addressOf(host, { name: action.host || podIp, port }, target);
+  await host.connectTcp({ host: address, port, timeoutMs });
   return { ok: true, output: "" };
 }
 
 async function runGrpc(
   { host }: HandlerDependencies,
   action: GRPCAction,
-  { podIp, timeoutMs }: HandlerTarget,
+  target: HandlerTarget,
 ): Promise<HandlerOutcome> {
   const serving = 1;
-  const status = await host.checkGrpc({ host: podIp, port: action.port, service: action.service ?? "", timeoutMs });
+  const { port, service = "" } = action;
+  const address = await addressOf(host, { name: target.podIp, port }, target);
+  const status = await host.checkGrpc({ host: address, port, service, timeoutMs: target.timeoutMs });
   return status === serving
     ? { ok: true, output: "service healthy" }
     : { ok: false, output: `service unhealthy (responded with "${grpcStatusNames[status] ?? status}")` };

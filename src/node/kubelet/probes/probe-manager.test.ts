@@ -23,7 +23,15 @@ test("probes that fail while the pod is frozen do not count, and those afterward
   const reported = { started: true, ready: true };
   const thaw = freezes.begin(["pod"]);
   probes.watch("pod", [
-    { containerId: "c", container, podIp: "10.0.0.1", startedAtMs: 0, reported, isTerminating: false },
+    {
+      pod: { metadata: {} },
+      containerId: "c",
+      container,
+      podIp: "10.0.0.1",
+      startedAtMs: 0,
+      reported,
+      isTerminating: false,
+    },
   ]);
 
   await world.advance(5_500);

@@ -1,5 +1,5 @@
 /** Runs the probes of running containers. Each probe has one timer; nothing polls. */
-import type { Container, Probe } from "#api/types/core.v1.ts";
+import type { Pod, Container, Probe } from "#api/types/core.v1.ts";
 import type { Cancel } from "#lib/base/index.ts";
 import type { ProbeResult } from "../pod/plan.ts";
 import type { ProbeRun } from "../stats/probe-metrics.ts";
@@ -16,6 +16,7 @@ import {
 } from "./probe-state.ts";
 
 export interface ProbeTarget {
+  readonly pod: Pod;
   readonly containerId: string;
   readonly container: Container;
   /** A health check takes the place of the readiness probe. */

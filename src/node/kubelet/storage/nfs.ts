@@ -1,19 +1,36 @@
 /** NFS volumes, inline and persistent. */
+import { mayUseLoopback } from "#api/index.ts";
+import { EgressRefusal, errorMessage } from "#lib/base/index.ts";
 import type { NFSVolumeSource } from "#api/types/core.v1.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
+const nfsPort = 2049;
+
 export function createNfsVolumes(of: PodMountsOptions): VolumePlugin {
-  const { storage } = of.host;
+  const { storage, egress } = of.host;
   const mounts = createPodMounts(of, "nfs");
 
   async function setUp(source: NFSVolumeSource, request: VolumeRequest): Promise<ReadyVolume> {
     const { persistent, signal } = request;
     const readOnly = request.readOnly || source.readOnly === true;
     const options = [...(persistent?.spec?.mountOptions ?? []), ...(readOnly ? ["ro"] : [])];
+    const server = await permittedServer(source, request);
     const path = await mounts.make(request);
-    await storage.mountNfs({ server: source.server, path: source.path, options }, path, signal);
+    await storage.mountNfs({ server, path: source.path, options }, path, signal);
     return { path, readOnly, takesGroup: false, usage: () => storage.remoteUsage(path) };
+  }
+
+  /** An administrator writes PersistentVolumes, but any author of a pod names the server of an inline volume. */
+  async function permittedServer({ server }: NFSVolumeSource, { pod, persistent }: VolumeRequest): Promise<string> {
+    if (egress === undefined || persistent !== undefined || mayUseLoopback(pod, server)) return server;
+    const namespace = pod.metadata.namespace!;
+    try {
+      return await egress.resolve({ host: server, port: nfsPort, programPort: nfsPort, namespace });
+    } catch (error) {
+      const remedy = error instanceof EgressRefusal ? "; ask an administrator for a PersistentVolume instead" : "";
+      throw new Error(`the node cannot use the NFS server ${JSON.stringify(server)}: ${errorMessage(error)}${remedy}`);
+    }
   }
 
   return {

@@ -194,7 +194,11 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     registry.state.token = "t0k3n";
     const blob = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
     registry.state.redirects.set(blob, `http://${storage.host}${blob}`);
-    await createService().pull(`${registry.host}/x:1`, { auth: { username: "u", password: "p" } });
+    const auth = { username: "u", password: "p" };
+    const refused = await failure(createService().pull(`${registry.host}/x:1`, { auth }));
+    expect([refused.message, storage.state.requests]).toEqual([expect.stringContaining("is a loopback"), []]);
+    const registries = () => ({ mirrors: {}, hosts: { [storage.host]: {} }, usesOnlyMirrors: false });
+    await createService(scratch(), { registries }).pull(`${registry.host}/x:1`, { auth });
     const basic = `Basic ${Buffer.from("u:p").toString("base64")}`;
     expect(registry.state.requests).toContain(`${basic} /token`);
     expect(storage.state.requests).toEqual([`- ${blob}`]);

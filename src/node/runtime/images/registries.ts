@@ -76,6 +76,13 @@ export function settingsOf({ hosts }: Registries, host: string): HostSettings | 
   return entryOf(hosts, host === dockerHub.host && !Object.hasOwn(hosts, host) ? dockerHub.name : host);
 }
 
+/** Returns whether the administrator names this host, with its port, as a registry or as a mirror. `*` names none. */
+export function isListed({ mirrors, hosts }: Registries, host: string): boolean {
+  const endpoints = Object.values(mirrors).flatMap((each) => each.endpoints);
+  const names = [...Object.keys(mirrors), ...Object.keys(hosts), ...endpoints.map((url) => new URL(url).host)];
+  return host !== "*" && names.includes(host);
+}
+
 /** Plain HTTP is used with loopback addresses only. */
 function apiUrlOf(registry: string): string {
   if (registry === dockerHub.name) return `https://${dockerHub.host}/v2`;

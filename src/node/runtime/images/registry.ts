@@ -1,8 +1,17 @@
 /** Client of the Docker Registry HTTP API v2, for pulls only. */
 import { STATUS_CODES } from "node:http";
-import { proxyOptionFor } from "#lib/base/io.ts";
+import { isProxied, proxyOptionFor } from "#lib/base/io.ts";
 import { getCACertificates } from "node:tls";
-import { type Clock, within } from "#lib/base/index.ts";
+import {
+  type AddressCheck,
+  type Clock,
+  EgressRefusal,
+  isIp,
+  joinHostPort,
+  type Lookup,
+  permittedAddresses,
+  within,
+} from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type Descriptor, manifestMediaTypes } from "./manifest.ts";
 import { isLoopback } from "./reference.ts";
@@ -14,6 +23,12 @@ export interface RegistryClientOptions {
   readonly endpoint: Endpoint;
   /** Token servers and targets of redirects are other hosts, with settings of their own. */
   readonly tlsOf: (host: string) => HostTls | undefined;
+  readonly egress: {
+    readonly lookup: Lookup;
+    /** Returns whether a host, with its port, is exempt from `check`. */
+    readonly isTrusted: (host: string) => boolean;
+    readonly check: AddressCheck;
+  };
   readonly pace: Pace;
   readonly signal: AbortSignal;
 }
@@ -85,19 +100,11 @@ export class RegistryClient {
   }
 
   async #fetch(url: URL, request: RequestInit): Promise<Response> {
-    const { clock, pace, tlsOf } = this.#options;
+    const { clock, pace } = this.#options;
     const giveUp = new AbortController();
     const signal = AbortSignal.any([this.#options.signal, giveUp.signal]);
     try {
-      const tls = url.protocol === "https:" ? { tls: tlsOptionsOf(tlsOf(url.host)) } : {};
-      const result = fetch(url, {
-        ...request,
-        ...tls,
-        ...proxyOptionFor(url),
-        redirect: "manual",
-        decompress: false,
-        signal,
-      });
+      const result = this.#send(url, { ...request, redirect: "manual", decompress: false, signal });
       const response = await within(clock, pace.periodMs, { result, late: undefined });
       if (response !== undefined) return response;
       giveUp.abort();
@@ -107,6 +114,38 @@ export class RegistryClient {
       const why = describeNetworkError(error, url);
       throw failed(`failed to do request: Get "${url.origin}${url.pathname}": ${why}`, error);
     }
+  }
+
+  /** Connects to an address that the guard permits, unless the host is trusted. */
+  async #send(url: URL, request: BunFetchRequestInit): Promise<Response> {
+    const { tlsOf, egress } = this.#options;
+    const isSecure = url.protocol === "https:";
+    const tls = isSecure ? tlsOptionsOf(tlsOf(url.host)) : undefined;
+    const sendByName = () => fetch(url, { ...request, ...(tls && { tls }), ...proxyOptionFor(url) });
+    if (egress.isTrusted(url.host)) return sendByName();
+
+    const host = url.hostname.replace(/^\[|\]$/g, "");
+    const port = Number(url.port || (isSecure ? 443 : 80));
+    const resolving = permittedAddresses({ host, port }, egress);
+    if (isProxied(url)) {
+      // The proxy resolves the name, and a node behind one often cannot.
+      await resolving.catch((error: unknown) => (error instanceof EgressRefusal ? Promise.reject(error) : undefined));
+      return sendByName();
+    }
+
+    const headers = new Headers(request.headers);
+    headers.set("host", url.host);
+    const serverName = isIp(host) ? {} : { serverName: host };
+    const pinned = { ...request, ...(tls && { tls: { ...tls, ...serverName } }), headers, proxy: false } as const;
+    let failure: unknown;
+    for (const address of await resolving) {
+      try {
+        return await fetch(`${url.protocol}//${joinHostPort(address, port)}${url.pathname}${url.search}`, pinned);
+      } catch (error) {
+        failure ??= error;
+      }
+    }
+    throw failure;
   }
 
   async #authorize(challenge: string): Promise<string> {
@@ -191,6 +230,9 @@ export function parseChallenge(challenge: string): Readonly<Record<string, strin
 }
 
 function describeNetworkError(error: unknown, url: URL): string {
+  if (error instanceof EgressRefusal) {
+    return `${error.message}; an administrator can allow it by listing "${url.host}" under mirrors in registries.yaml`;
+  }
   const { code = "", message } = error as NodeJS.ErrnoException;
   if (code === "ConnectionRefused" || code === "ECONNREFUSED")
     return `dial tcp ${url.host}: connect: connection refused`;

@@ -1,10 +1,19 @@
 /** Pulls, loads, builds and copies images into the store. */
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage, KeyedLock, untilAborted, type World } from "#lib/base/index.ts";
+import { checkNotNodeLocal, errorMessage, KeyedLock, type Lookup, untilAborted, type World } from "#lib/base/index.ts";
+import { lookupAddresses } from "#lib/base/io.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
-import { type ImageService, type ImageStatus, type Mount, type RegistryAuth, RuntimeError } from "../types.ts";
+import {
+  type ImageService,
+  type ImageStatus,
+  type Mount,
+  type PullGuard,
+  type PullOptions,
+  type RegistryAuth,
+  RuntimeError,
+} from "../types.ts";
 import { type ImageToWrite, writeArchive } from "./archive-writer.ts";
 import { ImageArchive } from "./archive.ts";
 import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
@@ -33,7 +42,7 @@ import type {
   TaggedImage,
 } from "./own-images.ts";
 import { formatReference, localRegistry, parseReference, type Reference, referenceName } from "./reference.ts";
-import { endpointsOf, noRegistries, type Registries, settingsOf } from "./registries.ts";
+import { endpointsOf, isListed, noRegistries, type Registries, settingsOf } from "./registries.ts";
 import { RegistryClient } from "./registry.ts";
 import { type ImageRecord, ImageStore, loadedTagsOf, statusOf } from "./store.ts";
 import { Unpacker } from "./unpacker.ts";
@@ -48,6 +57,8 @@ export interface EmbeddedImagesOptions {
   readonly registries?: (() => Registries | Promise<Registries>) | undefined;
   /** `pace` says how slow a registry may be. */
   readonly pace?: Pace;
+  /** The default is the resolver of the machine. */
+  readonly lookup?: Lookup;
 }
 
 export type EmbeddedImages = ImageService & OwnImages;
@@ -61,6 +72,8 @@ export interface FoundImage {
 }
 
 const selfReference = `${localRegistry}/agent:latest`;
+/** A hostile registry must not lead the pull of an administrator to loopback either. */
+const administratorsGuard: PullGuard = { check: checkNotNodeLocal, trustsRegistry: true };
 const documentBytesMax = 8 * 1024 * 1024;
 
 interface Naming {
@@ -153,20 +166,20 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   /** Concurrent pulls of one name share the download. It is aborted when the last of them is aborted. */
-  async pull(text: string, options: { readonly auth?: RegistryAuth; readonly signal?: AbortSignal }): Promise<string> {
+  async pull(text: string, options: PullOptions): Promise<string> {
     const reference = parseReference(text);
-    const { auth, signal } = options;
+    const { auth, signal, guard = administratorsGuard } = options;
     signal?.throwIfAborted();
     if (reference.registry === localRegistry) return this.#localOnly(reference);
     // A pull would take the name from a loaded image, whose files would then be removed.
     const tagged = this.tags().get(formatReference(reference));
     if (tagged?.isLoaded) return tagged.id;
     // Credentials are part of the key: a pod without access must not get the image through the pull of another pod.
-    const key = JSON.stringify([formatReference(reference), auth?.username, auth?.password]);
+    const key = JSON.stringify([formatReference(reference), auth?.username, auth?.password, guard.trustsRegistry]);
     let shared = this.#pulls.get(key);
     if (!shared) {
       const controller = new AbortController();
-      const result = this.#pull(reference, auth, controller.signal).finally(() => this.#pulls.delete(key));
+      const result = this.#pull(reference, { auth, guard }, controller.signal).finally(() => this.#pulls.delete(key));
       result.catch(() => undefined);
       shared = { result, controller, waiting: 0 };
       this.#pulls.set(key, shared);
@@ -194,15 +207,22 @@ export class EmbeddedImageService implements EmbeddedImages {
     );
   }
 
-  async #pull(reference: Reference, auth: RegistryAuth | undefined, signal: AbortSignal): Promise<string> {
-    const { world, pace = defaultPace } = this.#options;
+  async #pull(
+    reference: Reference,
+    { auth, guard }: { readonly auth: RegistryAuth | undefined; readonly guard: PullGuard },
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { world, pace = defaultPace, lookup = lookupAddresses } = this.#options;
     const registries = (await this.#options.registries?.()) ?? noRegistries;
     const tlsOf = (host: string) => settingsOf(registries, host)?.tls;
     const name = formatReference(reference);
     const failures: string[] = [];
     for (const endpoint of endpointsOf(reference, registries, auth)) {
       try {
-        const client = new RegistryClient({ clock: world.clock, endpoint, tlsOf, pace, signal });
+        const isTrusted = (host: string) =>
+          isListed(registries, host) || (guard.trustsRegistry && host === new URL(endpoint.url).host);
+        const egress = { lookup, isTrusted, check: guard.check };
+        const client = new RegistryClient({ clock: world.clock, endpoint, tlsOf, egress, pace, signal });
         return await this.#pullFrom(client, reference, signal);
       } catch (error) {
         signal.throwIfAborted();

@@ -54,6 +54,38 @@ describe.skipIf(cannotRun(noRoot))("sources of images", () => {
     expect(good.state.requests[0]).toBe("- /v2/x/manifests/1?ns=example.com");
   });
 
+  test("a guarded pull connects to the address that was checked, and verifies the certificate for the name", async () => {
+    const time = { nowMs: Date.now(), validDays: 1 };
+    const authority = await createAuthority({ commonName: "registry", ...time });
+    const request = { commonName: "registry", dnsNames: ["registry.invalid"], usages: ["server"], ...time } as const;
+    const { certificate: cert, key } = await issueCertificate(authority, request);
+    using registry = fakeRegistry(content, { cert, key });
+    const hosts = { "*": { tls: { ca: authority.certificate, skipsVerification: false } } };
+    const pull = (name: string, lookup: () => Promise<string[]>) => {
+      const service = createService(scratch(), {
+        lookup,
+        registries: () => ({ mirrors: {}, hosts, usesOnlyMirrors: false }),
+      });
+      const check = (address: string) => (address === "127.0.0.2" ? "it is forbidden" : undefined);
+      return service.pull(`${registry.host.replace("127.0.0.1", name)}/x:1`, {
+        guard: { check, trustsRegistry: false },
+      });
+    };
+    // No resolver knows these names, so a second lookup would fail. Nothing listens on 127.0.0.3.
+    const several = async () => ["127.0.0.2", "127.0.0.3", "127.0.0.1"];
+    expect(await pull("registry.invalid", several)).toBe(id);
+    const requestCount = registry.state.requests.length;
+    expect((await failure(pull("other.invalid", async () => ["127.0.0.1"]))).message).toMatch(
+      /ALTNAME|certificate|altnames/i,
+    );
+    expect(registry.state.requests).toHaveLength(requestCount);
+
+    const answers = [["127.0.0.1"]];
+    const rebinding = async () => answers.shift() ?? ["::ffff:7f00:2"];
+    expect((await failure(pull("registry.invalid", rebinding))).message).toContain("it is forbidden");
+    expect(registry.state.requests).toHaveLength(requestCount + 1);
+  });
+
   test("an own authority and a client certificate", async () => {
     const time = { nowMs: Date.now(), validDays: 1 };
     const authority = await createAuthority({ commonName: "registry", ...time });

@@ -1,5 +1,5 @@
 /** The rule for addresses of endpoints: no loopback or link-local address, which means another machine on each node. */
-import { formatIp, parseIp, cidrContains, parseCidr, type Cidr } from "#lib/base/index.ts";
+import { dialedForm, formatIp, parseIp, cidrContains, parseCidr, type Cidr } from "#lib/base/index.ts";
 import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 
@@ -21,7 +21,8 @@ const special: readonly { readonly blocks: readonly Cidr[]; readonly detail: str
 ];
 
 export function validateNonSpecialIp(text: string, path: string): FieldError[] {
-  const address = parseIp(text);
+  // A socket connects ::ffff:127.0.0.1 to 127.0.0.1.
+  const address = parseIp(dialedForm(text) ?? "");
   if (!address) return [invalidValue(path, text, "must be a valid IP address")];
   const errors: FieldError[] = [];
   if (address.value === 0n) errors.push(invalidValue(path, text, `may not be unspecified (${formatIp(address)})`));

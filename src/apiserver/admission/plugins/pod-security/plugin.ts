@@ -2,7 +2,7 @@
  * PodSecurity: refuses pods that violate the level which their namespace enforces, warns by the level for warnings, and
  * notes violations of the level for audits in the audit log.
  */
-import { forbidden, invalid, type KubeObject, onLoopbackAnnotation } from "#api/index.ts";
+import { forbidden, invalid, type KubeObject, namesLoopback, onLoopbackAnnotation, sourcesOf } from "#api/index.ts";
 import type { Namespace, Pod, Service } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
@@ -33,7 +33,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       subresource === "ephemeralcontainers" ||
       (subresource === "" && keyOf(definition) in templates) ||
       (subresource === "" && definition.group === "" && ["pods", "namespaces", "services"].includes(definition.plural)),
-    /** Programs of a node trust its loopback address, so a port there is a host port. The Service works without it. */
+    /** Programs of a node trust its loopback address, so a tenant may neither listen nor connect there. */
     async admit(request) {
       if (!usesLoopback(request)) return;
       const { enforce } = (await policyFor(request)).modes;
@@ -66,6 +66,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
 
 /** Returns whether the object would use the loopback addresses of the nodes. */
 function usesLoopback({ definition, object }: AdmissionRequest): boolean {
+  if (definition.plural === "pods") return sourcesOf(object as Pod).some(namesLoopback);
   if (definition.plural !== "services") return false;
   const { metadata, spec } = object as Service;
   const hasNodePorts = spec?.type === "NodePort" || spec?.type === "LoadBalancer";

@@ -1,0 +1,14 @@
+import { cidrsOf } from "#lib/base/index.ts";
+import { lookupAddresses } from "#lib/base/io.ts";
+import type { ClusterFacts } from "#node/egress/index.ts";
+import { localAddresses } from "#node/egress/io.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+
+/** Returns what the egress guards of the kubelet and of the HTTP proxy know without the API. */
+export const egressFactsOf = ({ podCidr, serviceCidr, httpPort, httpsPort }: NodeConfig) =>
+  ({
+    lookup: lookupAddresses,
+    localAddresses,
+    clusterRanges: cidrsOf(`${podCidr},${serviceCidr}`),
+    webPorts: [httpPort, httpsPort],
+  }) satisfies Partial<ClusterFacts>;

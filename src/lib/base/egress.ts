@@ -1,0 +1,47 @@
+/** The part of the egress guard that needs no knowledge of the cluster. `node/egress` has the rest. */
+import { canonicalIp, cidrHas, cidrsOf, withoutMapping } from "./ip.ts";
+
+/** Returns why a connection to this address must not be made, or undefined if it may. The address is in `dialedForm`. */
+export type AddressCheck = (address: string, port: number) => string | undefined;
+
+/** Resolves a host name to its addresses, in the order in which they should be tried. */
+export type Lookup = (host: string) => Promise<readonly string[]>;
+
+export class EgressRefusal extends Error {}
+
+/**
+ * Linux connects 0.0.0.0 and :: to loopback. `::/96` also holds the deprecated IPv4-compatible addresses, and `fd00:ec2::/32` the
+ * metadata service of EC2.
+ */
+const nodeLocalRanges = cidrsOf("0.0.0.0/8,127.0.0.0/8,169.254.0.0/16,::/96,fe80::/10,fd00:ec2::/32");
+
+/** Returns the canonical text of an address, with IPv4-mapped addresses as IPv4. Returns undefined unless `text` is an address. */
+export function dialedForm(text: string): string | undefined {
+  const canonical = canonicalIp(text);
+  return canonical && withoutMapping(canonical);
+}
+
+/** Refuses the addresses that lead to the private ports of a node, or to the credentials of its cloud. */
+export const checkNotNodeLocal = (address: string): string | undefined =>
+  nodeLocalRanges.some((range) => cidrHas(range, address))
+    ? `${address} is a loopback or link-local address`
+    : undefined;
+
+/**
+ * Resolves `host` once, and returns those of its addresses that pass `check`. The caller must connect to one of them and not to
+ * the name, because a second lookup could have another answer (DNS rebinding).
+ *
+ * @param host a name, or an address with or without brackets
+ * @throws EgressRefusal if no address passes
+ */
+export async function permittedAddresses(
+  { host, port }: { readonly host: string; readonly port: number },
+  { lookup, check }: { readonly lookup: Lookup; readonly check: AddressCheck },
+): Promise<readonly [string, ...string[]]> {
+  const literal = dialedForm(host.replace(/^\[(.*)\]$/, "$1"));
+  const addresses = literal ? [literal] : (await lookup(host)).flatMap((each) => dialedForm(each) ?? []);
+  const refusals = addresses.map((address) => check(address, port));
+  const [first, ...others] = addresses.filter((_, index) => refusals[index] === undefined);
+  if (first === undefined) throw new EgressRefusal(refusals[0] ?? `${JSON.stringify(host)} has no usable address`);
+  return [first, ...others];
+}

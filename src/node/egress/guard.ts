@@ -1,0 +1,151 @@
+/** Decides where a node may connect on behalf of a namespace. No NetworkPolicy stops the node itself (decision 0140). */
+import type { Node, Service } from "#api/types/core.v1.ts";
+import {
+  type AddressCheck,
+  checkNotNodeLocal,
+  type Cidr,
+  cidrHas,
+  type Clock,
+  dialedForm,
+  joinHostPort,
+  type Lookup,
+  permittedAddresses,
+} from "#lib/base/index.ts";
+
+export interface ClusterFacts {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly lookup: Lookup;
+  /** The pod and Service CIDRs. */
+  readonly clusterRanges: readonly Cidr[];
+  /** The ports of the HTTP proxy, which anybody may use. */
+  readonly webPorts: readonly number[];
+  readonly localAddresses: () => Iterable<string>;
+  readonly nodes: () => Iterable<Node>;
+  readonly services: () => Iterable<Service>;
+  /** Must return true while the policies are unknown. */
+  readonly hasNetworkPolicies: (namespace: string) => boolean;
+  /** Returns whether a pod address may be reached on behalf of `namespace`. By default, none may. */
+  readonly mayReachPod?: (address: string, namespace: string) => boolean;
+}
+
+export interface EgressRequest {
+  /** The namespace whose object names the address. */
+  readonly namespace: string;
+  /** A further port at which programs of the nodes may be reached, such as that of NFS. */
+  readonly programPort?: number;
+}
+
+interface Snapshot {
+  readonly takenAtMs: number;
+  readonly nodeAddresses: ReadonlySet<string>;
+  /** The keys are `address:port`, with `anyNode` or `anywhere` in place of an address where a Service has many. */
+  readonly services: ReadonlyMap<string, readonly Service[]>;
+}
+
+const anyNode = "node";
+/** A node port is open on every address of every node, and a node knows only the main addresses of the others. */
+const anywhere = "*";
+const snapshotAgeMsMax = 1_000;
+/** This annotation of a Service lists the namespaces on whose behalf nodes may connect to it, or is `*`. */
+const consentAnnotation = "kubun.dev/auth-for";
+
+export class EgressGuard {
+  readonly #facts: ClusterFacts;
+  #snapshot: Snapshot | undefined;
+
+  constructor(facts: ClusterFacts) {
+    this.#facts = facts;
+  }
+
+  /**
+   * Returns the address to connect to, in place of `host`.
+   *
+   * @throws EgressRefusal if `host` has no permitted address
+   */
+  async resolve(request: EgressRequest & { readonly host: string; readonly port: number }): Promise<string> {
+    const [address] = await permittedAddresses(request, { lookup: this.#facts.lookup, check: this.checkFor(request) });
+    return address;
+  }
+
+  /** Returns the check for a caller that resolves names itself. */
+  checkFor(request: EgressRequest): AddressCheck {
+    return (address, port) => checkNotNodeLocal(address) ?? this.#checkInCluster(address, port, request);
+  }
+
+  #checkInCluster(address: string, port: number, { namespace, programPort }: EgressRequest): string | undefined {
+    const { clusterRanges, webPorts, hasNetworkPolicies, mayReachPod } = this.#facts;
+    const { nodeAddresses, services } = this.#currentSnapshot();
+    const isNode = nodeAddresses.has(address);
+    const isInternal = clusterRanges.some((range) => cidrHas(range, address));
+    const hosts = [address, ...(isNode ? [anyNode] : []), ...(isNode || !isInternal ? [anywhere] : [])];
+    const targets = hosts.flatMap((host) => services.get(joinHostPort(host, port)) ?? []);
+    if (targets.length > 0) {
+      // Only an administrator can give endpoints to a Service without a selector. A Gateway's Service leads to the HTTP proxy.
+      const refusals = targets
+        .filter(({ spec }) => spec?.selector !== undefined)
+        .map((service) => missingConsent(service, namespace, isRestricted(service, hasNetworkPolicies)));
+      const refusal = refusals.find((each) => each !== undefined);
+      return refusal && `${joinHostPort(address, port)} leads to a Service, and ${refusal}`;
+    }
+    if (isNode) {
+      // Any other port may be the host port of a pod, or a program that trusts its own machine.
+      const isOpen = webPorts.includes(port) || port === programPort;
+      return isOpen ? undefined : `${address} is the address of a node, and no Service has its port ${port}`;
+    }
+    if (!isInternal || mayReachPod?.(address, namespace)) return undefined;
+    return `${address} is inside of the cluster, and is not open to the namespace ${namespace}`;
+  }
+
+  #currentSnapshot(): Snapshot {
+    const { clock, nodes, services, localAddresses } = this.#facts;
+    const nowMs = clock.monotonicMs();
+    if (this.#snapshot && nowMs - this.#snapshot.takenAtMs < snapshotAgeMsMax) return this.#snapshot;
+    const reported = [...nodes()].flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address);
+    const byKey = new Map<string, Service[]>();
+    for (const service of services()) {
+      for (const key of new Set(frontendsOf(service))) byKey.set(key, [...(byKey.get(key) ?? []), service]);
+    }
+    const nodeAddresses = new Set([...localAddresses(), ...reported].flatMap((each) => dialedForm(each) ?? []));
+    return (this.#snapshot = { takenAtMs: nowMs, nodeAddresses, services: byKey });
+  }
+}
+
+/**
+ * Returns why nodes must not connect to a Service on behalf of the namespace `asking`, or undefined if they may.
+ *
+ * @param isProtected whether the Service's owner limits who may connect
+ */
+export function missingConsent({ metadata }: Service, asking: string, isProtected: boolean): string | undefined {
+  const { namespace, name, annotations } = metadata;
+  if (asking === namespace || !isProtected) return undefined;
+  const agreed = annotations?.[consentAnnotation] ?? "";
+  if (agreed.split(",").some((each) => ["*", asking].includes(each.trim()))) return undefined;
+  const value = agreed === "" ? asking : `${agreed},${asking}`;
+  const command = `kubectl -n ${namespace} annotate service ${name} --overwrite ${consentAnnotation}=${value}`;
+  return `the namespace ${namespace} has NetworkPolicies or source ranges, so its owner must agree with "${command}"`;
+}
+
+/** Source ranges do not apply to the node itself either. */
+const isRestricted = ({ metadata, spec }: Service, hasNetworkPolicies: ClusterFacts["hasNetworkPolicies"]): boolean =>
+  hasNetworkPolicies(metadata.namespace!) || (spec?.loadBalancerSourceRanges ?? []).length > 0;
+
+/** Returns the keys under which `Snapshot.services` has the Service. */
+function frontendsOf({ spec, status }: Service): readonly string[] {
+  const ingress = status?.loadBalancer?.ingress ?? [];
+  const dedicated = ingress.filter(({ ports }) => !ports?.length).map(({ ip = "" }) => ip);
+  const addresses = [...(spec?.clusterIPs ?? []), ...(spec?.externalIPs ?? []), ...dedicated].flatMap(
+    (each) => dialedForm(each) ?? [],
+  );
+  const onNodes = ingress.flatMap(({ ports = [] }) => ports).filter((each) => isTcp(each) && each.error === undefined);
+  return [
+    ...onNodes.map(({ port }) => joinHostPort(anyNode, port)),
+    ...(spec?.ports ?? [])
+      .filter(isTcp)
+      .flatMap(({ port, nodePort }) => [
+        ...addresses.map((address) => joinHostPort(address, port)),
+        ...(nodePort ? [joinHostPort(anywhere, nodePort)] : []),
+      ]),
+  ];
+}
+
+const isTcp = ({ protocol = "TCP" }: { readonly protocol?: string }): boolean => protocol === "TCP";

@@ -1,0 +1,1 @@
+export { type ClusterFacts, EgressGuard, missingConsent } from "./guard.ts";
