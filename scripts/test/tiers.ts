@@ -72,7 +72,11 @@ export const table: readonly Row[] = [
   ["src/node/runtime/images/images", "default", "root", "registry"],
   ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "default", "root"],
   ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "default", "root"],
-  ["src/node/{network/network,network/dual-stack,policy/nft-policy-table,dns/address}", "default", "root"],
+  [
+    "src/node/{network/network,network/dual-stack,network/router,policy/nft-policy-table,dns/address}",
+    "default",
+    "root",
+  ],
   ["src/node/kubelet/linux/{linux-host,storage/{storage-host,freezer,resting-volumes}}", "default", "root"],
   ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "default", "root"],
 

@@ -4,6 +4,7 @@ import { cidrOf, formatCidr, ipFamilies } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { ensureRedirect } from "#node/dns/redirect.ts";
+import { forwardGuardBatch } from "#node/network/forward-guard.ts";
 import { overlayBatch } from "#node/network/overlay-rules.ts";
 import { tableBatch } from "#node/network/rules.ts";
 import type { SetDefinition } from "#node/policy/allowances.ts";
@@ -32,7 +33,7 @@ describe.skipIf(cannotRun(noRoot))("the program nft", () => {
       const target = { type: "endpoints", endpoints } as const;
       const variants: readonly Partial<Frontend>[] = [
         {},
-        { address: "" },
+        { address: "", skipsLoopback: true },
         { affinitySeconds: 600, internalTarget: target },
         { target: { type: "reject" } },
         { target: { type: "drop" }, internalTarget: target },
@@ -59,7 +60,10 @@ describe.skipIf(cannotRun(noRoot))("the program nft", () => {
       using socket = new NftSocket(family);
       const portMappings = [{ protocol: "TCP", containerPort: 80, hostPort: 8080, hostIp: "" }] as const;
       const network = { table: "kubun-pods", devicePrefix: "kub", podCidr, clusterCidr: podCidr };
-      socket.commit(tableBatch(network, [{ sandboxId: "a", addresses: [pod], portMappings }]));
+      const directRoutes = [{ podCidr: formatCidr(rangeOf(46)), source: at(9, 4) }];
+      socket.commit(tableBatch({ ...network, directRoutes }, [{ sandboxId: "a", addresses: [pod], portMappings }]));
+      const guard = { ...network, table: "kubun-forward", serviceCidr, routedNetworks: [rangeOf(9)] };
+      socket.commit(forwardGuardBatch({ ...guard, lanBridges: [1], guardsForwarding: true }));
       const overlay = {
         devices: { vxlan: "kub-vxlan", wireguard: "kub-wg" },
         podCidrs: [podCidr],

@@ -209,6 +209,11 @@ const addresses = {
     default: "auto",
     ...read.choice("auto", "routes", "vxlan", "wireguard"),
   },
+  routedNetworks: {
+    flag: "--allow-routing-from <cidrs>",
+    description: "networks that may route to pods and Services through this node (default: none); several with commas",
+    readList: read.cidrs,
+  },
   apiPort: { flag: "--api-port <port>", description: "of the API server", default: "6443", read: read.port },
   peerPort: {
     flag: "--peer-port <port>",

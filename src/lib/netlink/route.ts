@@ -88,6 +88,8 @@ export interface Link {
   readonly address: Uint8Array;
   /** `peerIndex` is the index of the other end of a veth, in its own namespace. It is 0 if there is none. */
   readonly peerIndex: number;
+  /** The index of the bridge or bond whose port this link is. It is 0 if there is none. */
+  readonly masterIndex: number;
 }
 
 export interface Route {
@@ -443,6 +445,7 @@ function decodeLink(message: Message): Link {
   const name = attributes.get(IFLA.name);
   const mtu = attributes.get(IFLA.mtu);
   const peer = attributes.get(IFLA.link);
+  const master = attributes.get(IFLA.master);
   const info = attributes.get(IFLA.linkInfo);
   const kind = info && decodeAttributes(info).get(IFLA_INFO.kind);
   return {
@@ -454,6 +457,7 @@ function decodeLink(message: Message): Link {
     mtu: mtu === undefined ? 0 : decodeU32(mtu),
     address: attributes.get(IFLA.address) ?? new Uint8Array(0),
     peerIndex: peer === undefined ? 0 : decodeU32(peer),
+    masterIndex: master === undefined ? 0 : decodeU32(master),
   };
 }
 

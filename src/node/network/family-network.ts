@@ -1,9 +1,12 @@
 /** What the pod network of a node has once for each IP family: gateway and rules. */
 import {
   addressBits,
+  type Cidr,
   cidrContains,
   cidrHas,
   cidrSize,
+  equalJson,
+  familyOf,
   formatCidr,
   formatIp,
   hostCidr,
@@ -12,17 +15,26 @@ import {
 } from "#lib/base/index.ts";
 import { isErrno, kernelHas, NftBatch, NftSocket, readSysctl, type RouteSocket } from "#lib/netlink/index.ts";
 import { gatewayOf } from "./ranges.ts";
-import { addHostPorts, type NetworkRules, removeHostPorts, tableBatch } from "./rules.ts";
+import { addHostPorts, type NetworkRules, removeHostPorts, setDirectRoutes, tableBatch } from "./rules.ts";
 import { HostFirewalls } from "./firewall/host-firewalls.ts";
 import type { OwnPort, PodTraffic } from "./firewall/plan.ts";
 import type { Reservation } from "./pool.ts";
-import { enableForwarding, restoreForwarding } from "./router-settings.ts";
+import { Router } from "./router.ts";
+import type { PeerRoute } from "./types.ts";
 
 export interface FamilyOptions extends Omit<NetworkRules, "table"> {
   readonly log: Logger;
   /** Holds the former values of kernel settings. */
   readonly directory: string;
   readonly ownPorts: readonly OwnPort[];
+  /** These networks of either family may route to pods and Services. */
+  readonly routedNetworks: readonly Cidr[];
+}
+
+/** Indexes of devices of the machine. */
+export interface HostDevices {
+  readonly loopback: number;
+  readonly lanBridges: readonly number[];
 }
 
 export class FamilyNetwork {
@@ -31,6 +43,7 @@ export class FamilyNetwork {
   readonly gateway: string;
   readonly #options: FamilyOptions;
   readonly #firewalls: HostFirewalls;
+  readonly #router: Router;
   #traffic: PodTraffic;
   /** `#tableNames` are the names of the nf_tables table. A replacement is created under the other name. */
   readonly #tableNames: readonly [string, string];
@@ -51,34 +64,37 @@ export class FamilyNetwork {
     this.gateway = gatewayOf(podCidr);
     this.#options = options;
     this.#firewalls = new HostFirewalls(log);
-    this.#traffic = { devicePrefix, podCidr, clusterCidr, ports: options.ownPorts, peers: [] };
+    const isOfFamily = ({ family }: Cidr) => family === this.family;
+    const routedNetworks = options.routedNetworks.filter(isOfFamily);
+    const serviceCidr = options.reserved?.serviceCidrs.find(isOfFamily);
+    this.#router = new Router({ ...options, serviceCidr, routedNetworks, socket: () => this.#nft });
+    this.#traffic = { devicePrefix, podCidr, clusterCidr, ports: options.ownPorts, peers: [], routedNetworks };
     this.#tableNames = [`kubun-pods-${devicePrefix}-a`, `kubun-pods-${devicePrefix}-b`];
     this.#rules = { ...options, table: this.#tableNames[0] };
   }
 
-  /** `loopback` is the index of `lo`. */
-  start(route: RouteSocket, loopback: number, reservations: Iterable<Reservation>): void {
+  start(route: RouteSocket, devices: HostDevices, reservations: Iterable<Reservation>): void {
     if (this.family === "IPv6" && readSysctl("net/ipv6/conf/lo/disable_ipv6") !== "0") {
       const remedy = kernelHas("IPv6")
         ? "set net.ipv6.conf.all.disable_ipv6 to 0"
         : "start its kernel without ipv6.disable=1";
       throw new Error(`the cluster uses IPv6, which is switched off on this machine; ${remedy}`);
     }
-    this.#makeRouter(route, loopback);
+    this.#makeRouter(route, devices);
     this.setRules(reservations);
   }
 
   /** Restores what other programs have changed. Resolves with one sentence for each fault that stays. */
-  async repairHost(route: RouteSocket, loopback: number): Promise<readonly string[]> {
+  async repairHost(route: RouteSocket, devices: HostDevices): Promise<readonly string[]> {
     const addresses = route.addresses(this.family);
-    this.#makeRouter(route, loopback, addresses);
+    this.#makeRouter(route, devices, addresses);
     const { clusterCidr, podCidr, reserved } = this.#options;
     const ranges = [clusterCidr, ...(reserved?.serviceCidrs ?? [])];
     // kubun's own addresses are on `lo`, and that of the tunnel.
     const clashes = addresses.flatMap(({ interfaceIndex, address: withPrefix }) => {
       const address = withPrefix.split("/")[0]!;
       const range = ranges.find((each) => cidrHas(each, address));
-      if (range === undefined || interfaceIndex === loopback || address === formatIp(podCidr)) return [];
+      if (range === undefined || interfaceIndex === devices.loopback || address === formatIp(podCidr)) return [];
       return (
         `The device ${route.link(interfaceIndex)?.name} has the address ${address}, which is in the cluster's range ${formatCidr(range)}, ` +
         "so packets go astray in both networks. Give the network of that device another range."
@@ -87,9 +103,26 @@ export class FamilyNetwork {
     return [...clashes, ...(await this.#firewalls.admit(this.#traffic))];
   }
 
-  /** The next `repairHost` admits the packets of these nodes. */
-  setDirectPeers(peers: readonly string[]): void {
+  /** Admits the packets of other nodes: at once in the forward guard, and with the next `repairHost` in the firewalls. */
+  setPeers(routes: readonly PeerRoute[]): void {
+    const direct = routes.filter(({ way }) => way === "routes");
+    const peers = [...new Set(direct.map(({ address }) => address))].sort();
     if (peers.join() !== this.#traffic.peers.join()) this.#traffic = { ...this.#traffic, peers };
+    // A node may use plain routes towards this one, while this one uses a tunnel.
+    this.#router.setNodes([...new Set([...peers, ...routes.flatMap(({ senders = [] }) => senders)])].sort());
+
+    const directRoutes = direct.flatMap(({ podCidr, source }) =>
+      source !== undefined && familyOf(podCidr) === this.family ? [{ podCidr, source }] : [],
+    );
+    if (equalJson(directRoutes, this.#rules.directRoutes ?? [])) return;
+    const rules = { ...this.#rules, directRoutes };
+    // Without a table, the next repair creates one with these routes.
+    if (this.hasRules) {
+      const batch = new NftBatch(this.family);
+      setDirectRoutes(batch, rules);
+      this.#nft.commit(batch);
+    }
+    this.#rules = rules;
   }
 
   /** The next `repairHost` admits the pods of all nodes to these ports. */
@@ -98,8 +131,8 @@ export class FamilyNetwork {
     if (gatewayPorts.join() !== present.join()) this.#traffic = { ...this.#traffic, gatewayPorts };
   }
 
-  #makeRouter(route: RouteSocket, loopback: number, present = route.addresses(this.family)): void {
-    enableForwarding(this.family, this.#options.directory);
+  #makeRouter(route: RouteSocket, { loopback, lanBridges }: HostDevices, present = route.addresses(this.family)): void {
+    this.#router.ensure(lanBridges);
     const address = hostCidr(this.gateway);
     if (!present.some((each) => each.address === address)) route.addAddress({ interfaceIndex: loopback, address });
   }
@@ -143,7 +176,7 @@ export class FamilyNetwork {
     this.#deleteTables(this.#tables());
     await this.#firewalls.withdraw(this.#traffic);
     if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });
-    restoreForwarding(this.family, this.#options.directory);
+    this.#router.destroy();
   }
 
   /** The rules stay in force. */

@@ -33,6 +33,7 @@ function newNetwork(options: { readonly podCidr?: string; readonly directory?: s
     podCidr: options.podCidr ?? podCidr,
     clusterCidr,
     reserved: { ports: [6443], serviceCidr },
+    routedNetworks: [cidrOf(`${outsideAddress}/32`)],
   });
 }
 

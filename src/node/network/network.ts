@@ -2,6 +2,7 @@
 import {
   errorMessage,
   type Cancel,
+  type Cidr,
   cidrHas,
   cidrOf,
   cidrsOf,
@@ -27,8 +28,9 @@ import { type Listener, parseListeners } from "./listeners.ts";
 import { digestOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
 import { besidePrograms, hostPortConflict, isReserved, type Reserved } from "./rules.ts";
 import type { AttachRequest, PeerRoute, PodNetwork, Probing } from "./types.ts";
-import { FamilyNetwork } from "./family-network.ts";
+import { FamilyNetwork, type HostDevices } from "./family-network.ts";
 import type { OwnPort } from "./firewall/plan.ts";
+import { lanBridgesOf } from "./forward-guard.ts";
 import { PodProbe, type ProbeRole } from "./probe.ts";
 import { noProbing, Overlay } from "./overlay.ts";
 import { ipv6MtuMin } from "./paths/forwarding.ts";
@@ -54,6 +56,8 @@ export interface PodNetworkOptions {
   readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
   /** The firewalls of the machine are made to let pods reach these ports of the node. */
   readonly ownPorts?: readonly OwnPort[];
+  /** Machines in these networks may route to pods and Services through this node. The default is none. */
+  readonly routedNetworks?: readonly Cidr[];
   /** From `start` on, no packet for a pod of another node leaves in the clear. */
   readonly mustEncrypt?: boolean;
 }
@@ -124,10 +128,12 @@ class RoutedPodNetwork implements NodePodNetwork {
   /** `#strayRoutes` describes what the last `check` has found. */
   #strayRoutes: readonly string[] = [];
   #failedRepairs: readonly string[] = [];
+  /** Set by `start`, and renewed by each `repair`. */
+  #devices: HostDevices | undefined;
   #peerAddresses: ReadonlySet<string> = new Set();
 
   constructor(options: PodNetworkOptions) {
-    const { world, directory, ownPorts = [] } = options;
+    const { world, directory, ownPorts = [], routedNetworks = [] } = options;
     const hash = createHash("sha256").update(resolve(directory)).digest();
     const devicePrefix = `kub${hash.toString("hex").slice(0, 5)}`;
     const reserved = options.reserved && { ...options.reserved, serviceCidrs: cidrsOf(options.reserved.serviceCidr) };
@@ -135,7 +141,16 @@ class RoutedPodNetwork implements NodePodNetwork {
     const clusterCidrs = cidrsOf(options.clusterCidr);
     this.#families = podCidrs.map((podCidr) => {
       const clusterCidr = clusterCidrs.find(({ family }) => family === podCidr.family) ?? clusterCidrs[0]!;
-      return new FamilyNetwork({ log: world.log, directory, devicePrefix, podCidr, clusterCidr, reserved, ownPorts });
+      return new FamilyNetwork({
+        log: world.log,
+        directory,
+        devicePrefix,
+        podCidr,
+        clusterCidr,
+        reserved,
+        ownPorts,
+        routedNetworks,
+      });
     });
     this.gateways = this.#families.map(({ gateway }) => gateway);
     this.echoAddresses = podCidrs.map(echoAddressOf);
@@ -235,6 +250,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     }
     this.#followUplinks(route);
     const links = new Map(route.links().map((link) => [link.name, link]));
+    this.#devices = this.#devicesAmong(route, [...links.values()]);
     const routes = this.#families.flatMap(({ family }) => route.routes(family));
     this.#strayRoutes = this.#findStrayRoutes(routes, links.values());
     const devicesOf = new Map(routes.map(({ destination, interfaceIndex }) => [destination, interfaceIndex]));
@@ -270,6 +286,11 @@ class RoutedPodNetwork implements NodePodNetwork {
       );
   }
 
+  #devicesAmong(route: RouteSocket, links: readonly Link[]): HostDevices {
+    const loopback = links.find(({ name }) => name === loopbackDevice)!.index;
+    return { loopback, lanBridges: lanBridgesOf(links, findUplinks(route, this.#peerAddresses)) };
+  }
+
   /** While the machine has no uplink, the MTU stays as it was. */
   #followUplinks(route: RouteSocket): void {
     const uplinks = findUplinks(route, this.#peerAddresses).filter(({ name }) => !name.startsWith(this.#devicePrefix));
@@ -282,9 +303,8 @@ class RoutedPodNetwork implements NodePodNetwork {
 
   async repairHost(): Promise<readonly string[]> {
     const route = this.#started();
-    const { index } = route.link(loopbackDevice)!;
     const problems = [...this.#strayRoutes, ...this.#failedRepairs];
-    for (const family of this.#families) problems.push(...(await family.repairHost(route, index)));
+    for (const family of this.#families) problems.push(...(await family.repairHost(route, this.#devices!)));
     return problems;
   }
 
@@ -334,8 +354,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     const hasNewAddress = !addresses.isSubsetOf(this.#peerAddresses);
     this.#peerAddresses = addresses;
     if (hasNewAddress) this.#followUplinks(route);
-    const direct = new Set(peers.filter(({ way }) => way === "routes").map(({ address }) => address));
-    for (const family of this.#families) family.setDirectPeers([...direct].sort());
+    for (const family of this.#families) family.setPeers(peers);
     const { mustEncrypt = false } = this.#options;
     const errors = this.#overlay.apply(route, { ...probing, peers, mtu: this.#mtu, mustEncrypt });
     if (errors.length > 0) throw new AggregateError(errors, `${errors.length} routes to other nodes cannot be set`);
@@ -370,7 +389,8 @@ class RoutedPodNetwork implements NodePodNetwork {
     const loopback = route.link(loopbackDevice);
     if (loopback === undefined) throw new Error("this network namespace has no lo");
     if (!loopback.up) route.setUp(loopback.index);
-    for (const family of this.#families) family.start(route, loopback.index, this.#pool.list());
+    this.#devices = this.#devicesAmong(route, route.links());
+    for (const family of this.#families) family.start(route, this.#devices, this.#pool.list());
     this.#followUplinks(route);
     const inUse = new Set([...this.#pool.list()].map((reservation) => this.#device(reservation)));
     for (const device of this.#tunnelDevices) inUse.add(device);

@@ -28,6 +28,8 @@ export interface NetworkRules {
   /** `clusterCidr` is the pod CIDR of the cluster. Traffic inside it keeps its source address. */
   readonly clusterCidr: Cidr;
   readonly reserved?: Reserved | undefined;
+  /** The pod CIDRs that are reached without a tunnel, each with the address by which its node knows this one. */
+  readonly directRoutes?: readonly { readonly podCidr: string; readonly source: string }[];
 }
 
 /** `Reserved` is what no host port of a pod can take. */
@@ -80,8 +82,29 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
   );
   masquerade(...isPodDevice("oifname"), ...nft.inNetwork("source", "==", loopbackNetworks[family]));
   masquerade(...nft.inNetwork("source", "==", podCidr), ...nft.inNetwork("destination", "!=", clusterCidr));
+  setDirectRoutes(batch, rules);
   for (const reservation of reservations) addHostPorts(batch, rules, reservation);
   return batch;
+}
+
+/**
+ * Sets the source of outside connections that a Service passes on to a pod of another node. The forward guard of that node knows this
+ * one by a single address, and masquerading may choose another one, such as a temporary IPv6 address.
+ */
+export function setDirectRoutes(batch: NftBatch, { table, clusterCidr, directRoutes = [] }: NetworkRules): void {
+  const chain = "direct-routes";
+  // The Service proxy masquerades with the priority 99, and the first translation holds.
+  batch.addChain(table, chain, { type: "nat", hook: "postrouting", priority: 98 }).flushChain(table, chain);
+  if (directRoutes.length === 0) return;
+  batch.addRule(table, chain, [...nft.inNetwork("source", "==", clusterCidr), nft.verdict({ type: "return" })]);
+  for (const { podCidr, source } of directRoutes) {
+    batch.addRule(table, chain, [
+      ...nft.connectionIs("status", nft.ctStatus.dnat, 8),
+      ...nft.inNetwork("destination", "==", cidrOf(podCidr)),
+      nft.immediate(8, ipBytes(source)),
+      nft.sourceNat(batch.family, 8),
+    ]);
+  }
 }
 
 /** Returns one rule for host ports of a certain address, and the rules for those of all addresses. */

@@ -49,14 +49,14 @@ export interface PeerRoute {
   readonly mtu?: number | undefined;
   /** Pods reach this address of the node in the same way. */
   readonly nodeAddress?: string;
+  /** `source` is the address by which the next machine knows this one. The default is the kernel's choice. */
+  readonly source?: string | undefined;
 
   // The other fields are for VXLAN.
   /** `firstPodCidr` is the first range of the next machine. The default is `podCidr`. */
   readonly firstPodCidr?: string;
   /** With a `port`, all packets form one flow between that port and the tunnel's port of this machine. */
   readonly port?: number | undefined;
-  /** `source` is the address by which the next machine knows this one. The default is the kernel's choice. */
-  readonly source?: string | undefined;
   /** The next machine may send from any port of these addresses. The default is `address`. */
   readonly senders?: readonly string[];
 }

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { closeSync, openSync } from "node:fs";
 import type { NetworkPolicy, NetworkPolicySpec } from "#api/types/networking.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { ipBytes } from "#lib/base/index.ts";
+import { cidrOf, ipBytes } from "#lib/base/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { type Expression, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { codeOf, connectMachines, type Listener, TestNamespace } from "#test/netns/netns.ts";
@@ -38,6 +38,8 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     network = createPodNetwork({
       world,
       directory: testFolder(),
+      // The policies must judge the outside machine, so the forward guard lets it pass.
+      routedNetworks: [cidrOf(`${outsideAddress}/32`)],
       podCidr: "10.42.0.0/24",
       clusterCidr: "10.42.0.0/16",
     });

@@ -1,5 +1,5 @@
 /** The pod network of one node as a process, without the rest of an agent. `MeshLab` starts it, and takes the part of the API. */
-import { ApplyLoop, repeat } from "#lib/base/index.ts";
+import { cidrOf, ApplyLoop, repeat } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createPodNetwork, Mesh } from "#node/network/io.ts";
 import type { Member, NetworkRecord } from "#node/network/paths/member.ts";
@@ -20,7 +20,9 @@ export interface NodeReport {
 
 const setup = JSON.parse(process.argv[2]!) as NodeSetup;
 const world = createSystemWorld({ level: "warn" });
-const network = createPodNetwork({ ...setup, world, mustEncrypt: setup.mode === "wireguard" });
+// Tests of forged packets send from this address to show that the path itself is open.
+const routedNetworks = [cidrOf("192.0.2.1/32")];
+const network = createPodNetwork({ ...setup, world, routedNetworks, mustEncrypt: setup.mode === "wireguard" });
 await network.start();
 await network.attach({ sandboxId: "pod", netnsPath: setup.netnsPath, portMappings: [] });
 

@@ -83,6 +83,7 @@ export function createNetwork({ world, config, paths, podCidr }: NodeRuntimeOpti
     clusterCidr: config.podCidr,
     reserved: { ports: clusterPorts(config), serviceCidr: config.serviceCidr },
     ownPorts: portsForPods(config),
+    routedNetworks: config.routedNetworks,
     mustEncrypt: config.podNetwork === "wireguard",
   });
 }

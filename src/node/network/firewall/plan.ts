@@ -21,6 +21,8 @@ export interface PodTraffic {
   readonly gatewayPorts?: readonly number[];
   /** `peers` has the addresses of the nodes whose packets arrive without a tunnel. */
   readonly peers: readonly string[];
+  /** These networks may route to pods. */
+  readonly routedNetworks?: readonly Cidr[];
 }
 
 /** A packet is accepted if it meets all conditions that are present. */
@@ -34,7 +36,7 @@ export interface Admission {
 }
 
 export function admissionsOf(traffic: PodTraffic): Readonly<Record<Hook, readonly Admission[]>> {
-  const { devicePrefix, podCidr, clusterCidr, ports, gatewayPorts = [], peers } = traffic;
+  const { devicePrefix, podCidr, clusterCidr, ports, gatewayPorts = [], peers, routedNetworks = [] } = traffic;
   return {
     input: [
       ...ports.map((port) => ({ devicePrefix, port })),
@@ -55,6 +57,7 @@ export function admissionsOf(traffic: PodTraffic): Readonly<Record<Hook, readonl
       ...peers
         .filter((address) => familyOf(address) === podCidr.family)
         .map((address) => ({ source: cidrOf(hostCidr(address)), destination: clusterCidr })),
+      ...routedNetworks.map((source) => ({ source, destination: clusterCidr })),
     ],
     output: [{ destination: clusterCidr }],
   };

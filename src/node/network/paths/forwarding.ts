@@ -122,6 +122,7 @@ function planRoute(facts: ForwardingFacts, { peer, relay, hops }: Path, podCidr:
   const beyondRelay = second ? innerMtu(second.way, familyOf(peer.addresses.at(-1)!), second.mtu!) : Infinity;
   const mtu =
     first.mtu && Math.max(Math.min(innerMtu(way, outer, first.mtu), beyondRelay), family === "IPv6" ? ipv6MtuMin : 0);
+  if (way === "routes") return { podCidr, way, address, mtu, source: addressIn(family, self) };
   if (way !== "vxlan") return { podCidr, way, address, mtu };
 
   // On a segment, the source port varies with the flow, so network cards spread the packets over their queues.

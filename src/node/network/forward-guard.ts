@@ -1,0 +1,123 @@
+/**
+ * The nf_tables table that keeps a node from being an open router, for one IP family (decision 0141). Pure.
+ *
+ *   prerouting ── new connection to the Service CIDR ──▶ insiders ──▶ routed ──▶ drop
+ *   forward ───── established, translated, or between pods ──▶ accept
+ *      └──▶ insiders ──▶ to a pod: routed ──▶ drop
+ *
+ * `insiders` accepts what comes from a pod, or from a bridge or tunnel of this machine. `routed` accepts the other nodes and the
+ * networks of `--allow-routing-from`. An accept here only ends this table: other firewalls still judge the packet.
+ */
+import { type Cidr, cidrOf, familyOf, hostCidr } from "#lib/base/index.ts";
+import { type Expression, type Link, nft, NftBatch } from "#lib/netlink/index.ts";
+
+export interface ForwardGuard {
+  readonly table: string;
+  /** The prefix of the names of the pods' devices, and of the tunnels to other nodes. */
+  readonly devicePrefix: string;
+  readonly clusterCidr: Cidr;
+  readonly serviceCidr: Cidr | undefined;
+  /** These networks may route to pods and Services. */
+  readonly routedNetworks: readonly Cidr[];
+  /** The indexes of the bridges that lead to other machines. */
+  readonly lanBridges: readonly number[];
+  /** If false, another firewall limits forwarding, and only the Service CIDR is guarded. */
+  readonly guardsForwarding: boolean;
+}
+
+/** Docker, Podman, libvirt and VPNs create devices of these kinds. A rule for the kind also covers a device that appears later. */
+const insideKinds = ["bridge", "tun", "wireguard", "xfrm", "vti", "gre", "ipip"];
+/** A bridge with a port of such a kind is a part of a physical network. A network card has no kind. */
+const lanPortKinds: ReadonlySet<string> = new Set(["", "bond", "team", "vlan", "dsa"]);
+/** libvirt's own rules decide who may reach its routed networks. */
+const libvirtPrefix = "virbr";
+const loopbackIndex = 1;
+/** After connection tracking, and before the Service proxy refuses or translates a packet. */
+const preroutingPriority = -150;
+
+const accept = nft.verdict({ type: "accept" });
+const drop = nft.verdict({ type: "drop" });
+const jump = (chain: string) => nft.verdict({ type: "jump", chain });
+
+/** Creates the table, or replaces its rules in one transaction. The addresses of `nodesBatch` stay. */
+export function forwardGuardBatch(guard: ForwardGuard): NftBatch {
+  const { table, devicePrefix, clusterCidr, serviceCidr, routedNetworks, lanBridges, guardsForwarding } = guard;
+  const batch = new NftBatch(clusterCidr.family).addTable(table).addChain(table, "nodes");
+  const setChain = (name: string, rules: readonly Expression[][], base?: Parameters<NftBatch["addChain"]>[2]) => {
+    batch.addChain(table, name, base).flushChain(table, name);
+    for (const rule of rules) batch.addRule(table, name, rule);
+  };
+  const isEstablished = nft.connectionIs("state", nft.ctState.established | nft.ctState.related, 8);
+  const fromPod = nft.inNetwork("source", "==", clusterCidr);
+  const toPod = nft.inNetwork("destination", "==", clusterCidr);
+
+  setChain("insiders", [
+    [...hasIndex("iif", loopbackIndex), accept],
+    [...hasPrefix("iifname", devicePrefix), accept],
+    ...lanBridges.map((index) => [...hasIndex("iif", index), nft.verdict({ type: "return" })]),
+    ...insideKinds.map((kind) => [nft.loadMeta("iifkind", 8), nft.nameMatches(8, kind, { exact: true }), accept]),
+  ]);
+  setChain("routed", [
+    ...routedNetworks.map((network) => [...nft.inNetwork("source", "==", network), accept]),
+    [jump("nodes")],
+  ]);
+
+  const toService = serviceCidr && nft.inNetwork("destination", "==", serviceCidr);
+  const serviceRules = toService
+    ? [
+        [...toService, ...isEstablished, accept],
+        [...toService, jump("insiders")],
+        [...toService, jump("routed")],
+        [...toService, drop],
+      ]
+    : [];
+  setChain("prerouting", serviceRules, { type: "filter", hook: "prerouting", priority: preroutingPriority });
+
+  const forwardRules = [
+    [...isEstablished, accept],
+    // A published port: of kubun, or of other software.
+    [...nft.connectionIs("status", nft.ctStatus.dnat, 8), accept],
+    [...fromPod, ...toPod, accept],
+    // A relay also passes the packets of pods into the tunnel to a node behind NAT.
+    [...fromPod, ...hasPrefix("oifname", devicePrefix), accept],
+    [jump("insiders")],
+    [...toPod, jump("routed")],
+    [...hasPrefix("oifname", libvirtPrefix), accept],
+    // With br_netfilter, the frames that a bridge only switches pass this hook, too.
+    ...lanBridges.map((index) => [
+      ...hasIndex("iif", index),
+      ...hasIndex("oif", index),
+      ...nft.inNetwork("destination", "!=", clusterCidr),
+      accept,
+    ]),
+    [nft.counter(), drop],
+  ];
+  setChain("forward", guardsForwarding ? forwardRules : [], { type: "filter", hook: "forward", priority: 0 });
+  return batch;
+}
+
+/** Replaces the addresses of the other nodes. Only the first packet of a connection from outside passes these rules. */
+export function nodesBatch({ table, clusterCidr: { family } }: ForwardGuard, addresses: readonly string[]): NftBatch {
+  const batch = new NftBatch(family).flushChain(table, "nodes");
+  for (const address of addresses.filter((each) => familyOf(each) === family)) {
+    batch.addRule(table, "nodes", [...nft.inNetwork("source", "==", cidrOf(hostCidr(address))), accept]);
+  }
+  return batch;
+}
+
+/** Returns the indexes of the bridges that are uplinks, or that have a port in a physical network. */
+export function lanBridgesOf(links: readonly Link[], uplinks: readonly Link[]): readonly number[] {
+  const withLanPort = links.filter(({ kind }) => lanPortKinds.has(kind)).map(({ masterIndex }) => masterIndex);
+  const outward = new Set([...withLanPort, ...uplinks.map(({ index }) => index)]);
+  return links.filter(({ kind, index }) => kind === "bridge" && outward.has(index)).map(({ index }) => index);
+}
+
+const hasIndex = (key: "iif" | "oif", index: number): Expression[] => [
+  nft.loadMeta(key, 8),
+  nft.compare(8, "==", nft.hostU32(index)),
+];
+
+const hasPrefix = (key: "iifname" | "oifname", prefix: string): Expression[] => [
+  nft.loadMeta(key, 8),
+  nft.nameMatches(8, prefix, { exact: false }),
+];

@@ -1,0 +1,77 @@
+/** Turns forwarding on for one IP family, and keeps its guard in the kernel. */
+import { hookNumbers, NftBatch, type NftSocket } from "#lib/netlink/index.ts";
+import { type ForwardGuard, forwardGuardBatch, nodesBatch } from "./forward-guard.ts";
+import { enableForwarding, ownsForwarding, restoreForwarding } from "./router-settings.ts";
+
+export interface RouterOptions extends Omit<ForwardGuard, "table" | "lanBridges" | "guardsForwarding"> {
+  /** Holds the former values of kernel settings. */
+  readonly directory: string;
+  readonly socket: () => NftSocket;
+}
+
+export class Router {
+  readonly #options: RouterOptions;
+  readonly #table: string;
+  /** The guard that this process has put into the kernel. */
+  #guard: ForwardGuard | undefined;
+  /** Until the nodes are known, those of an earlier run stay in force. */
+  #nodes: readonly string[] | undefined;
+
+  constructor(options: RouterOptions) {
+    this.#options = options;
+    this.#table = `kubun-forward-${options.devicePrefix}`;
+  }
+
+  /** Sets the guard first, so forwarding is never on without it. The call is idempotent, and repairs both. */
+  ensure(lanBridges: readonly number[]): void {
+    const { directory, clusterCidr } = this.#options;
+    const guardsForwarding = ownsForwarding(clusterCidr.family, directory);
+    if (guardsForwarding || this.#isClosedByOthers()) {
+      this.#setGuard({ ...this.#options, table: this.#table, lanBridges, guardsForwarding });
+    } else {
+      this.#removeGuard();
+    }
+    if (guardsForwarding) enableForwarding(clusterCidr.family, directory);
+  }
+
+  /** Lets the other nodes reach pods and Services from these addresses. */
+  setNodes(addresses: readonly string[]): void {
+    if (addresses.join() === this.#nodes?.join()) return;
+    if (this.#guard && this.#hasTable()) this.#options.socket().commit(nodesBatch(this.#guard, addresses));
+    this.#nodes = addresses;
+  }
+
+  /** Turns forwarding off before it removes the guard. Works without `ensure`. */
+  destroy(): void {
+    restoreForwarding(this.#options.clusterCidr.family, this.#options.directory);
+    this.#removeGuard();
+  }
+
+  /**
+   * Docker turns forwarding on with the policy DROP. Such a host is no router, but kubun admits translated connections through
+   * its firewall, which include those to cluster IPs.
+   */
+  #isClosedByOthers(): boolean {
+    const chains = this.#options.socket().chains();
+    return chains.some(({ hook, policy }) => hook === hookNumbers.forward && policy === "drop");
+  }
+
+  #setGuard(guard: ForwardGuard): void {
+    const variablePart = (each: ForwardGuard) => `${each.guardsForwarding} ${each.lanBridges.join()}`;
+    if (this.#guard && variablePart(this.#guard) === variablePart(guard) && this.#hasTable()) return;
+    const socket = this.#options.socket();
+    socket.commit(forwardGuardBatch(guard));
+    if (this.#nodes) socket.commit(nodesBatch(guard, this.#nodes));
+    this.#guard = guard;
+  }
+
+  #removeGuard(): void {
+    const { socket, clusterCidr } = this.#options;
+    if (this.#hasTable()) socket().commit(new NftBatch(clusterCidr.family).deleteTable(this.#table));
+    this.#guard = undefined;
+  }
+
+  #hasTable(): boolean {
+    return this.#options.socket().table(this.#table) !== undefined;
+  }
+}
