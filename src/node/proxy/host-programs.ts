@@ -3,7 +3,7 @@
  * asks the kernel for a socket. That is not possible for packets that the node sends itself, such as its DNS queries, so the
  * frontend gets no rules while the program listens.
  */
-import { anyAddress } from "#lib/base/index.ts";
+import { anyAddress, isLoopbackIp } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 
 export type ListenersOf = (protocol: "TCP" | "UDP") => readonly { readonly address: string; readonly port: number }[];
@@ -21,8 +21,8 @@ export class HostPrograms {
   get problems(): readonly string[] {
     const sentences = [...this.#shared.values()].flatMap(({ service, kept }) =>
       kept.map(
-        ({ port, protocol }) =>
-          `the port ${port}/${protocol} of the load balancer ${service} is not served here, because a program of the node listens on it. Stop that program, or give the Service another port`,
+        ({ address, port, protocol }) =>
+          `the port ${port}/${protocol} of the ${address === "" ? "Service" : "load balancer"} ${service} is not served here, because a program of the node listens on it. Stop that program, or give the Service another port`,
       ),
     );
     return [...new Set(sentences)];
@@ -53,6 +53,8 @@ export class HostPrograms {
     if (protocol === "SCTP") return false;
     if (!this.#listeners.has(protocol)) this.#listeners.set(protocol, this.#listenersOf(protocol));
     const covering = [address, anyAddress.IPv6, ...(address.includes(":") ? [] : [anyAddress.IPv4])];
-    return this.#listeners.get(protocol)!.some((each) => each.port === port && covering.includes(each.address));
+    // A node port that yields has all addresses but those of loopback.
+    const collides = (other: string) => (address === "" ? !isLoopbackIp(other) : covering.includes(other));
+    return this.#listeners.get(protocol)!.some((each) => each.port === port && collides(each.address));
   }
 }

@@ -104,7 +104,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
       ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? defaultAffinitySeconds)
       : 0;
 
-  const loopback = metadata.annotations?.[onLoopbackAnnotation] === "false" ? { skipsLoopback: true } : {};
+  const nodePortLimits = nodePortLimitsOf(service);
 
   const sources = sourcesByPort(slices, family);
   const countMax = Math.ceil(endpointsMax / (spec.ports?.length || 1));
@@ -138,7 +138,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
       ...clusterIps.map((address): Frontend => ({ ...frontend(address, port.port), ...common, target: internal })),
       ...externalIps.filter(isFree).map(atOutside),
       ...balanced.map(({ address, ...more }) => ({ ...atOutside(address), ...sourceRanges, ...more })),
-      ...(hasNodePort ? [{ ...frontend("", port.nodePort ?? 0), ...common, ...outside, ...loopback }] : []),
+      ...(hasNodePort ? [{ ...frontend("", port.nodePort ?? 0), ...common, ...outside, ...nodePortLimits }] : []),
     ];
   });
 }
@@ -195,6 +195,16 @@ export function endpointsOfFrontend(frontend: Frontend): Backend[] {
   return [frontend.target, frontend.internalTarget].flatMap((target) =>
     target?.type === "endpoints" ? target.endpoints : [],
   );
+}
+
+/**
+ * The node ports of a tenant's Service leave loopback and the ports of programs alone. A Service without a selector may belong to a
+ * Gateway, and then the program on its node port is the HTTP proxy.
+ */
+function nodePortLimitsOf({ metadata, spec }: Service): Pick<Frontend, "skipsLoopback" | "yieldsToPrograms"> {
+  if (metadata.annotations?.[onLoopbackAnnotation] !== "false") return {};
+  const isOfGateway = spec?.selector === undefined;
+  return isOfGateway ? { skipsLoopback: true } : { skipsLoopback: true, yieldsToPrograms: true };
 }
 
 function clusterIpsOf(service: Service): string[] {

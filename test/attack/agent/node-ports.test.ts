@@ -69,6 +69,14 @@ describe.skipIf(cannotRun(obstacle))("a tenant", () => {
     await it.answers(atNode(80), "evil");
   });
 
+  test("does not take a port from a program of the node with a NodePort", async () => {
+    it.listen(it.host.address, 30600);
+    await it.apply(tenant, webService("high", "evil", "NodePort", { port: 80, nodePort: 30600 }));
+    const isReported = async () => (await it.host.agent("status")).stdout.includes("30600/TCP of the Service tenant");
+    await eventually("a verdict", async () => (await it.get(atNode(30600))) === "evil" || isReported());
+    expect(await it.get(atNode(30600))).toBe("program");
+  });
+
   test("does not take the host port of another namespace", async () => {
     await it.apply(tenant, webService("squatter", "evil", "LoadBalancer", { port: 5003 }));
     await it.answers(atNode(5003), "evil");
