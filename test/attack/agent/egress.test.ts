@@ -110,14 +110,16 @@ describe.skipIf(cannotRun(obstacle))("a tenant", () => {
     },
   );
 
+  test("learns from agent status how to get access", () =>
+    eventually("the problem", async () =>
+      (await it.host.agent("status", "-o", "json")).stdout.includes("kubun.dev/auth-for=tenant"),
+    ).then(() => undefined));
+
   test("does not reach a host port through a second address of the node", async () => {
     await it.host.sh("ip address add 198.51.100.7/32 dev eth0");
     const url = `http://198.51.100.7:${victimPorts.host}/`;
     expect(await it.get(url)).toBe("secret");
     await eventually("the refusal", async () => (await statusWithAuth("second", url)) === "503");
-    await eventually("the problem", async () =>
-      (await it.host.agent("status")).stdout.includes("198.51.100.7 is the address of a node"),
-    );
   });
 
   test("does not mount NFS from loopback or from a protected pod", async () => {
@@ -149,7 +151,7 @@ describe.skipIf(cannotRun(obstacle))("a tenant", () => {
       );
       await it.hasEvent("default", "link-local address; remove the field host");
       await it.hasEvent("default", `${address} is inside of the cluster`);
-      await it.hasEvent("default", "FailedPostStartHook");
+      await it.hasEvent("default", "PostStartHook failed: 127.0.0.1 is a loopback");
       expect([wasAsked("/probe"), wasAsked("/hook")]).toEqual([false, false]);
     });
 

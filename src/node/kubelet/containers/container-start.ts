@@ -244,9 +244,15 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const hook = container.lifecycle?.postStart;
     if (!hook) return;
     const target = { pod, container, containerId, podIp: facts.podIps[0] ?? "", timeoutMs: hookTimeoutMs };
-    const { ok, output } = await runHandler({ world, runtime, host }, hook, target);
+    const { ok, output, isRefused } = await runHandler({ world, runtime, host }, hook, target);
     if (ok) return;
-    events.container(pod, container, "Warning", "FailedPostStartHook", "PostStartHook failed");
+    events.container(
+      pod,
+      container,
+      "Warning",
+      "FailedPostStartHook",
+      isRefused ? `PostStartHook failed: ${output}` : "PostStartHook failed",
+    );
     world.log.warn("postStart hook failed", { pod: pod.metadata.name, container: container.name, output });
     events.container(pod, container, "Normal", "Killing", "FailedPostStartHook");
     await runtime.stopContainer(containerId, Number(specOf(pod).terminationGracePeriodSeconds ?? 30));

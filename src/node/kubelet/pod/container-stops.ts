@@ -75,9 +75,15 @@ export class ContainerStops {
     const timeoutMs = this.#remainingMs(containerId);
     if (!preStop || timeoutMs <= 0) return;
     const target = { pod, container, containerId, podIp: await this.#options.podIp(), timeoutMs };
-    const { ok, output } = await runHandler(this.#options, preStop, target);
+    const { ok, output, isRefused } = await runHandler(this.#options, preStop, target);
     if (ok) return;
-    events.container(pod, container, "Warning", "FailedPreStopHook", "PreStopHook failed");
+    events.container(
+      pod,
+      container,
+      "Warning",
+      "FailedPreStopHook",
+      isRefused ? `PreStopHook failed: ${output}` : "PreStopHook failed",
+    );
     world.log.warn("preStop hook failed", { container: container.name, output });
   }
 

@@ -42,6 +42,8 @@ export interface HandlerOutcome {
   readonly output: string;
   /** `isDoubtful` marks a success that the user should know about. */
   readonly isDoubtful?: true;
+  /** The egress guard has refused the connection. `output` then has no data of the pod, so an Event may show it. */
+  readonly isRefused?: true;
 }
 
 const outputBytesMax = 10 * 1024;
@@ -61,7 +63,7 @@ export async function runHandler(
     if (handler.sleep) await runSleep(dependencies, Number(handler.sleep.seconds), target.timeoutMs);
     return { ok: true, output: "" };
   } catch (error) {
-    return { ok: false, output: errorMessage(error) };
+    return { ok: false, output: errorMessage(error), ...(error instanceof EgressRefusal && { isRefused: true }) };
   }
 }
 
@@ -153,7 +155,7 @@ async function addressOf(
     return await egress.resolve({ host: name, port, namespace: pod.metadata.namespace! });
   } catch (error) {
     if (!(error instanceof EgressRefusal)) throw error;
-    throw new Error(`${error.message}; remove the field host to reach the pod itself, or set hostNetwork`);
+    throw new EgressRefusal(`${error.message}; remove the field host to reach the pod itself, or set hostNetwork`);
   }
 }
 
