@@ -229,6 +229,23 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
   });
 
   if (family === "IPv4")
+    test("a tenant's node port leaves loopback to the programs of the node, with and without endpoints", async () => {
+      const machine = outside();
+      const server = await pod("server");
+      const listener = serve(server);
+      const web = service("web", vip, [{ port: 80, nodePort: 30080 }], { type: "NodePort" });
+      services.put({ ...web, metadata: { ...web.metadata, annotations: { "kubun.dev/on-loopback": "false" } } });
+      proxy.start();
+      await applied();
+      using program = node.listen("127.0.0.1", 30080);
+      expect(talk(node, "127.0.0.1", 30080, program)).toBe("127.0.0.1");
+      endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
+      await applied();
+      expect(talk(machine, nodeAddress, 30080, listener)).toBe(outsideAddress);
+      expect(talk(node, "127.0.0.1", 30080, program)).toBe("127.0.0.1");
+    });
+
+  if (family === "IPv4")
     test("neighbours do not reach the node's loopback", async () => {
       const machine = outside();
       // UDP: nothing needs to find its way back to show that something came in.
