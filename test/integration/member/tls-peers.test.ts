@@ -271,7 +271,8 @@ describe("a connection is refused", () => {
 
   test("when unauthenticated clients fill the port, but a member still gets in", async () => {
     const clock = new ManualClock();
-    const [a, b] = [await End.open(1), await End.open(2, { clock })];
+    const a = await End.open(1);
+    const b = await End.open(2, { clock });
     const silent: Socket[] = [];
     for (let count = 0; count < 300; count++)
       silent.push(await Bun.connect({ hostname: "127.0.0.1", port: b.transport.port, socket: { data() {} } }));
