@@ -187,7 +187,8 @@ describe("ambiguous requests are one request or none", () => {
 describe("large and many requests", () => {
   test("a header of 100 MB is refused early", async () => {
     const socket = await open();
-    const gone = once(socket, "close");
+    // The server stops reading, and then resets the connection.
+    const gone = new Promise((resolve) => socket.on("error", () => undefined).once("close", resolve));
     const line = Buffer.alloc(1024 * 1024, "x");
     socket.write("GET /version HTTP/1.1\r\nHost: x\r\nX-Long: ");
     let written = 0;

@@ -331,9 +331,9 @@ describe("connections", () => {
     await ended;
   });
 
-  test("strangers whose long heads never end lose their connections at 8 MiB", async () => {
+  test("an unauthenticated client whose long heads never end loses its connections at 12 MiB", async () => {
     let closed = 0;
-    const sockets = Array.from({ length: 80 }, () => {
+    const sockets = Array.from({ length: 100 }, () => {
       const socket = connectTls({ host: "127.0.0.1", port: server.port, ca: authority.certificate });
       socket.on("error", () => undefined).on("close", () => closed++);
       socket.resume().write(`GET /healthz HTTP/1.1\r\nX-Long: ${"x".repeat(200_000)}`);
