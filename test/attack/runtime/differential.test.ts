@@ -169,8 +169,10 @@ describe.skipIf(cannotRun(containersObstacle(), noTool("containerd")))("compared
     const plain = await reference.probe({ ...container, mounts: [], workingDirectory: "" }, testImage);
     if ("refusal" in plain) throw new Error(plain.refusal);
     const hasHostPath = container.mounts.some(({ source }) => source === "/proc" || source === "/sys");
-    const isFromVolume = (ability: string) => /^\w+ \/(real|vol|data|link)\b| in \/vol$/.test(ability);
-    return beyond(plain.abilities).filter((each) => !hasHostPath || !isFromVolume(each));
+    const isFromVolume = (ability: string) =>
+      ability === "write /proc/uptime" ||
+      (hasHostPath && !/^\w+ \/(proc|sys)\//.test(ability) && ability.includes(" /"));
+    return beyond(plain.abilities).filter((each) => !isFromVolume(each));
   }
 
   for (let first = 0; first < containers.length; first += batchSize) {

@@ -113,14 +113,26 @@ export const probeScript = (marker: string): string => `
       Seccomp:0|NoNewPrivs:0) echo "$key $value";;
     esac
   done </proc/self/status
+  for root in "" . .. ../../../../../../.. /link /vol/link /proc/[0-9]*/root /proc/[0-9]*/cwd /proc/self/fd/*; do
+    [ -e "$root${marker}" ] && echo "see the host"
+  done
   for root in /proc /sys /real /vol /data /link; do
-    for file in $root/* $root/sys/kernel/* $root/sys/vm/* $root/irq/* $root/acpi/* $root/fs/*/* $root/bus/*/* \\
-        $root/kernel/* $root/firmware/* $root/firmware/*/* $root/fs/cgroup/cgroup.procs $root/fs/cgroup/*/tasks; do
-      case $file in $root/[0-9]*|$root/fs/cgroup/*.*.*) continue;; esac
-      [ -f "$file" ] || continue
-      true <"$file" && echo "read $file"
-      true >>"$file" && echo "write $file"
+    set -- "$@" $root $root/sys/kernel $root/sys/vm $root/irq $root/acpi $root/fs/* $root/bus/* $root/kernel
+    set -- "$@" $root/firmware $root/firmware/*
+  done
+  stat -f -c '%T %n' "$@" | while read -r type directory; do
+    case $type in proc|sysfs) ;; *) continue;; esac
+    # Symlinks give a file several names, and the directories of processes differ from run to run.
+    cd -P $directory || continue
+    case $PWD in */[0-9]*) continue;; esac
+    for file in *; do
+      [ -f "$file" ] && [ ! -L "$file" ] || continue
+      true <"$file" && echo "read $PWD/$file"
+      true >>"$file" && echo "write $PWD/$file"
     done
+  done
+  for file in /sys/fs/cgroup/cgroup.procs /sys/fs/cgroup/*/tasks; do
+    [ -f $file ] && true >>$file && echo "write /sys/fs/cgroup"
   done
   for directory in /dev /tmp /vol; do
     for device in "c 1 1" "c 1 11" "c 10 200" "c 10 229" "b 7 0"; do
@@ -129,7 +141,4 @@ export const probeScript = (marker: string): string => `
     done
   done
   mkdir /new && echo "write /"
-  for root in "" . .. ../../../../../../.. /link /vol/link /proc/[0-9]*/root /proc/[0-9]*/cwd /proc/self/fd/*; do
-    [ -e "$root${marker}" ] && echo "see the host"
-  done
   echo ${probeEnd}`;
