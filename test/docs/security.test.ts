@@ -1,0 +1,25 @@
+/** Each promise of the threat model names a test that exists. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const page = readFileSync("docs/security.md", "utf8");
+const promises = [...page.matchAll(/^\| promise \| test \|\n.*\n((?:\|.*\n)+)/gm)].flatMap(([, rows]) =>
+  rows!.trim().split("\n"),
+);
+
+test("each promise links to a test, by words of its title", () => {
+  expect(promises.length).toBeGreaterThan(20);
+  const unproven = promises.filter((row) => {
+    const links = [
+      ...row
+        .split(" | ")
+        .at(-1)!
+        .matchAll(/\[([^\]]+)\]\(([^)]+)\)/g),
+    ];
+    return (
+      links.length === 0 || links.some(([, title, path]) => !readFileSync(join("docs", path!), "utf8").includes(title!))
+    );
+  });
+  expect(unproven).toEqual([]);
+});
