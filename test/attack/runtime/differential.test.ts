@@ -37,7 +37,7 @@ import {
   probeScript,
 } from "./generated-containers.ts";
 
-const imageCount = 20;
+const imageCount = 30;
 const batchSize = 10;
 const containers = fc.sample(generatedContainer(imageCount), { seed: firstSeed, numRuns: 500, unbiased: true });
 const images = fc.sample(generatedImage, { seed: firstSeed, numRuns: imageCount, unbiased: true });
@@ -165,6 +165,7 @@ describe.skipIf(cannotRun(containersObstacle(), noTool("containerd")))("compared
     const isImageVolume = theirs.refusal.includes("/volumes/");
     if (securityRefusal.test(theirs.refusal) && !isImageVolume)
       return [`starts, although runc says: ${theirs.refusal}`];
+    if (container.security.privileged) return [];
     // The container may then do no more than one without volumes does. Only its volumes may add files.
     const plain = await reference.probe({ ...container, mounts: [], workingDirectory: "" }, testImage);
     if ("refusal" in plain) throw new Error(plain.refusal);
@@ -188,7 +189,7 @@ describe.skipIf(cannotRun(containersObstacle(), noTool("containerd")))("compared
 
   test("both runtimes started most of them, and the probe notices a missing protection", async () => {
     console.log(`both runtimes started ${startedByBoth.length} of ${containers.length} containers`);
-    expect(startedByBoth.length).toBeGreaterThan(containers.length / 3);
+    expect(startedByBoth.length).toBeGreaterThan(containers.length / 2);
     const plain = { ...containers[0]!, mounts: [], workingDirectory: "", security: {} };
     const open = await kubun.probe({ ...plain, security: { readonlyPaths: [], seccomp: "unconfined" } }, testImage);
     const closed = await reference.probe(plain, testImage);

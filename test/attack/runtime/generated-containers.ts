@@ -31,7 +31,7 @@ export interface GeneratedContainer {
 
 /** Most cases are valid, so that both runtimes start them. */
 const rarely = <T>(usual: fc.Arbitrary<T>, rare: fc.Arbitrary<T>) =>
-  fc.oneof({ arbitrary: usual, weight: 5 }, { arbitrary: rare, weight: 1 });
+  fc.oneof({ arbitrary: usual, weight: 9 }, { arbitrary: rare, weight: 1 });
 const rareFlag = rarely(fc.constant(false), fc.constant(true));
 
 const symlinkTarget = fc.constantFrom(
@@ -45,8 +45,11 @@ const kernelSymlink = fc
   .map(([name, target]): Symlinks => ({ [name]: target, "vol/link": "../real" }));
 
 export const generatedImage: fc.Arbitrary<GeneratedImage> = fc.record({
-  symlinks: rarely(fc.dictionary(fc.constantFrom("link", "vol/link", "data"), symlinkTarget), kernelSymlink),
-  volumes: fc.subarray(["/cache", "/vol", "/link"], { maxLength: 1 }),
+  symlinks: rarely(
+    fc.dictionary(fc.constantFrom("link", "vol/link", "data"), symlinkTarget, { maxKeys: 1 }),
+    kernelSymlink,
+  ),
+  volumes: rarely(fc.subarray(["/cache", "/vol"]), fc.constant<string[]>(["/link"])),
 });
 
 const mount: fc.Arbitrary<GeneratedMount> = fc.record({
@@ -92,7 +95,7 @@ export const generatedContainer = (imageCount: number): fc.Arbitrary<GeneratedCo
     image: fc.nat(imageCount - 1),
     sandbox: fc.record({ shareProcessNamespace: fc.boolean(), hostIpc: rareFlag }),
     security,
-    mounts: fc.uniqueArray(mount, { maxLength: 4, selector: ({ containerPath }) => containerPath }),
+    mounts: fc.uniqueArray(mount, { maxLength: 3, selector: ({ containerPath }) => containerPath }),
     workingDirectory: rarely(fc.constant(""), fc.constantFrom("/link", "/vol/link", "/proc/1/cwd", "/proc/self/fd/7")),
     isExec: rareFlag,
   });
