@@ -8,7 +8,7 @@ import { type Clock, Connections, type Logger, networkOfClient } from "#lib/base
 import { openFilesMax } from "#lib/base/io.ts";
 import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
-import type { OnRequest, TlsMaterial } from "../message.ts";
+import type { OnRequest, RequestHead, TlsMaterial } from "../message.ts";
 import { turns, unauthenticatedClient } from "./fair-turns.ts";
 import { countGarbage } from "./garbage.ts";
 import { listenHttp } from "./listen.ts";
@@ -68,8 +68,6 @@ const timeouts = { requestHeadMs: 30_000, idleMs: 15 * 60_000, sendMs: 30 * 60_0
 const unauthenticated = new ClientLimits({ connectionsMax: Infinity, heldBytesMax: 24 * 1024 * 1024 });
 /** The handler of a request runs after its bytes were read, so its CPU time is an estimate. */
 const unauthenticatedRequestMs = 0.25;
-/** A small body leaves about this much garbage once it is parsed. */
-const parsedBodyBytes = 64 * 1024;
 
 /** Throws if the port is taken. */
 export function serveRequests(options: RequestServerOptions): RequestServer {
@@ -87,7 +85,7 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
       limits.connections.requested(connection);
       if (limits.isUnauthenticated(connection)) {
         turns.chargeMs(turnsKey, unauthenticatedRequestMs);
-        if (head.hasBody) countGarbage(parsedBodyBytes);
+        if (head.hasBody) countGarbage(parsedBytesOf(head));
       }
       return new Exchange(head, stream, exchangeOptions);
     };
@@ -107,6 +105,12 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
     reload: (tls) => void (context = loadTlsContext(tls)),
     close: () => http.close(0),
   };
+}
+
+/** Estimates the garbage of parsing the body of an unauthenticated request, of which handlers read 8 KiB at most. */
+function parsedBytesOf({ headers }: RequestHead): number {
+  const declared = Number(headers.find(([name]) => name === "content-length")?.[1] ?? Infinity);
+  return 8 * Math.min(declared, 8 * 1024);
 }
 
 function certificateOf({ certificate }: HttpClient): RequestClient["certificate"] {
