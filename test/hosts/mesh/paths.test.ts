@@ -106,6 +106,41 @@ describe.skipIf(cannotRun(noRoot))("the pod network", () => {
   );
 
   test(
+    "survives a node that answers probes from a link-local address",
+    async () => {
+      using segment = new Segment(3, { families: ["IPv4", "IPv6"] });
+      await using lab = new MeshLab();
+      const [first, , third] = segment.machines;
+      await lose(third!, "meta protocol ip");
+      await sh(
+        third!,
+        `ip address add fe80::3/64 dev eth0 nodad; ip route add ${first!.addresses[1]} dev eth0 src fe80::3`,
+      );
+      await sh(
+        first!,
+        "nft 'add table inet seen; add chain inet seen in { type filter hook input priority 0; }; add rule inet seen in ip6 saddr fe80::3 udp dport 8472 counter'",
+      );
+      const [victim, honest] = segment.machines.map((machine) => lab.add(machine, { mode: "vxlan" }));
+      await eventually("a hostile probe", async () =>
+        /packets [1-9]/.test(await sh(first!, "nft list table inet seen")),
+      );
+
+      await eventually("the verdict", async () => victim!.member.record?.tunnels["m3"] === 0, 30_000);
+      await victim!.reaches(honest!);
+
+      // An earlier version may have stored such an endpoint.
+      await victim!.kill();
+      const state = Bun.file(`${victim!.directory}/paths.json`);
+      const endpoints = { m3: { address: "fe80::3%eth0", port: 8_472 } };
+      await state.write(JSON.stringify({ ...(await state.json()), endpoints }));
+      victim!.start();
+      await victim!.hasPaths({ m2: "vxlan 1450" });
+      await victim!.reaches(honest!);
+    },
+    testMs,
+  );
+
+  test(
     "takes another relay when one dies, and knows when no UDP leaves a site",
     async () => {
       using internet = new Internet();

@@ -1,5 +1,5 @@
 /** The sockets of the prober: one for the tunnels, and one for the plain routes of each IP family. */
-import { anyAddress, cidrOf, familyOf, formatIp, withoutMapping } from "#lib/base/index.ts";
+import { anyAddress, cidrOf, familyOf, formatIp, isIp, withoutMapping } from "#lib/base/index.ts";
 import { prepareForProbes, sendDatagram } from "#lib/linux/io.ts";
 import { kernelHas } from "#lib/netlink/index.ts";
 import { localPorts, routeProbePort } from "../overlay-port.ts";
@@ -41,7 +41,10 @@ export class ProbeSockets {
       hostname: podCidr ? formatIp(cidrOf(podCidr)) : anyAddress[kernelHas("IPv6") ? "IPv6" : "IPv4"],
       port: podCidr ? routeProbePort : localPorts.probe,
       socket: {
-        data: (_, bytes, port, address) => this.#receive(carrier, bytes, { address: withoutMapping(address), port }),
+        data: (_, bytes, port, address) => {
+          // A link-local source has a zone, as in `fe80::1%eth0`, which no route or tunnel can use as an endpoint.
+          if (isIp(address)) this.#receive(carrier, bytes, { address: withoutMapping(address), port });
+        },
         error() {}, // A probe that fails counts as lost.
       },
     })) as Socket;

@@ -1,6 +1,6 @@
 /** What a node keeps on its disk about the paths: its private keys, and the endpoints at which it has found other nodes. */
 import { existsSync, readFileSync } from "node:fs";
-import { equalJson, errorMessage, type World } from "#lib/base/index.ts";
+import { equalJson, errorMessage, isIp, type World } from "#lib/base/index.ts";
 import { writePrivate } from "#lib/base/io.ts";
 import { type KeyPair, keyPairOf } from "./keys.ts";
 import type { Endpoint } from "./member.ts";
@@ -89,7 +89,9 @@ export class StateFile {
       ) as State;
       for (const seed of [probeSeed, wireguardSeeds[0]!, ...wireguardSeeds]) this.#pairOf(seed);
       if (nodeName !== this.#nodeName) return undefined;
-      return { nodeName, probeSeed, wireguardSeeds, createdMs, endpoints: { ...endpoints } };
+      // Earlier versions stored link-local endpoints, which cannot be probed.
+      const usable = Object.entries({ ...endpoints }).filter(([, { address }]) => isIp(address));
+      return { nodeName, probeSeed, wireguardSeeds, createdMs, endpoints: Object.fromEntries(usable) };
     } catch {
       // The message of a parser could quote a key.
       this.#world.log.warn("the keys of the pod network cannot be read; making new ones", { path: this.#path });
