@@ -14,14 +14,21 @@ const ingress = (name: string, host: string): Ingress => ({
   spec: { ingressClassName: "kubun", rules: [{ host }] },
 });
 
-async function start(order: HostCertificateIssuer["order"]) {
+/** `beforeSigning` can hold up the cluster's CA. */
+async function start(order: HostCertificateIssuer["order"], beforeSigning?: (host: string) => Promise<unknown>) {
   const world = createSystemWorld({ level: "error" });
   /** `<type> <address>` of each question to a node. */
   const asked: string[] = [];
   const isAnswered: HostCertificateIssuer["isAnswered"] = async ({ address }, { type }) =>
     !!asked.push(`${type} ${address}`);
+  const issuer = hostCertificateIssuer(world, { name: "n1", address: "", httpPort: 0, httpsPort: 0 }, []);
+  const sign: HostCertificateIssuer["sign"] = async (authority, hosts) => {
+    await beforeSigning?.(hosts[0]!);
+    return issuer.sign(authority, hosts);
+  };
   const hostCertificates = {
-    ...hostCertificateIssuer(world, { name: "n1", address: "", httpPort: 0, httpsPort: 0 }, []),
+    ...issuer,
+    sign,
     order,
     isAnswered,
   };
@@ -77,4 +84,48 @@ test("a certificate that cannot be stored holds up no other", async () => {
   await cluster.client.create(resources.ingresses, ingress("b", "b.test"));
   await cluster.signed("b.test", "cluster");
   expect((await cluster.event("CertificateFailed")).involvedObject.name).toBe("a");
+}, 30_000);
+
+test("a tenant that changes its Ingress while the CA is busy gets no wildcard for the host of another namespace", async () => {
+  const busy = Promise.withResolvers<void>();
+  const resume = Promise.withResolvers<void>();
+  const replanned = Promise.withResolvers<void>();
+  const signedHosts: string[] = [];
+  await using cluster = await start(
+    async (_acme, _account, [host]) => {
+      if (host === "marker.test") replanned.resolve();
+      return { cert: "certificate", key: "key", notAfterMs: Date.now() + 90 * 86_400_000 };
+    },
+    async (host) => {
+      signedHosts.push(host);
+      if (host !== "slow.test") return;
+      busy.resolve();
+      await resume.promise;
+    },
+  );
+  const { client } = cluster;
+  const patch = { metadata: { annotations: { "kubun.dev/acme-email": "a@b.test" } } };
+  await client.patch(resources.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
+  await client.create(resources.ingresses, ingress("shop", "shop.example.test"));
+  await cluster.signed("shop.example.test", "acme");
+
+  const namespace = "tenant";
+  await client.create(resources.namespaces, { metadata: { name: namespace } });
+  const rules = [{ host: "slow.test" }, { host: "*.example.test" }];
+  await client.create(resources.ingresses, {
+    metadata: { namespace, name: "thief" },
+    spec: { ingressClassName: "kubun", rules },
+  });
+  await busy.promise;
+  // With a Secret that looks like one of the CA, the marker is ordered at once. That order shows that ACME has planned again.
+  const marked = { namespace, name: "marker.test-kubun-tls", annotations: { "kubun.dev/issuer": "cluster" } };
+  await client.create(resources.secrets, { metadata: marked });
+  const change = { spec: { rules: [{ host: "marker.test" }] } };
+  await client.patch(resources.ingresses, { namespace, name: "thief" }, change, { type: "merge" });
+  await replanned.promise;
+  resume.resolve();
+
+  await client.create(resources.ingresses, ingress("last", "last.test"));
+  await cluster.signed("last.test", "acme");
+  expect(signedHosts).toEqual(["shop.example.test", "slow.test", "last.test"]);
 }, 30_000);

@@ -24,6 +24,7 @@ import {
   type IssuedCertificate,
   type Issuer,
   isWildcard,
+  type Need,
   neededCertificates,
 } from "./host-certificates.ts";
 
@@ -68,8 +69,6 @@ class Certificates {
   readonly #written;
   /** `#used` holds the keys of the Secrets that routes use. */
   #used: ReadonlySet<string> = new Set();
-  /** `#obstacles` says why the certificate of a Secret may not be issued. */
-  #obstacles: ReadonlyMap<string, string | undefined> = new Map();
   /** The key is that of the Secret. */
   readonly #failures = { cluster: new Map<string, Failure>(), acme: new Map<string, Failure>() };
   /** `#checked` holds the versions of users' Secrets whose certificates were looked at. */
@@ -100,13 +99,13 @@ class Certificates {
     const acme = acmeSettings(classes.get(ownClassName)?.metadata ?? {});
     if (issuer === "acme" && acme === undefined) return undefined;
     const { certificates, needed } = this.#plan(issuer, acme);
-    const due = needed.filter((each) => this.#waitMs(issuer, each) <= 0);
+    const due = needed.filter(({ certificate }) => this.#waitMs(issuer, certificate) <= 0);
     if (issuer === "cluster") {
       for (const each of due) await this.#sign(by, each);
       for (const each of certificates) await this.#check(by, each);
     } else if (due.length > 0) await this.#order(by, acme!, due[0]!);
     const isWaiting = certificates.some((each) => !each.isImplicit && !this.#secrets.get(secretKey(each)));
-    const waitsMs = needed.map((each) => Math.max(catchUpMs, this.#waitMs(issuer, each)));
+    const waitsMs = needed.map(({ certificate }) => Math.max(catchUpMs, this.#waitMs(issuer, certificate)));
     return { requeueAfterMs: Math.min(isWaiting ? soonMs : periodMs, ...waitsMs) };
   }
 
@@ -133,8 +132,7 @@ class Certificates {
     });
     // Until the ACME server signs one, the cluster does.
     const own = needs.filter((need) => issuer === (secret(secretKey(need.certificate)) ? need.issuer : "cluster"));
-    this.#obstacles = new Map(needs.map(({ certificate, obstacle }) => [secretKey(certificate), obstacle]));
-    return { certificates, needed: own.map(({ certificate }) => certificate) };
+    return { certificates, needed: own };
   }
 
   #ownerOf({ owner, isOfGateway }: RouteCertificate): KubeObject | undefined {
@@ -146,16 +144,17 @@ class Certificates {
     return (this.#failures[issuer].get(secretKey(certificate))?.retryAtMs ?? 0) - this.#context.world.clock.now();
   }
 
-  #sign(by: HostCertificateIssuer, certificate: RouteCertificate): Promise<void> {
+  #sign(by: HostCertificateIssuer, need: Need): Promise<void> {
     const sign = async (): Promise<IssuedCertificate> => {
       const authority = await keepSecret(this.#context.client, authorityName, () => by.createAuthority().then(textsOf));
-      return by.sign(pairOf(authority), certificate.hosts);
+      return by.sign(pairOf(authority), need.certificate.hosts);
     };
     const remark = `; clients trust it with tls.crt of the Secret ${authorityName} in ${ownNamespace}`;
-    return this.#issue(certificate, { issuer: "cluster", signer: "the cluster", remark, sign });
+    return this.#issue(need, { issuer: "cluster", signer: "the cluster", remark, sign });
   }
 
-  #order(by: HostCertificateIssuer, acme: AcmeSettings, certificate: RouteCertificate): Promise<void> {
+  #order(by: HostCertificateIssuer, acme: AcmeSettings, need: Need): Promise<void> {
+    const { certificate } = need;
     const failures = this.#failures.acme.get(secretKey(certificate))?.count ?? 0;
     const { hosts, ownerNamespace } = certificate;
     const hasZones = hosts.every((host) => by.obstacleOfDns(host, ownerNamespace) === undefined);
@@ -164,11 +163,11 @@ class Certificates {
     const nodes = [...this.#nodes.list()].filter(isEligible).slice(0, askedNodesMax).flatMap(askedNode);
     const sign = () => orderCertificate(this.#context, { issuer: by, acme, hosts, challenge, nodes });
     const signer = URL.parse(acme.server)?.host ?? acme.server;
-    return this.#issue(certificate, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
+    return this.#issue(need, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
   }
 
   /** A failure, such as a full quota, concerns this certificate only. */
-  async #issue(certificate: RouteCertificate, { issuer, signer, remark, sign }: Signing): Promise<void> {
+  async #issue({ certificate, obstacle }: Need, { issuer, signer, remark, sign }: Signing): Promise<void> {
     const { client, recorder, world } = this.#context;
     const owner = this.#ownerOf(certificate);
     const key = secretKey(certificate);
@@ -176,7 +175,6 @@ class Certificates {
     const failures = this.#failures[issuer];
     if (owner === undefined) return;
     try {
-      const obstacle = this.#obstacles.get(key);
       if (obstacle !== undefined) throw new Error(obstacle);
       const issued = await sign();
       const saved = await writeCertificate(client, { certificate, owner, issuer, issued, nowMs: world.clock.now() });
