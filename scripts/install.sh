@@ -74,22 +74,29 @@ program_name() {
 	esac
 }
 
+is_url() {
+	case $1 in
+	http://* | https://*) return 0 ;;
+	*) return 1 ;;
+	esac
+}
+
 # Leaves the program in $work/agent.
 fetch_program() {
-	if [ -f "$from" ]; then
+	# A URL is also a relative path, at which another user may have planted a file.
+	if ! is_url "$from" && [ -f "$from" ]; then
 		[ -z "$public_key" ] || fail "one program has no signature; --public-key needs the folder of a release"
 		fetch "$from" "$work/agent" 4000000
 		[ -z "$sha256" ] || verify "$work/agent" "$sha256" "$from"
 		return
 	fi
 	[ -n "$public_key$sha256" ] || public_key=$own_key
-	case $from in
-	http://* | https://*)
+	if is_url "$from"; then
 		[ -n "$public_key$sha256" ] || fail "this script knows no key that could verify the download;" \
 			"pass its key with --public-key, or the checksum of SHA256SUMS with --sha256"
-		;;
-	*) [ -f "$from/SHA256SUMS" ] || fail "$from is no release: it has no SHA256SUMS. Name one with --from" ;;
-	esac
+	else
+		[ -f "$from/SHA256SUMS" ] || fail "$from is no release: it has no SHA256SUMS. Name one with --from"
+	fi
 	name=$(program_name)
 	fetch "$from/SHA256SUMS" "$work/SHA256SUMS" 128
 	[ -z "$sha256" ] || verify "$work/SHA256SUMS" "$sha256" "$from/SHA256SUMS"

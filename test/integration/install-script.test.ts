@@ -63,6 +63,15 @@ describe("install.sh", () => {
     expect((await install("--from", `${good.url}x`, "--sha256", good.sha256)).stderr).toContain("cannot be read");
   });
 
+  test("does not mistake a URL for a file that another user has planted in the working directory", async () => {
+    const cwd = testFolder();
+    const url = `${good.url}/agent-linux-${architecture}`;
+    await Bun.write(join(cwd, url), "");
+    const command = ["sh", join(process.cwd(), "scripts/install.sh"), "--from", url];
+    const result = await run(command, { cwd, env: { TMPDIR: root, no_proxy: "127.0.0.1" } });
+    expect(result).toEqual({ code: 1, stdout: "", stderr: expect.stringContaining("knows no key") });
+  });
+
   test("explains a processor on which the program dies of an illegal instruction", async () => {
     const { folder } = makeRelease("old-processor", { [architecture]: "#!/bin/sh\nulimit -c 0; kill -ILL $$\n" });
     const stderr = expect.stringMatching(
