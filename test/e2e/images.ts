@@ -1,7 +1,7 @@
 /** Images for tests: a root file system with busybox, one with Bun, and the agent itself. */
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { agentPath, type Cluster, run } from "../support/cluster.ts";
 
@@ -15,6 +15,18 @@ export async function buildSelf(cluster: Cluster): Promise<void> {
 
 export const importBusybox = (cluster: Cluster): Promise<void> =>
   importImage(cluster, busyboxImage, async (archive) => writeFileSync(archive, await busyboxTar()));
+
+/** Imports busybox with additional symlinks, as `name`. The keys of `symlinks` are paths, and the values their targets. */
+export const importWithSymlinks = (cluster: Cluster, name: string, symlinks: Readonly<Record<string, string>>) =>
+  importImage(cluster, name, async (archive) => {
+    writeFileSync(archive, await busyboxTar());
+    const root = `${archive}.links`;
+    for (const [path, target] of Object.entries(symlinks)) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      symlinkSync(target, join(root, path));
+    }
+    await must(["tar", "-C", root, "-rf", archive, "."]);
+  });
 
 /** The image has `/bun`, the program that runs this test, and its libraries. */
 export const importBun = (cluster: Cluster): Promise<void> =>

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { RouteSocket } from "#lib/netlink/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
-import { bunImage, busyboxImage, importBun, importBusybox } from "../../e2e/images.ts";
+import { bunImage, busyboxImage, importBun, importBusybox, importWithSymlinks } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster, other } from "./attacked-cluster.ts";
@@ -162,6 +162,20 @@ describe.skipIf(cannotRun(obstacle))("a pod", () => {
     const { message = "" } = containerStatuses![0]!.state.terminated!;
     expect(message).not.toContain("root:");
     expect(message.length).toBeLessThanOrEqual(4096);
+  });
+
+  test("moves procfs away from its masks by symlinks in its image and a volume", async () => {
+    const image = "kubun.local/moved-proc:1";
+    await importWithSymlinks(node, image, { proc: "/v/l", "v/l": "/real", "real/kept": "." });
+    const script = "echo marker >/real/sys/kernel/domainname && exec sleep 1000";
+    const container = shell("c", script, { image, volumeMounts: [{ name: "v", mountPath: "/v" }] });
+    await apply(podOf("proc", { volumes: [{ name: "v", emptyDir: {} }], containers: [container] }));
+    const outcome = await eventually("its container runs or is refused", async () => {
+      const { phase, containerStatuses } = await podStatus("proc");
+      return phase === "Pending" ? containerStatuses?.[0]?.state.waiting?.message : phase;
+    });
+    expect(outcome).toContain("/proc in the image must be a directory");
+    await node.must(["delete", "pod", "proc"]);
   });
 
   test("mounts the node's files by a symbolic link in a volume", async () => {
