@@ -1,5 +1,13 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { appendFileSync, mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { run } from "#scripts/run.ts";
 import { testFolder } from "#test/support/test-folder.ts";
@@ -50,6 +58,13 @@ describe("a path below a root", () => {
     for (const path of ["out", "neighbour", "all", "all/etc/passwd", "../secret", "loop", "web.log/", "absent"]) {
       expect([path, await read(path)]).toEqual([path, undefined]);
     }
+  });
+
+  test("does not open a file outside, because opening a device can have effects", async () => {
+    // Not even root may open this file for reading, so an attempt would reject.
+    const writeOnly = "/proc/sys/vm/drop_caches";
+    expect(() => readFileSync(writeOnly)).toThrow("EACCES");
+    expect(await read(`all${writeOnly}`)).toBeUndefined();
   });
 
   test("does not wait for a named pipe", async () => {

@@ -2,16 +2,16 @@
 import { constants } from "node:fs";
 import { type FileHandle, open, readdir, readlink, realpath } from "node:fs/promises";
 import { join } from "node:path";
+import { O } from "#lib/linux/index.ts";
 import type { OpenedPath } from "../host.ts";
 
 const chunkBytes = 64 * 1024;
-/** A socket and a loop of links count as missing, too. */
-const missing = ["ENOENT", "ENOTDIR", "ENXIO", "ELOOP", "ENAMETOOLONG"];
+/** A loop of links counts as missing, too. */
+const missing = ["ENOENT", "ENOTDIR", "ELOOP", "ENAMETOOLONG"];
 
 export async function openBelow(root: string, relative: string): Promise<OpenedPath | undefined> {
   const file = await openPath(join(root, relative));
   if (file === undefined) return undefined;
-  let isInUse = false;
   try {
     const self = `/proc/self/fd/${file.fd}`;
     // This is the file that was opened, wherever a link that was changed meanwhile leads now.
@@ -25,17 +25,18 @@ export async function openBelow(root: string, relative: string): Promise<OpenedP
       return { type: "directory", names: names.sort() };
     }
     if (!info.isFile()) return undefined;
-    isInUse = true;
-    return { type: "file", size: info.size, content: contentOf(file, info.size) };
+    // O_NONBLOCK: a container may hold a lease on the file.
+    const readable = await open(self, constants.O_RDONLY | constants.O_NONBLOCK);
+    return { type: "file", size: info.size, content: contentOf(readable, info.size) };
   } finally {
-    if (!isInUse) await file.close();
+    await file.close();
   }
 }
 
-/** Does not wait for the other end of a named pipe. */
+/** Opens only a reference. The path may lead to any device of the node, and opening a watchdog, for example, arms it. */
 async function openPath(path: string): Promise<FileHandle | undefined> {
   try {
-    return await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    return await open(path, O.PATH);
   } catch (error) {
     if (missing.includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
     throw error;
