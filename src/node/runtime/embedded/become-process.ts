@@ -128,9 +128,12 @@ function execute(process: ProcessSpec, confine: readonly Step[]): Step[] {
   });
 }
 
+/** The shim plans steps for each directory, and the `PATH` of an image may have megabytes. */
+const searchedDirectoriesMax = 1024;
+
 function searchPath(env: readonly string[]): readonly string[] {
   const path = env.findLast((entry) => entry.startsWith("PATH="))?.slice("PATH=".length) || defaultPath;
-  return path.split(":").map((entry) => (entry === "" ? "." : entry));
+  return path.split(":", searchedDirectoriesMax).map((entry) => (entry === "" ? "." : entry));
 }
 
 /** Returns the message for a failed start; `undefined` as step means that no command was found. */

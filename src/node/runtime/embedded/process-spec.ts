@@ -1,6 +1,7 @@
 /** Turns a container's configuration and its image into what execve gets. */
 import { resolveCapabilities } from "./capabilities.ts";
 import { defaultPath, parseSignal, signals } from "#lib/linux/index.ts";
+import { checkPathLength } from "../images/layered-root.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildProfileFilter } from "./seccomp/profile-filter.ts";
@@ -38,6 +39,8 @@ export function resolveProcess(context: ProcessContext): ProcessSpec {
   const { security } = config;
   const argv = resolveArguments(config, image);
   if (argv.length === 0 || argv[0] === "") throw new RuntimeError("CreateFailed", "no command specified");
+  const workingDirectory = config.workingDirectory || image.workingDirectory || "/";
+  checkPathLength(workingDirectory);
   try {
     const user = resolveUser({
       imageUser: config.overrides?.user ?? image.user,
@@ -55,7 +58,7 @@ export function resolveProcess(context: ProcessContext): ProcessSpec {
     return {
       argv,
       env: resolveEnvironment(context, user.home),
-      workingDirectory: config.workingDirectory || image.workingDirectory || "/",
+      workingDirectory,
       user,
       capabilities,
       ...(config.overrides?.limits && { limits: config.overrides.limits }),

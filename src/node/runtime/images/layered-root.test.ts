@@ -31,6 +31,21 @@ test("links are followed within the root, through all layers, also to what does 
   expect(root.resolve("/etc/resolv.conf")).toBe("/run/systemd/resolve/stub-resolv.conf");
   expect(root.resolve("/var/run/secrets//kubernetes.io/")).toBe("/run/secrets/kubernetes.io");
   expect(root.resolve("/out/hosts")).toBe("/etc/hosts");
+  expect(root.resolve("/absent/below/../../var/run/x")).toBe("/run/x");
   expect(root.resolve("/loop/x")).toEndWith("/x");
   expect(root.resolve("/")).toBe("/");
+});
+
+test("a path that is longer than the kernel allows is rejected, also if links make it so", () => {
+  const long = "x/".repeat(1_500);
+  const root = new LayeredRoot([layer({ link: { link: long } })]);
+  expect(() => root.resolve(long + long)).toThrow("is longer than 4096 bytes");
+  expect(() => root.resolve(`link/${long}`)).toThrow("is longer than 4096 bytes");
+});
+
+test("an image cannot make the agent follow its links without end", () => {
+  const root = new LayeredRoot([layer({ "d/file": "", loop: { link: `${"d/../".repeat(800)}loop` } })]);
+  expect(() => {
+    for (let count = 0; count < 100; count++) root.resolve("/loop");
+  }).toThrow("too many lookups");
 });

@@ -3,9 +3,25 @@ import { lstatSync, readdirSync, readlinkSync, type Stats } from "node:fs";
 import { join } from "node:path";
 import { getExtendedAttribute } from "#lib/linux/io.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
+import { RuntimeError } from "../types.ts";
 
 /** The kernel follows equally many links in one path. */
 const linksMax = 40;
+/** The kernel's PATH_MAX. */
+const pathLengthMax = 4096;
+/** Lookups block the agent or the shim, and a hostile image chooses its links and up to 500 layers. */
+const lookupsMax = 200_000;
+
+/** Counts the path segments that are walked, by this module or by the kernel. */
+interface Lookups {
+  count: number;
+}
+
+/** Throws `CreateFailed` if the kernel would reject the path as too long. */
+export function checkPathLength(path: string): void {
+  if (path.length <= pathLengthMax) return;
+  throw new RuntimeError("CreateFailed", `the path ${path.slice(0, 60)}… is longer than ${pathLengthMax} bytes`);
+}
 
 export interface LayeredFile {
   /** `path` is on the host, in the topmost layer that has it. */
@@ -16,6 +32,8 @@ export interface LayeredFile {
 /** The constructor takes the directories of the layers, the topmost first. */
 export class LayeredRoot {
   readonly #layers: readonly string[];
+  /** All calls of `resolve` share one limit. */
+  readonly #lookups: Lookups = { count: 0 };
 
   constructor(layers: readonly string[]) {
     this.#layers = layers;
@@ -23,9 +41,13 @@ export class LayeredRoot {
 
   /** `path` is relative to the root. Symbolic links are not followed, also not in parent directories. */
   find(path: string): LayeredFile | undefined {
-    const parts = path.split("/").filter(Boolean);
+    return this.#find(path.split("/").filter(Boolean));
+  }
+
+  #find(parts: readonly string[], lookups?: Lookups): LayeredFile | undefined {
     for (const layer of this.#layers) {
-      const found = findInLayer(layer, parts);
+      if (lookups && lookups.count > lookupsMax) throw tooManyLookups();
+      const found = findInLayer(layer, parts, lookups);
       if (found === "hidden") return undefined;
       if (found !== "absent") return found;
     }
@@ -43,18 +65,31 @@ export class LayeredRoot {
     return new Map(files.filter((entry): entry is [string, LayeredFile] => entry[1] !== undefined));
   }
 
-  /** Follows symbolic links within the root. Parts that do not exist stay as they are. */
+  /**
+   * Follows symbolic links within the root. Parts that do not exist stay as they are.
+   *
+   * @throws RuntimeError `CreateFailed` if the path is too long, or if this root has used up its lookups
+   */
   resolve(path: string): string {
+    checkPathLength(path);
     const rest = path.split("/");
     const done: string[] = [];
+    // Nothing exists below a missing file, so deeper parts need no lookup.
+    let missingDepth = Infinity;
     for (let links = 0; rest.length > 0;) {
+      if (++this.#lookups.count > lookupsMax) throw tooManyLookups();
       const part = rest.shift()!;
       if (part === "" || part === ".") continue;
       if (part === "..") {
         done.pop();
         continue;
       }
-      const file = this.find([...done, part].join("/"));
+      if (done.length >= missingDepth) {
+        done.push(part);
+        continue;
+      }
+      const file = this.#find([...done, part], this.#lookups);
+      missingDepth = file === undefined ? done.length + 1 : Infinity;
       if (!file?.stats.isSymbolicLink() || ++links > linksMax) {
         done.push(part);
         continue;
@@ -63,9 +98,17 @@ export class LayeredRoot {
       if (target.startsWith("/")) done.length = 0;
       rest.unshift(...target.split("/"));
     }
-    return `/${done.join("/")}`;
+    const resolved = `/${done.join("/")}`;
+    checkPathLength(resolved);
+    return resolved;
   }
 }
+
+const tooManyLookups = (): RuntimeError =>
+  new RuntimeError(
+    "CreateFailed",
+    "the paths of the container need too many lookups in its image. Use fewer mounts, symlinks or layers",
+  );
 
 const inheritedMax = 200;
 
@@ -78,13 +121,15 @@ export function inheritedDirectories(
   layers: readonly { readonly path: string; readonly implied: readonly string[] }[],
 ): readonly DirectoryAttributes[] {
   const paths = [...new Set(layers.slice(0, -1).flatMap(({ implied }) => implied))];
+  const lookups: Lookups = { count: 0 };
   return paths
     .sort((a, b) => a.length - b.length)
     .slice(0, inheritedMax)
     .flatMap((path) => {
       let isCovered = false;
       for (const layer of layers) {
-        const found = findInLayer(layer.path, path.split("/").filter(Boolean));
+        if (lookups.count > lookupsMax) break;
+        const found = findInLayer(layer.path, path.split("/").filter(Boolean), lookups);
         if (found === "absent") continue;
         if (found === "hidden" || !found.stats.isDirectory()) break;
         const { uid, gid } = found.stats;
@@ -101,11 +146,12 @@ export function inheritedDirectories(
 /**
  * `hidden` means that the layer hides the file in the layers below, by a whiteout, an opaque directory or another file.
  */
-function findInLayer(layer: string, parts: readonly string[]): LayeredFile | "absent" | "hidden" {
+function findInLayer(layer: string, parts: readonly string[], lookups?: Lookups): LayeredFile | "absent" | "hidden" {
   let path = layer;
   let isOpaque = false;
   for (const [index, part] of parts.entries()) {
     path = join(path, part);
+    if (lookups) lookups.count += index + 1;
     const stats = lstatSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return isOpaque ? "hidden" : "absent";
     if (index === parts.length - 1) return isWhiteout(stats) ? "hidden" : { path, stats };

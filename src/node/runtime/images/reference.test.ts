@@ -80,3 +80,7 @@ test("what a dynamically linked program needs", () => {
   expect(dependencies.needed).toContain("libc.so.6");
   expect(() => readElfDependencies(() => new Uint8Array(64))).toThrow("not an ELF file");
 });
+
+test("a challenge of a megabyte does not block the agent", () => {
+  expect(parseChallenge(`Bearer ${"a".repeat(1_000_000)} realm="r"`)).toEqual({ realm: "r" });
+});

@@ -226,7 +226,8 @@ function tlsOptionsOf(tls: HostTls | undefined): Bun.TLSOptions {
 }
 
 export function parseChallenge(challenge: string): Readonly<Record<string, string>> {
-  return Object.fromEntries([...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]));
+  // Without the word boundary, a long word takes quadratic time.
+  return Object.fromEntries([...challenge.matchAll(/\b(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]));
 }
 
 function describeNetworkError(error: unknown, url: URL): string {
