@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { envFileValue } from "./env-file.ts";
+import type { KubeletHost } from "../host.ts";
+import { envFileValue, readEnvFiles } from "./env-file.ts";
 
 test.each([
   ["A='1'", "1"],
@@ -13,4 +14,18 @@ test.each([
 
 test.each(["A=1", "A ='1'", "='1'", "A='1", "A='1' more", 'A="1"', "A"])("%j is refused, and not quoted", (line) => {
   expect(() => envFileValue(`B='secret'\n${line}`, "A")).toThrow(/^couldn't parse env file: line 2 must have/);
+});
+
+test.each([
+  ["one file", () => "env"],
+  ["many files", (index: number) => `env-${index}`],
+])("variables cannot make the kubelet parse %s without limit", async (_, pathOf) => {
+  const blob = new Blob(["\n".repeat(2 ** 20)]);
+  const host = { open: async () => ({ type: "file", size: blob.size, content: blob.stream() }) };
+  const env = Array.from({ length: 20 }, (_, index) => ({
+    name: `V${index}`,
+    valueFrom: { fileKeyRef: { volumeName: "v", path: pathOf(index), key: "A" } },
+  }));
+  const reading = readEnvFiles(host as unknown as KubeletHost, { name: "c", env }, () => "/v");
+  await expect(reading.then(() => undefined)).rejects.toThrow("Use smaller files");
 });

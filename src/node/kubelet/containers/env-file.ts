@@ -5,6 +5,8 @@ import { ContainerConfigError } from "./container-config-error.ts";
 
 /** The file is under the control of the pod. */
 const fileBytesMax = 2 ** 20;
+/** Each variable parses its file, so a file counts once for each variable that names it. */
+const parsedBytesMax = 8 * 2 ** 20;
 
 export const envFileKey = ({ volumeName, path }: FileKeySelector): string => `${volumeName}/${path}`;
 
@@ -15,19 +17,28 @@ export async function readEnvFiles(
   directoryOf: (volumeName: string) => string,
 ): Promise<ReadonlyMap<string, string>> {
   const texts = new Map<string, string>();
+  let parsedBytes = 0;
   for (const selector of (container.env ?? []).flatMap(({ valueFrom }) => valueFrom?.fileKeyRef ?? [])) {
-    if (texts.has(envFileKey(selector))) continue;
-    const file = await host.open(directoryOf(selector.volumeName), selector.path);
-    if (file?.type !== "file") continue;
-    if (file.size > fileBytesMax) {
-      await file.content.cancel();
+    const key = envFileKey(selector);
+    const text = texts.get(key) ?? (await readEnvFile(host, directoryOf(selector.volumeName), selector.path));
+    if (text === undefined) continue;
+    texts.set(key, text);
+    parsedBytes += text.length;
+    if (parsedBytes > parsedBytesMax) {
       throw new ContainerConfigError(
-        `environment variable file "${selector.path}" is larger than ${fileBytesMax} bytes`,
+        `the variables with fileKeyRef read more than ${parsedBytesMax} bytes in total. Use smaller files`,
       );
     }
-    texts.set(envFileKey(selector), await new Response(file.content).text());
   }
   return texts;
+}
+
+async function readEnvFile(host: KubeletHost, directory: string, path: string): Promise<string | undefined> {
+  const file = await host.open(directory, path);
+  if (file?.type !== "file") return undefined;
+  if (file.size <= fileBytesMax) return new Response(file.content).text();
+  await file.content.cancel();
+  throw new ContainerConfigError(`environment variable file "${path}" is larger than ${fileBytesMax} bytes`);
 }
 
 /**

@@ -1,5 +1,5 @@
 /** The environment of a container. `env` overrides `envFrom`, which overrides the variables of Services. */
-import type { ConfigMap, Container, EnvVar, Pod, Secret, Service } from "#api/types/core.v1.ts";
+import type { ConfigMap, Container, EnvFromSource, EnvVar, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { fieldValue, type DownwardFacts, resourceFieldValue } from "./downward-api.ts";
 import { envFileKey, envFileValue } from "./env-file.ts";
@@ -33,7 +33,10 @@ export function environmentOf(input: EnvironmentInput): readonly EnvironmentVari
   const result = new Map<string, string>();
   const serviceVariables = serviceEnvironment(input);
   const expander = new Expander();
-  for (const [name, value] of envFromVariables(input)) result.set(name, expander.take(value));
+  // One source at a time, so that the limit applies before thousands of sources are decoded.
+  for (const source of container.envFrom ?? []) {
+    for (const [name, value] of envFromVariables(input, source)) result.set(expander.take(name), expander.take(value));
+  }
   const lookup = (name: string) => result.get(name) ?? serviceVariables.get(name);
   for (const variable of container.env ?? []) {
     if (variable.valueFrom) {
@@ -49,23 +52,24 @@ export function environmentOf(input: EnvironmentInput): readonly EnvironmentVari
   return [...result].map(([name, value]) => ({ name, value }));
 }
 
-function envFromVariables({ pod, container, references }: EnvironmentInput): readonly [string, string][] {
-  return (container.envFrom ?? []).flatMap(({ prefix = "", configMapRef, secretRef }) => {
-    if (configMapRef) {
-      const configMap = references.configMap(configMapRef.name!);
-      if (!configMap && !configMapRef.optional) throw missing(pod, "configmap", configMapRef.name!);
-      return Object.entries(configMap?.data ?? {}).map(([key, value]): [string, string] => [prefix + key, value]);
-    }
-    if (secretRef) {
-      const secret = references.secret(secretRef.name!);
-      if (!secret && !secretRef.optional) throw missing(pod, "secret", secretRef.name!);
-      return Object.entries(secret?.data ?? {}).map(([key, value]): [string, string] => [
-        prefix + key,
-        decodeText(value),
-      ]);
-    }
-    return [];
-  });
+function envFromVariables(
+  { pod, references }: EnvironmentInput,
+  { prefix = "", configMapRef, secretRef }: EnvFromSource,
+): readonly [string, string][] {
+  if (configMapRef) {
+    const configMap = references.configMap(configMapRef.name!);
+    if (!configMap && !configMapRef.optional) throw missing(pod, "configmap", configMapRef.name!);
+    return Object.entries(configMap?.data ?? {}).map(([key, value]): [string, string] => [prefix + key, value]);
+  }
+  if (secretRef) {
+    const secret = references.secret(secretRef.name!);
+    if (!secret && !secretRef.optional) throw missing(pod, "secret", secretRef.name!);
+    return Object.entries(secret?.data ?? {}).map(([key, value]): [string, string] => [
+      prefix + key,
+      decodeText(value),
+    ]);
+  }
+  return [];
 }
 
 function valueFrom(input: EnvironmentInput, variable: EnvVar): string | undefined {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { environmentOf } from "./environment.ts";
-import { Expander } from "./expansion.ts";
+import { Expander, referencesIn } from "./expansion.ts";
 
 test("references, unknown names and escapes", () => {
   const lookup = (name: string) => ({ A: "a", EMPTY: "" })[name];
@@ -30,4 +30,22 @@ test("many texts of one container end at the limit for all together", () => {
   expect(() => {
     for (let count = 0; count < 1_000_000; count++) expander.expand("$(LONG)", () => long);
   }).toThrow("argument list too long");
+});
+
+test("a megabyte of unclosed references does not block the agent", () => {
+  const text = "$(".repeat(500_000);
+  expect(referencesIn(`$(A)${text}`)).toEqual(["A"]);
+  expect(() => new Expander().expand(text, () => undefined)).toThrow("argument list too long");
+  expect(new Expander().expand("$(A)$($$", () => "a")).toBe("a$($");
+});
+
+test.each(["", "x".repeat(100_000)])("envFrom stops reading its sources at the kernel's limit (%#)", (value) => {
+  const envFrom = Array.from({ length: 1_000 }, () => ({ prefix: "P".repeat(10_000), configMapRef: { name: "m" } }));
+  const container: Container = { name: "c", envFrom };
+  const pod: Pod = { metadata: { name: "p", namespace: "n" }, spec: { containers: [container] } };
+  let reads = 0;
+  const references = { configMap: () => (reads++, { metadata: {}, data: { A: value } }), secret: () => undefined };
+  const facts = { nodeName: "", hostIps: [], podIps: [] } as never;
+  expect(() => environmentOf({ pod, container, references, services: [], facts })).toThrow("argument list too long");
+  expect(reads).toBeLessThan(envFrom.length);
 });

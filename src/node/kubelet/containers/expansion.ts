@@ -24,12 +24,12 @@ export class Expander {
       parts.push(part);
     };
     let end = 0;
-    for (const match of text.matchAll(referencePattern)) {
+    for (const match of matchesIn(text)) {
       add(text.slice(end, match.index));
       add(match[0] === "$$" ? "$" : (lookup(match[1]!) ?? match[0]));
       end = match.index + match[0].length;
     }
-    add(text.slice(end));
+    add(text.slice(end).replaceAll("$$", () => "$"));
     return this.take(parts.join(""));
   }
 
@@ -47,5 +47,8 @@ export class Expander {
 
 /** Returns the names that `text` refers to. */
 export function referencesIn(text: string): readonly string[] {
-  return [...text.matchAll(referencePattern)].flatMap(([, name]) => (name === undefined ? [] : [name]));
+  return [...matchesIn(text)].flatMap(([, name]) => (name === undefined ? [] : [name]));
 }
+
+/** Stops at the last `)`. After it, each `$(` would scan the rest of the text, which takes quadratic time. */
+const matchesIn = (text: string) => text.slice(0, text.lastIndexOf(")") + 1).matchAll(referencePattern);

@@ -151,7 +151,12 @@ export function checkGrpc({
     };
     stream.on("response", noteStatus);
     stream.on("trailers", noteStatus);
-    stream.on("data", (chunk: Buffer) => chunks.push(chunk));
+    let size = 0;
+    stream.on("data", (chunk: Buffer) => {
+      size += chunk.length;
+      if (size <= bodyBytesMax) chunks.push(chunk);
+      else finish(new Error(`health rpc failed: the response is larger than ${bodyBytesMax} bytes`));
+    });
     stream.on("error", (error: Error) => finish(error));
     stream.on("end", () => finish(grpcStatus === 0 ? servingStatusOf(Buffer.concat(chunks)) : grpcError(grpcStatus)));
     stream.end(encodeHealthRequest(service));

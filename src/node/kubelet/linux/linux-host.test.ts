@@ -287,6 +287,24 @@ describe("probes over the network", () => {
     );
   });
 
+  test("a gRPC probe does not buffer a large response", async () => {
+    const server = createHttp2Server();
+    server.on("stream", (stream: ServerHttp2Stream) => {
+      // The probe resets the stream.
+      stream.on("error", () => undefined);
+      stream.respond({ ":status": 200, "content-type": "application/grpc" });
+      stream.end(Buffer.alloc(1024 * 1024));
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const { port } = server.address() as { port: number };
+    try {
+      const check = host.checkGrpc({ host: "127.0.0.1", port, service: "", timeoutMs: 30_000 });
+      await expect(check).rejects.toThrow("response is larger than");
+    } finally {
+      server.close();
+    }
+  });
+
   test("gRPC health", async () => {
     const bodies: Buffer[] = [];
     const server = createHttp2Server();

@@ -22,8 +22,15 @@ export interface MountsInput {
   readonly directoryOf: (volume: Volume) => string;
 }
 
+/** The kubelet and the runtime compare each mount with all others. */
+const mountsMax = 1_000;
+
 export async function mountsOf(input: MountsInput): Promise<Mount[]> {
   const { host, pod, container, env, features, storage, directoryOf } = input;
+  const paths = (container.volumeMounts ?? []).map(containerPathOf);
+  if (paths.length > mountsMax) {
+    throw new ContainerConfigError(`container "${container.name}" has more than ${mountsMax} volume mounts`);
+  }
   const mounts: Mount[] = [];
   for (const mount of container.volumeMounts ?? []) {
     const volume = specOf(pod).volumes?.find(({ name }) => name === mount.name);
@@ -43,7 +50,7 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     const subPath = subPathOf(mount, env);
     if (isContentVolume(volume)) {
       // The volume is mounted read-only, so the runtime cannot create mount points in it.
-      for (const path of nestedPaths(container, mount)) await resolveSubPath(host, root, join(subPath, path));
+      for (const path of nestedPaths(paths, mount)) await resolveSubPath(host, root, join(subPath, path));
     }
     mounts.push({
       hostPath: subPath ? await resolveSubPath(host, root, subPath) : root,
@@ -67,11 +74,9 @@ export function imageMountOf({ mount, source }: ImageVolumeMount, env: readonly 
 const containerPathOf = ({ mountPath }: VolumeMount): string => resolve("/", mountPath);
 
 /** Returns the container's other mounts below `outer`, relative to it. */
-function nestedPaths({ volumeMounts = [] }: Container, outer: VolumeMount): readonly string[] {
+function nestedPaths(paths: readonly string[], outer: VolumeMount): readonly string[] {
   const prefix = `${containerPathOf(outer)}/`;
-  return volumeMounts
-    .map(containerPathOf)
-    .flatMap((path) => (path.startsWith(prefix) ? [path.slice(prefix.length)] : []));
+  return paths.flatMap((path) => (path.startsWith(prefix) ? [path.slice(prefix.length)] : []));
 }
 
 function subPathOf({ subPath = "", subPathExpr }: VolumeMount, env: readonly EnvironmentVariable[]): string {

@@ -30,6 +30,31 @@ export interface VolumeContent {
 }
 
 const defaultModeOfApi = 0o644;
+/** The kubelet holds a volume's files in memory, and a pod can name the same megabyte thousands of times. */
+const volumeBytesMax = 64 * 2 ** 20;
+
+/** Returns a function that adds up sizes, and throws as soon as the sum exceeds `volumeBytesMax`. */
+function sizeLimit(): (bytes: number) => void {
+  let total = 0;
+  return (bytes) => {
+    total += bytes;
+    if (total > volumeBytesMax)
+      throw new Error(`the volume reads more than ${volumeBytesMax} bytes. Split it into several volumes`);
+  };
+}
+
+/** Returns `references` with a limit on the total size of the objects that are read. */
+function limited(references: References): References {
+  const count = sizeLimit();
+  const counted = <T>(object: T): T => {
+    count(JSON.stringify(object ?? {}).length);
+    return object;
+  };
+  return {
+    configMap: (name) => counted(references.configMap(name)),
+    secret: (name) => counted(references.secret(name)),
+  };
+}
 
 /** Returns whether the kubelet writes the files of this volume. */
 export const isContentVolume = (volume: Volume): boolean =>
@@ -69,7 +94,8 @@ function projected(
   input: VolumeContentInput,
   finish: (files: readonly VolumeFile[], ownerUid?: number) => VolumeContent,
 ): VolumeContent {
-  const { references, pod } = input;
+  const { pod } = input;
+  const references = limited(input.references);
   const { sources = [], defaultMode = defaultModeOfApi } = volume.projected!;
   let ownerUid: number | undefined;
   const privateMode = (): number => {
@@ -77,7 +103,7 @@ function projected(
     ownerUid = sharedUser(pod);
     return hasGroup || ownerUid !== undefined ? 0o600 : defaultMode;
   };
-  const files = sources.flatMap((source): readonly VolumeFile[] => {
+  const filesOf = (source: (typeof sources)[number]): readonly VolumeFile[] => {
     if (source.configMap) {
       const { name, items, optional } = source.configMap;
       return configMapFiles(references.configMap(name!), name!, { items, optional, defaultMode });
@@ -108,6 +134,12 @@ function projected(
       return [{ path: source.serviceAccountToken.path, content: encode(token), mode: privateMode() }];
     }
     throw new Error(`projection ${Object.keys(source)[0] ?? "without source"} is not supported by this node`);
+  };
+  const count = sizeLimit();
+  const files = sources.flatMap((source) => {
+    const own = filesOf(source);
+    for (const { content } of own) count(content.length);
+    return own;
   });
   return finish(lastWins(files), ownerUid);
 }
@@ -161,11 +193,13 @@ function downwardFiles(
   defaultMode: number,
   { pod, facts }: VolumeContentInput,
 ): readonly VolumeFile[] {
+  const count = sizeLimit();
   return items.map(({ path, mode, fieldRef, resourceFieldRef }) => {
     const text = fieldRef
       ? fieldValue(pod, fieldRef.fieldPath!, facts)
       : resourceFieldValue(pod, undefined, resourceFieldRef!, facts);
     if (text === undefined) throw new Error(`unsupported fieldPath: ${fieldRef!.fieldPath}`);
+    count(text.length);
     return { path: path!, content: encode(text), mode: mode ?? defaultMode };
   });
 }

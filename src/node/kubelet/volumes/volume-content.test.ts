@@ -1,0 +1,22 @@
+import { expect, test } from "bun:test";
+import type { Volume } from "#api/types/core.v1.ts";
+import { volumeContent, type VolumeContentInput } from "./volume-content.ts";
+
+const megabyte = "x".repeat(2 ** 20);
+const input = {
+  pod: { metadata: { annotations: { large: megabyte } }, spec: { containers: [] } },
+  references: { configMap: () => ({ metadata: {}, data: { large: megabyte, small: "" } }) },
+} as unknown as VolumeContentInput;
+const paths = Array.from({ length: 70 }, (_, index) => `file-${index}`);
+const projecting = (key: string) => ({
+  projected: { sources: paths.map((path) => ({ configMap: { name: "m", items: [{ key, path }] } })) },
+});
+const fieldRef = { fieldPath: "metadata.annotations['large']" };
+
+test.each<Volume>([
+  { name: "large keys", ...projecting("large") },
+  { name: "small keys of a large object", ...projecting("small") },
+  { name: "annotations", downwardAPI: { items: paths.map((path) => ({ path, fieldRef })) } },
+])("a volume cannot multiply $name in the kubelet's memory", (volume) => {
+  expect(() => void volumeContent(volume, input)).toThrow("the volume reads more than");
+});
