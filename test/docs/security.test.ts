@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const page = readFileSync("docs/security.md", "utf8");
-const promises = [...page.matchAll(/^\| promise \| test \|\n.*\n((?:\|.*\n)+)/gm)].flatMap(([, rows]) =>
+const promises = [...page.matchAll(/^\| promise +\| test +\|\n.*\n((?:\|.*\n)+)/gm)].flatMap(([, rows]) =>
   rows!.trim().split("\n"),
 );
 
