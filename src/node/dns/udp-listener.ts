@@ -1,6 +1,6 @@
 /** DNS over UDP. The answers of one turn of the event loop leave in one system call. */
 import { closeSync } from "node:fs";
-import type { ListenAddress, Logger } from "#lib/base/index.ts";
+import { isIp, type ListenAddress, type Logger } from "#lib/base/index.ts";
 import { duplicate, sendDatagram } from "#lib/linux/io.ts";
 import type { DnsServer } from "./server.ts";
 
@@ -42,7 +42,7 @@ export class DnsUdpListener {
   /** Leaves further questions to another process that has the socket. */
   stopReading(): void {
     this.#flush();
-    const fd = duplicate((this.#socket as unknown as { readonly fd: number }).fd);
+    const fd = duplicate(fdOf(this.#socket!));
     this.close();
     this.#lastFd = fd;
   }
@@ -55,7 +55,7 @@ export class DnsUdpListener {
   }
 
   #send(answer: Uint8Array, port: number, address: string): void {
-    if (this.#lastFd !== undefined) return sendDatagram(this.#lastFd, answer, { address, port });
+    if (this.#lastFd !== undefined) return trySend(this.#lastFd, answer, { address, port });
     if (this.#outbox.length === 0) setImmediate(() => this.#flush());
     // The server reuses the memory of `answer`.
     this.#outbox.push(answer.slice(), port, address);
@@ -66,6 +66,21 @@ export class DnsUdpListener {
     if (this.#outbox.length === 0) return;
     const packets = this.#outbox;
     this.#outbox = [];
-    this.#socket?.sendMany(packets);
+    try {
+      this.#socket?.sendMany(packets);
+    } catch {
+      // One forged source, such as port 0, fails the whole batch. Clients ignore an answer that arrives twice.
+      for (let at = 0; at < packets.length; at += fieldsPerPacket) {
+        const [answer, port, address] = packets.slice(at, at + fieldsPerPacket) as [Uint8Array, number, string];
+        trySend(fdOf(this.#socket!), answer, { address, port });
+      }
+    }
   }
+}
+
+const fdOf = (socket: Bun.udp.Socket<"uint8array">): number => (socket as unknown as { readonly fd: number }).fd;
+
+/** Drops an answer that cannot be sent. A link-local address has a zone, which `sendDatagram` rejects. */
+function trySend(fd: number, answer: Uint8Array, to: { readonly address: string; readonly port: number }): void {
+  if (isIp(to.address)) sendDatagram(fd, answer, to);
 }
