@@ -8,7 +8,7 @@ import { validateOneOf } from "#api/meta/checks.ts";
 import { duplicate, forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, proxySubresource, statusSubresource, separateStatus } from "../../resource-definition.ts";
-import type { Node, NodeSpec, Taint } from "#api/types/core.v1.ts";
+import type { Node, NodeSpec, NodeStatus, Taint } from "#api/types/core.v1.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 import { taintEffects } from "./pod/validate-scheduling.ts";
 
@@ -23,6 +23,7 @@ export const nodes = defineResource<Node>({
   defaults: ({ spec, status }) => {
     if (spec) alignPodCidrs(spec);
     if (!status) return;
+    defaultRequiredFields(status);
     normalizeResourceList(status.capacity);
     if (status.capacity) status.allocatable ??= { ...status.capacity };
     normalizeResourceList(status.allocatable);
@@ -65,6 +66,12 @@ export const nodes = defineResource<Node>({
 function alignPodCidrs(spec: NodeSpec): void {
   if (spec.podCIDR && spec.podCIDRs?.[0] !== spec.podCIDR) spec.podCIDRs = [spec.podCIDR];
   else if (!spec.podCIDR && spec.podCIDRs?.[0]) spec.podCIDR = spec.podCIDRs[0];
+}
+
+/** A worker can omit these fields, which components of all nodes read. Go's decoder also leaves them empty. */
+function defaultRequiredFields({ addresses = [], conditions = [] }: NodeStatus): void {
+  for (const entry of addresses) Object.assign(entry, { type: entry.type ?? "", address: entry.address ?? "" });
+  for (const entry of conditions) Object.assign(entry, { type: entry.type ?? "", status: entry.status ?? "" });
 }
 
 function statusText(node: Node): string {

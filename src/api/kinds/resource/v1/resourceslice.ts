@@ -24,6 +24,7 @@ export const resourceSlices = defineResource<ResourceSlice>({
   namespaced: false,
   returnsDeleted: true,
   hasGeneration: true,
+  defaults: defaultRequiredFields,
   prepareForCreate: (slice, { nowMs }) => datedTaints(slice, nowMs),
   prepareForUpdate: (next, _old, { nowMs }) => datedTaints(next, nowMs),
   validate: ({ spec }) => validateSpec(spec ?? ({} as ResourceSliceSpec), "spec"),
@@ -45,6 +46,15 @@ export const resourceSlices = defineResource<ResourceSlice>({
     ageColumn,
   ],
 });
+
+/** A worker can omit these fields, which the scheduler reads. Go's decoder also sets them to zero. */
+function defaultRequiredFields({ spec }: ResourceSlice): void {
+  if (spec?.pool) spec.pool.generation ??= 0;
+  const { devices = [], sharedCounters = [] } = spec ?? {};
+  const counterSets = [...sharedCounters, ...devices.flatMap(({ consumesCounters = [] }) => consumesCounters)];
+  const amounts = [...counterSets.map(({ counters }) => counters), ...devices.map(({ capacity }) => capacity)];
+  for (const byName of amounts) for (const amount of Object.values(byName ?? {})) amount.value ??= "0";
+}
 
 function datedTaints({ spec }: ResourceSlice, nowMs: number): void {
   for (const { taints = [] } of spec?.devices ?? []) for (const taint of taints) taint.timeAdded ??= formatTime(nowMs);
