@@ -297,7 +297,7 @@ const authenticateRequest =
 const limitUnauthenticatedBody =
   ({ unauthenticatedBodyBytesMax }: Limits): Middleware =>
   (context, next) => {
-    const isOpen = context.info.type === "path" && isOpenPath(context.info.path.replace(/\/+$/, ""));
+    const isOpen = context.info.type === "path" && isOpenPath(context.info.path.replace(/(?<!\/)\/+$/, ""));
     if (isOpen || context.user === anonymous) context.bodyBytesMax = unauthenticatedBodyBytesMax;
     return isOpen ? readBodyAhead(context).then(() => next(context)) : next(context);
   };

@@ -76,7 +76,9 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): NonRes
 
   get("/openapi/v2", async (context) => respondV2(context, await openApi.v2(), clock));
   get("/openapi/v3", (context) => openApi.v3(context, ""));
-  get("/openapi/v3/*", (context) => openApi.v3(context, context.url.pathname.replace(/^\/openapi\/v3\/|\/+$/g, "")));
+  get("/openapi/v3/*", (context) =>
+    openApi.v3(context, context.url.pathname.replace(/^\/openapi\/v3\/|(?<!\/)\/+$/g, "")),
+  );
 
   get("/.well-known/openid-configuration", (context) => jsonResponse(context, tokens.openIdConfiguration));
   get("/openid/v1/jwks", (context) => withType(jsonResponse(context, tokens.keySet), "application/jwk-set+json"));
@@ -98,7 +100,7 @@ export function createNonResourcePaths(options: NonResourcePathsOptions): NonRes
   });
   const respond: Handler = async (context) => {
     const url = new URL(context.url);
-    url.pathname = url.pathname.replace(/\/+$/, "") || "/";
+    url.pathname = url.pathname.replace(/(?<!\/)\/+$/, "") || "/";
     const { method, headers } = context.request;
     return app.fetch(new Request(url.href, { method, headers }), { context });
   };

@@ -54,7 +54,7 @@ function zoneText(offsetMinutes: number): string {
 export function parseGoDuration(text: string): Duration | undefined {
   const [, sign, body = ""] = /^([+-]?)(.+)$/.exec(text) ?? [];
   if (body === "0") return new Duration(0n);
-  const parts = [...body.matchAll(/(\d*)(?:\.(\d*))?(ns|us|µs|μs|ms|s|m|h)/g)];
+  const parts = [...body.matchAll(/(\d*)(?:\.(\d*))?(ns|us|µs|μs|ms|s|m|h)/gy)];
   const isWhole = parts.length > 0 && parts.reduce((length, [part]) => length + part.length, 0) === body.length;
   if (!isWhole || parts.some(([, whole = "", fraction = ""]) => whole + fraction === "")) return undefined;
   let nanos = 0n;

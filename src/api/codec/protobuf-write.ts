@@ -248,7 +248,7 @@ const NANOS: Readonly<Record<string, number>> = { h: 3.6e12, m: 6e10, s: 1e9, ms
 /** Returns the nanoseconds of a duration in Go's format, or 0 for other text. */
 function parseDuration(text: string): number {
   let nanos = 0;
-  for (const [, amount, unit] of text.matchAll(/(\d+(?:\.\d+)?)(h|ms|m|s|µs|us|ns)/g)) {
+  for (const [, amount, unit] of text.matchAll(/(?<!\d)(\d+(?:\.\d+)?)(h|ms|m|s|µs|us|ns)/g)) {
     nanos += Math.round(Number(amount) * NANOS[unit!]!);
   }
   return text.startsWith("-") ? -nanos : nanos;

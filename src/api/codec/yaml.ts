@@ -105,7 +105,8 @@ function decodeError(error: YAMLException): DecodeError {
 
 function duplicateProblem(error: YAMLException, text: string): string {
   const line = error.mark?.line ?? 0;
-  const key = /^[\s-]*(.*?)\s*:/.exec(text.split("\n")[line] ?? "")?.[1] ?? "";
+  const beforeColon = /^([^:]*):/.exec(text.split("\n")[line] ?? "")?.[1] ?? "";
+  const key = beforeColon.replace(/^[\s-]+/, "").trimEnd();
   return `yaml: unmarshal errors:\n  line ${line + 1}: key ${JSON.stringify(key.replace(/^(["'])(.*)\1$/, "$2"))} already set in map`;
 }
 

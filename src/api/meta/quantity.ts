@@ -57,7 +57,11 @@ const parsed = new Cache<string | number, Quantity>({
   bytesOf: () => 100,
 });
 
+/** Arithmetic on a megabyte of digits takes seconds. */
+const textLengthMax = 1_024;
+
 export function tryParseQuantity(text: string | number): Quantity | undefined {
+  if (typeof text === "string" && text.length > textLengthMax) return undefined;
   const found = parsed.get(text);
   if (found) return found;
   const quantity = readQuantity(String(text));
@@ -66,7 +70,7 @@ export function tryParseQuantity(text: string | number): Quantity | undefined {
 }
 
 function readQuantity(text: string): Quantity | undefined {
-  const match = /^([+-]?)([0-9]*)(?:\.([0-9]*))?(.*)$/.exec(text.trim());
+  const match = /^([+-]?)([0-9]*)(?:\.([0-9]*))?(.*)$/s.exec(text.trim());
   if (!match) return undefined;
   const [, sign = "", whole = "", fraction = "", suffix = ""] = match;
   if (whole === "" && fraction === "") return undefined;

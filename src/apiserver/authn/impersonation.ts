@@ -52,7 +52,11 @@ function readWanted(headers: Headers): Wanted | undefined {
   return undefined;
 }
 
-const split = (value: string | null): string[] => (value === null ? [] : value.split(/\s*,\s*/).filter(Boolean));
+const split = (value: string | null): string[] =>
+  (value ?? "")
+    .split(",")
+    .map((each) => each.trim())
+    .filter(Boolean);
 
 /** Clients percent-encode characters of a key that a header name cannot have. */
 function decodeKey(name: string): string {

@@ -31,7 +31,7 @@ export interface NodeUsage {
 export const podKey = (namespace: string, name: string): string => `${namespace}/${name}`;
 
 const line =
-  /^(node|container)_(cpu_usage_seconds_total|memory_working_set_bytes|start_time_seconds)(?:\{([^}]*)\})? (\S+)(?: (\d+))?$/gm;
+  /^(node|container)_(cpu_usage_seconds_total|memory_working_set_bytes|start_time_seconds)(?:\{([^}\n\r\u2028\u2029]*)\})? (\S+)(?: (\d+))?$/gm;
 
 type ContainerUse = Use & { readonly startedAtMs: number };
 
@@ -62,7 +62,7 @@ export function parseSample(text: string): Sample {
 
 /** Names of Kubernetes have no characters that would be escaped. */
 const labelsOf = (text: string): Partial<Record<string, string>> =>
-  Object.fromEntries([...text.matchAll(/(\w+)="([^"]*)"/g)].map(([, name, value]) => [name, value]));
+  Object.fromEntries([...text.matchAll(/\b(\w+)="([^"]*)"/g)].map(([, name, value]) => [name, value]));
 
 /** A container that is younger than `before` counts since its start. */
 export function usageBetween(before: Sample, now: Sample): NodeUsage {

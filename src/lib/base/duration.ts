@@ -7,7 +7,7 @@ const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h:
 export function parseDuration(text: string): number | undefined {
   if (/^[+-]?0+$/.test(text)) return 0;
   const [, sign = "", rest = ""] = /^([+-]?)(.*)$/.exec(text) ?? [];
-  const parts = [...rest.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)];
+  const parts = [...rest.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/gy)];
   if (parts.length === 0 || parts.map((part) => part[0]).join("") !== rest) return undefined;
   const total = parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * (unitMs[unit ?? ""] ?? 0), 0);
   return sign === "-" ? -total : total;

@@ -11,7 +11,7 @@ export const deriveClusterPassword = (userPassword: string): Promise<string> =>
 
 /** Removes the white space that restic ignores around a password. */
 export const trimPassword = (password: string): string =>
-  btoa(atob(password).replaceAll(/^[\t\n\r ]+|[\t\n\r ]+$/g, ""));
+  btoa(atob(password).replaceAll(/^[\t\n\r ]+|(?<![\t\n\r ])[\t\n\r ]+$/g, ""));
 
 /** scrypt (RFC 7914) makes it expensive to guess the user's password from a derived password. */
 function derive(userPassword: string, purpose: string): Promise<string> {

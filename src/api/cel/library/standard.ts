@@ -108,7 +108,7 @@ function parseWhole(text: string, pattern: RegExp, parser: string): bigint {
 function parseDouble(text: string): number {
   const special = /^([+-]?)(inf|infinity|nan)$/i.exec(text);
   if (special) return /nan/i.test(text) ? NaN : special[1] === "-" ? -Infinity : Infinity;
-  const value = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$/.test(text) ? Number(text) : NaN;
+  const value = /^[+-]?(\d+(?:\.\d*)?|\.\d+)([eE][+-]?\d+)?$/.test(text) ? Number(text) : NaN;
   return Number.isNaN(value) ? refuse(`strconv.ParseFloat: parsing ${JSON.stringify(text)}: invalid syntax`) : value;
 }
 

@@ -31,7 +31,7 @@ const checks: Readonly<Record<string, (text: string) => boolean>> = {
   "date-time": isDateTime,
   datetime: isDateTime,
   duration: matches(
-    /^\s*(?:[-+]?(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+|0|\d+\s*(?:ns|us|µs|ms|[smhdw]|nano|micro|milli|sec|second|min|minute|hr|hour|day|week|wk)s?)\s*$/,
+    /^\s*(?:[-+]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+|0|\d+\s*(?:ns|us|µs|ms|[smhdw]|nano|micro|milli|sec|second|min|minute|hr|hour|day|week|wk)s?)\s*$/,
   ),
   email: matches(/^[^\s@<>()[\],;:\\"]+@[^\s@<>()[\],;:\\"]+$/),
   hexcolor: matches(/^#?(?:[0-9a-f]{3}|[0-9a-f]{6})$/i),

@@ -38,7 +38,7 @@ export const placeOnNode = (nodeName: string, folder?: string): string =>
 /** Returns the URL or path of the repository `name` in a place that is a URL or a path. */
 export const repositoryUrl = (place: string, name: string): string =>
   // A bucket of B2 or Azure ends with a colon if it has no path.
-  `${place.replace(/\/+$/, "")}${place.endsWith(":") ? "" : "/"}${name}`;
+  `${place.replace(/(?<!\/)\/+$/, "")}${place.endsWith(":") ? "" : "/"}${name}`;
 
 export const hasBackupEnded = ({ status }: Backup): boolean => status !== undefined && status.phase !== "Running";
 

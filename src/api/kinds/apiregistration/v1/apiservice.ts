@@ -92,7 +92,7 @@ function validateSpec(spec: APIServiceSpec, path: string): FieldError[] {
 function validateLocal({ caBundle = "", insecureSkipTLSVerify }: APIServiceSpec, path: string): FieldError[] {
   const errors: FieldError[] = [];
   if (caBundle !== "") {
-    const bytes = Math.floor((caBundle.replace(/=+$/, "").length * 3) / 4);
+    const bytes = Math.floor((caBundle.replace(/(?<!=)=+$/, "").length * 3) / 4);
     errors.push(invalidValue(`${path}.caBundle`, `${bytes} bytes`, "local APIServices may not have a caBundle"));
   }
   if (insecureSkipTLSVerify) {

@@ -95,7 +95,7 @@ const durationUnits: Readonly<Record<string, number>> = {
 };
 
 function parseEvery(text: string): Schedule | string {
-  const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/g;
+  const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/gy;
   const [, sign = "", amounts = ""] = /^([+-]?)(.*)$/.exec(text) ?? [];
   if (amounts === "" || amounts.replaceAll(part, "") !== "") {
     return `failed to parse duration ${every}${text}: time: invalid duration ${JSON.stringify(text)}`;

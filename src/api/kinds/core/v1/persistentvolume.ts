@@ -145,7 +145,7 @@ export function validateVolumeSpec(
     ...validateNodeAffinity(spec.nodeAffinity, `${path}.nodeAffinity`),
     ...validateSource(spec, path),
   ];
-  if (policy === "Recycle" && /^\/+(\.?\/*)*$/.test(spec.hostPath?.path ?? "")) {
+  if (policy === "Recycle" && /^\/[./]*$/.test(spec.hostPath?.path ?? "")) {
     const detail = "may not be 'recycle' for a hostPath mount of '/'";
     errors.push(forbiddenField(`${path}.persistentVolumeReclaimPolicy`, detail));
   }
