@@ -1,0 +1,134 @@
+/** Input that makes the API server, or a component that reads the stored object, throw or hang. */
+import { expect, test } from "bun:test";
+import { matchesFormat } from "#api/crd/object/formats.ts";
+import { parseGoDuration } from "#api/cel/time.ts";
+import { nodeAddressOf } from "#api/index.ts";
+import { findProblems } from "#api/problems/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { ResourceSlice } from "#api/types/resource.v1.ts";
+import { parseSample } from "#apiserver/resource-metrics/samples.ts";
+import { consumptionOf } from "#control/scheduler/devices/capacity.ts";
+import { Pool } from "#control/scheduler/devices/pools.ts";
+import { parseDuration } from "#lib/base/index.ts";
+import { pod } from "../integration/apiserver/fixtures.ts";
+import { own } from "./api-server.ts";
+import { type Attack, get, patch, post, testAttacks } from "./attack.ts";
+
+const nodeStatus = "/api/v1/nodes/n1/status";
+const slices = "/apis/resource.k8s.io/v1/resourceslices";
+
+function slice(name: string, fields: object) {
+  const pool = { name, resourceSliceCount: 1 };
+  return { metadata: { name }, spec: { nodeName: "n1", driver: "example.com", pool, ...fields } };
+}
+
+const omissions: readonly Attack[] = [
+  [
+    "reports an address without a value",
+    "kubelet",
+    patch(nodeStatus, { status: { addresses: [{ type: "InternalIP" }] } }),
+    200,
+    { after: async (_, { body }) => expect(nodeAddressOf(body as Node, "InternalIP", "IPv4")).toBeUndefined() },
+  ],
+  [
+    "reports a condition without a type",
+    "kubelet",
+    patch(nodeStatus, { status: { conditions: [{ status: "False" }, { type: "Ready", status: "False" }] } }),
+    200,
+    {
+      async after(_, { body }) {
+        const problems = findProblems({ nodes: [body as Node] }, { nowMs: 0 });
+        expect(problems.map(({ code }) => code)).toContain("NodeNotReady");
+      },
+    },
+  ],
+  [
+    "offers a counter without a value",
+    "kubelet",
+    post(slices, slice("counters", { sharedCounters: [{ name: "set", counters: { memory: {} } }] })),
+    201,
+    {
+      after: async (_, { body }) => expect(new Pool("p", [body as ResourceSlice]).counters.get("set/memory")).toBe(0n),
+    },
+  ],
+  [
+    "offers a device whose capacity and consumption have no value",
+    "kubelet",
+    post(
+      slices,
+      slice("devices", {
+        devices: [
+          { name: "d", capacity: { memory: {} }, consumesCounters: [{ counterSet: "set", counters: { memory: {} } }] },
+        ],
+      }),
+    ),
+    201,
+    {
+      async after(_, { body }) {
+        const [first] = new Pool("p", [body as ResourceSlice]).devices;
+        expect(consumptionOf(first!.device)?.get("memory")?.nanos).toBe(0n);
+      },
+    },
+  ],
+];
+
+/** A pattern that backtracks over this text takes minutes, so the test times out. */
+const digits = "1".repeat(200_000);
+
+const backtracking: readonly Attack[] = [
+  [
+    "requests a path of slashes",
+    "anonymous",
+    get("/x//x"),
+    403,
+    // The audit log shortens a long path, so the long request cannot be the row's own.
+    { after: async (api) => expect((await api.as("anonymous", "GET", `/x${"/".repeat(60_000)}x`)).code).toBe(403) },
+  ],
+  [
+    "impersonates a group of spaces",
+    "editor",
+    get("/api", { "impersonate-user": "a", "impersonate-group": `a${" ".repeat(60_000)}b` }),
+    403,
+  ],
+  [
+    "sends a long quantity with a line break",
+    "editor",
+    post(`/api/v1/namespaces/${own}/pods`, pod("long", { overhead: { cpu: `${digits}\nx` } })),
+    [400, "quantities must match"],
+  ],
+  [
+    "sends a long period of a CronJob",
+    "editor",
+    post(`/apis/batch/v1/namespaces/${own}/cronjobs`, {
+      metadata: { name: "long" },
+      spec: { schedule: `@every ${digits}` },
+    }),
+    422,
+  ],
+  [
+    "indents a duplicate key of YAML",
+    "editor",
+    post(
+      `/api/v1/namespaces/${own}/configmaps?fieldValidation=Strict`,
+      `{metadata: {name: a}, data: {}, ?\n${" ".repeat(20_000)}data\n : {}}`,
+      { "content-type": "application/yaml" },
+    ),
+    [400, "already set in map"],
+  ],
+];
+
+testAttacks("a client with hostile fields", { omissions, backtracking });
+
+test("long durations are rejected without backtracking", () => {
+  expect(parseDuration(digits)).toBeUndefined();
+  expect(parseGoDuration(digits)).toBeUndefined();
+  expect(matchesFormat("duration", `${digits}!`)).toBe(false);
+});
+
+test("a kubelet's metrics are parsed without backtracking", () => {
+  const lines = ["cpu_usage_seconds_total", "memory_working_set_bytes"].map(
+    (name) => `container_${name}{${digits},namespace="a",pod="b"} 1 1\n`,
+  );
+  const unclosed = "node_start_time_seconds{\n".repeat(100_000);
+  expect([...parseSample(lines.join("") + unclosed).pods.keys()]).toEqual(["a/b"]);
+});
