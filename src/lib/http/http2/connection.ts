@@ -154,6 +154,11 @@ export class Http2Connection {
     return this.#heldBytes;
   }
 
+  /** The memory of a header block that has not arrived completely. */
+  get partialHeaderBytes(): number {
+    return this.#headerReader.heldBytes;
+  }
+
   /** Returns how many bytes of a stream wait for a window or for the socket. */
   queuedBytes(stream: number): number {
     return this.#streams.get(stream)?.queue.length ?? 0;

@@ -2,7 +2,6 @@
  * A header block (RFC 9113 §4.3) is a HEADERS frame, followed by CONTINUATION frames when the block is larger than a
  * frame.
  */
-import { concatBytes } from "#lib/base/index.ts";
 import { flags, frameHeadBytes, frameTypes, type FrameWriter } from "./frames.ts";
 import { type Header, HpackDecoder, HpackEncoder, tableBytesDefault } from "./hpack.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
@@ -17,8 +16,25 @@ export interface ReceivedHeaders {
 interface HeaderBlock {
   readonly stream: number;
   readonly isEnd: boolean;
-  readonly parts: Uint8Array[];
+  /** The first `length` bytes are the payloads so far. One buffer keeps tiny frames from costing an object each. */
+  buffer: Uint8Array;
+  length: number;
+  /** Bytes on the wire, including the frame heads. */
   size: number;
+}
+
+const nothing = new Uint8Array(0);
+
+function append(block: HeaderBlock, payload: Uint8Array): Uint8Array {
+  const length = block.length + payload.length;
+  if (length > block.buffer.length) {
+    const larger = new Uint8Array(Math.max(length, 2 * block.buffer.length));
+    larger.set(block.buffer);
+    block.buffer = larger;
+  }
+  block.buffer.set(payload, block.length);
+  block.length = length;
+  return block.buffer.subarray(0, length);
 }
 
 export class HeaderBlockReader {
@@ -36,9 +52,14 @@ export class HeaderBlockReader {
     return this.#block !== undefined;
   }
 
+  /** The memory of the incomplete block. */
+  get heldBytes(): number {
+    return this.#block?.buffer.length ?? 0;
+  }
+
   /** Takes the payload of a HEADERS frame, without padding. Returns the headers when the block is complete. */
   begin(stream: number, flagBits: number, payload: Uint8Array): ReceivedHeaders | undefined {
-    this.#block = { stream, isEnd: (flagBits & flags.endStream) !== 0, parts: [], size: 0 };
+    this.#block = { stream, isEnd: (flagBits & flags.endStream) !== 0, buffer: nothing, length: 0, size: 0 };
     return this.#add(this.#block, flagBits, payload);
   }
 
@@ -54,11 +75,11 @@ export class HeaderBlockReader {
       throw new Http2Error(errorCodes.enhanceYourCalm, "a header block is too long");
     }
     if (!(flagBits & flags.endHeaders)) {
-      block.parts.push(new Uint8Array(payload));
+      append(block, payload);
       return undefined;
     }
     this.#block = undefined;
-    const bytes = block.parts.length === 0 ? payload : concatBytes([...block.parts, payload]);
+    const bytes = block.length === 0 ? payload : append(block, payload);
     // Every block must be decoded, also for a stream that is gone: it changes the table that both ends share.
     return { stream: block.stream, headers: this.#decoder.decode(bytes), isEnd: block.isEnd };
   }

@@ -15,6 +15,11 @@ export class HpackError extends Error {
 export const tableBytesDefault = 4_096;
 /** RFC 7541 §4.1 adds this to each entry's length. */
 const entryOverhead = 32;
+/**
+ * One byte can refer to a field of 4 KiB, so the names and values of a block are limited by its size on the wire. `baseBytes`
+ * allows references to the whole dynamic table, and `factor` allows Huffman coding and repeated names.
+ */
+const expansionMax = { baseBytes: 2 * tableBytesDefault, factor: 16 };
 const tableSizeZero = 0x20;
 /** The map has the index of each value, by name. */
 const staticIndexes = new Map<string, Map<string, number>>();
@@ -66,6 +71,9 @@ export class HpackDecoder {
       listBytes += header[0].length + header[1].length + entryOverhead;
       if (listBytes > this.#limits.listBytesMax) throw new HpackError("the list of headers is too long");
       headers.push(header);
+    }
+    if (listBytes - headers.length * entryOverhead > expansionMax.baseBytes + expansionMax.factor * block.length) {
+      throw new HpackError("the header block expands too much");
     }
     return headers;
   }

@@ -100,7 +100,8 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   get heldBytes(): number {
-    return connectionBytes + this.#http2.unsentBytes + this.#http2.unreadBytes + this.#running * exchangeBytes;
+    const { unsentBytes, unreadBytes, partialHeaderBytes } = this.#http2;
+    return connectionBytes + unsentBytes + unreadBytes + partialHeaderBytes + this.#running * exchangeBytes;
   }
 
   sent(count: number): void {
@@ -131,6 +132,8 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   #onHeaders(stream: number, headers: readonly Header[], isEnd: boolean): void {
+    // A limit can close the connection in the middle of a read that has further requests.
+    if (this.#isClosed) return;
     const exchange = this.#exchanges.get(stream);
     if (exchange !== undefined) {
       if (isEnd && !exchange.bytesLeft && areValidFields(headers)) this.#onRequestEnd(stream, exchange, headers);

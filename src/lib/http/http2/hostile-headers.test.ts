@@ -1,0 +1,61 @@
+/** Header blocks that cost a server much more than they cost their sender. */
+import { expect, test } from "bun:test";
+import { flags, frameTypes, FrameWriter, preface } from "./frames.ts";
+import { Http2ServerConnection } from "./server-connection.ts";
+
+/** `GET http://a/` in HPACK. */
+const request = Buffer.from([0x82, 0x86, 0x84, 1, 1, 97]);
+const complete = flags.endHeaders | flags.endStream;
+
+function setUp() {
+  let requests = 0;
+  const server = new Http2ServerConnection({
+    onRequest() {
+      requests += 1;
+      return { onData() {}, onEnd() {}, onDrained() {}, onAborted() {} };
+    },
+    onChange() {},
+    limits: { headerBlockBytesMax: 256 * 1024, headerListBytesMax: 256 * 1024 },
+  });
+  const send = (type: number, flagBits: number, stream: number, payload: Uint8Array) => {
+    const writer = new FrameWriter();
+    writer.frame(type, flagBits, stream, payload);
+    server.receive(writer.view());
+  };
+  server.receive(preface);
+  send(frameTypes.settings, 0, 0, new Uint8Array());
+  return { server, send, requests: () => requests };
+}
+
+test("an unfinished header block counts as held memory", () => {
+  const { server, send, requests } = setUp();
+  const before = server.heldBytes;
+  // Each frame has one field `x` with a value of 100 bytes.
+  const field = Buffer.concat([Buffer.from([0, 1, 120, 100]), Buffer.alloc(100, 97)]);
+  send(frameTypes.headers, flags.endStream, 1, request);
+  for (let sent = 0; sent < 1_000; sent++) send(frameTypes.continuation, 0, 1, field);
+  expect(server.heldBytes - before).toBeGreaterThanOrEqual(1_000 * field.length);
+  send(frameTypes.continuation, flags.endHeaders, 1, field);
+  expect(requests()).toBe(1);
+  expect(server.heldBytes - before).toBeLessThan(10_000);
+});
+
+test("a small header block cannot expand to a large head", () => {
+  const { server, send, requests } = setUp();
+  // Inserts the field `x` with a value of 4,000 bytes into the dynamic table.
+  const insertion = Buffer.concat([Buffer.from([0x40, 1, 120, 0x7f, 0xa1, 0x1e]), Buffer.alloc(4_000, 97)]);
+  const references = (count: number) => Buffer.concat([request, Buffer.alloc(count, 0xbe)]);
+  send(frameTypes.headers, complete, 1, Buffer.concat([request, insertion]));
+  send(frameTypes.headers, complete, 3, references(1));
+  expect(requests()).toBe(2);
+  send(frameTypes.headers, complete, 5, references(60));
+  expect({ requests: requests(), isOver: server.isOver }).toEqual({ requests: 2, isOver: true });
+});
+
+test("a closed connection starts no request", () => {
+  const { server, send, requests } = setUp();
+  send(frameTypes.headers, complete, 1, request);
+  server.closed(new Error("over the budget"));
+  send(frameTypes.headers, complete, 3, request);
+  expect(requests()).toBe(1);
+});
