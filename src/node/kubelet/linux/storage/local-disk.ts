@@ -116,10 +116,12 @@ export function endFill({ path, inner, capacityBytes }: LocalFill): void {
 
 /** A copy leaves this share of the disk free. Below it, the kubelet would evict the pods of this node. */
 const freeShareMin = 0.1;
+const freeInodeShareMin = 0.05;
 
 function checkRoom(folder: string, bytes: number, complaint: string): void {
-  const { bavail, blocks, bsize } = statfsSync(folder);
+  const { bavail, blocks, bsize, ffree, files } = statfsSync(folder);
   if (bavail - bytes / bsize < blocks * freeShareMin) throw new Error(`${complaint}: a tenth of it must stay free`);
+  if (ffree < files * freeInodeShareMin) throw new Error(`${complaint}: a twentieth of its inodes must stay free`);
 }
 
 /** The other node must send something within this time, or it counts as lost. */

@@ -49,3 +49,24 @@ export function isPlainPath(path: unknown): boolean {
   if (typeof path !== "string" || path.includes("\0") || bytesOf(path).toString("latin1") !== path) return false;
   return path === "" || path.split("/").every((name) => name !== "" && name !== "." && name !== "..");
 }
+
+/** PATH_MAX of Linux. */
+const pathLengthMax = 4_096;
+/** A stamp or an inode consists of at most four 64-bit numbers. */
+const idLengthMax = 128;
+
+const isText = (value: unknown, lengthMax: number): boolean => typeof value === "string" && value.length <= lengthMax;
+const isNumeric = (value: unknown): boolean => typeof value === "number" || typeof value === "bigint";
+
+/** Returns the known fields of an entry from another node. Throws if a field has the wrong type or is too long. */
+export function checkedEntry(received: Entry): Entry {
+  const { path, mode, uid, gid, size, device, atimeNs, mtimeNs, sharedInode, stamp, isSettled } = received;
+  const isValid =
+    isText(path, pathLengthMax) &&
+    isText(stamp, idLengthMax) &&
+    isText(sharedInode ?? "", idLengthMax) &&
+    [mode, uid, gid, size, device, atimeNs, mtimeNs].every(isNumeric) &&
+    typeof isSettled === "boolean";
+  if (!isValid) throw new Error("the other node sent an invalid entry");
+  return { path, mode, uid, gid, size, device, atimeNs, mtimeNs, sharedInode, stamp, isSettled };
+}

@@ -2,7 +2,7 @@
 import { closeSync, ftruncateSync } from "node:fs";
 import { isHostDevice } from "../devices.ts";
 import { clear, type Range, writeAt } from "./content.ts";
-import { type Entry, typeOf } from "./entry.ts";
+import { checkedEntry, type Entry, typeOf } from "./entry.ts";
 import type { PassOutcome, TargetTree } from "./target-tree.ts";
 import {
   BlockDigests,
@@ -18,7 +18,7 @@ export interface ReceiveOptions {
   readonly ask: (request: Uint8Array<ArrayBuffer>) => Promise<ReadableStream<Uint8Array>>;
   /** `isLive` says whether pods may still write to the volume. */
   readonly isLive: boolean;
-  /** `onData` is called before so many bytes are written. It may throw. */
+  /** `onData` is called before so many bytes are written, and with 0 before metadata is written. It may throw. */
   readonly onData: (bytes: number) => void;
 }
 
@@ -40,7 +40,10 @@ export async function receiveTree(target: TargetTree, options: ReceiveOptions): 
   const receiver = new PartReceiver(target, options);
   for await (const message of await answerTo({ type: "entries" }, options)) {
     if (message.type !== "entries") throw unexpected(message);
-    for (const entry of message.entries.map(withoutHostDevice)) if (target.offer(entry)) await receiver.want(entry);
+    for (const entry of message.entries.map(checkedEntry).map(withoutHostDevice)) {
+      options.onData(0);
+      if (target.offer(entry)) await receiver.want(entry);
+    }
   }
   await receiver.flush();
   return target.endPass();
@@ -129,6 +132,7 @@ class PartReceiver {
     if (message?.type !== "partEnd" && message?.type !== "gone") throw unexpected(message);
     if (message.type === "gone" || BigInt(message.digest) !== digests.total) this.#failed = entry;
     if (fd !== undefined && range.end < entry.size) return;
+    this.#options.onData(0);
     if (message.type === "gone" || this.#failed === entry) this.#target.miss();
     else this.#target.install(entry, message.details);
   }

@@ -221,6 +221,23 @@ describe("a hostile node", () => {
     },
   );
 
+  test.each(["stamp", "sharedInode", "size", "atimeNs"])("cannot fill memory with the field %s", async (field) => {
+    const large = { ...file("large"), [field]: "0".repeat(1024 * 1024) };
+    await expect(setUp().pass({ answer: sending([large], "") })).rejects.toThrow("sent an invalid entry");
+  });
+
+  test("cannot fill the disk with entries that have no content", async () => {
+    const { to, open } = setUp();
+    using target = open();
+    const answer = sending([directory("a"), directory("b"), directory("c")], "");
+    const onData = () => {
+      if (fs.readdirSync(to).length > 0) throw new Error("the disk is full");
+    };
+    const ask = async (request: Uint8Array) => streamOf(answer(request));
+    await expect(receiveTree(target, { ask, onData, isLive: true })).rejects.toThrow("the disk is full");
+    expect(fs.readdirSync(to)).toEqual(["a"]);
+  });
+
   test.skipIf(cannotRun(noRoot))("cannot plant a device of the machine", async () => {
     const { folder, pass } = setUp();
     const devices = [
