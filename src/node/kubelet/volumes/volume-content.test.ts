@@ -16,6 +16,7 @@ const fieldRef = { fieldPath: "metadata.annotations['large']" };
 test.each<Volume>([
   { name: "large keys", ...projecting("large") },
   { name: "small keys of a large object", ...projecting("small") },
+  { name: "items", configMap: { name: "m", items: paths.map((path) => ({ key: "large", path })) } },
   { name: "annotations", downwardAPI: { items: paths.map((path) => ({ path, fieldRef })) } },
 ])("a volume cannot multiply $name in the kubelet's memory", (volume) => {
   expect(() => void volumeContent(volume, input)).toThrow("the volume reads more than");

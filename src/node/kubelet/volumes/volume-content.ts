@@ -180,8 +180,10 @@ function keyedFiles(
   if (!items || items.length === 0) {
     return [...content].map(([path, bytes]) => ({ path, content: bytes, mode: defaultMode }));
   }
+  const count = sizeLimit();
   return items.flatMap(({ key, path, mode }) => {
     const bytes = content.get(key!);
+    count(bytes?.length ?? 0);
     if (bytes) return [{ path: path!, content: bytes, mode: mode ?? defaultMode }];
     if (optional) return [];
     throw new Error(missing(key!));
