@@ -4,7 +4,7 @@
  */
 import { familyOf, type IpFamily } from "#lib/base/index.ts";
 import { isSidecar, selectorFromLabels, type Selector } from "#api/index.ts";
-import type { Container, Pod, Service } from "#api/types/core.v1.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointPort } from "#api/types/discovery.v1.ts";
 import { isPodTerminal } from "./pods.ts";
 
@@ -40,21 +40,28 @@ export function hostnameIn(service: Service, pod: Pod): string | undefined {
   return hostname && subdomain === service.metadata.name ? hostname : undefined;
 }
 
+/** The work for each port is repeated for each pod. An EndpointSlice holds only 100 ports, so no working Service is affected. */
+const portsMax = 1_000;
+
 /** Returns the ports of the Service on this pod, or undefined if the Service has ports and the pod has none of them. */
 export function portsOf(service: Service, pod: Pod): EndpointPort[] | undefined {
-  const wanted = service.spec?.ports ?? [];
+  const wanted = (service.spec?.ports ?? []).slice(0, portsMax);
+  let named: ReadonlyMap<string, number> | undefined;
   const ports = wanted.flatMap((each) => {
     const { name = "", protocol = "TCP", appProtocol } = each;
-    const port = targetPortOn(pod, each.targetPort ?? each.port, protocol);
+    const target = each.targetPort ?? each.port;
+    const port = typeof target === "number" ? target : (named ??= namedPortsOf(pod)).get(`${protocol}/${target}`);
     return port === undefined ? [] : [{ name, protocol, port, ...(appProtocol ? { appProtocol } : {}) }];
   });
   return wanted.length > 0 && ports.length === 0 ? undefined : ports;
 }
 
-function targetPortOn(pod: Pod, target: string | number, protocol: string): number | undefined {
-  if (typeof target === "number") return target;
-  const sidecars = (pod.spec?.initContainers ?? []).filter(isSidecar);
-  const offered = (container: Container) =>
-    container.ports?.find((each) => each.name === target && (each.protocol ?? "TCP") === protocol);
-  return [...(pod.spec?.containers ?? []), ...sidecars].map(offered).find((each) => each !== undefined)?.containerPort;
+/** Returns the pod's port numbers by `protocol/name`. The first port with a name wins. */
+function namedPortsOf({ spec }: Pod): ReadonlyMap<string, number> {
+  const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? []).filter(isSidecar)];
+  const numbers = new Map<string, number>();
+  for (const { name, protocol = "TCP", containerPort } of containers.flatMap(({ ports = [] }) => ports)) {
+    if (name && !numbers.has(`${protocol}/${name}`)) numbers.set(`${protocol}/${name}`, containerPort);
+  }
+  return numbers;
 }

@@ -25,6 +25,17 @@ function allocated(type: string, change: (service: Loose) => void = () => {}): L
   return service;
 }
 
+test("ports and source ranges cannot multiply into millions of rules on each node", () => {
+  const errorsWith = (rangeCount: number) =>
+    check.create((service) => {
+      service.spec.type = "LoadBalancer";
+      service.spec.ports = Array.from({ length: 100 }, (_, index) => ({ name: `p${index}`, port: index + 1 }));
+      service.spec.loadBalancerSourceRanges = Array.from({ length: rangeCount }, (_, index) => `10.0.${index}.0/24`);
+    });
+  expect(errorsWith(200)).toEqual([]);
+  expect(errorsWith(201)).toHaveLength(1);
+});
+
 describe("defaults", () => {
   test("of a simple service", () => {
     expect(check.create()).toEqual([]);

@@ -28,6 +28,8 @@ import { validateNonSpecialIp } from "../addresses.ts";
 const protocols = ["SCTP", "TCP", "UDP"];
 const types = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
 const affinitySecondsMax = 86400;
+/** Each node holds one rule for each pair of a port and a source range. Kubernetes has no such limit. */
+const sourceRulesMax = 20_000;
 
 export function validateService(service: Service): FieldError[] {
   const spec = service.spec ?? ({} as ServiceSpec);
@@ -145,6 +147,11 @@ function validateSourceRanges(service: Service): FieldError[] {
     if (annotation.trim() !== "") {
       errors.push(...annotation.split(",").flatMap((range) => validateCidr(range.trim(), path)));
     }
+  }
+  const rangeCount = ranges.length || (annotation?.split(",").length ?? 0);
+  if (rangeCount * (service.spec?.ports?.length ?? 0) > sourceRulesMax) {
+    const detail = `the number of source ranges times the number of ports must be at most ${sourceRulesMax}`;
+    errors.push(forbiddenField("spec.LoadBalancerSourceRanges", detail));
   }
   return errors;
 }
