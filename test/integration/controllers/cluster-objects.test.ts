@@ -102,6 +102,35 @@ test("a service's slices and endpoints follow its pods", async () => {
   await until(() => slicesOf(cluster, "web").length === 0 && !endpoints.get("default/web"));
 });
 
+const manyPorts = Array.from({ length: 101 }, (_, index) => ({ name: `p${index}`, port: index + 1 }));
+
+// Another namespace's pod may get the address next, and the HTTP proxy passes its NetworkPolicies.
+test.each([
+  { trick: "removing the selector", patch: { spec: { selector: null } } },
+  { trick: "becoming an ExternalName", patch: { spec: { type: "ExternalName", externalName: "example.test" } } },
+  { trick: "making its slices invalid", patch: { spec: { ports: manyPorts } } },
+  { trick: "delaying its deletion", patch: { metadata: { finalizers: ["example.test/hold"] } } },
+])("a Service cannot keep the address of a finished pod by $trick", async ({ patch }) => {
+  await using cluster = await startCluster({ controllers: true });
+  const { client } = cluster;
+  const slices = cluster.informers.informer(resources.endpointSlices);
+  const endpoints = cluster.informers.informer(resources.endpoints);
+  const key = { name: "web", namespace: "default" };
+  const hasAddress = () => JSON.stringify(slicesOf(cluster, "web")).includes("10.42.0.5");
+  await client.create(resources.services, newService("web"));
+  const pod = await client.create(resources.pods, newServerPod("a", "web"));
+  await setPodStatus(client, pod, { ready: true, ip: "10.42.0.5" });
+  const other = await client.create(resources.pods, newServerPod("b", "web"));
+  await setPodStatus(client, other, { ready: true, ip: "10.42.0.6" });
+  const isListed = () => endpoints.get("default/web")?.subsets?.[0]?.addresses?.length === 2;
+  await cluster.until(() => hasAddress() && isListed(), slices, endpoints);
+
+  await client.patch(resources.services, key, patch, { type: "merge" });
+  if ("metadata" in patch) await client.delete(resources.services, key);
+  await client.delete(resources.pods, { name: "a", namespace: "default" });
+  await cluster.until(() => !hasAddress(), slices);
+});
+
 test("each namespace gets a service account and the root CA; they come back when deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;

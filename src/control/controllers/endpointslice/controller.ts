@@ -9,6 +9,7 @@ import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
+import { deleteObject } from "../shared/writes.ts";
 import { managedBy, managedByLabel, planSlices } from "./plan.ts";
 import { wantsTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
 import { writeSlices } from "./write-slices.ts";
@@ -84,7 +85,13 @@ export const endpointSliceController = defineController({
       // The slices of a deleted Service are deleted through their owner reference.
       memories: [written, throttle, { forget: (key) => void hintsMessages.delete(key) }],
       async reconcile(service, key) {
-        if (!hasManagedEndpoints(service) || service.metadata.deletionTimestamp) return undefined;
+        if (!hasManagedEndpoints(service)) {
+          // Stale slices would lead to the next pods with these addresses, in any namespace.
+          await Promise.all(
+            slices.byIndex(byService, key).map((each) => deleteObject(client, resources.endpointSlices, each)),
+          );
+          return undefined;
+        }
         const waitMs = throttle.waitMs(key);
         if (waitMs > 0) return { requeueAfterMs: waitMs };
         const selected = selections.podsOf(key);
@@ -98,8 +105,10 @@ export const endpointSliceController = defineController({
           zoneSizes: wantsTopologyHints(service) ? zoneSizesOf(nodes.list()) : undefined,
         });
         reportHints(service, plan.hintsProblem);
+        // A finalizer can keep a deleted Service for ever, so its slices stay current. New slices would delay the garbage collector.
+        const create = service.metadata.deletionTimestamp ? [] : plan.create;
         try {
-          await writeSlices(client, plan, (version) => written.wrote(key, version));
+          await writeSlices(client, { ...plan, create }, (version) => written.wrote(key, version));
         } catch (error) {
           if (isNamespaceTerminating(error)) return undefined;
           if (!isReason(error, "Conflict")) reportFailure(service, error);

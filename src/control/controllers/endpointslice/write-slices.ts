@@ -1,4 +1,6 @@
 /** Writes the changes of a plan for EndpointSlices. */
+import { isReason } from "#api/index.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { deleteObject } from "../shared/writes.ts";
 import type { SlicePlan } from "./slices.ts";
@@ -13,10 +15,20 @@ export async function writeSlices(
 ): Promise<void> {
   const writes = [
     ...create.map((each) => client.create(endpointSlices, each)),
-    ...update.map((each) => client.update(endpointSlices, each)),
+    ...update.map((each) => updateOrDelete(client, each)),
   ];
   await Promise.all([
     ...writes.map(async (each) => onWritten((await each).metadata.resourceVersion)),
     ...remove.map((each) => deleteObject(client, endpointSlices, each)),
   ]);
+}
+
+/** Deletes a slice whose new content is rejected, because other pods will reuse the addresses in its old content. */
+async function updateOrDelete(client: Client, slice: EndpointSlice): Promise<EndpointSlice> {
+  try {
+    return await client.update(endpointSlices, slice);
+  } catch (error) {
+    if (isReason(error, "Invalid", "RequestEntityTooLarge")) await deleteObject(client, endpointSlices, slice);
+    throw error;
+  }
 }

@@ -37,6 +37,15 @@ test("each family and each set of ports has a slice; an equal object changes not
   expect([fewer.create.length, fewer.update.length, fewer.remove.length]).toEqual([0, 0, 2]);
 });
 
+test("pods that were selected before the Service lost its selector are not mirrored", () => {
+  const labels = { "endpoints.kubernetes.io/managed-by": "endpoint-controller" };
+  const subsets = [{ addresses: [{ ip: "10.42.0.5", targetRef: { kind: "Pod", name: "a" } }, { ip: "192.0.2.1" }] }];
+  const addressesOf = (metadata: Endpoints["metadata"]) =>
+    planMirror({ metadata, subsets }, []).create[0]!.endpoints!.flatMap(({ addresses }) => addresses);
+  expect(addressesOf({ ...endpoints.metadata, labels })).toEqual(["192.0.2.1"]);
+  expect(addressesOf(endpoints.metadata)).toEqual(["10.42.0.5", "192.0.2.1"]);
+});
+
 test("only Endpoints of Services without selector are mirrored", () => {
   const { selector: _, ...withoutSelector } = testService().spec!;
   const service = { ...testService(), spec: withoutSelector };

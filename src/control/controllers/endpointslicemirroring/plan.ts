@@ -3,6 +3,7 @@ import { familyOf } from "#lib/base/index.ts";
 import { newControllerRef, serviceNameLabel } from "#api/index.ts";
 import type { EndpointAddress, Endpoints, Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
+import { endpointsManagedByLabel } from "../endpoints/plan.ts";
 import { managedByLabel } from "../endpointslice/plan.ts";
 import { distribute, endpointId, type Group, groupKey, type SlicePlan } from "../endpointslice/slices.ts";
 
@@ -39,7 +40,10 @@ export function planMirror(endpoints: Endpoints, present: readonly EndpointSlice
   });
 }
 
-function groupsOf({ subsets = [] }: Endpoints): Map<string, Group> {
+function groupsOf({ metadata, subsets = [] }: Endpoints): Map<string, Group> {
+  // The pods that a removed selector left behind are no longer tracked, and other pods will reuse their addresses.
+  const hadSelector = metadata.labels?.[endpointsManagedByLabel] === "endpoint-controller";
+  const isLeftover = ({ targetRef }: EndpointAddress) => hadSelector && targetRef?.kind === "Pod";
   const groups = new Map<string, Group>();
   for (const { addresses = [], notReadyAddresses = [], ports = [] } of subsets) {
     const all = [
@@ -47,6 +51,7 @@ function groupsOf({ subsets = [] }: Endpoints): Map<string, Group> {
       ...notReadyAddresses.map((address) => ({ address, ready: false })),
     ];
     for (const { address, ready } of all.slice(0, addressesMax)) {
+      if (isLeftover(address)) continue;
       const addressType = familyOf(address.ip);
       const own = ports.map(({ name = "", protocol = "TCP", port, appProtocol }) => ({
         name,
