@@ -31,7 +31,7 @@ export const nodeAffinity: Plugin = {
       (each) => each?.preferredDuringSchedulingIgnoredDuringExecution ?? [],
     );
     if (terms.length === 0) return undefined;
-    const preferred = terms.map(({ preference, weight }) => ({ matches: nodeTestFromTerm(preference), weight }));
+    const preferred = terms.map(({ preference = {}, weight }) => ({ matches: nodeTestFromTerm(preference), weight }));
     return {
       of: ({ node }) =>
         preferred.reduce((total, { matches, weight }) => total + (node && matches(node) ? weight : 0), 0),

@@ -21,7 +21,7 @@ export const nodeVolumeLimits: Plugin = {
     if (least === Number.POSITIVE_INFINITY && needed.length === 0) return undefined;
     return (node) => {
       const missing = needed.find(
-        (name) => !storage.csiNode(node.name)?.spec.drivers?.some((each) => each.name === name),
+        (name) => !storage.csiNode(node.name)?.spec?.drivers?.some((each) => each.name === name),
       );
       if (missing) return { reasons: [`${missing} CSI driver is not installed on the node`], isResolvable: true };
       // Volumes are at most as many as claims. For most nodes this is enough to know.
