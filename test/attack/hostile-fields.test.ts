@@ -11,8 +11,9 @@ import { consumptionOf } from "#control/scheduler/devices/capacity.ts";
 import { Pool } from "#control/scheduler/devices/pools.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import { pod } from "../integration/apiserver/fixtures.ts";
-import { own } from "./api-server.ts";
-import { type Attack, get, patch, post, testAttacks } from "./attack.ts";
+import { measureProcessorTime } from "../support/processor-time.ts";
+import { type AttackedServer, own } from "./api-server.ts";
+import { type Attack, type AttackSteps, get, patch, post, testAttacks } from "./attack.ts";
 
 const nodeStatus = "/api/v1/nodes/n1/status";
 const slices = "/apis/resource.k8s.io/v1/resourceslices";
@@ -72,8 +73,25 @@ const omissions: readonly Attack[] = [
   ],
 ];
 
-/** A pattern that backtracks over this text takes minutes, so the test times out. */
+/** A pattern that backtracks over this text takes minutes. */
 const digits = "1".repeat(200_000);
+const cpuMsMax = 1_000;
+
+/** Adds a limit for the CPU time of the row's request and of its `after` step. */
+function withCpuLimit([what, actor, request, expected, steps]: Attack): Attack {
+  let cpuMs: () => number;
+  const limited: AttackSteps = {
+    async before(api) {
+      await steps?.before?.(api);
+      cpuMs = measureProcessorTime();
+    },
+    async after(api, answer) {
+      await steps?.after?.(api, answer);
+      expect(cpuMs()).toBeLessThan(cpuMsMax);
+    },
+  };
+  return [what, actor, request, expected, limited];
+}
 
 const backtracking: readonly Attack[] = [
   [
@@ -117,12 +135,20 @@ const backtracking: readonly Attack[] = [
   ],
 ];
 
-testAttacks("a client with hostile fields", { omissions, backtracking });
+/** The first large request starts a worker thread, which must not count towards the CPU limit of a row. */
+async function warmUp(api: AttackedServer): Promise<void> {
+  const large = pod("large", { containers: [{ name: "c", image: "c", args: [digits] }] });
+  expect((await api.as("editor", "POST", `/api/v1/namespaces/${own}/pods?dryRun=All`, large)).code).toBe(201);
+}
+
+testAttacks("a client with hostile fields", { omissions, backtracking: backtracking.map(withCpuLimit) }, warmUp);
 
 test("long durations are rejected without backtracking", () => {
+  const cpuMs = measureProcessorTime();
   expect(parseDuration(digits)).toBeUndefined();
   expect(parseGoDuration(digits)).toBeUndefined();
   expect(matchesFormat("duration", `${digits}!`)).toBe(false);
+  expect(cpuMs()).toBeLessThan(cpuMsMax);
 });
 
 test("a kubelet's metrics are parsed without backtracking", () => {
@@ -130,5 +156,7 @@ test("a kubelet's metrics are parsed without backtracking", () => {
     (name) => `container_${name}{${digits},namespace="a",pod="b"} 1 1\n`,
   );
   const unclosed = "node_start_time_seconds{\n".repeat(100_000);
+  const cpuMs = measureProcessorTime();
   expect([...parseSample(lines.join("") + unclosed).pods.keys()]).toEqual(["a/b"]);
+  expect(cpuMs()).toBeLessThan(cpuMsMax);
 });
