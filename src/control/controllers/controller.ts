@@ -88,6 +88,8 @@ export interface KindControllerParts<T extends KubeObject> {
   readonly memories?: readonly KeyMemory[];
   /** `reconcile` is called for objects that exist, once every memory has caught up. */
   reconcile(object: T, key: string): Promise<ReconcileResult>;
+  /** Called instead of `reconcile` for a key without an object. */
+  readonly cleanUp?: (key: string) => Promise<void>;
   /** Ends what `setUp` started besides the watches. */
   stop?(): void;
 }
@@ -113,7 +115,7 @@ export function defineController<T extends KubeObject>(definition: KindControlle
     ...identity,
     setUp(context) {
       const objects = context.informers.informer(resource);
-      const { watches = [], memories = [], reconcile, stop } = setUp(context, objects);
+      const { watches = [], memories = [], reconcile, cleanUp, stop } = setUp(context, objects);
       const keysOf = (object: T) => (!filter || filter(object) ? [keyOf(object)] : []);
       return {
         ...(stop && { stop }),
@@ -122,6 +124,7 @@ export function defineController<T extends KubeObject>(definition: KindControlle
           const object = objects.get(key);
           if (object === undefined) {
             for (const each of memories) each.forget(key);
+            await cleanUp?.(key);
             return undefined;
           }
           const isCaughtUp = memories.every((each) => each.isCaughtUp?.(key) ?? true);

@@ -131,6 +131,37 @@ test.each([
   await cluster.until(() => !hasAddress(), slices);
 });
 
+test("a Service cannot keep the address of a finished pod by blocking the deletion of its slice", async () => {
+  await using cluster = await startCluster({ controllers: true });
+  const { client } = cluster;
+  const slices = cluster.informers.informer(resources.endpointSlices);
+  const hasAddress = () => JSON.stringify(slicesOf(cluster, "web")).includes("10.42.0.5");
+  await client.create(resources.services, newService("web"));
+  const pod = await client.create(resources.pods, newServerPod("a", "web"));
+  await setPodStatus(client, pod, { ready: true, ip: "10.42.0.5" });
+  await cluster.until(hasAddress, slices);
+
+  const { name, uid } = slicesOf(cluster, "web")[0]!.metadata;
+  const owner = { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", name: name!, uid: uid! };
+  const ownerReferences = [{ ...owner, blockOwnerDeletion: true }];
+  const metadata = { name: "hold", namespace: "default", finalizers: ["example.test/hold"], ownerReferences };
+  await client.create(resources.configMaps, { metadata });
+  await client.delete(resources.services, { name: "web", namespace: "default" }, { propagationPolicy: "Foreground" });
+  await cluster.until(() => slices.get(`default/${name}`)?.metadata.deletionTimestamp !== undefined, slices);
+  await client.delete(resources.pods, { name: "a", namespace: "default" });
+  await cluster.until(() => !hasAddress(), slices);
+});
+
+test("a deleted Service cannot leave its slices to the next Service with its name", async () => {
+  await using cluster = await startCluster({ controllers: true });
+  const { client } = cluster;
+  const slices = cluster.informers.informer(resources.endpointSlices);
+  await client.create(resources.services, newService("web"));
+  await cluster.until(() => slicesOf(cluster, "web").length === 1, slices);
+  await client.delete(resources.services, { name: "web", namespace: "default" }, { propagationPolicy: "Orphan" });
+  await cluster.until(() => slicesOf(cluster, "web").length === 0, slices);
+});
+
 test("each namespace gets a service account and the root CA; they come back when deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;

@@ -9,8 +9,9 @@ import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
-import { deleteObject } from "../shared/writes.ts";
+import { unlessChanged } from "../shared/writes.ts";
 import { managedBy, managedByLabel, planSlices } from "./plan.ts";
+import { planRemoval } from "./slices.ts";
 import { wantsTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
 import { writeSlices } from "./write-slices.ts";
 import { metricsEndpointsOf, watchMetricsPorts } from "../shared/metrics-endpoints.ts";
@@ -74,6 +75,10 @@ export const endpointSliceController = defineController({
       else recorder.event(service, { type: "Warning", reason: "TopologyAwareHintsDisabled", message });
     }
 
+    async function removeSlices(stale: readonly EndpointSlice[]): Promise<void> {
+      await unlessChanged(writeSlices(client, planRemoval(stale), () => undefined));
+    }
+
     return {
       watches: [
         watch(pods, selections.keysFor),
@@ -82,14 +87,13 @@ export const endpointSliceController = defineController({
         sizeChanges,
         watchMetricsPorts(nodes, services),
       ],
-      // The slices of a deleted Service are deleted through their owner reference.
+      // A new Service with the same name would inherit the slices that the garbage collector leaves.
+      cleanUp: (key) => removeSlices(slices.byIndex(byService, key).filter(escapesGarbageCollector)),
       memories: [written, throttle, { forget: (key) => void hintsMessages.delete(key) }],
       async reconcile(service, key) {
         if (!hasManagedEndpoints(service)) {
           // Stale slices would lead to the next pods with these addresses, in any namespace.
-          await Promise.all(
-            slices.byIndex(byService, key).map((each) => deleteObject(client, resources.endpointSlices, each)),
-          );
+          await removeSlices(slices.byIndex(byService, key));
           return undefined;
         }
         const waitMs = throttle.waitMs(key);
@@ -119,6 +123,9 @@ export const endpointSliceController = defineController({
     };
   },
 });
+
+const escapesGarbageCollector = ({ metadata }: EndpointSlice): boolean =>
+  metadata.deletionTimestamp !== undefined || !metadata.ownerReferences?.length;
 
 const zoneOf = ({ metadata }: Node): string | undefined => metadata.labels?.[zoneLabel];
 

@@ -86,7 +86,20 @@ export function distribute(
     .map(({ slice, ports, endpoints }) => ({ slice, next: withContent(template, slice, ports, endpoints) }))
     .filter(({ slice, next }) => !isSameSlice(slice, next))
     .map(({ next }) => next);
-  return { create, update, remove: empty.map((each) => each.slice) };
+  return { create, update: [...update, ...emptyTerminating(present)], remove: empty.map((each) => each.slice) };
+}
+
+/** Plans the removal of slices that are no longer kept current. Other pods will reuse their addresses. */
+export function planRemoval(slices: readonly EndpointSlice[]): SlicePlan {
+  const remove = slices.filter(({ metadata }) => !metadata.deletionTimestamp);
+  return { create: [], update: emptyTerminating(slices), remove };
+}
+
+/** A tenant's dependent object can block the deletion of a slice for ever, so terminating slices lose their endpoints. */
+function emptyTerminating(slices: readonly EndpointSlice[]): EndpointSlice[] {
+  return slices
+    .filter(({ metadata, endpoints }) => metadata.deletionTimestamp && endpoints?.length)
+    .map((slice) => ({ ...slice, endpoints: [] }));
 }
 
 interface Content extends Omit<Group, "endpoints"> {
