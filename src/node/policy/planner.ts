@@ -256,8 +256,11 @@ export class PolicyPlanner {
     const known = this.#chains.get(key);
     if (known) return known;
     const allowances = new Map<string, Allowance>();
+    // A set's key can be a megabyte long, so it must not be copied into every pair.
+    const ids = new Map<string | undefined, number>();
+    const idOf = (set: SetDefinition | undefined): number => ids.getOrInsertComputed(set?.key, () => ids.size);
     for (const { allows } of policies) {
-      for (const each of allows[direction]!) allowances.set(`${each.peers?.key}\n${each.ports?.key}`, each);
+      for (const each of allows[direction]!) allowances.set(`${idOf(each.peers)} ${idOf(each.ports)}`, each);
     }
     const all = [...allowances.values()];
     if (all.some(({ peers, ports }) => !peers && !ports)) return undefined;

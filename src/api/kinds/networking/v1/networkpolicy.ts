@@ -15,6 +15,9 @@ import type {
   NetworkPolicySpec,
 } from "#api/types/networking.v1.ts";
 
+/** Every node compiles each pair of a peer and a port into a rule. Kubernetes has no such limit. */
+const nodeRulesMax = 2_000;
+
 export const networkPolicies = defineResource<NetworkPolicy>({
   group: "networking.k8s.io",
   version: "v1",
@@ -50,6 +53,14 @@ function validateSpec(spec: NetworkPolicySpec, path: string): FieldError[] {
     ...ingress.flatMap(({ ports, from }, index) => validateRule(ports, from, `${path}.ingress[${index}]`, "from")),
     ...egress.flatMap(({ ports, to }, index) => validateRule(ports, to, `${path}.egress[${index}]`, "to")),
   ];
+  const ruleCount = [
+    ...ingress.map(({ ports, from }) => nodeRuleCount(ports, from)),
+    ...egress.map(({ ports, to }) => nodeRuleCount(ports, to)),
+  ].reduce((sum, count) => sum + count, 0);
+  if (ruleCount > nodeRulesMax) {
+    const detail = `the policy has ${ruleCount} combinations of a peer and a port, and may have at most ${nodeRulesMax}; use broader selectors, or port numbers instead of names`;
+    errors.push(forbiddenField(path, detail));
+  }
   if (policyTypes.length > 2) {
     const detail = "may not specify more than two policyTypes";
     return [...errors, invalidValue(`${path}.policyTypes`, policyTypes, detail)];
@@ -61,6 +72,15 @@ function validateSpec(spec: NetworkPolicySpec, path: string): FieldError[] {
       directions.includes(type) ? [] : [notSupported(`${path}.policyTypes[${index}]`, type, directions)],
     ),
   ];
+}
+
+/** Counts the pairs of a peer and a port in one rule. All IP blocks count as one peer, and all port numbers as one port. */
+function nodeRuleCount(ports: readonly NetworkPolicyPort[] = [], peers: readonly NetworkPolicyPeer[] = []): number {
+  const selectors = peers.filter(({ ipBlock }) => !ipBlock).length;
+  const names = ports.filter(({ port }) => typeof port === "string").length;
+  const peerCount = selectors + Number(selectors < peers.length);
+  const portCount = names + Number(names < ports.length);
+  return Math.max(peerCount, 1) * Math.max(portCount, 1);
 }
 
 function validateRule(
