@@ -1,6 +1,8 @@
 /** Header blocks that cost a server much more than they cost their sender. */
+import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { flags, frameTypes, FrameWriter, preface } from "./frames.ts";
+import { HpackDecoder } from "./hpack.ts";
 import { Http2ServerConnection } from "./server-connection.ts";
 
 /** `GET http://a/` in HPACK. */
@@ -58,4 +60,17 @@ test("a closed connection starts no request", () => {
   server.closed(new Error("over the budget"));
   send(frameTypes.headers, complete, 3, request);
   expect(requests()).toBe(1);
+});
+
+test.each([
+  ["plain", 0x7f, 97],
+  ["Huffman-coded", 0xff, 0],
+])("a %s field in the dynamic table needs little more memory than its length", (_, lengthPrefix, byte) => {
+  // The value has 2,000 bytes on the wire. Five zero bits are the Huffman code of "0".
+  const insertion = Buffer.concat([Buffer.from([0x40, 1, 120, lengthPrefix, 0xd1, 0x0e]), Buffer.alloc(2_000, byte)]);
+  const heapBytes = () => (Bun.gc(true), heapStats().heapSize);
+  const before = heapBytes();
+  const decoders = Array.from({ length: 200 }, () => new HpackDecoder({ tableBytesMax: 4_096, listBytesMax: 4_096 }));
+  for (const decoder of decoders) expect(decoder.decode(insertion).length).toBe(1);
+  expect((heapBytes() - before) / decoders.length).toBeLessThan(24 * 1024);
 });

@@ -201,18 +201,19 @@ function readString(cursor: Cursor): string {
   return text;
 }
 
+/** Appending characters would build a rope, which needs 32 bytes per character while it is in the dynamic table. */
 function latin1(bytes: Uint8Array, from: number, to: number): string {
-  let text = "";
-  for (let i = from; i < to; i++) text += String.fromCharCode(bytes[i]!);
-  return text;
+  return Buffer.from(bytes.buffer, bytes.byteOffset + from, to - from).toString("latin1");
 }
 
 /** The tree is built when the first Huffman-coded string arrives. */
 let huffmanTree: HuffmanNode | undefined;
+const huffmanCodeBitsMin = 5;
 
 function decodeHuffman(bytes: Uint8Array, from: number, to: number): string {
   const root = (huffmanTree ??= buildHuffmanTree());
-  let text = "";
+  const decoded = Buffer.allocUnsafe(Math.ceil((8 * (to - from)) / huffmanCodeBitsMin));
+  let length = 0;
   let node = root;
   let pendingBits = 0;
   let isPadding = true;
@@ -228,7 +229,7 @@ function decodeHuffman(bytes: Uint8Array, from: number, to: number): string {
         continue;
       }
       if (next === undefined || next === endOfString) throw new HpackError("a header's code is not valid");
-      text += String.fromCharCode(next);
+      decoded[length++] = next;
       node = root;
       pendingBits = 0;
       isPadding = true;
@@ -236,7 +237,7 @@ function decodeHuffman(bytes: Uint8Array, from: number, to: number): string {
   }
   // The last byte is padded with ones, at most seven of them.
   if (pendingBits > 7 || !isPadding) throw new HpackError("a header's code is not padded as it must be");
-  return text;
+  return decoded.toString("latin1", 0, length);
 }
 
 /** An integer begins in the low `bits` of a byte, whose high bits are `flags` (RFC 7541 §5.1 and §6). */

@@ -21,6 +21,8 @@ const nextBytesMax = 1024 * 1024;
 const wholeBytesMax = 1024 * 1024;
 /** A head is in memory as text, in its `Request`, and parsed. The estimate for each exchange includes a small one. */
 const heads = { copies: 4, smallBytes: 2 * 1024 };
+/** A handler may keep an object for each chunk of a small body. It must merge or drop the chunks of a larger body. */
+const chunkObjectBytes = 128;
 const hopByHop: ReadonlySet<string> = new Set(["connection", "keep-alive", "transfer-encoding", "upgrade", "date"]);
 
 /** What the client sends goes to a sink. */
@@ -38,6 +40,8 @@ export class Exchange implements BodyEvents {
   #sink: Sink | undefined;
   #reader: { cancel(): Promise<void> } | undefined;
   #onDrained: (() => void) | undefined;
+  #bodyBytes = 0;
+  #heldChunkBytes = 0;
 
   constructor(head: RequestHead, stream: ServerStream, options: ExchangeOptions) {
     this.#head = head;
@@ -49,6 +53,7 @@ export class Exchange implements BodyEvents {
   }
 
   onData(bytes: Uint8Array): void {
+    if (this.#head.hasBody && this.#sink !== undefined) this.#holdChunk(bytes.length);
     this.#sink?.write(new Uint8Array(bytes));
   }
 
@@ -64,6 +69,7 @@ export class Exchange implements BodyEvents {
 
   onAborted(reason: Error): void {
     this.#gone.abort();
+    this.#releaseChunks();
     this.#sink?.abort(reason);
     this.#sink = undefined;
     this.#reader?.cancel().catch(() => undefined);
@@ -71,6 +77,21 @@ export class Exchange implements BodyEvents {
   }
 
   // --- The request
+
+  /** The estimate for each exchange includes the first chunk. */
+  #holdChunk(length: number): void {
+    const isCounted = this.#bodyBytes > 0 && this.#bodyBytes < gathering.bytesMax;
+    this.#bodyBytes += length;
+    if (!isCounted) return;
+    this.#heldChunkBytes += chunkObjectBytes;
+    this.#options.hold(chunkObjectBytes);
+  }
+
+  #releaseChunks(): void {
+    const bytes = this.#heldChunkBytes;
+    this.#heldChunkBytes = 0;
+    if (bytes > 0) this.#options.hold(-bytes);
+  }
 
   #gather(): Sink {
     const parts: Uint8Array[] = [];
@@ -164,6 +185,7 @@ export class Exchange implements BodyEvents {
       this.onAborted(new Error("the response has broken off"));
     }
     if (heldBytes > 0) hold(-heldBytes);
+    this.#releaseChunks();
   }
 
   async #respond(response: Response): Promise<void> {
