@@ -10,8 +10,11 @@ export class PackError extends Error {
   override readonly name = "PackError";
 }
 
-/** With records, msgpackr writes the keys of objects of the same shape only once. */
-const packr = new Packr({ useRecords: true, copyBuffers: true });
+/**
+ * With records, msgpackr writes the keys of objects of the same shape only once. Unless `structuredClone` is false, it reads
+ * references, with which a kilobyte can expand to gigabytes.
+ */
+const packr = new Packr({ useRecords: true, copyBuffers: true, structuredClone: false });
 
 export class PackedFormat<T> {
   readonly #name: string;

@@ -33,3 +33,11 @@ test("bytes of another format, of another version and damaged bytes are refused"
   expect(refusal(new TextEncoder().encode('{"format":1}'))).toBe("this is no sample");
   expect(refusal(new Uint8Array())).toBe("this is no sample");
 });
+
+test("references are refused, because nested references expand exponentially", () => {
+  const head = [0x93, 0xa6, ...Buffer.from("sample"), 2];
+  const emptyArrayWithId = [0xd6, 0x69, 0, 0, 0, 1, 0x90];
+  const reference = [0xd6, 0x70, 0, 0, 0, 1];
+  expect(format.unpack(Uint8Array.of(...head, 0x92, 0x90, 0x90))).toEqual([[], []] as never);
+  expect(() => format.unpack(Uint8Array.of(...head, 0x92, ...emptyArrayWithId, ...reference))).toThrow(PackError);
+});

@@ -5,7 +5,7 @@
 import { writeSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { errorMessage } from "#lib/base/index.ts";
-import { bindPrivately, processControl, unmountTree } from "#lib/linux/io.ts";
+import { bindPrivately, processControl, setOutOfMemoryScore, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { readFileSystem } from "../machine-usage.ts";
@@ -66,6 +66,8 @@ export function callOperation(
 export async function runOperation([name = "", path = ""]: readonly string[]): Promise<void> {
   // The next kubelet begins the operation again, and must not meet this process.
   processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
+  // These decode another node's messages, which can expand. With the agent's score, the kernel would kill pods instead.
+  if (name === "receiveLocal" || name === "sendLocal") setOutOfMemoryScore(1000);
   if (name === "sendLocal") return sendLocal(path);
   const report = (line: Report): void => void writeSync(1, `${JSON.stringify(line)}\n`);
   try {
