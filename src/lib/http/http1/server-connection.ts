@@ -38,9 +38,13 @@ export interface Http1ServerOptions {
 }
 
 const nothing = new Uint8Array(0);
+/** `exchangeBytes` includes a head of this size. */
+const smallHeadBytes = 2 * 1024;
 
 interface ServerExchange {
   readonly request: ReceivedHead<RequestHead>;
+  /** The fields are slices that keep the whole text of the head in memory, so its length on the wire counts. */
+  readonly heldBytes: number;
   readonly body: BodyReader;
   events: BodyEvents;
   response: BodyFormat | undefined;
@@ -88,7 +92,7 @@ export class Http1ServerConnection implements ServerConnection {
   }
 
   get heldBytes(): number {
-    return this.#out.capacity + this.#unread + this.#rest.length + (this.#exchange ? exchangeBytes : 0);
+    return this.#out.capacity + this.#unread + this.#rest.length + (this.#exchange?.heldBytes ?? 0);
   }
 
   get isOver(): boolean {
@@ -118,7 +122,7 @@ export class Http1ServerConnection implements ServerConnection {
   /** Treats all bytes of the connection as one exchange, without any HTTP. `head` stands for its request. */
   openTunnel(head: RequestHead): void {
     const framing = { type: "none" } as const;
-    const exchange = this.#begin({ head, framing, minor: 1, isKept: false });
+    const exchange = this.#begin({ head, framing, minor: 1, isKept: false }, 0);
     exchange.response = new BodyFormat({ type: "untilClose" }, false);
     exchange.isTunnel = true;
     exchange.hasReceived = false;
@@ -166,14 +170,15 @@ export class Http1ServerConnection implements ServerConnection {
     if (bytes[0] === tlsHandshake) throw new HttpError(400, "this port speaks HTTP without TLS");
     const length = headLength(bytes, this.#limits);
     if (length === undefined) return 0;
-    const exchange = this.#begin(parseRequest(bytes, length, this.#limits));
+    const exchange = this.#begin(parseRequest(bytes, length, this.#limits), length);
     exchange.events = this.#options.onRequest(exchange.request.head, new Stream(this, exchange));
     return length;
   }
 
-  #begin(request: ReceivedHead<RequestHead>): ServerExchange {
+  #begin(request: ReceivedHead<RequestHead>, headBytes: number): ServerExchange {
     return (this.#exchange = {
       request,
+      heldBytes: exchangeBytes + Math.max(0, headBytes - smallHeadBytes),
       body: new BodyReader(request.framing, this.#limits),
       events: ignored,
       response: undefined,

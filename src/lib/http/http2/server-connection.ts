@@ -37,6 +37,8 @@ const limitsDefault: Partial<Http2Limits> = {
 };
 /** The tables of HPACK and the buffer for frames need this much. */
 const connectionBytes = 24 * 1024;
+/** A stream stays after its response is complete, until the client has read it and has ended the request. */
+const answeredStreamBytes = 1024;
 
 /** An exchange stays until both its request and its response are complete. */
 interface ServerExchange {
@@ -100,8 +102,9 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   get heldBytes(): number {
-    const { unsentBytes, unreadBytes, partialHeaderBytes } = this.#http2;
-    return connectionBytes + unsentBytes + unreadBytes + partialHeaderBytes + this.#running * exchangeBytes;
+    const { unsentBytes, unreadBytes, partialHeaderBytes, streamCount } = this.#http2;
+    const streamBytes = this.#running * exchangeBytes + Math.max(0, streamCount - this.#running) * answeredStreamBytes;
+    return connectionBytes + unsentBytes + unreadBytes + partialHeaderBytes + streamBytes;
   }
 
   sent(count: number): void {
