@@ -263,6 +263,14 @@ describe("DNS server", () => {
     expect(upstream.asked).toEqual(["udp slow.example"]);
   });
 
+  test("an oversized question is not forwarded", async () => {
+    await start();
+    const additionals = [{ type: "NULL", name: "padding", data: Buffer.alloc(5_000) } as const];
+    const answer = await askUdp({ ...question("padded.example"), additionals });
+    expect(codeOf(answer)).toBe("FORMERR");
+    expect(upstream.asked).toEqual([]);
+  });
+
   test("a truncated answer makes the client come over TCP, and so do we", async () => {
     await start();
     upstream.behaviour = (name, transport) =>

@@ -67,6 +67,8 @@ export interface DnsServerStats {
  */
 const forwardsMax = 2000;
 const forwardsPerSourceMax = 200;
+/** A forwarded question stays in memory until it is answered. Real ones have a few hundred bytes at most. */
+const queryBytesMax = 4096;
 const aliasesMax = 8;
 const notIn: Answer = { code: "REFUSED", authoritative: false, answers: [] };
 const notImplemented: Answer = { code: "NOTIMP", authoritative: false, answers: [] };
@@ -117,7 +119,7 @@ export class DnsServer {
     }
     const query = decodeQuery(message);
     if (query === undefined) return;
-    if (query === "FORMERR") {
+    if (query === "FORMERR" || message.length > queryBytesMax) {
       reply(encodeError(message, "FORMERR"));
       return;
     }

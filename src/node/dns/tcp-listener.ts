@@ -83,7 +83,10 @@ export class DnsTcpListener {
     let at = 0;
     while (all.length - at >= 2 && all.length - at >= 2 + u16(all, at)) {
       const end = at + 2 + u16(all, at);
-      this.#server.handle(all.subarray(at + 2, end), connection.source, "tcp", (answer) => send(socket, answer));
+      // A view would keep the whole read in memory while the question is forwarded.
+      const message = new Uint8Array(all.subarray(at + 2, end));
+      this.#server.handle(message, connection.source, "tcp", (answer) => send(socket, answer));
+      if (socket.readyState <= 0) return;
       at = end;
     }
     connection.received = Uint8Array.from(all.subarray(at));
