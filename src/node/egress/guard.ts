@@ -1,4 +1,5 @@
 /** Decides where a node may connect on behalf of a namespace. No NetworkPolicy stops the node itself (decision 0140). */
+import { sourceRangesOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import {
   type AddressCheck,
@@ -126,8 +127,8 @@ export function missingConsent({ metadata }: Service, asking: string, isProtecte
 }
 
 /** Source ranges do not apply to the node itself either. */
-const isRestricted = ({ metadata, spec }: Service, hasNetworkPolicies: ClusterFacts["hasNetworkPolicies"]): boolean =>
-  hasNetworkPolicies(metadata.namespace!) || (spec?.loadBalancerSourceRanges ?? []).length > 0;
+const isRestricted = (service: Service, hasNetworkPolicies: ClusterFacts["hasNetworkPolicies"]): boolean =>
+  hasNetworkPolicies(service.metadata.namespace!) || sourceRangesOf(service).length > 0;
 
 /** Returns the keys under which `Snapshot.services` has the Service. */
 function frontendsOf({ spec, status }: Service): readonly string[] {

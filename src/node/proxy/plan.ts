@@ -11,7 +11,7 @@
  *                   tries another node; none anywhere means reject, so that it fails at once
  */
 import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "#lib/base/index.ts";
-import { familiesOf, onLoopbackAnnotation } from "#api/index.ts";
+import { familiesOf, onLoopbackAnnotation, sourceRangesOf } from "#api/index.ts";
 import type { Endpoint, EndpointHints, EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { LoadBalancerIngress, Service, ServicePort } from "#api/types/core.v1.ts";
 
@@ -98,7 +98,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
   if (!familiesOf(service).includes(family)) return [];
   const clusterIps = ofFamily(clusterIpsOf(service), family).filter((address) => !options.servedAddresses.has(address));
   const externalIps = ofFamily(spec.externalIPs ?? [], family);
-  const sourceRanges = sourceRangesOf(service, family);
+  const sourceRanges = sourceRangesIn(service, family);
   const affinitySeconds =
     spec.sessionAffinity === "ClientIP"
       ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? defaultAffinitySeconds)
@@ -243,14 +243,9 @@ function balancedAddresses(
   return [...ofFamily(alone, family).map((address) => ({ address })), ...shared];
 }
 
-const rangesAnnotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
-
 /** Ranges of only the other family admit no client of this one. */
-function sourceRangesOf({ spec, metadata }: Service, family: IpFamily): Pick<Frontend, "sourceRanges"> {
-  const fromAnnotation = metadata.annotations?.[rangesAnnotation]?.split(",") ?? [];
-  const ranges = (spec?.loadBalancerSourceRanges?.length ? spec.loadBalancerSourceRanges : fromAnnotation)
-    .map((range) => range.trim())
-    .filter((range) => range !== "");
+function sourceRangesIn(service: Service, family: IpFamily): Pick<Frontend, "sourceRanges"> {
+  const ranges = sourceRangesOf(service);
   return ranges.length === 0
     ? {}
     : { sourceRanges: ranges.filter((range) => parseCidr(range)?.family === family).toSorted() };

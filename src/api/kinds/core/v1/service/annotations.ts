@@ -22,3 +22,14 @@ export function aliasesOf({ metadata }: Service): readonly string[] {
   const names = metadata.annotations?.[aliasesAnnotation]?.toLowerCase().split(",", aliasesMax) ?? [];
   return names.map((name) => name.trim()).filter((name) => name !== "" && name.length <= 253);
 }
+
+/** The older form of `spec.loadBalancerSourceRanges`, with commas between the ranges. The field wins. */
+export const sourceRangesAnnotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
+
+/** Returns the CIDRs of the clients that may use a Service's load balancer. An empty list admits all clients. */
+export function sourceRangesOf({ spec, metadata }: Service): readonly string[] {
+  const fromAnnotation = metadata.annotations?.[sourceRangesAnnotation]?.split(",") ?? [];
+  return (spec?.loadBalancerSourceRanges?.length ? spec.loadBalancerSourceRanges : fromAnnotation)
+    .map((range) => range.trim())
+    .filter((range) => range !== "");
+}

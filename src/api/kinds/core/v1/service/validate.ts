@@ -24,6 +24,7 @@ import type {
 import { isExternallyAccessible, isHeadless, isLoadBalancer, needsHealthCheckPort } from "./kinds.ts";
 import { validateClusterIps, validateClusterIpsUpdate } from "./validate-addresses.ts";
 import { validateNonSpecialIp } from "../addresses.ts";
+import { sourceRangesAnnotation } from "./annotations.ts";
 
 const protocols = ["SCTP", "TCP", "UDP"];
 const types = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
@@ -128,11 +129,9 @@ function validateExternalIps(addresses: readonly string[], path: string): FieldE
   });
 }
 
-const rangesAnnotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
-
 function validateSourceRanges(service: Service): FieldError[] {
   const ranges = service.spec?.loadBalancerSourceRanges ?? [];
-  const annotation = service.metadata.annotations?.[rangesAnnotation];
+  const annotation = service.metadata.annotations?.[sourceRangesAnnotation];
   const errors: FieldError[] = [];
   const onlyFor = (path: string): void => {
     if (!isLoadBalancer(service)) errors.push(forbiddenField(path, "may only be used when `type` is 'LoadBalancer'"));
@@ -142,7 +141,7 @@ function validateSourceRanges(service: Service): FieldError[] {
     onlyFor(path);
     errors.push(...ranges.flatMap((range, index) => validateCidr(range.trim(), `${path}[${index}]`)));
   } else if (annotation !== undefined) {
-    const path = `metadata.annotations[${rangesAnnotation}]`;
+    const path = `metadata.annotations[${sourceRangesAnnotation}]`;
     onlyFor(path);
     if (annotation.trim() !== "") {
       errors.push(...annotation.split(",").flatMap((range) => validateCidr(range.trim(), path)));
