@@ -5,7 +5,6 @@ import { constants, existsSync, watch } from "node:fs";
 import {
   chmod,
   chown,
-  glob,
   lstat,
   mkdir,
   open,
@@ -268,8 +267,18 @@ async function readMachine(directory: string): Promise<Machine> {
     hugePages: await readHugePages(),
     diskBytes: disk.blocks * disk.bsize,
     pidsMax: Number((await text("/proc/sys/kernel/pid_max")) || 32768),
-    thermalThrottlePaths: await Array.fromAsync(glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle")),
+    thermalThrottlePaths: await findThermalThrottlePaths(),
   };
+}
+
+/** `glob` would fail in a working directory that has been removed. */
+async function findThermalThrottlePaths(): Promise<readonly string[]> {
+  const directory = "/sys/devices/system/cpu";
+  const names = (await readdir(directory).catch(undefinedIfMissing)) ?? [];
+  return names
+    .filter((name) => /^cpu\d+$/.test(name))
+    .map((name) => `${directory}/${name}/thermal_throttle`)
+    .filter((path) => existsSync(path));
 }
 
 async function readHugePages(): Promise<Machine["hugePages"]> {
