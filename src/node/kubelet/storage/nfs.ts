@@ -28,8 +28,9 @@ export function createNfsVolumes(of: PodMountsOptions): VolumePlugin {
     try {
       return await egress.resolve({ host: server, port: nfsPort, programPort: nfsPort, namespace });
     } catch (error) {
-      const remedy = error instanceof EgressRefusal ? "; ask an administrator for a PersistentVolume instead" : "";
-      throw new Error(`the node cannot use the NFS server ${JSON.stringify(server)}: ${errorMessage(error)}${remedy}`);
+      const detail = `the NFS server ${JSON.stringify(server)}: ${errorMessage(error)}`;
+      if (!(error instanceof EgressRefusal)) throw new Error(`cannot resolve ${detail}`, { cause: error });
+      throw new Error(`the node cannot use ${detail}; ask an administrator for a PersistentVolume instead`);
     }
   }
 
