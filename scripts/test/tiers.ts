@@ -96,6 +96,7 @@ export const table: readonly Row[] = [
   ["test/sim/churn", "full", "shared"],
   ["test/{sim/scenarios,integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
   ["test/{attack/overload,fuzz/time/time,fuzz/api}", "full", "shared"],
+  ["test/attack/{matrix/matrix,omitted-fields}", "full", "shared"],
 
   ["test/integration/install-script", "default", "shared", "curl"],
   ["test/integration/apiserver/*", "default", "shared", "kubectl"],
