@@ -35,9 +35,9 @@ export const cniConfiguration = defineComponent({
     stack.defer(repeat(world.clock, refreshMs, publish));
     return started(cni, () => stack.dispose());
   },
-  health: ({ monitor: { failure, ignored }, failedCleanups }) => [
+  health: ({ monitor: { failure, ignored }, podProblems }) => [
     ...(failure ? [failure] : []),
-    ...failedCleanups,
+    ...podProblems,
     ...ignored,
   ],
 });

@@ -18,7 +18,7 @@ export interface NodeRuntime {
   /** The built-in network, already started. Absent with the simulated runtime and with `--pod-network cni`. */
   readonly network?: NodePodNetwork | undefined;
   /** Absent with the simulated runtime. */
-  readonly cni?: Pick<CniNetwork, "monitor" | "failedCleanups">;
+  readonly cni?: Pick<CniNetwork, "monitor" | "podProblems">;
   /** Present only with the embedded runtime. */
   readonly images?: EmbeddedImages;
 }
@@ -69,7 +69,7 @@ async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRunti
       agentCommand: agentCommand(),
       hasBuiltInNetwork: network !== undefined,
     });
-    return { runtime, network, cni: { monitor, failedCleanups: [] } };
+    return { runtime, network, cni: { monitor, podProblems: [] } };
   }
   const cni = createCniNetwork(options, network);
   if (config.runtime === "docker") {

@@ -11,6 +11,7 @@ import { CniNetwork } from "./cni-network.ts";
 
 const result = { cniVersion: "1.1.0", ips: [{ address: "10.42.0.7/24" }] };
 const succeed = `[ $CNI_COMMAND != ADD ] || echo '${JSON.stringify(result)}'`;
+const failDelete = `[ $CNI_COMMAND != DEL ] && { ${succeed}; }`;
 
 /** Each plugin logs its calls, and then runs its script. */
 function setUp(scripts: Record<string, string>) {
@@ -89,7 +90,7 @@ describe.skipIf(cannotRun(noRoot))("CNI plugins", () => {
     await expect(network.attach(requestOf("a"))).rejects.toThrow(message);
     expect(calls()).toContain("DEL good a");
     await until(() => network.repair(nothing).then(() => records().length === 0));
-    expect(network.failedCleanups).toEqual([]);
+    expect(network.podProblems).toEqual([]);
   });
 
   test("a plugin that hangs delays no other pod, and its children are ended before DEL", async () => {
@@ -112,30 +113,68 @@ describe.skipIf(cannotRun(noRoot))("CNI plugins", () => {
   });
 
   test("repair runs the plugins again for a live sandbox whose ADD was interrupted", async () => {
-    const { root, start, calls } = setUp({ only: succeed });
+    const { root, start, install, calls } = setUp({ only: succeed });
     await (await start()).attach(requestOf("a"));
     const path = join(root, "state/cni/a.json");
     writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), result: undefined }));
     const next = await start();
     const rewire = (sandboxId: string) => next.attach(requestOf(sandboxId)).then(nothing);
+    install("only", "[ $CNI_COMMAND != ADD ]");
+    await next.repair(rewire);
+    expect(next.podProblems).toMatchObject([{ code: "PodNetworkBroken", detail: expect.stringContaining("shop/a") }]);
+    install("only", succeed);
     await next.repair(rewire);
     await next.repair(rewire);
-    expect(calls()).toEqual(["ADD only a", "DEL only a", "ADD only a"]);
+    expect(next.podProblems).toEqual([]);
+    expect(calls()).toEqual(["ADD only a", "DEL only a", "ADD only a", "DEL only a", "ADD only a"]);
     await next.destroy();
   });
 
   test.each(["repairing the plugin", "deleting the record"])("a failed DEL is reported until %s", async (remedy) => {
-    const { start, install, records } = setUp({ flaky: `[ $CNI_COMMAND != DEL ] && { ${succeed}; }` });
+    const { start, install, records } = setUp({ flaky: failDelete });
     const network = await start();
     await network.attach(requestOf("a"));
     await network.detach("a");
-    await until(() => network.failedCleanups.length > 0);
-    const [problem] = network.failedCleanups;
+    await until(() => network.podProblems.length > 0);
+    const [problem] = network.podProblems;
     expect(problem!.detail).toBe('Pod shop/a: CNI plugin "flaky" failed (DEL): exit code 1');
     if (remedy === "repairing the plugin") install("flaky", succeed);
     else rmSync(/delete (\S+)/.exec(problem!.remedy!)![1]!);
-    await until(() => network.repair(nothing).then(() => network.failedCleanups.length === 0));
+    await until(() => network.repair(nothing).then(() => network.podProblems.length === 0));
     expect(records()).toEqual([]);
+  });
+
+  test("after a failed ADD, a plugin that had succeeded is retried and reported until its DEL succeeds", async () => {
+    const { start, install, calls, records } = setUp({ ipam: failDelete, bad: "exit 1" });
+    const network = await start();
+    await expect(network.attach(requestOf("a"))).rejects.toThrow('"bad" failed (ADD)');
+    await until(() => network.repair(nothing).then(() => calls().filter((call) => call === "DEL ipam a").length > 4));
+    expect(network.podProblems).toMatchObject([{ detail: expect.stringContaining('"ipam" failed (DEL)') }]);
+    install("ipam", succeed);
+    await until(() => network.repair(nothing).then(() => records().length === 0));
+    expect(network.podProblems).toEqual([]);
+  });
+
+  test("no pod is attached while too many cleanups are unfinished", async () => {
+    const { root, start, install, records } = setUp({ only: succeed });
+    await (await start()).attach(requestOf("a"));
+    const record = readFileSync(join(root, "state/cni/a.json"), "utf8");
+    for (let index = 1; index < 250; index++)
+      writeFileSync(join(root, `state/cni/a${index}.json`), record.replaceAll('"a"', `"a${index}"`));
+    rmSync(join(root, "only"));
+    const network = await start();
+    await network.retain(new Set());
+    await until(() => network.podProblems.length === 250);
+    install("only", succeed);
+    await expect(network.attach(requestOf("b"))).rejects.toThrow("failed to release 250 earlier pods");
+    rmSync(join(root, "state/cni/a.json"));
+    rmSync(join(root, "only"));
+    await until(() => network.repair(nothing).then(() => network.podProblems.length === 249));
+    install("only", succeed);
+    await network.attach(requestOf("b"));
+    expect(records()).toContain("b.json");
+    rmSync(join(root, "only"));
+    await network.destroy();
   });
 
   test("the monitor reports a missing plugin and a failing STATUS, but the node stays ready", async () => {

@@ -16,9 +16,9 @@ import { redirectDockerDns } from "../docker-dns.ts";
 import { ownerIdOf } from "../network.ts";
 import type { AttachRequest, PodNetwork } from "../types.ts";
 import { type Attachment, Attachments } from "./attachments.ts";
-import type { ConfigList } from "./config-list.ts";
+import type { ConfigList, PluginConfig } from "./config-list.ts";
 import { type CniDirectories, standardCniDirectories } from "./directories.ts";
-import { PluginExecutor } from "./execute.ts";
+import { AddError, PluginExecutor, type PluginFailure } from "./execute.ts";
 import { ConfigurationMonitor } from "./monitor.ts";
 import { NamedNamespaces } from "./named-namespaces.ts";
 import { removeOwnPlugin, serveOwnPlugin } from "./own-plugin.ts";
@@ -42,8 +42,18 @@ export interface CniNetworkOptions {
 
 /** After this long, a pod's deletion continues, and its DEL finishes in the background. */
 const detachWaitMs = 5_000;
-/** A plugin that fails ADD often fails DEL too, and has then allocated nothing. */
+/** A plugin that fails ADD often fails DEL too. The specification requires it to undo its own work on failure. */
 const deletesAfterFailedAddMax = 3;
+/** With this many unfinished cleanups, no new pod is attached, because each would add a record and a retry. */
+const pendingCleanupsMax = 250;
+
+interface Cleanup {
+  failures: number;
+  error?: string;
+  deleting?: Promise<void> | undefined;
+  /** The plugins that have allocated nothing, because ADD failed in them or before them. */
+  readonly unused: readonly PluginConfig[];
+}
 
 export class CniNetwork implements PodNetwork {
   readonly monitor: ConfigurationMonitor;
@@ -56,8 +66,10 @@ export class CniNetwork implements PodNetwork {
   readonly #locks = new KeyedLock();
   /** Sandboxes whose plugins must run again, because the built-in network is about to repair their interface. */
   readonly #broken = new Set<string>();
+  /** The error of each running sandbox whose plugins failed to run again. */
+  readonly #failedRepairs = new Map<string, string>();
   /** Sandboxes that have stopped, and whose DEL has not succeeded yet. */
-  readonly #leaving = new Map<string, { failures: number; error?: string; deleting?: Promise<void> | undefined }>();
+  readonly #leaving = new Map<string, Cleanup>();
 
   constructor(options: CniNetworkOptions) {
     const { world, directory, builtIn, agentCommand, directories = standardCniDirectories, timeoutMs } = options;
@@ -71,14 +83,23 @@ export class CniNetwork implements PodNetwork {
     this.#namespaces = new NamedNamespaces(ownerIdOf(directory));
   }
 
-  get failedCleanups(): readonly Diagnosis<"CniCleanupFailed">[] {
-    return [...this.#leaving].flatMap(([sandboxId, { error }]) => {
-      const { request, result } = this.#attachments.get(sandboxId)!;
-      if (error === undefined || result === undefined) return [];
-      const detail = `Pod ${request.pod.namespace}/${request.pod.name}: ${error}`;
+  /** One problem for each pod whose plugins keep failing. */
+  get podProblems(): readonly Diagnosis<"CniCleanupFailed" | "PodNetworkBroken">[] {
+    const detailOf = (sandboxId: string, error: string) => {
+      const { namespace, name } = this.#attachments.get(sandboxId)!.request.pod;
+      return `Pod ${namespace}/${name}: ${error}`;
+    };
+    const repairs = [...this.#failedRepairs].map(([sandboxId, error]) => ({
+      code: "PodNetworkBroken" as const,
+      detail: detailOf(sandboxId, error),
+      remedy: "Repair the plugin; kubun keeps retrying. Or delete the pod.",
+    }));
+    const cleanups = [...this.#leaving].flatMap(([sandboxId, { error }]) => {
+      if (error === undefined) return [];
       const remedy = `Repair the plugin; kubun keeps retrying. If the plugin is gone for good, delete ${this.#attachments.pathOf(sandboxId)} on this node.`;
-      return [{ code: "CniCleanupFailed" as const, detail, remedy }];
+      return [{ code: "CniCleanupFailed" as const, detail: detailOf(sandboxId, error), remedy }];
     });
+    return [...repairs, ...cleanups];
   }
 
   async start(): Promise<void> {
@@ -90,6 +111,8 @@ export class CniNetwork implements PodNetwork {
     const { sandboxId } = given;
     const isKnown = this.#attachments.get(sandboxId) ?? this.#builtIn?.deviceOf(sandboxId);
     const selection = isKnown ? undefined : this.monitor.select();
+    if (selection?.type === "plugins" && this.#leaving.size >= pendingCleanupsMax)
+      throw new Error(`CNI plugins have failed to release ${this.#leaving.size} earlier pods; see "agent status"`);
     const request = { ...given, netnsPath: this.#namespaces.add(sandboxId, given.netnsPath) };
     try {
       if (selection?.type === "plugins")
@@ -97,7 +120,7 @@ export class CniNetwork implements PodNetwork {
       if (this.#attachments.get(sandboxId)) return await this.#locks.run(sandboxId, () => this.#reattach(sandboxId));
       return await this.#builtIn!.attach(request);
     } catch (error) {
-      if (!isKnown) await this.detach(sandboxId);
+      if (!isKnown) await this.#detach(sandboxId, error instanceof AddError ? error.unused : []);
       throw error;
     }
   }
@@ -138,14 +161,20 @@ export class CniNetwork implements PodNetwork {
   async #reattach(sandboxId: string): Promise<{ readonly ips: readonly string[] }> {
     const { list, request, result } = this.#attachments.get(sandboxId)!;
     if (result !== undefined && !this.#broken.has(sandboxId)) return { ips: this.#ipsOf(result) };
-    await this.#executor.delete(list, request, result);
-    // Plugins refuse a namespace that already has the interface. The built-in network keeps the address reserved.
-    deletePodInterface(request.netnsPath);
-    return this.#add(list, request).catch((error: unknown) => {
-      // Without the interface, the next repair tries again.
+    try {
+      const [failure] = await this.#executor.delete(list, request, result);
+      if (failure) throw failure.error;
+      // Plugins refuse a namespace that already has the interface. The built-in network keeps the address reserved.
+      deletePodInterface(request.netnsPath);
+      const attached = await this.#add(list, request);
+      this.#failedRepairs.delete(sandboxId);
+      return attached;
+    } catch (error) {
+      this.#failedRepairs.set(sandboxId, errorMessage(error));
+      // A pod with only some of its plugins could bypass a policy or a bandwidth limit.
       deletePodInterface(request.netnsPath);
       throw error;
-    });
+    }
   }
 
   #ipsOf(result: CniResult): readonly string[] {
@@ -157,38 +186,44 @@ export class CniNetwork implements PodNetwork {
     return this.#builtIn?.deviceOf(sandboxId) ?? this.#attachments.get(sandboxId)?.device;
   }
 
-  async detach(sandboxId: string): Promise<void> {
+  detach(sandboxId: string): Promise<void> {
+    return this.#detach(sandboxId, []);
+  }
+
+  async #detach(sandboxId: string, unused: Cleanup["unused"]): Promise<void> {
     if (this.#leaving.has(sandboxId)) return;
     if (this.#attachments.get(sandboxId) === undefined) return this.#release(sandboxId);
+    this.#leaving.set(sandboxId, { failures: 0, unused });
     await within(this.#options.world.clock, detachWaitMs, { result: this.#leave(sandboxId), late: undefined });
   }
 
   /** Tries DEL once, unless it is already running. Never rejects. */
   #leave(sandboxId: string): Promise<void> {
-    const state = this.#leaving.getOrInsert(sandboxId, { failures: 0 });
-    return (state.deleting ??= this.#locks.run(sandboxId, async () => {
-      const attachment = this.#attachments.get(sandboxId)!;
-      try {
-        // Release even after a failure, because the pod's replacement may need the same host ports or LAN address.
-        await this.#delete(attachment).finally(() => this.#release(sandboxId));
-      } catch (error) {
-        state.error = errorMessage(error);
-        state.deleting = undefined;
-        if (state.failures++ === 0)
-          this.#options.world.log.warn("failed to release a pod's network", { sandboxId, error });
-        if (attachment.result !== undefined || state.failures < deletesAfterFailedAddMax) return;
+    const cleanup = this.#leaving.getOrInsert(sandboxId, { failures: 0, unused: [] });
+    return (cleanup.deleting ??= this.#locks.run(sandboxId, async () => {
+      this.#failedRepairs.delete(sandboxId);
+      // Release even after a failure, because the pod's replacement may need the same host ports or LAN address.
+      const failures = await this.#delete(this.#attachments.get(sandboxId)!)
+        .finally(() => this.#release(sandboxId))
+        .catch((error: unknown) => [{ plugin: undefined, error }]);
+      cleanup.deleting = undefined;
+      if (failures[0] && cleanup.failures++ === 0)
+        this.#options.world.log.warn("failed to release a pod's network", { sandboxId, error: failures[0].error });
+      const leak = failures.find(({ plugin }) => plugin === undefined || !cleanup.unused.includes(plugin));
+      if (leak) cleanup.error = errorMessage(leak.error);
+      else if (failures.length === 0 || cleanup.failures >= deletesAfterFailedAddMax) {
+        this.#leaving.delete(sandboxId);
+        this.#attachments.remove(sandboxId);
       }
-      this.#leaving.delete(sandboxId);
-      this.#attachments.remove(sandboxId);
     }));
   }
 
-  async #delete({ list, request, result }: Attachment): Promise<void> {
+  async #delete({ list, request, result }: Attachment): Promise<readonly PluginFailure[]> {
     const { sandboxId } = request;
     const netnsPath = this.#namespaces.has(sandboxId) ? request.netnsPath : "";
     // A user who has deleted the file has given up on the plugin.
-    if (existsSync(this.#attachments.pathOf(sandboxId)))
-      await this.#executor.delete(list, { ...request, netnsPath }, result);
+    if (!existsSync(this.#attachments.pathOf(sandboxId))) return [];
+    return this.#executor.delete(list, { ...request, netnsPath }, result);
   }
 
   async #release(sandboxId: string): Promise<void> {
@@ -224,13 +259,10 @@ export class CniNetwork implements PodNetwork {
   async destroy(): Promise<void> {
     this.#attachments.load();
     const { log } = this.#options.world;
-    const deletions = this.#attachments
-      .sandboxIds()
-      .map((sandboxId) =>
-        this.#delete(this.#attachments.get(sandboxId)!).catch((error: unknown) =>
-          log.error("failed to release a pod's network", { sandboxId, error }),
-        ),
-      );
+    const deletions = this.#attachments.sandboxIds().map(async (sandboxId) => {
+      for (const { error } of await this.#delete(this.#attachments.get(sandboxId)!))
+        log.error("failed to release a pod's network", { sandboxId, error });
+    });
     await Promise.all(deletions);
     this.#namespaces.retain([]);
     removeOwnPlugin(this.#directories);

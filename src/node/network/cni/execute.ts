@@ -41,7 +41,22 @@ const messageLengthMax = 1000;
 const searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const leftoverWait = { polls: 20, pauseMs: 100 };
 
-/** All methods reject with an error that names the plugin. */
+export interface PluginFailure {
+  readonly plugin: PluginConfig;
+  readonly error: unknown;
+}
+
+export class AddError extends Error {
+  /** The plugin that failed, and the plugins after it, which did not run. */
+  readonly unused: readonly PluginConfig[];
+
+  constructor(cause: unknown, unused: readonly PluginConfig[]) {
+    super(errorMessage(cause));
+    this.unused = unused;
+  }
+}
+
+/** Every error names the plugin. */
 export class PluginExecutor {
   readonly #options: ExecutorOptions;
 
@@ -49,12 +64,16 @@ export class PluginExecutor {
     this.#options = options;
   }
 
-  /** Returns the result of the last plugin. */
+  /** Returns the result of the last plugin, or rejects with an `AddError`. */
   async add(list: ConfigList, request: AttachRequest): Promise<CniResult> {
     let previousResult: CniResult | undefined;
-    for (const plugin of list.plugins) {
-      const output = await this.#run({ command: "ADD", list, plugin, request, previousResult });
-      previousResult = decodeJson(resultSchema, output, `the output of CNI plugin "${plugin.type}"`);
+    for (const [index, plugin] of list.plugins.entries()) {
+      try {
+        const output = await this.#run({ command: "ADD", list, plugin, request, previousResult });
+        previousResult = decodeJson(resultSchema, output, `the output of CNI plugin "${plugin.type}"`);
+      } catch (error) {
+        throw new AddError(error, list.plugins.slice(index));
+      }
     }
     return previousResult!;
   }
@@ -64,14 +83,21 @@ export class PluginExecutor {
    *
    * @param request its `netnsPath` is empty if the namespace is gone
    * @param result undefined if `add` has not succeeded
+   * @returns the plugins that failed
    */
-  async delete(list: ConfigList, request: AttachRequest, result: CniResult | undefined): Promise<void> {
+  async delete(
+    list: ConfigList,
+    request: AttachRequest,
+    result: CniResult | undefined,
+  ): Promise<readonly PluginFailure[]> {
     if (result === undefined) await this.#endLeftovers(request.sandboxId);
     const previousResult = isAtLeast(list.cniVersion, "0.4.0") ? result : undefined;
-    const errors: unknown[] = [];
+    const failures: PluginFailure[] = [];
     for (const plugin of list.plugins.toReversed())
-      await this.#run({ command: "DEL", list, plugin, request, previousResult }).catch((error) => errors.push(error));
-    if (errors.length > 0) throw errors[0];
+      await this.#run({ command: "DEL", list, plugin, request, previousResult }).catch((error: unknown) =>
+        failures.push({ plugin, error }),
+      );
+    return failures;
   }
 
   /** Resolves if all plugins can accept pods. Before version 1.1.0, plugins cannot be asked. */
