@@ -1,8 +1,7 @@
 /** Rolls a workload back to an earlier revision. */
 import { objectPath } from "#api/client/index.ts";
-import { formatLabelSelector, isReason, type KubeList, requiredSourcesOf } from "#api/index.ts";
+import { findDeletedSources, formatLabelSelector, type KubeList, type PodSource } from "#api/index.ts";
 import type { ControllerRevision, Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
-import type { PodSpec } from "#api/types/core.v1.ts";
 import { previousVersionOf, type Revision, revisionsOf } from "../../model/changes.ts";
 import { known, type Resource } from "../../model/resources.ts";
 import { imagesOf } from "../../model/summaries.ts";
@@ -37,26 +36,14 @@ export async function askUndo(props: ViewProps<Deployment>): Promise<void> {
 
 export function askRollback({ resource, object }: ViewProps, { number, template, rollback }: Revision): void {
   const { name = "", namespace } = object.metadata;
+  const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
+  const get = (source: PodSource) =>
+    request(objectPath(resourceFor({ kind: source.kind })!, { name: source.name, namespace }), { accept });
   const act = async () => {
-    const missing = template?.spec ? await findDeletedSources(template.spec, namespace) : [];
+    const missing = template?.spec ? await findDeletedSources(template.spec, get) : [];
     if (missing.length > 0) throw new Error(t.revisionLacks(missing.join(", ")));
     await patch(objectPath(resource, { name, namespace }), rollback);
     return t.rolloutStarted(name);
   };
   ask({ title: t.rollbackQuestion(name, number), text: imagesOf(template).join(", "), verb: t.rollBack, act });
-}
-
-/**
- * Compose and Kustomize name Secrets after their contents, so those of an old revision may have been pruned. An object
- * that the user may not read is assumed to exist.
- */
-async function findDeletedSources(spec: PodSpec, namespace: string | undefined): Promise<readonly string[]> {
-  const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
-  const checks = requiredSourcesOf(spec).map(({ kind, name }) =>
-    request(objectPath(resourceFor({ kind })!, { name, namespace }), { accept }).then(
-      () => [],
-      (error: unknown) => (isReason(error, "NotFound") ? [`${kind} ${name}`] : []),
-    ),
-  );
-  return (await Promise.all(checks)).flat();
 }

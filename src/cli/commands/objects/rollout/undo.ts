@@ -1,8 +1,6 @@
 import { resourceReferences } from "#api/client/index.ts";
-import { isReason, requiredSourcesOf } from "#api/index.ts";
-import type { PodSpec } from "#api/types/core.v1.ts";
+import { findDeletedSources, type PodSource } from "#api/index.ts";
 import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
-import type { Session } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -43,7 +41,10 @@ async function rolloutUndo(io: Io, words: readonly string[], options: Options): 
     }
     const template = cloneJson(target.replicaSet.spec?.template ?? {});
     delete template.metadata?.labels?.["pod-template-hash"];
-    const deleted = template.spec ? await findDeletedSources(session, template.spec, name.namespace) : [];
+    const catalogue = await session.catalogue();
+    const get = (source: PodSource) =>
+      session.client.get(catalogue.forKind("v1", source.kind), { name: source.name, namespace: name.namespace });
+    const deleted = template.spec ? await findDeletedSources(template.spec, get) : [];
     if (deleted.length > 0) {
       throw new UsageError(
         `cannot roll back to revision ${target.revision}, because it needs objects that were deleted: ` +
@@ -54,19 +55,4 @@ async function rolloutUndo(io: Io, words: readonly string[], options: Options): 
     await session.client.patch(deployments, name, patch, { type: "json" });
     io.out(`deployment.apps/${name.name} rolled back\n`);
   });
-}
-
-/**
- * Compose and Kustomize name Secrets after their contents, so those of an old revision may have been pruned. An object
- * that the user may not read is assumed to exist.
- */
-async function findDeletedSources(session: Session, spec: PodSpec, namespace?: string): Promise<readonly string[]> {
-  const catalogue = await session.catalogue();
-  const checks = requiredSourcesOf(spec).map(({ kind, name }) =>
-    session.client.get(catalogue.forKind("v1", kind), { name, namespace }).then(
-      () => [],
-      (error: unknown) => (isReason(error, "NotFound") ? [`${kind} ${name}`] : []),
-    ),
-  );
-  return (await Promise.all(checks)).flat();
 }

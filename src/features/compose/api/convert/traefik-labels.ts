@@ -6,7 +6,7 @@
 import type { Backend, LabeledService, Labels, Route, Unsupported } from "./proxy-labels.ts";
 import { parseRule } from "./traefik-rule.ts";
 
-/** Routers, middlewares and Traefik services share one namespace, so a router may use those of another container. */
+/** Routers, middlewares and Traefik services share one namespace, so a router may refer to another container's definitions. */
 export function traefikRoutes(project: string, all: readonly LabeledService[]): readonly (Route | Unsupported)[] {
   const services = all.filter(({ labels }) => isTrue(labels.get("traefik.enable") ?? "true"));
   const isOptIn = services.some(({ labels }) => labels.get("traefik.enable") !== undefined);

@@ -1,4 +1,5 @@
 /** The Secrets, ConfigMaps and PersistentVolumeClaims that a pod's environment and volumes come from. */
+import { isReason } from "#api/meta/status.ts";
 import type { Container, EnvVar, PodSpec, Volume } from "#api/types/core.v1.ts";
 
 export interface PodSource {
@@ -33,6 +34,25 @@ export function requiredSourcesOf({ containers, initContainers = [], volumes = [
   ];
   const required = all.filter(({ isOptional }) => !isOptional);
   return [...new Map(required.map(({ kind, name }) => [`${kind}/${name}`, { kind, name }])).values()];
+}
+
+/**
+ * Returns the required objects that no longer exist, such as `Secret db-5f7c`. Compose and Kustomize name Secrets after
+ * their contents, so an old revision's Secrets may have been pruned.
+ *
+ * @param get rejects with NotFound for a missing object. After any other error, the object is assumed to exist.
+ */
+export async function findDeletedSources(
+  spec: PodSpec,
+  get: (source: PodSource) => Promise<unknown>,
+): Promise<readonly string[]> {
+  const checks = requiredSourcesOf(spec).map((source) =>
+    get(source).then(
+      () => [],
+      (error: unknown) => (isReason(error, "NotFound") ? [`${source.kind} ${source.name}`] : []),
+    ),
+  );
+  return (await Promise.all(checks)).flat();
 }
 
 function sourceOf(
