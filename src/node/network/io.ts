@@ -3,7 +3,7 @@ export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
 export { findOpening } from "./firewall/host-firewalls.ts";
 export type { PodProbe } from "./probe.ts";
 export { type AppliedPath, Mesh } from "./paths/mesh.ts";
-export { readDnsNamespace } from "./pool.ts";
+export { readDnsNamespace, recordDnsNamespace } from "./pool.ts";
 export { CniNetwork } from "./cni/cni-network.ts";
 export type { CniDirectories } from "./cni/directories.ts";
 export { ConfigurationMonitor } from "./cni/monitor.ts";

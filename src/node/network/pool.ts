@@ -101,9 +101,7 @@ export class AddressPool {
     const index = this.#indexIfFree(request.preferredIp) ?? this.#nextFree();
     const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
     const reservation = { sandboxId, addresses, portMappings, ...(dockerDns && { dnsNamespace: dockerDns.namespace }) };
-    writeFileSync(this.#path(reservation), JSON.stringify({ version: formats.addressRecord.writes, ...reservation }), {
-      flag: "wx",
-    });
+    writeFileSync(this.#path(reservation), encode(reservation), { flag: "wx" });
     this.#next = index + 1;
     this.#remember(reservation);
     return reservation;
@@ -166,6 +164,27 @@ export function readDnsNamespace(networkDirectory: string, address: string): str
     return undefined;
   }
 }
+
+/**
+ * Tells `readDnsNamespace` about a pod whose address a CNI plugin has assigned. Call it for every such pod: a record
+ * outlives its pod, until the next pod with that address replaces or removes it.
+ */
+export function recordDnsNamespace(
+  networkDirectory: string,
+  { sandboxId, dockerDns }: Pick<AttachRequest, "sandboxId" | "dockerDns">,
+  addresses: readonly string[],
+): void {
+  const [address] = addresses;
+  if (address === undefined) return;
+  const directory = poolDirectoryOf(networkDirectory);
+  if (dockerDns === undefined) return rmSync(join(directory, address), { force: true });
+  const reservation: Reservation = { sandboxId, addresses, portMappings: [], dnsNamespace: dockerDns.namespace };
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  writeFileSync(join(directory, address), encode(reservation));
+}
+
+const encode = (reservation: Reservation): string =>
+  JSON.stringify({ version: formats.addressRecord.writes, ...reservation });
 
 function readReservation(path: string, address: string): Reservation {
   try {

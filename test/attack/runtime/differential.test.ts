@@ -127,6 +127,7 @@ describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compar
       world,
       network,
       directory: state,
+      networkDirectory: join(directory, "network"),
       socketPath,
       agentCommand: testAgentCommand,
       ...logs,

@@ -31,6 +31,7 @@ runtimeContract("cri", { processes: true, skipReason, gaps, moreChecks }, async 
       world,
       network,
       directory: state,
+      networkDirectory: join(directory, "network"),
       socketPath: containerd.socketPath,
       agentCommand: testAgentCommand,
       logSizeMax: 42_000,

@@ -4,10 +4,11 @@ import { dirname, join, resolve } from "node:path";
 import type { Problem } from "#api/problems/index.ts";
 import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
+import { type DockerDaemon, startDocker } from "../../support/docker.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import type { Cluster } from "../harness.ts";
-import { busyboxImage } from "../images.ts";
+import { busyboxImage, busyboxTar } from "../images.ts";
 
 export const configDirectory = "/etc/cni/net.d";
 export const pluginDirectory = "/opt/cni/bin";
@@ -26,8 +27,21 @@ export async function installReferencePlugins(): Promise<void> {
   for (const name of readdirSync(source)) symlinkSync(join(source, name), join(pluginDirectory, name));
 }
 
+/** Starts a Docker daemon, and makes it the default for the agents of this process. */
+export async function startDockerWithBusybox(): Promise<DockerDaemon> {
+  const daemon = await startDocker();
+  process.env.DOCKER_HOST = daemon.host;
+  const archive = join(testFolder(), "busybox.tar");
+  writeFileSync(archive, await busyboxTar());
+  await mustRun(["docker", "-H", daemon.host, "import", archive, busyboxImage]);
+  return daemon;
+}
+
+export const configListOf = (plugins: readonly object[]): string =>
+  JSON.stringify({ cniVersion: "1.0.0", name: "test", plugins });
+
 export function writeConfigList(file: string, plugins: readonly object[]): void {
-  writeFileSync(join(configDirectory, file), JSON.stringify({ cniVersion: "1.0.0", name: "test", plugins }));
+  writeFileSync(join(configDirectory, file), configListOf(plugins));
 }
 
 export const chainedPlugins = () => [
@@ -37,13 +51,13 @@ export const chainedPlugins = () => [
 ];
 
 /** `dataDir` receives one file per allocated address. */
-export const bridgePlugins = (dataDir: string) => [
+export const bridgePlugins = (dataDir: string, subnet = "10.42.0.0/24") => [
   {
     type: "bridge",
     bridge: "cni0",
     isDefaultGateway: true,
     hairpinMode: true,
-    ipam: { type: "host-local", subnet: "10.42.0.0/24", dataDir },
+    ipam: { type: "host-local", subnet, dataDir },
   },
   { type: "portmap", capabilities: { portMappings: true } },
 ];

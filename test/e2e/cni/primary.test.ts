@@ -2,9 +2,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { dockerDnsAnnotation } from "#api/index.ts";
 import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
 import { Containerd } from "../../support/containerd.ts";
+import type { DockerDaemon } from "../../support/docker.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 import { testFolder } from "../../support/test-folder.ts";
@@ -17,6 +19,7 @@ import {
   bridgePlugins,
   configDirectory,
   installReferencePlugins,
+  startDockerWithBusybox,
   untilHealthy,
   untilProblem,
   untilReady,
@@ -35,9 +38,10 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
     await mustRun(["ip", "route", "add", "default", "dev", "uplink"]);
   });
 
-  describe.each(["embedded", "cri"])("with the %s runtime", (runtime) => {
+  describe.each(["embedded", "cri", "docker"])("with the %s runtime", (runtime) => {
     let cluster: Cluster;
     let containerd: Containerd | undefined;
+    let docker: DockerDaemon | undefined;
     let dataDir: string;
 
     beforeAll(async () => {
@@ -46,15 +50,17 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
         containerd = await Containerd.start(cachedTool("containerd")!, busyboxImage, await busyboxTar(), {
           hasStandardCni: true,
         });
+      if (runtime === "docker") docker = await startDockerWithBusybox();
       const socket = containerd ? ["--container-runtime-endpoint", `unix://${containerd.socketPath}`] : [];
       cluster = new Cluster(["--pod-network", "cni", "--runtime", runtime, ...socket], { bind: nodeAddress });
       await cluster.start();
-      if (!containerd) await importBusybox(cluster);
+      if (runtime === "embedded") await importBusybox(cluster);
     });
 
     afterAll(async () => {
       await cluster?.[Symbol.asyncDispose]();
       await containerd?.[Symbol.asyncDispose]();
+      await docker?.[Symbol.asyncDispose]();
       rmSync(join(configDirectory, file), { force: true });
       await run(["ip", "link", "delete", "cni0"]);
     });
@@ -89,6 +95,15 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
       expect(await eventually("the forwarded port answers", () => answerOf("http://127.0.0.1:18080"))).toBe("hello");
       expect(await mustRun(["ip", "-brief", "link"])).not.toMatch(/^kub/m);
       await untilHealthy(cluster);
+    });
+
+    test("a pod that was written for Docker resolves short names at 127.0.0.11", async () => {
+      await apply(cluster, webPod("composed", { annotations: { [dockerDnsAnnotation]: "true" } }));
+      await untilReady(cluster, "pod composed");
+      const clusterIp = await cluster.must(["get", "service/web", "-o", "jsonpath={.spec.clusterIP}"]);
+      // The final dot turns off the search list, which nginx's resolver does not have.
+      const answer = await cluster.must(["exec", "composed", "--", "nslookup", "-type=a", "web.", "127.0.0.11"]);
+      expect(answer).toContain(`Address: ${clusterIp}`);
     });
 
     test("a NetworkPolicy that nothing enforces is reported", async () => {

@@ -57,6 +57,7 @@ async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRunti
     const runtime = createCriRuntime({
       ...common,
       network,
+      networkDirectory: paths.network,
       socketPath,
       agentCommand: agentCommand(),
       ...config.containerLogs,

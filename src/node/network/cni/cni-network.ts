@@ -14,6 +14,7 @@ import {
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { redirectDockerDns } from "../docker-dns.ts";
 import { ownerIdOf } from "../network.ts";
+import { recordDnsNamespace } from "../pool.ts";
 import type { AttachRequest, PodNetwork } from "../types.ts";
 import { type Attachment, Attachments } from "./attachments.ts";
 import type { ConfigList, PluginConfig } from "./config-list.ts";
@@ -153,6 +154,7 @@ export class CniNetwork implements PodNetwork {
           `configure it to use the cluster's pod CIDR, ${this.#options.clusterCidrs.map(formatCidr).join()}`,
       );
     }
+    if (!builtIn) recordDnsNamespace(this.#options.directory, request, ips);
     await this.#attachments.save({ list, request, result, ...(pair && { device: pair.host.name }) });
     return { ips };
   }

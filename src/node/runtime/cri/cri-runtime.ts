@@ -11,6 +11,7 @@ import {
   type CniDirectories,
   installLoopbackStub,
   installOwnPlugin,
+  recordDnsNamespace,
   redirectDockerDns,
   removeOwnPlugin,
   serveOwnPlugin,
@@ -63,6 +64,8 @@ export interface CriRuntimeOptions {
   readonly socketPath: string;
   /** The built-in network. If absent, the runtime's own CNI plugins connect pods and forward host ports. */
   readonly network: PodNetwork | undefined;
+  /** The pod network's state directory, in which the DNS server looks up its clients. */
+  readonly networkDirectory: string;
   /** The command that runs the agent binary, for the CNI plugin. */
   readonly agentCommand: readonly string[];
   /** Size at which a container's log is rotated. */
@@ -238,6 +241,11 @@ class CriRuntime implements Runtime {
     if (this.#options.network) await this.#attach(status.id, netnsPath, config);
     else {
       if (config.dockerDns) redirectDockerDns(netnsPath, config.dockerDns.address);
+      recordDnsNamespace(
+        this.#options.networkDirectory,
+        { sandboxId: status.id, dockerDns: config.dockerDns },
+        status.ips,
+      );
       this.#ips.set(status.id, status.ips);
     }
   }
