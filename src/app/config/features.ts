@@ -10,8 +10,12 @@ export const hasVirtualIps = ({ disabled, proxyMode }: NodeConfig): boolean =>
 
 export const hasKubelet = ({ disabled }: NodeConfig): boolean => !disabled.has("kubelet");
 
-/** The Service proxy and DNS share a subprocess. */
-export const hasServices = (config: NodeConfig): boolean => !config.disabled.has("proxy") || hasDns(config);
+/** The Service proxy, DNS and the announcer of load balancer addresses share a subprocess. */
+export const hasServices = (config: NodeConfig): boolean =>
+  !config.disabled.has("proxy") || hasDns(config) || lacksProxy(config);
+
+/** The node has pods, and leaves their Services to another product, such as kube-proxy or Cilium. */
+export const lacksProxy = (config: NodeConfig): boolean => config.disabled.has("proxy") && hasRealPods(config);
 
 export const hasRealPods = (config: NodeConfig): boolean => hasKubelet(config) && config.runtime !== "simulated";
 

@@ -5,13 +5,14 @@ import { offlineCacheIn } from "../offline-cache.ts";
 import { processMetrics } from "../process-metrics.ts";
 import type { SubprocessMethods } from "../protocol.ts";
 import { clusterDns, dnsAccess } from "./dns.ts";
-import { proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";
+import { loneAnnouncer, proxyAccess, serviceProxy, sharedNodes } from "./proxy.ts";
 import { proxyStatus } from "./proxy-status.ts";
 
 export const servicesComponents: ComponentList = [
   offlineCacheIn("services"),
   sharedNodes,
   [serviceProxy, clusterDns],
+  loneAnnouncer,
   proxyStatus,
 ];
 

@@ -11,11 +11,14 @@ import { withCache } from "#node/offline-mode/index.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
+import { lacksProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
 import { offlineCache } from "../offline-cache.ts";
 
 export const proxyAccess = defineSlot<ApiAccess>("proxy-access");
+
+const neighborDevices = { deviceFor: neighborDeviceFor, openDevice: openNeighborDevice };
 
 /** The proxy and DNS share one Node watch, which is busy because every node updates its Node regularly. */
 export const sharedNodes = defineComponent({
@@ -78,19 +81,31 @@ export const serviceProxy = defineComponent({
     if (mode !== "userspace") raiseConntrackSettings(paths.network, world.log);
 
     // Announce only after the rules are in place, because clients connect as soon as they learn an address.
-    const announcer = startAnnouncer({
-      world,
-      services,
-      nodes,
-      client,
-      nodeName,
-      deviceFor: neighborDeviceFor,
-      openDevice: openNeighborDevice,
-    });
+    const announcer = startAnnouncer({ world, services, nodes, client, nodeName, ...neighborDevices });
     stack.defer(() => announcer.stop());
     print("services", mode);
     const formatMetrics = () => proxy.metrics.format() + requests.format();
     return started({ proxy, announcer, mode, formatMetrics }, stack.move());
   },
   health: ({ proxy, announcer }) => [...proxy.problems, ...announcer.problems],
+});
+
+/** Announces the addresses of AddressPools for another product's Service proxy. */
+export const loneAnnouncer = defineComponent({
+  name: "announcer",
+  runsIn: "services",
+  isEnabled: lacksProxy,
+  needs: { cache: offlineCache, api: proxyAccess, nodes: sharedNodes },
+  onError: "restart",
+  start({ world, config: { nodeName }, cache, api, nodes }) {
+    const client = withCache(connectToApi(api, "kube-proxy"), cache);
+    const informers = createInformerSet({ client, world });
+    const services = informers.informer(resourceReferences.services);
+    const announcer = startAnnouncer({ world, services, nodes, client, nodeName, ...neighborDevices });
+    return started(announcer, () => {
+      announcer.stop();
+      informers.stop();
+    });
+  },
+  health: ({ problems }) => problems,
 });
