@@ -16,6 +16,7 @@ import { subprocesses } from "../common/subprocesses.ts";
 import { defineComponent, type Environment, stoppedBy, type ValuesOf, whileRunning } from "../components/component.ts";
 import { onHost } from "../components/on-host.ts";
 import { ownRunner } from "../components/runner.ts";
+import { lacksProxy } from "../config/features.ts";
 import { clusterPorts } from "../config/network/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { apiServer } from "../server/api/api-server.ts";
@@ -139,6 +140,8 @@ function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {
     cluster: clusterPorts(config),
     tunnels: podNetworkPorts,
     nodePorts: config.nodePorts,
+    // A CNI plugin such as Cilium can take over Services even while kubun's proxy runs.
+    hasForeignProxy: config.podNetwork === "cni" || lacksProxy(config),
     networks: new Map([
       ["the addresses of pods", config.podCidr],
       ["the addresses of Services", config.serviceCidr],

@@ -191,6 +191,8 @@ export type ChooseNodeForVolumes = (move: {
 export interface LoadBalancerOptions extends ReservedPorts {
   /** Networks that no address pool may overlap. Maps each name to comma-separated CIDRs. */
   readonly networks: ReadonlyMap<string, string>;
+  /** See `BalancerFacts`. */
+  readonly hasForeignProxy?: boolean;
 }
 
 /**

@@ -63,6 +63,7 @@ export const loadBalancerController: ControllerDescriptor = {
             nodesWithEndpoints,
             podsWithHostPort: (port) => pods.byIndex(byHostPort, port),
             reserved: settings,
+            hasForeignProxy: settings.hasForeignProxy,
             proxy: balanced.length === 0 ? undefined : proxyPorts?.current(),
             pools: usable,
           })

@@ -15,6 +15,11 @@ export interface BalancerFacts {
   readonly podsWithHostPort?: (port: string) => readonly Pod[];
   /** Undefined if the nodes serve no Ingresses. */
   readonly proxy?: ProxyPorts | undefined;
+  /**
+   * Whether another product may serve the Services. kube-proxy and Cilium ignore the ports in a Service's status, and
+   * open all of its ports on each listed address.
+   */
+  readonly hasForeignProxy?: boolean | undefined;
   /** Undefined if there are no address pools. */
   readonly pools: PoolFacts | undefined;
 }

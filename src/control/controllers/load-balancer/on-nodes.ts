@@ -2,7 +2,8 @@
  * Exposes Services on the nodes' own addresses. Pure.
  *
  * A Service's status lists the ports that it was granted. Service proxies open only those ports, so two Services never
- * receive each other's traffic, regardless of the order in which a proxy sees them.
+ * receive each other's traffic, regardless of the order in which a proxy sees them. Other products' proxies do not read
+ * that list, so with them a Service gets a node's address only if it was granted all of its ports there.
  */
 import { familyOf } from "#lib/base/index.ts";
 import { familiesOf, keyOf } from "#api/index.ts";
@@ -36,8 +37,16 @@ export function balanceOnNodes(services: readonly Service[], facts: BalancerFact
     const nodes = nodesFor(service, facts);
     const all = nodes === facts.eligible ? ofAll : addressesOf(nodes);
     const addresses = familiesOf(service).flatMap((family) => all.filter((address) => familyOf(address) === family));
-    return [key, balance(service, grants.get(key)!, addresses, hostPortConflicts(service, facts))];
+    const granted = balance(service, grants.get(key)!, addresses, hostPortConflicts(service, facts));
+    return [key, facts.hasForeignProxy ? withoutSharedAddresses(granted) : granted];
   });
+}
+
+/** Withholds the addresses on which something else owns one of the Service's ports. */
+function withoutSharedAddresses(balance: Balance): Balance {
+  const ingress = balance.ingress.filter(({ ports = [] }) => ports.every(({ error }) => error === undefined));
+  const isRefused = ingress.length === 0 && balance.ingress.length > 0;
+  return { ...balance, ingress, ...(isRefused && { isRefused }) };
 }
 
 interface HostPortConflict {

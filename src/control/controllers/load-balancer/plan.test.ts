@@ -125,6 +125,23 @@ test("port conflicts are reported, and the status lists the open ports", () => {
   ]);
 });
 
+test("with another product's proxy, a Service gets no address on which one of its ports is taken", () => {
+  const before = balancer("a", [8080]);
+  const { status } = planStatus(before, balance([before])[0]!, startMs)!.next;
+  const withSsh = { ...balancer("a", [8080, 22]), status: status! };
+  const free = balancer("bb", [8081]);
+  expect(addresses([withSsh])).toHaveLength(3);
+  expect(balance([withSsh, free], threeNodes, [], { hasForeignProxy: true })).toEqual([
+    { ingress: [], isRefused: true, problem: "port 22/TCP of the nodes belongs to SSH" },
+    balance([free])[0]!,
+  ]);
+  const podsWithHostPort = () => [{ metadata: { namespace: "other" }, spec: { nodeName: "n1", containers: [] } }];
+  expect(addresses([free], threeNodes, [], { hasForeignProxy: true, podsWithHostPort })).toEqual([
+    "203.0.113.2",
+    "10.0.0.3",
+  ]);
+});
+
 test("Services younger than the first pool use it, and older ones if they have no address or ask for one", () => {
   const pools = { ranges: [parseRange("192.0.2.1-192.0.2.9")!], since: "2026-01-01T00:00:03Z" };
   const onNodes = (service: Service) => planStatus(service, balance([service])[0]!, startMs)!.next;
