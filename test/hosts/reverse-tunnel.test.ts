@@ -4,16 +4,15 @@
 import { describe, expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { skipReason } from "../e2e/harness.ts";
-import { bunImage, importBun } from "../e2e/images.ts";
 import { kubectlPath } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { isHealthy, problemOf, waitMs } from "./expectations.ts";
 import { type Host, podOf } from "./host.ts";
-import { profile, type Sites } from "./sites.ts";
+import { profile } from "./sites.ts";
+import { expectWebhookOn } from "./webhook.ts";
 
 const votersOf = async (host: Host) => (await host.status()).node?.replica?.voters.length;
 
@@ -48,18 +47,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     const forwarded = () => server.sh("curl --silent --noproxy '*' --max-time 5 http://127.0.0.1:18080/");
     expect(await eventually("the forwarded port", forwarded, waitMs)).toBe("west1\n");
 
-    await importBun(server.node);
-    await installWebhook(sites, "west1");
-    const create = () => server.node.kubectl(["create", "configmap", "refused", "--dry-run=server"]);
-    await eventually(
-      "the answer of the webhook",
-      async () => {
-        expect((await create()).stderr).toContain("hook says no");
-        return true;
-      },
-      waitMs,
-    );
-    await sites.kubectl("delete", "validatingwebhookconfiguration", "hook");
+    await expectWebhookOn(sites, "west1");
 
     writeFileSync(join(folder, "key"), "secret");
     const sum = await sites.kubectl("exec", "east1", "--", "md5sum", "/data/large");
@@ -177,44 +165,3 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     },
   );
 });
-
-/** The webhook rejects the ConfigMap `refused`. */
-async function installWebhook(sites: Sites, nodeName: string): Promise<void> {
-  const times = { nowMs: Date.now(), validDays: 1 };
-  const ca = await createCa({ commonName: "hook authority", ...times });
-  const pair = await issueCertificate(ca, {
-    commonName: "hook",
-    dnsNames: ["hook.default.svc"],
-    usages: ["server"],
-    ...times,
-  });
-  const program = `Bun.serve({ port: 8443, tls: ${JSON.stringify({ cert: pair.certificate, key: pair.key })}, async fetch(sent) {
-    const { request: { uid, name }, ...review } = await sent.json();
-    return Response.json({ ...review, response: { uid, allowed: name !== "refused", status: { message: "hook says no" } } });
-  } })`;
-  const pod = podOf("hook", "", { image: bunImage, command: ["/bun", "-e", program] });
-  const metadata = { name: "hook" };
-  await sites.apply(
-    { ...pod, spec: { ...pod.spec, nodeName } },
-    {
-      apiVersion: "v1",
-      kind: "Service",
-      metadata,
-      spec: { selector: { app: "hook" }, ports: [{ port: 443, targetPort: 8443 }] },
-    },
-    {
-      apiVersion: "admissionregistration.k8s.io/v1",
-      kind: "ValidatingWebhookConfiguration",
-      metadata,
-      webhooks: [
-        {
-          name: "hook.example.org",
-          admissionReviewVersions: ["v1"],
-          sideEffects: "None",
-          clientConfig: { service: { namespace: "default", name: "hook" }, caBundle: btoa(ca.certificate) },
-          rules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["configmaps"] }],
-        },
-      ],
-    },
-  );
-}

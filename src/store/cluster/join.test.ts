@@ -228,6 +228,16 @@ describe("joining", () => {
     expect(await refusal(service.join(own))).toStartWith("Unauthorized: the token was used by a");
   });
 
+  test("a node that requires the other kind of pod network is rejected", async () => {
+    const builtIn = await setUp();
+    const cni = await setUp({ settings: { ...settings, podNetwork: "cni" } });
+    const join = ({ service, request }: typeof cni, name: string, podNetwork?: "built-in" | "cni") =>
+      refusal(service.join(request(name, { podNetwork })));
+    expect(await join(builtIn, "a", "cni")).toEndWith("uses the built-in pod network; omit --pod-network cni");
+    expect(await join(cni, "a", "built-in")).toContain("a CNI plugin provides this cluster's pod network");
+    expect([await join(cni, "a", "cni"), await join(cni, "b")]).toEqual(["joined", "joined"]);
+  });
+
   test("a rejection says what to do", async () => {
     const { service, request, world } = await setUp({
       nodeState: (name) => Promise.resolve(name === "taken" ? "ready" : "absent"),
