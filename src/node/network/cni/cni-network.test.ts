@@ -80,6 +80,11 @@ describe.skipIf(cannotRun(noRoot))("CNI plugins", () => {
 
   test.each([
     ["reports an error", `echo '{"code":7,"msg":"no subnet","details":"eth9"}'; exit 1`, "no subnet: eth9"],
+    [
+      "echoes the request around its error",
+      `printf %s "{\\"msg\\":\\"status 400: 'Args:$(seq -s, 400) ERRORED: no macvlan\\\\n': StdinData: {}\\"}"; exit 1`,
+      /\(ADD\): no macvlan$/,
+    ],
     ["crashes", "echo panic >&2; kill -SEGV $$", "killed by SIGSEGV: panic"],
     ["prints garbage", "echo hello", 'the output of CNI plugin "bad" is invalid'],
     ["prints without end", "exec yes", "printed more than 1048576 bytes"],

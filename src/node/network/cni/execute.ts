@@ -16,6 +16,7 @@ import {
   capabilityArgumentsOf,
   type CniResult,
   errorSchema,
+  errorTextOf,
   podInterface,
   resultSchema,
 } from "./result.ts";
@@ -153,8 +154,7 @@ export class PluginExecutor {
 
 function reportedErrorOf(stdout: string): string | undefined {
   try {
-    const { msg, details } = decodeJson(errorSchema, stdout, "the error");
-    return details ? `${msg}: ${details}` : msg;
+    return errorTextOf(decodeJson(errorSchema, stdout, "the error"));
   } catch {
     return undefined;
   }

@@ -26,6 +26,15 @@ export type CniResult = Infer<typeof resultSchema>;
 
 export const errorSchema = v.looseObject({ msg: v.string(), details: v.optional(v.string()) });
 
+/**
+ * Returns the text of a plugin's error. Multus surrounds the cause with a copy of the request, which is left out, because
+ * it is so long that Events and `agent status` would cut off the cause.
+ */
+export function errorTextOf({ msg, details }: Infer<typeof errorSchema>): string {
+  const cause = /\bERRORED: (.*?)\s*(?:': StdinData: .*)?$/s.exec(msg)?.[1] ?? msg;
+  return details ? `${cause}: ${details}` : cause;
+}
+
 /** Returns the first address of each IP family on `eth0`. An address without an interface counts as being on `eth0`. */
 export function podIpsOf({ interfaces, ips, ip4, ip6 }: CniResult): readonly string[] {
   const onPodInterface = (ips ?? []).filter(
