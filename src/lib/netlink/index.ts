@@ -4,7 +4,7 @@ export * as nft from "./nft-expressions.ts";
 export type { Expression, Verdict } from "./nft-expressions.ts";
 export { hookNumbers, NftBatch, NftSocket } from "./nftables.ts";
 export type { Element, Hook, KeyType, NftChain, NftRule, TableFamily } from "./nftables.ts";
-export { RouteSocket, RTPROT_KERNEL, RTPROT_KUBUN } from "./route.ts";
+export { RouteSocket, RTPROT_KERNEL, RTPROT_KUBUN, scopes } from "./route.ts";
 export type { Link, Route, RouteRequest, Scope } from "./route.ts";
 export { isErrno, NetlinkError } from "./socket.ts";
 export { kernelHas, readSysctl, writeSysctl } from "./sysctl.ts";

@@ -70,6 +70,21 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("plugins after the
     expect(await eventually("the pod answers", () => answerOf(`http://${address}:8080`))).toBe("hello");
   });
 
+  test("a pod with a second interface on a client's LAN replies through the node", async () => {
+    const script = `#!/bin/sh -e
+      [ $CNI_COMMAND = ADD ] || exit 0
+      nsenter --net=$CNI_NETNS sh -ec 'ip link add net1 up type veth; ip address add 192.0.2.50/24 dev net1'
+      sed 's/.*"prevResult"://; s/}$//'`;
+    writeFileSync(join(pluginDirectory, "second"), script, { mode: 0o755 });
+    writeConfigList(ownFile, [{ type: "kubun" }, { type: "second" }]);
+    await apply(cluster, webPod("two-networks"));
+    await untilReady(cluster, "pod/two-networks");
+    await mustRun(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"]);
+    const curl = ["curl", "--silent", "--noproxy", "*", "--max-time", "60", "--interface", "192.0.2.1"];
+    expect(await mustRun([...curl, `http://${await addressOf("two-networks")}:8080`])).toBe("hello");
+    await mustRun(["ip", "address", "delete", "192.0.2.1/32", "dev", "lo"]);
+  });
+
   test("a plugin that prints garbage fails the pod with an event and a problem, until it is removed", async () => {
     writeFileSync(join(pluginDirectory, "garbage"), "#!/bin/sh\necho garbage\n", { mode: 0o755 });
     writeConfigList(ownFile, [{ type: "kubun" }, { type: "garbage" }]);

@@ -24,7 +24,7 @@ import { ConfigurationMonitor } from "./monitor.ts";
 import { NamedNamespaces } from "./named-namespaces.ts";
 import { removeOwnPlugin, serveOwnPlugin } from "./own-plugin.ts";
 import { type CniResult, podIpsOf } from "./result.ts";
-import { deletePodInterface, readVethPair, setLoopbackUp } from "./veth-pair.ts";
+import { deletePodInterface, readVethPair, routeRepliesThroughNode, setLoopbackUp } from "./veth-pair.ts";
 
 export interface CniNetworkOptions {
   readonly world: World;
@@ -154,7 +154,8 @@ export class CniNetwork implements PodNetwork {
           `configure it to use the cluster's pod CIDR, ${this.#options.clusterCidrs.map(formatCidr).join()}`,
       );
     }
-    if (!builtIn) recordDnsNamespace(this.#options.directory, request, ips);
+    if (builtIn) routeRepliesThroughNode(netnsPath, ips);
+    else recordDnsNamespace(this.#options.directory, request, ips);
     await this.#attachments.save({ list, request, result, ...(pair && { device: pair.host.name }) });
     return { ips };
   }
