@@ -2,12 +2,17 @@
  * Requests that manifests address to other products, and what kubun does with each. None is ignored silently.
  * docs/reference/other-products.md is the user's view of this table.
  */
-import type { Node } from "../types/core.v1.ts";
+import type { Node, Pod } from "../types/core.v1.ts";
 
 export const bandwidthAnnotations = {
   ingress: "kubernetes.io/ingress-bandwidth",
   egress: "kubernetes.io/egress-bandwidth",
 } as const;
+
+/** Multus writes this on every pod that it connects. */
+export const networkStatusAnnotation = "k8s.v1.cni.cncf.io/network-status";
+
+const multusPlugins = ["multus", "multus-shim"] as const;
 
 export const foreignRequests = {
   /** Annotations of Services and Gateways that kubun honors. Each may list one address per IP family. */
@@ -26,8 +31,8 @@ export const foreignRequests = {
   ],
   /** Pod annotations that need one of these CNI plugins. Without it, `agent status` reports the pod. */
   needsPlugin: [
-    { annotation: "k8s.v1.cni.cncf.io/networks", plugins: ["multus", "multus-shim"] },
-    { annotation: "v1.multus-cni.io/default-network", plugins: ["multus", "multus-shim"] },
+    { annotation: "k8s.v1.cni.cncf.io/networks", plugins: multusPlugins },
+    { annotation: "v1.multus-cni.io/default-network", plugins: multusPlugins },
     { annotation: bandwidthAnnotations.ingress, plugins: ["bandwidth", "cilium-cni"] },
     { annotation: bandwidthAnnotations.egress, plugins: ["bandwidth", "cilium-cni"] },
   ],
@@ -49,6 +54,16 @@ export const cniPluginsAnnotation = "kubun.dev/cni-plugins";
 
 export const cniPluginsOf = ({ metadata }: Node): readonly string[] =>
   metadata.annotations?.[cniPluginsAnnotation]?.split(",") ?? ["kubun"];
+
+/**
+ * Returns whether Multus has given the pod the networks that it asks for, and is now missing from the node's `plugins`.
+ * Multus deletes its configuration when it stops, so after a reboot the pod would start first, without those networks.
+ */
+export function isWaitingForMultus({ metadata: { annotations = {} }, spec }: Pod, plugins: readonly string[]): boolean {
+  if (spec?.hostNetwork || !annotations[networkStatusAnnotation]) return false;
+  if (multusPlugins.some((each) => plugins.includes(each))) return false;
+  return foreignRequests.needsPlugin.some((each) => each.plugins === multusPlugins && annotations[each.annotation]);
+}
 
 /**
  * Returns bits per second, or undefined unless `text` is a quantity such as `10M` or `1Gi` in upstream's range, from 1k

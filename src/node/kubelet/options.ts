@@ -58,8 +58,15 @@ export interface KubeletOptions {
   readonly port: number;
   /** If omitted, every pod may use the network immediately. */
   readonly admitToNetwork?: AdmitToNetwork;
-  /** Keeps the node not ready until its CNI plugin is installed. Pods in the host network run regardless. */
-  readonly cni?: { readonly notReady: string | undefined; onInstalled(listener: () => void): void } | undefined;
+  readonly cni?:
+    | {
+        /** Keeps the node not ready until its CNI plugin is installed. Pods in the host network run regardless. */
+        readonly notReady: string | undefined;
+        /** The plugins that new sandboxes get. */
+        readonly pluginTypes: readonly string[];
+        onInstalled(listener: () => void): void;
+      }
+    | undefined;
   /** Returns the metrics of the node's other components, in the Prometheus text format. */
   readonly moreMetrics?: () => Promise<string>;
   /**

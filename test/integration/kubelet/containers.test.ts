@@ -407,3 +407,19 @@ test("no container starts before the network of the pod is ready", async () => {
   await t.until("p", (pod) => pod!.status!.containerStatuses!.some(({ restartCount }) => restartCount === 1));
   expect(asked).toHaveLength(before);
 });
+
+test("a pod that got its networks from Multus gets no sandbox while Multus is missing, as after a reboot", async () => {
+  const cni = { notReady: undefined, pluginTypes: ["kubun"], onInstalled() {} };
+  await using t = await startKubelet({ cni });
+  const networks = { "k8s.v1.cni.cncf.io/networks": "lan" };
+  const connected = { "k8s.v1.cni.cncf.io/network-status": "[]" };
+  const spec = { containers: [container("app")] };
+  await t.createPod("lan", spec, { annotations: { ...networks, ...connected } });
+  await t.createPod("new", spec, { annotations: networks });
+  await t.createPod("plain", spec, { annotations: connected });
+  await t.until("new", isReady);
+  await t.until("plain", isReady);
+  expect(await t.runtime.listSandboxes()).toHaveLength(2);
+  cni.pluginTypes.push("multus-shim");
+  await t.until("lan", isReady);
+});

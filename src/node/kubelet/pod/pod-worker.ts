@@ -13,6 +13,7 @@
  */
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import { parseTime } from "#api/index.ts";
+import { isWaitingForMultus } from "#api/kubun/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { errorMessage, type Cancel, repeat } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
@@ -23,6 +24,7 @@ import type { DownwardFacts } from "../containers/downward-api.ts";
 import { TerminationMessages } from "../containers/termination-message.ts";
 import type { HostInfo } from "../node/host-info.ts";
 import type { NodePart } from "../node/node-part.ts";
+import type { KubeletOptions } from "../options.ts";
 import { healthcheckOf } from "../probes/healthcheck.ts";
 import type { ProbeManager, ProbeTarget } from "../probes/probe-manager.ts";
 import { PodResize, type ResizeRefusal, type SavedSizes } from "../resize/pod-resize.ts";
@@ -69,6 +71,7 @@ export interface PodWorkerParts {
   readonly fences: Pick<Fences, "extend" | "holds">;
   /** Returns whether the pod comes from the offline cache, and so may be older than its containers. */
   readonly isStale: (pod: Pod) => boolean;
+  readonly cni: KubeletOptions["cni"];
 }
 
 export interface PodWorkerListener {
@@ -521,6 +524,9 @@ export class PodWorker {
       events.pod(pod, "Normal", "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.");
     }
     try {
+      const { cni } = this.#parts;
+      if (cni && isWaitingForMultus(pod, cni.pluginTypes))
+        throw new Error("the pod's networks need Multus, which is not running; if you removed it, recreate the pod");
       const runtimeHandler = await runtimeHandlerOf(client, pod);
       const machineDns = await host.resolvConf();
       const omitted = omittedSearches(pod, names, machineDns);

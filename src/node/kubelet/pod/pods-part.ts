@@ -46,7 +46,7 @@ export interface PodsPartOptions {
   readonly containers: ContainersPart;
   /** The pods that are bound to this node. */
   readonly boundPods: Informer<Pod> & Staleness;
-  readonly settings: Pick<KubeletOptions, "manifestDirectory" | "offlineCache" | "sharedImages">;
+  readonly settings: Pick<KubeletOptions, "cni" | "manifestDirectory" | "offlineCache" | "sharedImages">;
 }
 
 /**
@@ -103,7 +103,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     },
   });
   const isStale = (pod: Pod) => isFromCache && !isStaticPod(pod);
-  const parts = { base, hostInfo, node, volumes, containers, runtimeCache, probes, fences, isStale };
+  const parts = { base, hostInfo, node, volumes, containers, runtimeCache, probes, fences, isStale, cni: settings.cni };
   const workers: PodWorkers = new PodWorkers(parts, reporter);
   const offline: OfflinePods | undefined =
     cache && new OfflinePods({ cache, client, nodeName, boundPods, workers, runtimeCache });

@@ -1,12 +1,15 @@
 /** Rules for objects that ask for something which their node's CNI plugins do not provide. */
-import { bandwidthAnnotations, cniPluginsOf, foreignRequests, parseBandwidth } from "#api/kubun/foreign-requests.ts";
+import {
+  bandwidthAnnotations,
+  cniPluginsOf,
+  foreignRequests,
+  networkStatusAnnotation,
+  parseBandwidth,
+} from "#api/kubun/foreign-requests.ts";
 import { described, type RuleContext } from "#api/problems/problem.ts";
 import type { CoreState } from "#api/problems/state.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
-
-/** Multus writes this on every pod that it connects. */
-const networkStatusAnnotation = "k8s.v1.cni.cncf.io/network-status";
 
 export function* podAnnotationProblems(
   { pods = [], nodes = [] }: CoreState,
@@ -21,7 +24,7 @@ export function* podAnnotationProblems(
     for (const { annotation, plugins } of foreignRequests.needsPlugin) {
       if (!annotations[annotation]) continue;
       const isBandwidth = annotation === bandwidthAnnotations.ingress || annotation === bandwidthAnnotations.egress;
-      // A pod that starts before Multus, as after a reboot, runs without its networks even though the node has Multus.
+      // A new pod that starts before Multus runs without its networks even though the node has Multus.
       const isBypassed = !isBandwidth && !annotations[networkStatusAnnotation] && context.isOverdue(status.startTime);
       const isHandled = plugins.some((each) => installed.includes(each)) && !isBypassed;
       const isInvalid = isBandwidth && parseBandwidth(annotations[annotation]) === undefined;
