@@ -91,6 +91,7 @@ export const table: readonly Row[] = [
     "default",
     "root",
   ],
+  ["src/node/kubelet/linux/storage/broken-mounts", "full", "root"],
   ["test/integration/images/image-copies", "full", "root"],
   ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "default", "root"],
 
@@ -98,6 +99,7 @@ export const table: readonly Row[] = [
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
   ["test/peers/slow-grpc", "full", "shared", "slow-server"],
   ["test/peers/proxy-labels", "full", "shared", "caddy", "curl"],
+  ["test/integration/kubelet/broken-mounts", "full", "shared"],
   ["test/peers/*", "full", "shared", "nginx", "go", "python"],
   ["src/features/backup/restic/restic", "full", "shared", "restic"],
   ["test/{docs,playground,support}/browser", "full", "shared", "chromium"],

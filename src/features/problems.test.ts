@@ -638,6 +638,13 @@ test("a pod that initializes again after a reboot blames neither its probe nor i
   ]);
 });
 
+test("a container that waits for its volume before a restart does not blame its probe", () => {
+  const pods = [pod("a", waiting("ContainerCreating"))];
+  expect(find({ pods, events: [event("a", "FailedMount")] })).toMatchObject([
+    { code: "PodNotStarted", detail: "FailedMount of a" },
+  ]);
+});
+
 test("directories owned by a volume, a snapshot or a move are not reported, and neither is a new volume", () => {
   const folder = { kind: "localVolumes", name: "pvc-1" };
   const contents = [{ spec: { source: {} }, status: { snapshotHandle: "n1/snapshot-0" } }];

@@ -147,6 +147,18 @@ export const componentProblemDefinitions = {
     remedy:
       "Bring the NFS server back, and the pods continue by themselves. If the share was recreated, delete the pods that use it.",
   },
+  VolumeUnresponsive: {
+    severity: "critical",
+    what: "A CSI volume does not answer on node {name}, so pods that access it hang.",
+    remedy:
+      "Check the storage system, and the node's connection to it. The pods continue when the volume answers again.",
+  },
+  VolumeMountBroken: {
+    severity: "critical",
+    what: "A mounted volume returns errors on node {name}, so pods cannot use their files.",
+    remedy:
+      "Delete the pods that the message names, so that their replacements mount the volume again. A mount breaks when its FUSE driver restarts, or when the storage server evicts the node or recreates the share.",
+  },
   CniNotInstalled: {
     severity: "critical",
     what: "Node {name} has no pod network, because the cluster uses --pod-network cni and no CNI plugin is installed.",

@@ -95,6 +95,15 @@ const problemTexts: ProblemTexts = {
     remedy:
       "NFS 서버를 복구하면 파드가 자동으로 계속 실행됩니다. 공유를 다시 만들었다면 이를 사용하는 파드를 삭제하세요.",
   },
+  VolumeUnresponsive: {
+    what: "{name} 노드에서 CSI 볼륨이 응답하지 않아 이를 사용하는 파드가 멈춥니다.",
+    remedy: "스토리지 시스템과 노드의 연결 상태를 확인하세요. 볼륨이 다시 응답하면 파드가 계속 실행됩니다.",
+  },
+  VolumeMountBroken: {
+    what: "{name} 노드에 마운트된 볼륨이 오류를 반환하여 파드가 파일을 사용할 수 없습니다.",
+    remedy:
+      "메시지에 나온 파드를 삭제하면 새 파드가 볼륨을 다시 마운트합니다. FUSE 드라이버가 재시작되거나, 스토리지 서버가 노드를 차단하거나 공유를 다시 만들면 마운트가 끊어집니다.",
+  },
   CniNotInstalled: {
     what: "클러스터가 --pod-network cni를 사용하지만 CNI 플러그인이 설치되지 않아 {name} 노드에 파드 네트워크가 없습니다.",
     remedy: "Cilium 등의 CNI 플러그인을 설치하세요. 필요한 설정은 docs/guides/cni.md에 있습니다.",

@@ -102,7 +102,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       isBlockDevice: async (path) => path.startsWith("/dev/"),
       mountDisk: async (disk, target) => void mounts.set(target, disk),
       growDisk: async () => undefined,
-      checkServer: async () => undefined,
+      findBrokenMounts: async () => [],
       remoteUsage: async () => testUsage.disk,
       async prepareLocal(path, { mayCreate }) {
         const isNew = !directories.has(path);

@@ -41,7 +41,7 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   mountDisk: nothing,
   growDisk: nothing,
   remoteUsage: () => fileSystem(directory),
-  checkServer: nothing,
+  findBrokenMounts: async () => [],
   viewResting: nothing,
   prepareLocal: (path, of) => storage.prepareLocal(path, { ...of, sizeBytes: 0 }),
   copyLocal: ({ folders, writers }, watch) =>

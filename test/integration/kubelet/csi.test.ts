@@ -2,68 +2,15 @@
 import { expect, test } from "bun:test";
 import { attachmentName } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import type { PersistentVolumeSpec, PodSpec } from "#api/types/core.v1.ts";
-import type { CSIDriverSpec } from "#api/types/storage.v1.ts";
 import { RpcError } from "#lib/grpc/index.ts";
 import { nodeCapabilities } from "#node/kubelet/storage/csi/node-api.ts";
-import { driverName, recordOf, TestCsiDriver } from "../../support/csi-driver.ts";
+import { driverName, recordOf } from "../../support/csi-driver.ts";
+import { claimName, csi, socket, start, status, user } from "./csi-harness.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 import { textOf } from "../../support/problems.ts";
 
 const { csiDrivers, csiNodes, nodes, persistentVolumeClaims, persistentVolumes, pods, secrets, volumeAttachments } =
   resourceReferences;
-const socket = `/var/lib/kubelet/plugins_registry/${driverName}-reg.sock`;
-const csi = { driver: driverName, volumeHandle: "disk-1", fsType: "ext4" };
-const claimName = { namespace: "default", name: "data" };
-const status = { type: "merge", subresource: "status" } as const;
-const app = { name: "app", image: "busybox:1.36" };
-const user: Partial<PodSpec> = {
-  volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }],
-  containers: [{ ...app, volumeMounts: [{ name: "v", mountPath: "/data" }] }],
-};
-
-async function start(spec: CSIDriverSpec = { attachRequired: false }) {
-  const driver = new TestCsiDriver();
-  const t = await startKubelet({ callPlugin: driver.call });
-  const { client } = t;
-  await client.create(csiDrivers, { metadata: { name: driverName }, spec });
-  t.host.putSocket(socket, "1");
-  await t.eventually(() => driver.registrations.length > 0);
-  return {
-    t,
-    driver,
-    client,
-    async bind(volume: PersistentVolumeSpec = { csi }) {
-      const size = { storage: "1Gi" };
-      const shared = { accessModes: ["ReadWriteOnce" as const], volumeMode: volume.volumeMode ?? "Filesystem" };
-      const claim = await client.create(persistentVolumeClaims, {
-        metadata: claimName,
-        spec: { ...shared, volumeName: "pv", resources: { requests: size } },
-      });
-      const claimRef = { ...claimName, uid: claim.metadata.uid! };
-      await client.create(persistentVolumes, {
-        metadata: { name: "pv" },
-        spec: { ...shared, capacity: size, claimRef, ...volume },
-      });
-      await client.patch(persistentVolumeClaims, claimName, { status: { phase: "Bound", capacity: size } }, status);
-    },
-    async remove(name: string) {
-      await client.delete(pods, { namespace: "default", name }, { gracePeriodSeconds: 1 });
-      await t.until(name, (pod) => pod === undefined);
-    },
-    /** Advances the clock until the condition holds. */
-    async pass(condition: () => boolean | Promise<boolean>) {
-      for (let step = 0; !(await condition()); step++) {
-        if (step > 1000) throw new Error(`not reached: ${condition.toString()}`);
-        await t.world.advance(250);
-        await client.get(nodes, { name: nodeName });
-      }
-    },
-    hasEvent: async (name: string, text: string) => (await t.events(name)).some((each) => each.includes(text)),
-    inUse: async () => (await client.get(nodes, { name: nodeName })).status?.volumesInUse ?? [],
-    [Symbol.asyncDispose]: () => t[Symbol.asyncDispose](),
-  };
-}
 
 test("the folders that the manifests of drivers mount exist before the first volume", async () => {
   await using t = await startKubelet({ driverDirectory: "/drivers" });

@@ -21,6 +21,7 @@ import type { StartFailure } from "../pod/start-history.ts";
 import { runHandler } from "../probes/handlers.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
 import { imageMountOf } from "../volumes/mounts.ts";
+import { VolumeError } from "../volumes/volume-error.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { containerConfigOf, type NodeSeccomp } from "./container-config.ts";
@@ -146,6 +147,8 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       const retryAtMs = world.clock.now() + sandboxGoneRetryMs;
       return { step: "create", reason: "CreateContainerError", message: error.message, retryAtMs };
     }
+    // Neither the pod's spec nor its image is at fault, so the container waits as it does for any other volume.
+    if (error instanceof VolumeError) return fail(request, "configure", "ContainerCreating", error);
     return error instanceof ContainerConfigError
       ? fail(request, "configure", "CreateContainerConfigError", error)
       : fail(request, "create", "CreateContainerError", error);

@@ -66,6 +66,8 @@ export interface PodView {
   /** Keys of the actions in progress. */
   readonly busy: ReadonlySet<string>;
   readonly volumes: VolumesState;
+  /** A network or FUSE file system of the pod returns errors, and works only after it is mounted again. */
+  readonly hasBrokenMount?: boolean;
   /** When to retry a sandbox that could not be created or stopped. */
   readonly sandboxRetryAtMs: number;
   /** Maximum container restart backoff. Defaults to 5 minutes. */
@@ -304,12 +306,17 @@ function mustReleaseClaims({ pod, holdsFence, sandboxes, containers }: PodView):
   return hasClaims && containers.some(({ reason }) => reason === "Fenced");
 }
 
+/** A running container would keep the old mount, so volumes are remounted only while no container runs or starts. */
+const mustRemount = ({ hasBrokenMount = false, volumes, containers, busy }: PodView): boolean =>
+  hasBrokenMount && volumes.type === "mounted" && !containers.some(isLive) && !busy.has("start");
+
 function planVolumes(builder: PlanBuilder): void {
   const { volumes, nowMs } = builder.view;
   if (mustReleaseClaims(builder.view)) {
     if (volumes.type === "mounted") builder.push({ type: "unmountClaims", key: "volumes" });
     return builder.wakeAt(nowMs + fenceCheckMs);
   }
+  if (mustRemount(builder.view)) return builder.push({ type: "unmountClaims", key: "volumes" });
   if (volumes.type === "mounted" && !volumes.isStale) {
     if (volumes.refreshAtMs === undefined) return;
     if (nowMs < volumes.refreshAtMs) return builder.wakeAt(volumes.refreshAtMs);
@@ -399,7 +406,7 @@ function planContainer(
     return builder.wakeAt(failure.retryAtMs);
   }
   const backoff = planRestart(builder, target, latest, previous);
-  if (backoff === "wait" || view.volumes.type !== "mounted") return;
+  if (backoff === "wait" || view.volumes.type !== "mounted" || mustRemount(view)) return;
   // Without a valid fence, the runtime would reject this start, and the rejection would count as a container failure.
   if (fenceAfterMs(view.pod) !== undefined && !view.holdsFence) {
     builder.waiting.set(name, waitingForFence);

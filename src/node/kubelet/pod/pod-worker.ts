@@ -367,6 +367,7 @@ export class PodWorker {
       round: currentRound(this.#pod, containers),
       busy: new Set(this.#busy),
       volumes: this.#volumes.state,
+      hasBrokenMount: this.#parts.volumes.hasBrokenMount(this.#uid),
       sandboxRetryAtMs: this.#sandboxRetryAtMs,
       lastStarts: this.#starts.byContainer,
       probes: this.#parts.probes.resultOf,

@@ -8,13 +8,13 @@ import { Freezes } from "./freezes.ts";
 import { createHostPaths } from "./host-paths.ts";
 import { Inventory, type InventoryOptions } from "./inventory.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
-import { NfsMonitor } from "./nfs-monitor.ts";
+import { MountMonitor } from "./mount-monitor.ts";
 import { createNfsVolumes } from "./nfs.ts";
 import type { PodMountsOptions } from "./pod-mounts.ts";
 import { PodStorage, type PodStorageOptions } from "./pod-storage.ts";
 
-export type StorageOptions = Omit<PodStorageOptions, "plugins"> &
-  Omit<CsiVolumesOptions, "drivers"> &
+export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
+  Omit<CsiVolumesOptions, "drivers" | "monitor"> &
   CsiDriversOptions &
   InventoryOptions &
   Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf"> &
@@ -22,7 +22,8 @@ export type StorageOptions = Omit<PodStorageOptions, "plugins"> &
 
 export function createStorage(options: StorageOptions) {
   const drivers = new CsiDrivers(options);
-  const csi = new CsiVolumes({ ...options, drivers });
+  const monitor = new MountMonitor(options.world.clock, options.host.storage);
+  const csi = new CsiVolumes({ ...options, drivers, monitor });
   const inventory = new Inventory(options);
   const freezes = new Freezes(options.world.clock);
   const local: LocalVolumes = new LocalVolumes({
@@ -32,9 +33,8 @@ export function createStorage(options: StorageOptions) {
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
   });
-  const nfs = new NfsMonitor(options.world.clock, (path) => options.host.storage.remoteUsage(path));
   // Local volumes are represented as CSI volumes, so their plugin must come first.
-  const plugins = [local, csi, createNfsVolumes(options, nfs), createHostPaths(options)];
-  const pods = new PodStorage({ ...options, plugins });
-  return { drivers, csi, local, inventory, freezes, nfs, pods };
+  const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPaths(options)];
+  const pods = new PodStorage({ ...options, plugins, monitor });
+  return { drivers, csi, local, inventory, freezes, monitor, pods };
 }

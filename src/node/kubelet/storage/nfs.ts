@@ -2,13 +2,13 @@
 import { mayUseLoopback } from "#api/index.ts";
 import { EgressRefusal, errorMessage } from "#lib/base/index.ts";
 import type { NFSVolumeSource } from "#api/types/core.v1.ts";
-import type { NfsMonitor } from "./nfs-monitor.ts";
+import type { MountMonitor } from "./mount-monitor.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 const nfsPort = 2049;
 
-export function createNfsVolumes(of: PodMountsOptions, monitor: NfsMonitor): VolumePlugin {
+export function createNfsVolumes(of: PodMountsOptions, monitor: MountMonitor): VolumePlugin {
   const { storage, egress } = of.host;
   const mounts = createPodMounts(of, "nfs");
 
@@ -19,7 +19,8 @@ export function createNfsVolumes(of: PodMountsOptions, monitor: NfsMonitor): Vol
     const server = await permittedServer(source, request);
     const path = await mounts.make(request);
     await storage.mountNfs({ server, path: source.path, options }, path, signal);
-    monitor.add(request.pod, { share: `${source.server}:${source.path}`, path });
+    const volume = `${source.server}:${source.path}`;
+    monitor.add({ pod: request.pod, path, volume, timeoutCode: "NfsShareUnavailable" });
     return { path, readOnly, appliesFsGroup: false, usage: () => storage.remoteUsage(path) };
   }
 
@@ -44,9 +45,6 @@ export function createNfsVolumes(of: PodMountsOptions, monitor: NfsMonitor): Vol
       const source = request.volume.nfs ?? request.persistent?.spec?.nfs;
       return source && setUp(source, request);
     },
-    tearDown(podUid) {
-      monitor.remove(podUid);
-      return mounts.tearDown(podUid);
-    },
+    tearDown: (podUid) => mounts.tearDown(podUid),
   };
 }

@@ -10,6 +10,7 @@ import type { FileSystemUsage } from "../stats/machine-usage.ts";
 import type { ClaimSample } from "../stats/sampler.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
 import { expandOnNode, needsExpansion } from "./expansion.ts";
+import type { MountMonitor } from "./mount-monitor.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 export interface PodStorageOptions {
@@ -19,6 +20,7 @@ export interface PodStorageOptions {
   readonly events: KubeletEvents;
   readonly references: ReferenceCache;
   readonly plugins: readonly VolumePlugin[];
+  readonly monitor: MountMonitor;
   readonly pods: () => Iterable<Pod>;
 }
 
@@ -102,6 +104,7 @@ export class PodStorage {
 
   async tearDown(podUid: string): Promise<void> {
     this.#pods.delete(podUid);
+    this.#options.monitor.remove(podUid);
     const results = await Promise.allSettled(this.#options.plugins.map(async (each) => each.tearDown?.(podUid)));
     const failed = results.find((each) => each.status === "rejected");
     if (failed) throw failed.reason;

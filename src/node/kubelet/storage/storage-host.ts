@@ -30,8 +30,11 @@ export interface StorageHost {
   growDisk(device: string, target: string): Promise<void>;
   /** Rejects when the file system does not answer in time. */
   remoteUsage(path: string): Promise<FileSystemUsage>;
-  /** Rejects if `path` is on a network file system whose server does not respond in time. */
-  checkServer(path: string): Promise<void>;
+  /**
+   * Returns those of `paths` that are on a network or FUSE file system and fail with an error. Rejects if one of these
+   * file systems does not answer in time.
+   */
+  findBrokenMounts(paths: readonly string[]): Promise<readonly BrokenMount[]>;
   /**
    * Sets a local volume's size limit. If the volume's directory is missing, creates the directory if `mayCreate` is
    * set, and otherwise returns undefined.
@@ -83,6 +86,12 @@ export interface StorageHost {
   removeLocal(path: string): Promise<void>;
   /** Thaws the pods, and removes the leftovers of interrupted copies and deletions. */
   removeLeftovers(paths: readonly string[], podUids: readonly string[]): Promise<void>;
+}
+
+export interface BrokenMount {
+  readonly path: string;
+  /** Such as `ENOTCONN: socket is not connected`. */
+  readonly message: string;
 }
 
 export interface NfsShare {

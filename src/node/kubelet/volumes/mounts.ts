@@ -11,6 +11,7 @@ import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
 import { isContentVolume } from "./volume-content.ts";
+import { VolumeError } from "./volume-error.ts";
 
 export interface MountsInput {
   readonly host: KubeletHost;
@@ -39,10 +40,7 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     if (volume.image) continue;
     const root = directoryOf(volume);
     const ready = storage.get(pod, volume.name!);
-    // The kubelet and the runtime are about to access the volume, and must not block on a server that is down.
-    await (ready && host.storage.checkServer(root))?.catch((error: unknown) => {
-      throw new ContainerConfigError(`volume "${volume.name}" is not usable: ${errorMessage(error)}`, { cause: error });
-    });
+    if (ready) await checkUsable(host, volume, root);
     const propagation = propagationOf(mount.mountPropagation);
     // Without systemd, a host's mounts are private, and propagate in neither direction.
     if (propagation !== "private") await host.storage.shareMounts(root);
@@ -63,6 +61,16 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     });
   }
   return mounts;
+}
+
+/**
+ * The kubelet and the runtime are about to access the volume, and must not block on a server that is down.
+ *
+ * @throws VolumeError if the volume hangs or returns errors
+ */
+async function checkUsable(host: KubeletHost, { name }: Volume, path: string): Promise<void> {
+  const reason = await host.storage.findBrokenMounts([path]).then(([broken]) => broken?.message, errorMessage);
+  if (reason !== undefined) throw new VolumeError(name!, reason);
 }
 
 export function imageMountOf({ mount, source }: ImageVolumeMount, env: readonly EnvironmentVariable[]): ImageMount {

@@ -16,6 +16,7 @@ import { socketPaths } from "../server/socket-paths.ts";
 import { createStorage } from "../storage/create-storage.ts";
 import type { Freezes } from "../storage/freezes.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
+import type { MountMonitor } from "../storage/mount-monitor.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
 import { CertificateSources } from "./certificate-sources.ts";
 import { createReferenceCache, type ReferenceCache } from "./configmaps-and-secrets.ts";
@@ -31,11 +32,12 @@ export interface VolumesPart extends Disposable {
   readonly localVolumes: LocalVolumes;
   /** Returns the path of one of the pod's claims or NFS shares, or undefined if it is not set up. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
+  readonly hasBrokenMount: MountMonitor["hasBrokenMount"];
   readonly wasFrozen: Freezes["wasFrozen"];
   readonly measureClaims: PodStorage["measure"];
   /** Returns the uids of the pods for which drivers have prepared or mounted something. */
   readonly podsOfDrivers: () => readonly string[];
-  /** Reports problems with volume views, CSI drivers, NFS shares and pod devices. */
+  /** Reports problems with volume views, CSI drivers, mounts and pod devices. */
   readonly problems: () => readonly ComponentProblem[];
   /**
    * Calls `listener` with the UID of a pod whose sources have changed, or with undefined for all pods when a driver
@@ -150,13 +152,14 @@ export function createVolumesPart(
     references,
     localVolumes: storage.local,
     mountPathOf: (pod, volumeName) => storage.pods.get(pod, volumeName)?.path,
+    hasBrokenMount: (podUid) => storage.monitor.hasBrokenMount(podUid),
     wasFrozen: (podUid, sinceMs) => storage.freezes.wasFrozen(podUid, sinceMs),
     measureClaims: (pod) => storage.pods.measure(pod),
     podsOfDrivers: () => [...devices.podUids(), ...storage.csi.podUids()],
     problems: () => [
       ...views.problems,
       ...storage.csi.problems,
-      ...storage.nfs.problems,
+      ...storage.monitor.problems,
       ...allocations.problems([...boundPods()]),
     ],
     onChange: (listener) => void listeners.push(listener),
@@ -178,7 +181,7 @@ export function createVolumesPart(
         storage.csi,
         storage.drivers,
         storage.inventory,
-        storage.nfs,
+        storage.monitor,
         drivers,
         claims,
         devicePlugins,

@@ -147,9 +147,11 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   if (isConditionTrue(status?.conditions, "Ready")) return staleVolumeCause(pod, context);
   const since = unreadySince(pod);
   if (!context.isOverdue(since)) return undefined;
-  // After a reboot, the phase stays Running while the init containers run again.
+  // The phase stays Running while init containers run again after a reboot, or a container waits for its volume.
   const initialized = findCondition(status?.conditions, "Initialized");
-  const code = status?.phase === "Running" && initialized?.status !== "False" ? "PodNotReady" : "PodNotStarted";
+  const isCreating = status?.containerStatuses?.some(({ state }) => state?.waiting?.reason === "ContainerCreating");
+  const hasStarted = status?.phase === "Running" && initialized?.status !== "False" && !isCreating;
+  const code = hasStarted ? "PodNotReady" : "PodNotStarted";
   // Ignore stale NodeNotReady Events: pods on unready nodes never get this far.
   const warning = context.warningsOf(metadata).find(({ reason }) => reason !== "NodeNotReady");
   const detail = warning?.message ?? initialized?.message;

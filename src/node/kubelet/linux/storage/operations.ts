@@ -3,12 +3,12 @@
  * command-line arguments are visible to other users. It prints JSON lines, the last of which is the result.
  */
 import { writeSync } from "node:fs";
-import { statfs } from "node:fs/promises";
 import { errorMessage } from "#lib/base/index.ts";
 import { bindPrivately, processControl, setOutOfMemoryScore, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { readFileSystem } from "../machine-usage.ts";
+import { findBrokenMounts } from "./broken-mounts.ts";
 import { growDisk, mountDisk } from "./disks.ts";
 import { beginHostFill, discardHostFill, endHostFill, inspectHostPaths } from "./host-directories.ts";
 import {
@@ -30,12 +30,7 @@ export const operations = {
   growDisk,
   unmount: unmountTree,
   usage: readFileSystem,
-  /** Checks that the server responds. An error counts as a response. */
-  touch: (path: string) =>
-    statfs(path).then(
-      () => undefined,
-      () => undefined,
-    ),
+  findBrokenMounts,
   prepareLocal,
   copyLocal,
   viewResting,

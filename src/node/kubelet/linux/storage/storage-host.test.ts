@@ -250,7 +250,7 @@ describe.skipIf(cannotRun(noRoot))("mount points", () => {
           type: "fuse",
           data: `fd=${device},rootmode=40000,user_id=0,group_id=0`,
         });
-        const usage = apart.checkServer(path).catch(() => "failed");
+        const usage = apart.findBrokenMounts([path]).catch(() => "failed");
         await apart.makeMountPoint(path);
         await apart.mountNfs({ server: "192.0.2.9", path: "/", options: [] }, path, signal);
         expect(Bun.peek.status(usage)).toBe("pending");

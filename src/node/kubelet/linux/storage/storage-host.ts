@@ -72,9 +72,9 @@ export function createStorageHost(
     },
     growDisk: (device, target) => run("growDisk", [device, target]),
     remoteUsage: (path) => run("usage", [path], { timeoutMs: answerTimeoutMs }),
-    async checkServer(path) {
-      if ((await pathsOnRemoteFileSystems([path])).length > 0)
-        await run("touch", [path], { timeoutMs: answerTimeoutMs });
+    async findBrokenMounts(paths) {
+      const remote = await pathsOnRemoteFileSystems(paths);
+      return remote.length === 0 ? [] : run("findBrokenMounts", [remote], { timeoutMs: answerTimeoutMs });
     },
     prepareLocal: (path, options) => run("prepareLocal", [path, options]),
     copyLocal: (copy, watch) => run("copyLocal", [copy, diskReserves()], watch),
@@ -137,13 +137,22 @@ async function readReports(output: ReadableStream<Uint8Array>, { onFreeze }: Lim
 }
 
 function runner(agentCommand: readonly string[]) {
+  /**
+   * Calls that have timed out, but whose process is still there. A process that waits for a FUSE daemon cannot be
+   * killed, so repeating the call would leave another process behind each time.
+   */
+  const stuck = new Set<string>();
   return async (name: keyof Operations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> => {
     const { timeoutMs } = limits;
     const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
     const signal = AbortSignal.any([limits.signal ?? [], timeout ?? []].flat());
     signal.throwIfAborted();
+    const input = JSON.stringify(parameters);
+    const call = `${name} ${input}`;
+    const timedOut = () => new Error(`the volume's server has not answered within ${timeoutMs! / 1000} s`);
+    if (stuck.has(call)) throw timedOut();
     const child = Bun.spawn([...agentCommand, "storage-operation", name], {
-      stdin: Buffer.from(JSON.stringify(parameters)),
+      stdin: Buffer.from(input),
       stdout: "pipe",
       stderr: "pipe",
       env: {},
@@ -159,7 +168,11 @@ function runner(agentCommand: readonly string[]) {
       if (!("error" in outcome)) return outcome.result;
       throw outcome.isInconsistent ? new InconsistentCopyError(outcome.error) : new Error(outcome.error);
     }
-    if (timeout?.aborted) throw new Error(`the volume's server has not answered within ${timeoutMs! / 1000} s`);
+    if (timeout?.aborted) {
+      stuck.add(call);
+      void child.exited.then(() => stuck.delete(call));
+      throw timedOut();
+    }
     signal.throwIfAborted();
     throw new Error(`storage operation ${name} exited with code ${code}: ${complaint?.trim()}`);
   };

@@ -22,7 +22,9 @@ import { backoffMs, type Cancel, errorMessage, KeyedLock, sleep, type World } fr
 import { type Code, type Init, RpcError } from "#lib/grpc/index.ts";
 import type { KubeletHost } from "../../host.ts";
 import type { PluginCall, PluginMethod } from "../../plugins/plugin-call.ts";
+import { claimNameOf } from "../../pod/pod-spec.ts";
 import type { FileSystemUsage } from "../../stats/machine-usage.ts";
+import type { MountMonitor } from "../mount-monitor.ts";
 import {
   AttachLimitError,
   InfeasibleError,
@@ -42,6 +44,7 @@ export interface CsiVolumesOptions {
   readonly host: KubeletHost;
   readonly nodeName: string;
   readonly drivers: CsiDrivers;
+  readonly monitor: MountMonitor;
   readonly call: PluginCall;
   /** The kubelet root that drivers expect. */
   readonly root: string;
@@ -156,7 +159,7 @@ export class CsiVolumes implements VolumePlugin {
   }
 
   async #setUp(driver: string, request: VolumeRequest): Promise<ReadyVolume> {
-    const { world, root } = this.#options;
+    const { world, root, monitor } = this.#options;
     const answer = await this.#call(driver, nodeService.getCapabilities, {});
     const capabilities = new Set(answer.capabilities.flatMap(({ rpc }) => rpc?.type ?? []));
     const object = await this.#objectOf(driver, request.pod.metadata.uid!);
@@ -166,9 +169,12 @@ export class CsiVolumes implements VolumePlugin {
     const publishContext = plan.needsAttachment ? await this.#awaitAttachment(record, request.signal) : {};
     if (publishContext === undefined) return this.#setUp(driver, request);
     await this.#locks.run(uniqueNameOf(record), async () => {
-      if (plan.stagingPath && !this.#staged.has(plan.stagingPath)) await this.#stage(plan, record, publishContext);
+      if (plan.stagingPath && !(await this.#isStaged(plan.stagingPath)))
+        await this.#stage(plan, record, publishContext);
       await this.#publish(plan, record, { publishContext, object, pod: request.pod });
     });
+    const volume = describeVolume(request);
+    monitor.add({ pod: request.pod, path: plan.targetPath, volume, timeoutCode: "VolumeUnresponsive" });
     return {
       path: plan.targetPath,
       readOnly: plan.readOnly,
@@ -247,6 +253,11 @@ export class CsiVolumes implements VolumePlugin {
       }
       await sleep(world.clock, backoffMs(attachmentPoll, retries, world.random));
     }
+  }
+
+  /** A broken mount does not count, because publishing would pass it on to the new pod. */
+  async #isStaged(path: string): Promise<boolean> {
+    return this.#staged.has(path) && (await this.#options.host.storage.findBrokenMounts([path])).length === 0;
   }
 
   async #stage(plan: CsiPlan, record: VolumeRecord, publishContext: Readonly<Record<string, string>>): Promise<void> {
@@ -411,6 +422,11 @@ interface PublishFacts {
 
 const uniqueNameOf = ({ driverName, volumeHandle }: VolumeRecord): string =>
   uniqueVolumeName({ driver: driverName, volumeHandle });
+
+function describeVolume({ pod, volume }: VolumeRequest): string {
+  const claim = claimNameOf(pod, volume);
+  return claim === undefined ? `volume ${volume.name}` : `claim ${pod.metadata.namespace}/${claim}`;
+}
 
 /** A driver that no longer knows the volume cannot unmount it. In that case the kubelet unmounts the volume. */
 function unlessVolumeIsGone(error: unknown): void {
