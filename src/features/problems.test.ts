@@ -71,7 +71,7 @@ const ingress = (metadata: object = {}, tls: object[] = []) => ({
   },
 });
 const job = (name: string, type: string, secondsAgo: number) => ({
-  ...meta(name, { ownerReferences: [{ kind: "CronJob", name: "nightly", controller: true }] }),
+  ...meta(name, { ownerReferences: [{ kind: "CronJob", name: "nightly", uid: "nightly", controller: true }] }),
   status: { conditions: [condition(type, "True", { lastTransitionTime: ago(secondsAgo) })] },
 });
 const deployment = (...conditions: object[]) => ({ ...meta("web"), status: { conditions } });
@@ -385,6 +385,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     deployments: [deployment(condition("Progressing", "False", { reason: "ProgressDeadlineExceeded" }))],
   },
   JobFailed: { jobs: [job("n-2", "Failed", 10), job("n-1", "Complete", 20), job("n-0", "Failed", 30)] },
+  CronJobBlocked: {
+    jobs: [job("n-1", "Suspended", 10), job("n-2", "Suspended", 10), job("n-0", "Complete", 20)],
+    events: ["n-0", "n-1"].map((name) => ({ ...event("nightly", "JobStuck"), message: `waiting for job ${name}` })),
+  },
   ServiceWithoutEndpoints: { services: [service({ selector: { app: "web", tier: "x" } })], pods: [healthy("a")] },
   PodAnnotationIgnored: annotated({ "k8s.v1.cni.cncf.io/networks": "lan" }),
   PodBandwidthInvalid: annotated({ "kubernetes.io/egress-bandwidth": "fast" }, "kubun,bandwidth"),

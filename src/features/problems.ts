@@ -74,6 +74,7 @@ const rules: readonly Rule<ClusterState, ProblemCode>[] = [
   health.podProblems,
   health.rolloutProblems,
   health.jobProblems,
+  health.blockedCronJobProblems,
   health.serviceProblems,
   health.podAnnotationProblems,
   health.networkPolicyProblems,

@@ -75,6 +75,23 @@ test("the concurrency policy allows, forbids or replaces a running Job", () => {
   expect(run("Replace")).toEqual([true, 1, 0]);
 });
 
+test("warns of a Job that blocks the schedule for an hour, and for three times as long as earlier Jobs", () => {
+  const reasonsAt = (time: string, jobs: readonly Job[], spec: Partial<CronJobSpec> = {}) => {
+    const forbidding = cronJob({ concurrencyPolicy: "Forbid", ...spec }, { lastScheduleTime: "2026-12-17T11:00:00Z" });
+    const plan = planCronJob({ cronJob: forbidding, jobs: [...jobs, job("11:00:00")], nowMs: at(time) });
+    return plan.events.map(({ reason }) => reason);
+  };
+  const slow = job("10:50:00", "Complete");
+  slow.status!.startTime = "2026-12-17T10:10:00Z";
+  expect(reasonsAt("11:59:00", [])).not.toContain("JobStuck");
+  expect(reasonsAt("12:00:00", [])).toContain("JobStuck");
+  expect(reasonsAt("12:05:00", [], { startingDeadlineSeconds: 10 })).toContain("JobStuck");
+  expect(reasonsAt("12:59:00", [slow])).not.toContain("JobStuck");
+  expect(reasonsAt("13:01:00", [slow])).toContain("JobStuck");
+  expect(reasonsAt("13:01:00", [], { schedule: "0 11 * * *" })).toEqual([]);
+  expect(reasonsAt("13:01:00", [], { concurrencyPolicy: "Allow" })).toEqual([]);
+});
+
 test("keeps finished Jobs up to the limits, and reports their results", () => {
   const times = ["10:10:00", "10:20:00", "10:30:00", "10:40:00"];
   const jobs = [...times.map((time) => job(time, "Complete")), job("10:50:00", "Failed"), job("11:00:00", "Failed")];

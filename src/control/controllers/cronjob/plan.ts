@@ -6,6 +6,10 @@ import type { ObjectReference } from "#api/types/core.v1.ts";
 import { isFromFuture } from "#lib/base/index.ts";
 
 const timestampAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
+/** A Job is considered stuck after `minMs`, and after `factor` times the duration of its longest successful run. */
+const stuckAfter = { minMs: 3_600_000, factor: 3 };
+/** How often a blocked CronJob repeats its warning. Events expire after an hour. */
+const blockedRequeueMs = 600_000;
 
 export interface CronJobFacts {
   readonly cronJob: CronJob;
@@ -48,9 +52,12 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   }
 
   const nextMs = nextTime(schedule, spec.timeZone, nowMs);
-  const requeue = nextMs === undefined ? {} : { requeueAfterMs: nextMs - nowMs };
   const dueMs = newestDue(facts, schedule);
+  const isBlocked = dueMs !== undefined && spec.concurrencyPolicy === "Forbid" && running.length > 0;
+  const delayMs = Math.min((nextMs ?? Infinity) - nowMs, isBlocked ? blockedRequeueMs : Infinity);
+  const requeue = delayMs === Infinity ? {} : { requeueAfterMs: delayMs };
   if (dueMs === undefined) return plan(requeue);
+  if (isBlocked) events.push(...stuckEvents(facts));
   const deadlineMs = Number(spec.startingDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
   if (dueMs + deadlineMs < nowMs) {
     const message = `Missed scheduled time to start a job: ${formatTime(dueMs)}`;
@@ -60,7 +67,7 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   if (jobs.some((job) => job.metadata.name === create.metadata.name)) {
     return plan({ ...requeue, status: { ...planStatus(facts, running), lastScheduleTime: formatTime(dueMs) } });
   }
-  if (spec.concurrencyPolicy === "Forbid" && running.length > 0) {
+  if (isBlocked) {
     const message = "Not starting job because prior execution is running and concurrency policy is Forbid";
     return plan({ ...requeue, events: [...events, { type: "Normal", reason: "JobAlreadyActive", message }] });
   }
@@ -96,6 +103,20 @@ function newestDue({ cronJob, nowMs }: CronJobFacts, schedule: Schedule): number
     }
     if (dueMs !== undefined) return dueMs;
   }
+}
+
+/** Warns of running Jobs that take far longer than usual. Upstream skips their successors without a warning. */
+function stuckEvents({ jobs, nowMs }: CronJobFacts): CronJobPlan["events"] {
+  const durationMs = (job: Job) => (endOf(job)?.atMs ?? nowMs) - (parseTime(job.status?.startTime) ?? nowMs);
+  const usualMs = jobs.filter((job) => endOf(job)?.type === "Complete").map(durationMs);
+  const limitMs = Math.max(stuckAfter.minMs, ...usualMs.map((ms) => ms * stuckAfter.factor));
+  return jobs
+    .filter((job) => endOf(job) === undefined && durationMs(job) >= limitMs)
+    .map(({ metadata }) => ({
+      type: "Warning",
+      reason: "JobStuck",
+      message: `Skipping runs while waiting for job ${metadata.name}`,
+    }));
 }
 
 function newJob(cronJob: CronJob, dueMs: number): Job {

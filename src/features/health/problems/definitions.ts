@@ -357,6 +357,12 @@ export const healthProblemDefinitions = {
     what: "The Job {job} has failed.",
     remedy: "Read its pods' logs. Delete the Job after you fix the cause.",
   },
+  CronJobBlocked: {
+    severity: "warning",
+    what: "The CronJob skips its runs, because the Job {job} has been running for much longer than usual.",
+    remedy:
+      "If the Job hangs, delete it. To end such Jobs automatically, set activeDeadlineSeconds in the CronJob's jobTemplate.",
+  },
   ServiceWithoutEndpoints: {
     severity: "warning",
     what: "The Service has no endpoints, because no pod has the labels {selector}.",

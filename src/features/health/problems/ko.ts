@@ -255,6 +255,11 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy: "새 파드를 고치거나 이전 버전으로 롤백하세요.",
   },
   JobFailed: { what: "{job} 잡이 실패했습니다.", remedy: "파드의 로그를 확인하고, 원인을 해결한 뒤 잡을 삭제하세요." },
+  CronJobBlocked: {
+    what: "{job} 잡이 평소보다 훨씬 오래 실행되고 있어 크론잡이 실행을 건너뛰고 있습니다.",
+    remedy:
+      "잡이 멈춰 있다면 삭제하세요. 이런 잡을 자동으로 종료하려면 크론잡의 jobTemplate에 activeDeadlineSeconds를 설정하세요.",
+  },
   ServiceWithoutEndpoints: {
     what: "{selector} 레이블을 가진 파드가 없어 서비스에 엔드포인트가 없습니다.",
     remedy: "셀렉터를 파드의 레이블에 맞추거나 서비스를 삭제하세요.",

@@ -77,6 +77,24 @@ export function* jobProblems({ jobs = [] }: CoreState, context: RuleContext): It
   }
 }
 
+/** The CronJob controller decides when a Job is stuck, because it knows the schedule. Its Event names the Job. */
+export function* blockedCronJobProblems({ jobs = [] }: CoreState, context: RuleContext): Iterable<HealthFinding> {
+  for (const job of jobs) {
+    const owner = controllerOf(job);
+    if (owner?.kind !== "CronJob" || endOf(job) || job.metadata.deletionTimestamp) continue;
+    const own = objectOf("Job", job.metadata);
+    const warnings = context.warningsOf({ namespace: own.namespace, uid: owner.uid });
+    if (!warnings.some(({ reason, message }) => reason === "JobStuck" && message?.endsWith(` ${own.name}`))) continue;
+    yield {
+      code: "CronJobBlocked",
+      object: { ...own, kind: "CronJob", name: owner.name ?? "" },
+      since: job.status?.startTime,
+      parameters: { job: own.name },
+      command: commandFor(own, `delete job/${own.name}`),
+    };
+  }
+}
+
 function endOf({ status }: Job) {
   return status?.conditions?.find((each) => each.status === "True" && ["Complete", "Failed"].includes(each.type ?? ""));
 }
