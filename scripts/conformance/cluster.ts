@@ -1,5 +1,5 @@
 /** Starts the cluster under test: nodes in network namespaces, with a DNS server and a registry on their gateway. */
-import { copyFileSync, createWriteStream, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, createWriteStream, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { Readable } from "node:stream";
@@ -36,6 +36,7 @@ export interface Cluster extends AsyncDisposable {
 const podCidrs = { IPv4: "10.42.0.0/16", IPv6: "fd00:42::/56" } as const;
 /** A spec assigns external IPs from these documentation ranges. By default, kubun allows no external IPs. */
 const externalIps = "203.0.113.0/24,2001:db8::/96";
+const driverDirectory = "/var/lib/kubelet";
 const builtAgent = resolve(import.meta.dir, "..", "..", "dist", "agent");
 
 /** Starts the cluster and waits until all agents are ready. Needs root, and dedicated network and mount namespaces. */
@@ -82,12 +83,19 @@ async function startOnSegment(segment: Segment, site: Site, options: ClusterOpti
   const { families, results } = options;
   // One spec connects to kube-proxy's ports, which are closed by default.
   const agentFlags = ["--external-ips", externalIps, "--proxy-health-address", "127.0.0.1", ...options.agentFlags];
-  const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
+  // The mount propagation spec enters the mount namespace of a process named kubelet, and a kubelet takes that name only
+  // with the default driver directory. All nodes share one mount namespace, so one such kubelet is enough.
+  const firstNodeFlags = [
+    "--pod-cidr",
+    families.map((family) => podCidrs[family]).join(),
+    "--driver-dir",
+    driverDirectory,
+  ];
   const world = createSystemWorld({ level: "error" });
   const command = ["env", `NODE_EXTRA_CA_CERTS=${authorityFile}`, binary];
   const agentOn = (machine: Segment["machines"][number]) => {
     const logFile = join(results, `${machine.name}.log`);
-    const flags = machine === segment.machines[0] ? [...clusterFlags, ...agentFlags] : agentFlags;
+    const flags = machine === segment.machines[0] ? [...firstNodeFlags, ...agentFlags] : agentFlags;
     return new Agent({ world, machine, command, directory: folder, flags, logFile });
   };
   const router = segment.machines[options.nodes];
@@ -129,11 +137,13 @@ async function startInDocker(site: Site, { nodes, results }: ClusterOptions): Pr
   };
 }
 
-/** Gives this mount namespace its own resolv.conf and shared mount propagation, as on a real node. */
+/** Gives this mount namespace its own resolv.conf and driver directory, and shared mount propagation, as on a real node. */
 async function prepareMounts(folder: string): Promise<void> {
   const resolvConf = join(folder, "resolv.conf");
   writeFileSync(resolvConf, `nameserver ${gatewayAddress}\n`);
   await mustRun(["mount", "--bind", resolvConf, "/etc/resolv.conf"]);
+  mkdirSync(driverDirectory, { recursive: true });
+  await mustRun(["mount", "-t", "tmpfs", "drivers", driverDirectory]);
   await mustRun(["mount", "--make-rshared", "/"]);
 }
 
