@@ -191,6 +191,7 @@ describe("update", () => {
     await api.call("POST", configMaps, configMap("a"));
     const { code, body } = await api.call("PUT", `${configMaps}/a`, configMap("b"));
     expect([code, body.message]).toEqual([400, "the name of the object (b) does not match the name on the URL (a)"]);
+    expect((await api.call("PUT", `${configMaps}/a`, configMap(""))).code).toBe(400);
   });
 
   test("of a missing object is NotFound", async () => {

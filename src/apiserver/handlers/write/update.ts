@@ -1,5 +1,5 @@
 /** PUT of an object or of a subresource that has the object as its body. */
-import { isReason, type KubeObject } from "#api/index.ts";
+import { badRequest, isReason, type KubeObject } from "#api/index.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import type { StoredObject } from "../../registry/object-store.ts";
 import type { UpdateStrategy } from "../../registry/update-strategy.ts";
@@ -14,6 +14,7 @@ export async function update(
   const { parts, context, definition, info } = request;
   const dryRun = isDryRun(context);
   const object = await decodeObject(context, definition);
+  if (!object.metadata.name) throw badRequest(`the object has no name; the name on the URL is ${info.name}`);
   checkName(object, info.name);
   setNamespace(object, definition, info.namespace);
   const write = writeRequest(request, dryRun);
