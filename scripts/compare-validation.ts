@@ -1,7 +1,8 @@
 /**
- * Compares validation in kube-apiserver and dist/agent. Sends each kind's sample object as dry runs, changing one field
- * at a time, and prints cases in which only one server rejects the object or the results differ. Fails if kubun returns
- * an internal error. Needs root. The first run builds kube-apiserver and etcd.
+ * Compares validation in kube-apiserver and dist/agent. Sends each kind's sample object as a create, an update and a
+ * status update, all as dry runs, changing one field at a time. Prints cases in which only one server rejects the object
+ * or the results differ, and fails if kubun returns an internal error. Needs root. The first run builds kube-apiserver
+ * and etcd.
  *
  * ```
  * bun scripts/compare-validation.ts [KIND]...
@@ -10,20 +11,23 @@
 import { groupVersion } from "#api/index.ts";
 import { typeOf } from "#api/schema/index.ts";
 import { changesBetween } from "#cli/history/fields.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { samples } from "#test/conformance/kinds/samples/index.ts";
 import { type KindSample, withType } from "#test/conformance/kinds/samples/sample.ts";
 import { type Answer, ask } from "#test/e2e/node-facts.ts";
 import { askUpstream, startServers } from "./compare/servers.ts";
-import { variantsOf } from "./compare/variants.ts";
+import { type Variant, variantsOf } from "./compare/variants.ts";
 
 /** Fields that are not varied, because their rules are the same for all kinds or they are ignored on create. */
 const unchanged = /^\.(apiVersion|kind|status|metadata(?!\.name$))/;
 /** Fields that each server generates itself, or that identify the user. */
 const chosen =
-  /^metadata\.(uid|creationTimestamp)|kubun\.dev\/|clusterIP|[nN]odePort|controller-uid|Time$|timeAdded|^spec\.(username|uid|extra)/;
+  /^metadata\.(uid|creationTimestamp|resourceVersion)|kubun\.dev\/|clusterIP|[nN]odePort|controller-uid|Time$|timeAdded|^spec\.(username|uid|extra)/;
 
 await using stack = new AsyncDisposableStack();
 const kubun = await startServers(stack);
+type Server = typeof askUpstream;
+const servers: readonly [upstream: Server, kubun: Server] = [askUpstream, (...request) => ask(kubun, ...request)];
 
 const kinds = process.argv.slice(2);
 const counts = { requests: 0, differences: 0 };
@@ -31,17 +35,46 @@ for (const sample of samples) {
   if (!sample.resource.custom && (kinds.length === 0 || kinds.includes(sample.resource.kind)))
     await compareKind(sample);
 }
-console.log(`${counts.differences} of ${counts.requests} objects were treated differently`);
+console.log(`${counts.differences} of ${counts.requests} requests were treated differently`);
 
-async function compareKind({ resource, valid }: KindSample): Promise<void> {
+async function compareKind({ resource, valid, status }: KindSample): Promise<void> {
   const root = `${resource.group === "" ? "/api" : "/apis"}/${groupVersion(resource)}`;
-  const url = `${root}${resource.namespaced ? "/namespaces/default" : ""}/${resource.plural}?dryRun=All`;
+  const collection = `${root}${resource.namespaced ? "/namespaces/default" : ""}/${resource.plural}`;
   const sample = withType(resource, valid);
-  if ((await askUpstream("POST", url, sample)).code === 404) return console.log(`${resource.kind}: off upstream`);
+  const variants = (object: unknown) => variantsOf(typeOf(resource.type), object);
+  const ofSpec = () => variants(sample).filter(({ path }) => !unchanged.test(path));
+  if ((await askUpstream("POST", `${collection}?dryRun=All`, sample)).code === 404)
+    return console.log(`${resource.kind}: off upstream`);
+  await compareRequests(`create ${resource.kind}`, ofSpec(), (server, body) =>
+    server("POST", `${collection}?dryRun=All`, body),
+  );
+
+  const url = `${collection}/${valid.metadata.name}`;
+  const created = await Promise.all(servers.map((server) => server("POST", collection, sample)));
+  const replace = (path: string) => (server: Server, body: Loose) => {
+    const { resourceVersion } = created[servers.indexOf(server)]!.body.metadata;
+    return server("PUT", `${path}?dryRun=All`, { ...body, metadata: { ...body.metadata, resourceVersion } });
+  };
+  // Reviews are not stored, so they have no resource version.
+  if (created.every(({ body }) => body.metadata?.resourceVersion)) {
+    await compareRequests(`update ${resource.kind}`, ofSpec(), replace(url));
+    if (status) {
+      const ofStatus = variants({ ...sample, status }).filter(({ path }) => path.startsWith(".status"));
+      await compareRequests(`update ${resource.kind}`, ofStatus, replace(`${url}/status`));
+    }
+  }
+  // A stored quota, policy or webhook would affect the next kinds.
+  await Promise.all(servers.map((server) => server("DELETE", url)));
+}
+
+async function compareRequests(
+  title: string,
+  variants: Iterable<Variant>,
+  send: (server: Server, body: Loose) => Promise<Answer>,
+): Promise<void> {
   const shown = new Set<string>();
-  for (const { path, value, whole } of variantsOf(typeOf(resource.type), sample)) {
-    if (unchanged.test(path)) continue;
-    const [theirs, ours] = await Promise.all([askUpstream("POST", url, whole), ask(kubun, "POST", url, whole)]);
+  for (const { path, value, whole } of variants) {
+    const [theirs, ours] = await Promise.all([send(servers[0], whole), send(servers[1], whole)]);
     const difference = differenceOf(theirs, ours);
     counts.requests += 1;
     if (ours.code === 0 || ours.code >= 500) process.exitCode = 1;
@@ -49,7 +82,7 @@ async function compareKind({ resource, valid }: KindSample): Promise<void> {
     counts.differences += 1;
     // Print each field and each distinct difference only once.
     if (!shown.has(path) && !shown.has(difference)) {
-      console.log(`${resource.kind}${path} = ${JSON.stringify(value)?.slice(0, 40)}\n    ${difference.slice(0, 200)}`);
+      console.log(`${title}${path} = ${JSON.stringify(value)?.slice(0, 40)}\n    ${difference.slice(0, 200)}`);
     }
     shown.add(path).add(difference);
   }
