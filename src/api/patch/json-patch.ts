@@ -8,6 +8,8 @@ import { FailedTest, PatchError } from "./errors.ts";
 export const operationsMax = 10_000;
 /** Limit on the total JSON size of all `copy` operations. */
 const copiedBytesMax = 3 * 1024 * 1024;
+/** Limit on the values that all `copy` operations create. Within `copiedBytesMax`, tiny objects could take 200 ms. */
+const copiedValuesMax = 100_000;
 
 export interface JsonPatchOperation {
   readonly op: string;
@@ -46,6 +48,7 @@ interface Location {
 class PatchedDocument {
   document: unknown;
   #copiedBytes = 0;
+  #copiedValues = 0;
 
   constructor(document: unknown) {
     this.document = document;
@@ -70,7 +73,9 @@ class PatchedDocument {
         const value = read(this.#locate(fromOf(operation), op), path);
         // Check before copying, because the copy that exceeds the limit can be as large as all earlier ones combined.
         this.#copiedBytes += JSON.stringify(value)?.length ?? 0;
-        if (this.#copiedBytes > copiedBytesMax) throw failed("copied values exceed the accumulated size limit");
+        this.#copiedValues += countValues(value);
+        if (this.#copiedBytes > copiedBytesMax || this.#copiedValues > copiedValuesMax)
+          throw failed("copied values exceed the accumulated size limit");
         return this.#add(path, cloneJson(value), op);
       }
       case "test": {
@@ -144,6 +149,11 @@ function indexIn(key: string, size: number, path: string): number {
   const absolute = index < 0 ? index + size : index;
   if (!(absolute >= 0 && absolute < size)) throw failed(`Unable to access invalid index: ${key}: ${path}`);
   return absolute;
+}
+
+function countValues(value: unknown): number {
+  if (typeof value !== "object" || value === null) return 1;
+  return Object.values(value).reduce((sum: number, each) => sum + countValues(each), 1);
 }
 
 function valueOf(operation: JsonPatchOperation): unknown {
