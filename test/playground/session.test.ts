@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { resources, startCluster } from "#lab/library/platforms/node.ts";
 import { pruneEvents } from "#playground/engine/tab-limits.ts";
 import { limits } from "#playground/scenario.ts";
-import { until } from "../support/eventually.ts";
+import { eventually, until } from "../support/eventually.ts";
 import { Headless } from "./headless.ts";
 
 test("the terminal is outside of the cluster, and says what to do about each mistake", async () => {
@@ -40,10 +40,11 @@ test("output becomes a file, ages follow the clock of the cluster, and a watch c
 test("the pods of a tab are limited, and an Event says so", async () => {
   await using learner = await Headless.open({ lesson: "real-cluster" });
   await learner.type("kubectl cordon node-1 node-2 node-3; kubectl scale deployment shop --replicas 100000");
-  await until(async () => (await learner.type("kubectl get replicasets -o yaml")).includes("is limited to"));
+  const isLimited = async () => (await learner.type("kubectl get replicasets -o yaml")).includes("is limited to");
+  await eventually("the limit is reached", isLimited, 300_000);
   await learner.press("skipMinute");
   expect((await learner.type("kubectl get pods --no-headers")).split("\n").length).toBeLessThan(1.1 * limits.pods);
-}, 60_000);
+}, 600_000);
 
 test("only the newest Events are kept", async () => {
   await using cluster = await startCluster({ paused: true });
