@@ -30,6 +30,7 @@ export const defaultConfig = {
   admissionConfigFile: undefined,
   enabledAdmissionPlugins: [],
   disabledAdmissionPlugins: [],
+  podNetwork: "auto",
   notReadyTolerationSeconds: undefined,
   unreachableTolerationSeconds: undefined,
 } satisfies Partial<NodeConfig>;
