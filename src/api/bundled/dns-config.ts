@@ -59,6 +59,8 @@ export interface ClusterDns {
   /** For example, `cluster.local`. */
   readonly domain: string;
   readonly address: string;
+  /** True if the nodes answer DNS, and a foreign pod network decides whether pods reach them. */
+  readonly isSubjectToPolicies?: boolean;
 }
 
 /** Returns the valid entries with canonical names, and the errors for the rest. */

@@ -14,6 +14,7 @@ import { defaultTolerationSeconds } from "./plugins/default-toleration-seconds.t
 import { denyServiceExternalIPs } from "./plugins/deny-service-external-ips.ts";
 import { deviceRequests } from "./plugins/device-requests.ts";
 import { dnsConfigValidation } from "./plugins/dns-config.ts";
+import { dnsPolicyPeers } from "./plugins/dns-policy-peers.ts";
 import { eventRateLimit } from "./plugins/event-rate-limit.ts";
 import { externalIpRanges } from "./plugins/external-ip-ranges.ts";
 import { imagePolicyWebhook } from "./plugins/image-policy-webhook.ts";
@@ -80,6 +81,7 @@ export function allPlugins(
     trafficReportAuthors,
     clusterImageDigests,
     dnsConfigValidation(context.clusterDns),
+    dnsPolicyPeers(context.clusterDns),
     mutatingPolicies(context),
     mutatingWebhooks(context),
     validatingPolicies(context),

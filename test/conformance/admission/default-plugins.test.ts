@@ -27,6 +27,7 @@ const additional: Readonly<Record<string, string>> = {
   TrafficReportAuthors: "it guards ServiceTraffic, a kind that upstream lacks",
   ClusterImageDigests: "it guards ClusterImage, a kind that upstream lacks",
   DNSConfigValidation: "it checks DNSConfig, a kind that upstream lacks",
+  DNSPolicyPeers: "it warns of policies that select CoreDNS, which kubun does not run",
   RBACEscalation: "upstream checks it in the storage of roles and bindings",
 };
 

@@ -1,10 +1,12 @@
-/** Tests the API server's validation of DNSConfig. */
+/** Tests the API server's validation of DNSConfig, and its warnings about objects that expect CoreDNS. */
 import { afterAll, expect, test } from "bun:test";
 import { until } from "../../support/eventually.ts";
 import { establish } from "./establish.ts";
 import { startServer } from "./harness.ts";
 
-const api = await startServer({ clusterDns: { domain: "k8s.example", address: "10.43.0.10" } });
+const api = await startServer({
+  clusterDns: { domain: "k8s.example", address: "10.43.0.10", isSubjectToPolicies: true },
+});
 afterAll(() => api[Symbol.asyncDispose]());
 const path = "/apis/kubun.dev/v1alpha1/dnsconfigs";
 await establish(api, "dnsconfigs.kubun.dev");
@@ -70,4 +72,15 @@ test.each([
 ])("the ConfigMap %s/%s gets a warning: %p", async (namespace, name, isWarned) => {
   const { headers } = await api.call("POST", `/api/v1/namespaces/${namespace}/configmaps`, { metadata: { name } });
   expect(headers.get("warning")?.includes("DNSConfig") ?? false).toBe(isWarned);
+});
+
+test.each([
+  ["kube-dns", true],
+  ["database", false],
+])("with a foreign pod network, a policy that allows egress to %s gets a warning: %p", async (name, isWarned) => {
+  const { headers } = await api.call("POST", "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", {
+    metadata: { name },
+    spec: { podSelector: {}, egress: [{ to: [{ podSelector: { matchLabels: { "k8s-app": name } } }] }] },
+  });
+  expect(headers.get("warning")?.includes("10.43.0.10") ?? false).toBe(isWarned);
 });

@@ -158,7 +158,11 @@ export const apiServer = defineComponent({
       serviceCidr: config.serviceCidr,
       nodePortRange: config.nodePorts,
       externalIpRanges: config.externalIpRanges,
-      clusterDns: { domain: config.clusterDomain, address: config.dnsAddress },
+      clusterDns: {
+        domain: config.clusterDomain,
+        address: config.dnsAddress,
+        isSubjectToPolicies: config.podNetwork === "cni" && !config.disabled.has("dns"),
+      },
       advertise: { addresses: [addresses.advertise], port: config.apiPort },
       isOneOfSeveral: true,
       controllerRules: controllerPermissions(config.isApiOnly ? alwaysOnControllers : undefined),
