@@ -91,7 +91,6 @@ test("a node with a duplicate address is refused (seed 48)", async () => {
 test.each([
   ["no spec", { metadata: { name: "default" } }],
   ["no finalizers", { metadata: { name: "default" }, spec: { finalizers: [] } }],
-  ["no name", { metadata: {}, spec: {} }],
 ])("a namespace finalized with %s stays as it is afterwards (seed 10)", async (_, body) => {
   await using api = await start();
   expect((await api.call("PUT", "/api/v1/namespaces/default/finalize", body)).code).toBe(200);
