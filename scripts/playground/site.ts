@@ -88,7 +88,7 @@ const withFewerDescriptions: BunPlugin = {
   setup(build) {
     build.onLoad({ filter: /descriptions\.generated\.txt$/ }, async ({ path }) => ({
       contents: (await Bun.file(path).text()).replaceAll(
-        /^\{"name":"(resource|storage|admissionregistration|flowcontrol|apiextensions|certificates|authorization|authentication|storagemigration)\/.*\n/gm,
+        /^\{"name":"(resource|storage|admissionregistration|flowcontrol|apiextensions|certificates|authorization|authentication|apiregistration)\/.*\n/gm,
         "",
       ),
       loader: "text",
