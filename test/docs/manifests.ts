@@ -16,7 +16,8 @@ export function manifestsOf(
   { place, language, marks, text }: Block,
   versions: ReadonlyMap<string, string>,
 ): readonly Manifest[] {
-  if (language !== "yaml") return [];
+  // A block that is not run has kinds of another product.
+  if (language !== "yaml" || marks.has("not-run")) return [];
   const documents = text.split(/^---\n/m).map((each) => Bun.YAML.parse(each) as { readonly apiVersion?: string });
   const [kind, ...path] = marks.get("part-of")?.split(".") ?? [];
   if (kind !== undefined) {
