@@ -31,8 +31,8 @@ export interface StorageHost {
   /** Rejects when the file system does not answer in time. */
   remoteUsage(path: string): Promise<FileSystemUsage>;
   /**
-   * Returns those of `paths` that are on a network or FUSE file system and fail with an error. Rejects if one of these
-   * file systems does not answer in time.
+   * Returns the mounts that fail with an error. Checks only paths on network and FUSE file systems, and rejects if such
+   * a file system does not answer in time.
    */
   findBrokenMounts(paths: readonly string[]): Promise<readonly BrokenMount[]>;
   /**
