@@ -95,7 +95,7 @@ export async function freezePods(
     if (performance.now() < endMs) return;
     throw new InconsistentCopyError(
       `the changes could not be copied within ${freezeMsMax / 1000} s, the longest that pods may be frozen; raise the ` +
-        "claim's local.kubun.dev/freeze-timeout annotation, or put the data directory on btrfs or xfs",
+        "claim's local.kubun.dev/freeze-timeout annotation or, for a local volume, put the data directory on btrfs or xfs",
     );
   };
   const isFrozen = () => groups.every((group) => !existsSync(group) || freezer.isComplete(group));

@@ -145,7 +145,6 @@ export class SourceTree implements Disposable {
 }
 
 function entryOf(path: string, info: BigIntStats): SourceEntry {
-  const inode = `${info.dev}:${info.ino}`;
   return {
     path,
     mode: Number(info.mode),
@@ -155,12 +154,19 @@ function entryOf(path: string, info: BigIntStats): SourceEntry {
     device: Number(info.rdev),
     atimeNs: info.atimeNs,
     mtimeNs: info.mtimeNs,
-    sharedInode: info.nlink > 1n && !info.isDirectory() ? inode : undefined,
-    stamp: `${inode}:${info.ctimeNs}:${info.size}`,
+    sharedInode: info.nlink > 1n && !info.isDirectory() ? `${info.dev}:${info.ino}` : undefined,
+    stamp: stampOf(info),
     changedMs: Number(info.ctimeMs),
     isSettled: Math.abs(Date.now() - Number(info.ctimeMs)) > settleMs,
   };
 }
+
+/**
+ * Returns a text that changes whenever the entry does. It ignores the size of a directory, which on CephFS is the size
+ * of all files below it, and keeps growing for seconds after the last write.
+ */
+export const stampOf = (info: Pick<BigIntStats, "dev" | "ino" | "ctimeNs" | "size" | "isDirectory">): string =>
+  `${info.dev}:${info.ino}:${info.ctimeNs}:${info.isDirectory() ? 0 : info.size}`;
 
 function unlessGone<T>(read: () => T): T | undefined {
   try {

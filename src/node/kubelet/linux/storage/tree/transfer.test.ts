@@ -13,7 +13,7 @@ import { copyTrees } from "./copy-tree.ts";
 import type { Entry } from "./entry.ts";
 import { receiveTree } from "./receive-tree.ts";
 import { sendTree } from "./send-tree.ts";
-import { SourceTree } from "./source-tree.ts";
+import { SourceTree, stampOf } from "./source-tree.ts";
 import { TargetTree } from "./target-tree.ts";
 import { blockBytes, encodeMessage, partBytesMax, requestFormat, type TransferMessage } from "./transfer-format.ts";
 
@@ -296,4 +296,11 @@ test("a copy on one node equals its source", async () => {
   const watch = { onFreeze: (isFrozen: boolean) => void freezes.push(isFrozen), onData() {} };
   await copyTrees([{ from, target }], { podUids: [], freezeMsMax: 1 }, watch);
   expect({ tree: describeTree(to), freezes }).toEqual({ tree: describeTree(from), freezes: [] });
+});
+
+test("a new size counts as a change for a file, but not for a directory, whose size CephFS updates late", () => {
+  const stampAt = (size: bigint, isDirectory: boolean) =>
+    stampOf({ dev: 1n, ino: 2n, ctimeNs: 3n, size, isDirectory: () => isDirectory });
+  expect(stampAt(1n, true)).toBe(stampAt(2n, true));
+  expect(stampAt(1n, false)).not.toBe(stampAt(2n, false));
 });
