@@ -642,6 +642,14 @@ test("a pod that initializes again after a reboot blames neither its probe nor i
   ]);
 });
 
+test("a pod whose sandbox fails after a reboot does not blame its probe", () => {
+  const rebooted = pod("a", { state: { terminated: { exitCode: 255, reason: "Unknown" } } });
+  rebooted.status.conditions.push(condition("PodReadyToStartContainers", "False"));
+  expect(find({ pods: [rebooted], events: [event("a", "FailedCreatePodSandBox")] })).toMatchObject([
+    { code: "PodNotStarted", detail: "FailedCreatePodSandBox of a" },
+  ]);
+});
+
 test("a container that waits for its volume before a restart does not blame its probe", () => {
   const pods = [pod("a", waiting("ContainerCreating"))];
   expect(find({ pods, events: [event("a", "FailedMount")] })).toMatchObject([

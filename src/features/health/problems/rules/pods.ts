@@ -147,10 +147,11 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   if (isConditionTrue(status?.conditions, "Ready")) return staleVolumeCause(pod, context);
   const since = unreadySince(pod);
   if (!context.isOverdue(since)) return undefined;
-  // The phase stays Running while init containers run again after a reboot, or a container waits for its volume.
+  // After a reboot, the phase stays Running while the sandbox fails, init containers run again, or a volume is missing.
+  const lacksSandbox = findCondition(status?.conditions, "PodReadyToStartContainers")?.status === "False";
   const initialized = findCondition(status?.conditions, "Initialized");
   const isCreating = status?.containerStatuses?.some(({ state }) => state?.waiting?.reason === "ContainerCreating");
-  const hasStarted = status?.phase === "Running" && initialized?.status !== "False" && !isCreating;
+  const hasStarted = status?.phase === "Running" && !lacksSandbox && initialized?.status !== "False" && !isCreating;
   const code = hasStarted ? "PodNotReady" : "PodNotStarted";
   // Ignore stale NodeNotReady Events: pods on unready nodes never get this far.
   const warning = context.warningsOf(metadata).find(({ reason }) => reason !== "NodeNotReady");
