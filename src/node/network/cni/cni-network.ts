@@ -263,8 +263,14 @@ export class CniNetwork implements PodNetwork {
     this.#attachments.load();
     const { log } = this.#options.world;
     const deletions = this.#attachments.sandboxIds().map(async (sandboxId) => {
-      for (const { error } of await this.#delete(this.#attachments.get(sandboxId)!))
-        log.error("failed to release a pod's network", { sandboxId, error });
+      const attachment = this.#attachments.get(sandboxId)!;
+      const { namespace, name } = attachment.request.pod;
+      const fields = {
+        pod: `${namespace}/${name}`,
+        addresses: attachment.result && podIpsOf(attachment.result).join(),
+      };
+      for (const { error } of await this.#delete(attachment))
+        log.error("a CNI plugin may still reserve a pod's addresses; release them in the plugin", { ...fields, error });
     });
     await Promise.all(deletions);
     this.#namespaces.retain([]);
