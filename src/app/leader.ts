@@ -9,6 +9,7 @@ import { type ComponentList, defineComponent, finished, started } from "./compon
 import { ownRunner } from "./components/runner.ts";
 import { apiServiceAvailability } from "./leader/api-services.ts";
 import { controllers } from "./leader/controllers.ts";
+import { dnsPolicyCheck } from "./leader/dns-policies.ts";
 import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
 import { deletedWorkers, raftMembership, restoredNodes } from "./leader/membership.ts";
 import { scheduledSnapshots, snapshotWarnings } from "./leader/scheduled-snapshots.ts";
@@ -30,6 +31,7 @@ export const leaderComponents: ComponentList = [
   scheduler,
   nodeAutoscaler,
   apiServiceAvailability,
+  dnsPolicyCheck,
   snapshotWarnings,
   scheduledSnapshots,
   upgradeRollout,

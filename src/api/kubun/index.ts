@@ -1,5 +1,6 @@
 /** Labels, annotations, ports and users that are specific to kubun and shared by several components. */
 export * from "./component-users.ts";
+export * from "./dns-policies.ts";
 export * from "./feature-names.ts";
 export * from "./foreign-requests.ts";
 export * from "./heartbeats.ts";

@@ -180,6 +180,11 @@ export const componentProblemDefinitions = {
     what: "A CNI plugin on node {name} failed to release the network of a deleted pod, so its addresses may still be reserved.",
     remedy: "Repair the plugin. The node retries automatically.",
   },
+  PolicyBlocksDns: {
+    severity: "warning",
+    what: "Network policies allow DNS only to kube-dns pods, which kubun does not run, so the selected pods cannot resolve names.",
+    remedy: "Allow port 53 to Cilium's entity host. docs/guides/cilium.md has a policy for all pods.",
+  },
   HostNetworkConflict: {
     severity: "critical",
     what: "The network configuration of node {name} interferes with pod traffic.",

@@ -121,6 +121,11 @@ const problemTexts: ProblemTexts = {
     what: "{name} 노드의 CNI 플러그인이 삭제된 파드의 네트워크를 해제하지 못해 주소가 아직 예약되어 있을 수 있습니다.",
     remedy: "플러그인을 복구하세요. 노드가 자동으로 재시도합니다.",
   },
+  PolicyBlocksDns: {
+    what: "네트워크 정책이 kubun에는 없는 kube-dns 파드로만 DNS를 허용하므로, 선택된 파드가 이름을 확인할 수 없습니다.",
+    remedy:
+      "Cilium의 host 엔티티로 가는 53번 포트를 허용하세요. 모든 파드에 적용할 정책은 docs/guides/cilium.md에 있습니다.",
+  },
   HostNetworkConflict: {
     what: "{name} 노드의 네트워크 구성이 파드 트래픽을 방해합니다.",
     remedy: "메시지에 나온 원인을 해결하거나 머신을 재부팅하세요.",

@@ -30,6 +30,18 @@ import {
 const nodeAddress = "192.0.2.10";
 const file = "10-bridge.conflist";
 
+function ciliumDefinition(kind: string, scope: string) {
+  const plural = kind.toLowerCase().replace(/y$/, "ies");
+  const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
+  const versions = [{ name: "v2", served: true, storage: true, schema }];
+  return {
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: `${plural}.cilium.io` },
+    spec: { group: "cilium.io", scope, names: { kind, plural }, versions },
+  };
+}
+
 describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd")))("a foreign pod network", () => {
   beforeAll(async () => {
     await installReferencePlugins();
@@ -116,6 +128,26 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
       await apply(cluster, policy);
       await untilProblem(cluster, "NetworkPolicyIgnored");
       await cluster.must(["delete", "networkpolicy", "deny"]);
+      await untilHealthy(cluster);
+    });
+
+    test.if(runtime === "embedded")("a policy that Cilium would use to block DNS is reported", async () => {
+      await apply(
+        cluster,
+        ciliumDefinition("CiliumNetworkPolicy", "Namespaced"),
+        ciliumDefinition("CiliumClusterwideNetworkPolicy", "Cluster"),
+      );
+      await cluster.must(["wait", "--for=condition=Established", "crd", "--all"]);
+      const policy = (kind: string, peers: object) => ({
+        apiVersion: "cilium.io/v2",
+        kind,
+        metadata: { name: "dns" },
+        spec: { endpointSelector: {}, egress: [{ ...peers, toPorts: [{ ports: [{ port: "53" }] }] }] },
+      });
+      const coreDns = { toEndpoints: [{ matchLabels: { "k8s-app": "kube-dns" } }] };
+      await apply(cluster, policy("CiliumNetworkPolicy", coreDns));
+      expect((await untilProblem(cluster, "PolicyBlocksDns")).detail).toContain("CiliumNetworkPolicy default/dns");
+      await apply(cluster, policy("CiliumClusterwideNetworkPolicy", { toEntities: ["host"] }));
       await untilHealthy(cluster);
     });
 

@@ -3,6 +3,7 @@
  * rule matches nothing, and a foreign pod network drops the queries. The built-in network always allows them.
  */
 import type { ClusterDns } from "#api/index.ts";
+import { type AnyNetworkPolicy, mentionsDnsPods } from "#api/kubun/index.ts";
 import type { AdmissionPlugin } from "../plugin.ts";
 
 /** The API groups of Kubernetes, Cilium and Calico, whose policy kinds all have names that end in `NetworkPolicy`. */
@@ -19,9 +20,8 @@ export const dnsPolicyPeers = (cluster: ClusterDns | undefined): AdmissionPlugin
   matches: ({ definition: { group, kind }, subresource }) =>
     cluster?.isSubjectToPolicies === true && groups.has(group) && kind.endsWith("NetworkPolicy") && subresource === "",
   validate({ object, warn }) {
-    // Each kind has its own syntax for selectors. Cilium's policies may have a list of `specs`.
-    const { spec, specs } = object as { readonly spec?: unknown; readonly specs?: unknown };
-    if (!/["'](kube-dns|coredns)["']/.test(JSON.stringify([spec, specs]))) return;
+    const { spec, specs } = object as AnyNetworkPolicy;
+    if (!mentionsDnsPods([spec, specs])) return;
     warn(
       `this cluster has no kube-dns pods, because each node answers DNS at ${cluster!.address}; ` +
         "unless another policy allows port 53 to the node, the selected pods cannot resolve names (see docs/guides/cni.md)",
