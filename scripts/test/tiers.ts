@@ -38,7 +38,7 @@ export const table: readonly Row[] = [
   ["test/hosts/cni", "full", "binary", "cni-plugins", "programs of hosts"],
   ["test/hosts/{nft-listing,mesh/*}", "full", "root", "programs of hosts"],
   ["test/hosts/{health,reverse-tunnel}", "full", "binary", "programs of hosts", "restic"],
-  ["test/{hosts/*,e2e/simulated}", "full", "binary", "programs of hosts"],
+  ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/disaster", "full", "binary", "restic", "faketime"],
   ["test/e2e/{backup,power}/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],

@@ -5,6 +5,7 @@ import { NftSocket } from "#lib/netlink/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { ensureRedirect } from "#node/dns/redirect.ts";
 import { forwardGuardBatch } from "#node/network/forward-guard.ts";
+import { DestinationLog } from "#node/network/io.ts";
 import { overlayBatch } from "#node/network/overlay-rules.ts";
 import { tableBatch } from "#node/network/rules.ts";
 import type { SetDefinition } from "#node/policy/allowances.ts";
@@ -58,6 +59,8 @@ describe.skipIf(cannotRun(noRoot))("the program nft", () => {
       const layout = { table: "kubun", family, clusterCidr: podCidr, serviceCidr, markBit: 0x4000 };
       await new NftDataplane({ ...layout, seesSockets: true, log }).replace(frontends);
       new NftPacketCounters(family).replace(new Map([["web", frontends]]));
+      using destinations = new DestinationLog(serviceCidr);
+      destinations.read(podCidr);
 
       using socket = new NftSocket(family);
       const portMappings = [{ protocol: "TCP", containerPort: 80, hostPort: 8080, hostIp: "" }] as const;

@@ -185,6 +185,19 @@ export const componentProblemDefinitions = {
     what: "Network policies allow DNS only to kube-dns pods, which kubun does not run, so the selected pods cannot resolve names.",
     remedy: "Allow port 53 to Cilium's entity host. docs/guides/cilium.md has a policy for all pods.",
   },
+  PeerEjected: {
+    severity: "warning",
+    dependsOn: ["PodNetworkBroken"],
+    what: "Node {name} sends no Service traffic to the pods of another node, because that node has stopped answering pings.",
+    remedy:
+      "Check the network between the two nodes, and allow ICMP echo in their firewalls. Traffic returns by itself.",
+  },
+  FastFailoverOff: {
+    severity: "warning",
+    what: "Node {name} cannot monitor other nodes, so it keeps sending Service traffic to a dead node for several seconds.",
+    remedy:
+      "Use a kernel with nf_tables, and run the agent with CAP_NET_ADMIN and CAP_NET_RAW. The node retries every minute.",
+  },
   HostNetworkConflict: {
     severity: "critical",
     what: "The network configuration of node {name} interferes with pod traffic.",

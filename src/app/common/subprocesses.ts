@@ -50,6 +50,7 @@ export class Subprocesses {
   readonly #environment: Omit<Environment, "print">;
   readonly #restarts: ReadonlyMap<string, number>;
   readonly #latest = new Map<SubprocessName, AnySubprocess>();
+  #ejectedNodes: readonly string[] = [];
 
   /** @param restarts failure counts by component name, which is also the subprocess name */
   constructor(
@@ -70,21 +71,42 @@ export class Subprocesses {
     name: Name,
     options: Partial<SubprocessOptions> = {},
   ): Subprocess<SubprocessMethods[Name]> {
-    const { world, config } = this.#environment;
-    const forKubelet = { readMetrics: this.#readMetrics, reachKubelet: (node: Node) => this.dialer!.toKubelet(node) };
-    const own = name === "kubelet" ? { forKubelet } : { sockets: this.sockets[name as DetachedName] };
-    const subprocess =
-      this.find(name) ??
-      new Subprocess<SubprocessMethods[Name]>(name, world.clock, {
-        config,
-        offlineMode: this.offlineMode.methodsFor(name),
-        ...own,
-        ...options,
-      });
+    const subprocess = this.find(name) ?? this.#spawn(name, options);
     this.#latest.set(name, subprocess);
     this.#sendLinkState(subprocess);
+    if (name === "ingress") this.#setEjectedNodes(this.#ejectedNodes);
     return subprocess;
   }
+
+  #spawn<Name extends SubprocessName>(
+    name: Name,
+    options: Partial<SubprocessOptions>,
+  ): Subprocess<SubprocessMethods[Name]> {
+    const { world, config } = this.#environment;
+    const reachKubelet = (node: Node) => this.dialer!.toKubelet(node);
+    const ownOptions: Record<SubprocessName, Partial<SubprocessOptions>> = {
+      kubelet: { exclusiveMethods: { readMetrics: this.#readMetrics, reachKubelet } },
+      services: { sockets: this.sockets.services, exclusiveMethods: { reportEjectedNodes: this.#setEjectedNodes } },
+      ingress: { sockets: this.sockets.ingress },
+    };
+    const subprocess = new Subprocess<SubprocessMethods[Name]>(name, world.clock, {
+      config,
+      offlineMode: this.offlineMode.methodsFor(name),
+      ...ownOptions[name],
+      ...options,
+    });
+    // A crashed process cannot report that an ejected node is back.
+    if (name === "services") void subprocess.ended.then(() => this.#setEjectedNodes([]));
+    return subprocess;
+  }
+
+  readonly #setEjectedNodes = (names: readonly string[]): void => {
+    this.#ejectedNodes = names;
+    // The call fails only if the process exits, and its replacement receives the names on start.
+    this.find("ingress")
+      ?.call("useEjectedNodes", names)
+      .catch(() => undefined);
+  };
 
   /** Returns the named subprocess if it is running. */
   find<Name extends SubprocessName>(name: Name): Subprocess<SubprocessMethods[Name]> | undefined {

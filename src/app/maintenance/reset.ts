@@ -5,10 +5,12 @@ import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, rmSync 
 import { join, resolve } from "node:path";
 import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { removeLocalMachines } from "#features/autoscaler/controllers/providers/index.ts";
+import { cidrsOf } from "#lib/base/index.ts";
 import { createSystemWorld, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeExceptMounts, unmountTree } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
 import { destroyDriverMounts, destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
+import { DestinationLog } from "#node/network/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
 import { agentCommand } from "../config/agent-command.ts";
@@ -159,6 +161,7 @@ async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> 
     await dataplane.destroy();
     if (dataplane.name === "nftables") new NftPacketCounters(dataplane.family).replace(new Map());
   }
+  if (dataplanes[0]?.name === "nftables") for (const cidr of cidrsOf(podCidr)) new DestinationLog(cidr).destroy();
 }
 
 async function destroyContainers(runtime: RuntimeName, paths: DataPaths): Promise<void> {

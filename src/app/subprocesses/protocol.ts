@@ -33,6 +33,8 @@ export interface AgentMethods extends OfflineModeMethods {
   readonly readMetrics: (source: MetricsSource) => Promise<string>;
   /** Returns the address at which the node's kubelet can be reached right now. */
   readonly reachKubelet: (node: Node) => Promise<Route>;
+  /** Passes the names of the nodes that this node cannot reach on to the HTTP proxy. */
+  readonly reportEjectedNodes: (names: readonly string[]) => void;
 }
 
 /** Each subprocess's methods, keyed by the name in `agent part <name>`. */
@@ -42,7 +44,11 @@ export interface SubprocessMethods {
     readonly start: (setup: ServicesSetup) => Promise<void>;
     readonly readMetrics: (source: "kube-proxy" | "kube-dns") => string;
   };
-  readonly ingress: { readonly start: (setup: IngressSetup) => Promise<void> };
+  readonly ingress: {
+    readonly start: (setup: IngressSetup) => Promise<void>;
+    /** May be called before `start`. */
+    readonly useEjectedNodes: (names: readonly string[]) => void;
+  };
 }
 
 export type SubprocessName = keyof SubprocessMethods;

@@ -30,8 +30,8 @@ export interface SubprocessOptions {
   readonly sockets?: ServerSockets | undefined;
   /** Overrides the agent's default methods. */
   readonly methods?: (usual: SocketMethods) => Partial<AgentMethods>;
-  /** Methods offered only to the kubelet process. */
-  readonly forKubelet?: Pick<AgentMethods, "readMetrics" | "reachKubelet">;
+  /** Methods offered only to this process. */
+  readonly exclusiveMethods?: Partial<AgentMethods>;
   readonly offlineMode?: OfflineModeMethods;
   /** If set, the process gets only these environment variables. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
@@ -58,7 +58,7 @@ export class Subprocess<Methods> {
   constructor(
     name: SubprocessName,
     clock: Clock,
-    { config, sockets, methods, forKubelet, offlineMode, environment }: SubprocessOptions,
+    { config, sockets, methods, exclusiveMethods, offlineMode, environment }: SubprocessOptions,
   ) {
     this.#clock = clock;
     this.#isDetached = sockets !== undefined;
@@ -73,7 +73,7 @@ export class Subprocess<Methods> {
     };
     this.#channel = new Channel({
       post: (message) => this.#send(message),
-      functions: { ...offlineMode, ...usual, ...(usual && methods?.(usual)), ...forKubelet },
+      functions: { ...offlineMode, ...usual, ...(usual && methods?.(usual)), ...exclusiveMethods },
     });
     this.#process = Bun.spawn([...agentCommand(), "part", name], {
       // Installers such as Longhorn's look for a process named kubelet. If that process has no --root-dir, they assume

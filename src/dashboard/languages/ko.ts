@@ -126,6 +126,15 @@ const problemTexts: ProblemTexts = {
     remedy:
       "Cilium의 host 엔티티로 가는 53번 포트를 허용하세요. 모든 파드에 적용할 정책은 docs/guides/cilium.md에 있습니다.",
   },
+  PeerEjected: {
+    what: "다른 노드가 핑에 응답하지 않아 {name} 노드가 그 노드의 파드로 서비스 트래픽을 보내지 않습니다.",
+    remedy: "두 노드 사이의 네트워크를 확인하고 방화벽에서 ICMP 에코를 허용하세요. 트래픽은 자동으로 돌아옵니다.",
+  },
+  FastFailoverOff: {
+    what: "{name} 노드가 다른 노드를 감시할 수 없어, 죽은 노드로 몇 초 동안 서비스 트래픽을 계속 보냅니다.",
+    remedy:
+      "nf_tables를 지원하는 커널을 사용하고 에이전트를 CAP_NET_ADMIN과 CAP_NET_RAW로 실행하세요. 노드는 1분마다 다시 시도합니다.",
+  },
   HostNetworkConflict: {
     what: "{name} 노드의 네트워크 구성이 파드 트래픽을 방해합니다.",
     remedy: "메시지에 나온 원인을 해결하거나 머신을 재부팅하세요.",

@@ -8,6 +8,7 @@ export * from "./mounts.ts";
 export * from "./namespaces.ts";
 export { notifyService } from "./notify-service.ts";
 export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
+export { Pinger } from "./ping.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
 export * from "./processes.ts";
 export {

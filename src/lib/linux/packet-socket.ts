@@ -74,7 +74,7 @@ export class PacketSocket implements Disposable {
 const addressBytes = 20;
 
 /** Attaches the filter as a classic BPF program (socket(7), SO_ATTACH_FILTER). */
-function attachFilter(fd: number, filter: PacketFilter, arena: Arena): void {
+export function attachFilter(fd: number, filter: PacketFilter, arena: Arena): void {
   const loadByte = 0x30;
   const jumpIfEqual = 0x15;
   const finish = 0x06;

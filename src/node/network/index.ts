@@ -4,3 +4,4 @@ export { echoAddressOf } from "./ranges.ts";
 export { localPorts, overlayPort, podNetworkPorts, routeProbePort } from "./overlay-port.ts";
 export { isPrivateIp, type Member, parseRecord, shareSite } from "./paths/member.ts";
 export { byName, shareSegment } from "./paths/plan.ts";
+export { OutlierDetector } from "./outliers/outlier-detector.ts";

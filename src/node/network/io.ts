@@ -9,3 +9,4 @@ export type { CniDirectories } from "./cni/directories.ts";
 export { ConfigurationMonitor } from "./cni/monitor.ts";
 export { installLoopbackStub, installOwnPlugin, removeOwnPlugin, serveOwnPlugin } from "./cni/own-plugin.ts";
 export { redirectDockerDns } from "./docker-dns.ts";
+export { DestinationLog } from "./outliers/destination-log.ts";

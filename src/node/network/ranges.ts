@@ -1,5 +1,5 @@
 /** Well-known addresses within a node's pod CIDR. */
-import { addressAt, type Cidr, cidrSize, formatIp, ipBytes } from "#lib/base/index.ts";
+import { addressAt, type Cidr, cidrSize, formatIp, type IpAddress, ipBytes } from "#lib/base/index.ts";
 
 /** Returns the pods' gateway, the first host address. It is never assigned to a pod. */
 export const gatewayOf = (podCidr: Cidr): string => addressAt(podCidr, 1);
@@ -11,6 +11,12 @@ export const echoAddressOf = (podCidr: Cidr): string =>
 /** Returns the prober's address, the second to last. It is never assigned to a new pod. */
 export const proberAddressOf = (podCidr: Cidr): string =>
   formatIp({ ...podCidr, value: podCidr.value + cidrSize(podCidr) - 2n });
+
+/** Returns false for the network address, the gateway, the prober and the echo. `address` must be in the CIDR. */
+export function isPodAddress(podCidr: Cidr, address: IpAddress): boolean {
+  const offset = address.value - podCidr.value;
+  return offset > 1n && offset < cidrSize(podCidr) - 2n;
+}
 
 /**
  * Folds an address into four bytes, for interface names and MAC addresses. The result is unique among the addresses of

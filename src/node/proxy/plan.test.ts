@@ -3,7 +3,7 @@ import type { IpFamily } from "#lib/base/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { notReady, service, slice, terminating, testNode, type TestEndpoint } from "#test/netns/objects.ts";
-import { endpointsMax, planService, type Target } from "./plan.ts";
+import { endpointsMax, endpointsOfFrontend, planService, type Target } from "./plan.ts";
 
 const options = { family: "IPv4" as const, nodeName: testNode, servedAddresses: new Set(["10.43.0.10"]) };
 
@@ -264,4 +264,21 @@ test("no spelling of a node's IPv6 address can take the cluster's own ports", ()
       ({ address }) => address,
     );
   expect([addressesIn("IPv6"), addressesIn("IPv4")]).toEqual([["fd00:43::80"], []]);
+});
+
+test.each<[string, readonly (string | TestEndpoint)[], readonly string[]]>([
+  ["are left out", ["10.42.0.5", there("10.42.1.5")], ["10.42.0.5"]],
+  ["stay if they are the last", [there("10.42.1.5")], ["10.42.1.5"]],
+  [
+    "stay if the others terminate",
+    [{ address: "10.42.0.5", conditions: terminating }, there("10.42.1.5")],
+    ["10.42.1.5"],
+  ],
+])("the endpoints of an ejected node %s", (_, endpoints, expected) => {
+  const slices = [slice("web", endpoints, http)];
+  const [frontend] = planService(service("web", "10.43.0.80", [{}]), slices, {
+    ...options,
+    ejectedNodes: new Set(["node-2"]),
+  });
+  expect(endpointsOfFrontend(frontend!).map(({ address }) => address)).toEqual([...expected]);
 });

@@ -10,6 +10,8 @@
  *   balancer or client tries another node. If no node has endpoints, packets are rejected, so that the client fails
  *   fast.
  *
+ * Endpoints on ejected nodes are left out, unless no ready endpoint would remain.
+ *
  * With `kubun.dev/all-ports`, each cluster IP has one more frontend for all packets that no other frontend matches.
  */
 import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "#lib/base/index.ts";
@@ -58,10 +60,16 @@ export interface Backend {
   readonly local: boolean;
 }
 
-export interface PlanOptions {
+/** The node that selects the endpoints. */
+export interface Viewpoint {
+  readonly nodeName: string;
+  /** The nodes whose pods this node cannot reach at present. Defaults to none. */
+  readonly ejectedNodes?: ReadonlySet<string>;
+}
+
+export interface PlanOptions extends Viewpoint {
   /** Addresses and endpoints of the other family are left out. */
   readonly family: IpFamily;
-  readonly nodeName: string;
   /** This node's `topology.kubernetes.io/zone`. */
   readonly zone?: string | undefined;
   /** Cluster IPs that this node serves itself, such as the DNS address. They get no rules. */
@@ -111,7 +119,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
   const ofPorts = (spec.ports ?? []).flatMap((port) => {
     const protocol = (port.protocol ?? "TCP") as Protocol;
     const own = sources.get(portId(port)) ?? [];
-    const endpoints = endpointsOf(own, { nodeName: options.nodeName, countMax });
+    const endpoints = endpointsOf(own, options, countMax);
     const cluster = chooseTarget(endpoints, "Cluster", options);
     const internal = chooseTarget(endpoints, spec.internalTrafficPolicy ?? "Cluster", options);
     const external = chooseTarget(endpoints, spec.externalTrafficPolicy ?? "Cluster", options);
@@ -154,7 +162,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
  */
 function allPortsTarget(sources: readonly Source[], policy: string, options: PlanOptions): Target {
   const portless = sources.map(({ endpoints }) => ({ endpoints, port: 0 }));
-  const all = endpointsOf(portless, { nodeName: options.nodeName, countMax: endpointsMax });
+  const all = endpointsOf(portless, options, endpointsMax);
   const candidates = usable(all).length > 0 ? all : all.map((each) => ({ ...each, ready: !each.terminating }));
   return chooseTarget(candidates, policy, options);
 }
@@ -172,12 +180,12 @@ export function endpointsOfPort(
   service: Service,
   slices: readonly EndpointSlice[],
   wanted: number | string,
-  nodeName: string,
+  viewpoint: Viewpoint,
 ): readonly Backend[] {
   const port = portOf(service, wanted);
   if (port === undefined) return [];
   const sources = sourcesByPort(slices, familiesOf(service)[0]!).get(portId({ name: port.name ?? "" })) ?? [];
-  return usable(endpointsOf(sources, { nodeName, countMax: endpointsMax }));
+  return usable(endpointsOf(sources, viewpoint, endpointsMax));
 }
 
 export function isSameFrontend(a: Frontend, b: Frontend): boolean {
@@ -303,11 +311,24 @@ function sourcesByPort(slices: readonly EndpointSlice[], family: IpFamily): Read
 
 const byName = (a: EndpointSlice, b: EndpointSlice): number => (a.metadata.name! < b.metadata.name! ? -1 : 1);
 
-/** Sorts by address and port, because the order of endpoints in slices is arbitrary. */
 function endpointsOf(
   sources: readonly Source[],
-  { nodeName, countMax }: { readonly nodeName: string; readonly countMax: number },
+  { nodeName, ejectedNodes }: Viewpoint,
+  countMax: number,
 ): readonly Candidate[] {
+  if (ejectedNodes?.size) {
+    const reachable = sources.map(({ endpoints, port }) => ({
+      endpoints: endpoints.filter((each) => !ejectedNodes.has(each.nodeName ?? "")),
+      port,
+    }));
+    const remaining = candidatesOf(reachable, nodeName, countMax);
+    if (remaining.some(({ ready }) => ready)) return remaining;
+  }
+  return candidatesOf(sources, nodeName, countMax);
+}
+
+/** Sorts by address and port, because the order of endpoints in slices is arbitrary. */
+function candidatesOf(sources: readonly Source[], nodeName: string, countMax: number): readonly Candidate[] {
   const candidates = new Map<string, Candidate>();
   let readyCount = 0;
   for (const { endpoints, port } of sources) {

@@ -78,6 +78,8 @@ export interface Proxy {
   readonly synced: Promise<void>;
   /** Resolves once all changes received so far have been applied. */
   settled(): Promise<void>;
+  /** Takes the endpoints on these nodes out of the rules, and restores the endpoints of all other nodes. */
+  setEjectedNodes(names: ReadonlySet<string>): void;
   /** Stops watching, but leaves the rules in place. */
   stop(): Promise<void>;
   /** Stops and removes every rule. */
@@ -117,6 +119,7 @@ class ServiceProxy implements Proxy {
   #nodeAddresses: ReadonlySet<string> = new Set();
   /** The keys of the Services that may take the ports of the HTTP proxy. */
   #yieldsTo: ReadonlySet<string> = new Set();
+  #ejectedNodes: ReadonlySet<string> = new Set();
   readonly #tables: ReadonlyMap<Dataplane, RuleTable>;
   /** Keys of the Services whose rules must be replanned. */
   readonly #dirty = new Set<string>();
@@ -187,6 +190,13 @@ class ServiceProxy implements Proxy {
   async settled(): Promise<void> {
     await this.synced;
     await this.#loop.settled();
+  }
+
+  setEjectedNodes(names: ReadonlySet<string>): void {
+    const changed = names.symmetricDifference(this.#ejectedNodes);
+    this.#ejectedNodes = names;
+    const isAffected = ({ endpoints }: EndpointSlice) => endpoints?.some(({ nodeName = "" }) => changed.has(nodeName));
+    this.#markDirty([...this.#options.endpointSlices.list()].filter(isAffected).flatMap(serviceOf));
   }
 
   async stop(): Promise<void> {
@@ -301,7 +311,14 @@ class ServiceProxy implements Proxy {
     const nodeOf = (name: string) => reserved?.nodes.get(name);
     const zone = node?.metadata.labels?.[zoneLabel];
     const ownAddresses = node ? addressesOf(node) : [];
-    const options = { nodeName, zone, ownAddresses, servedAddresses: this.#servedAddresses, isReserved };
+    const options = {
+      nodeName,
+      zone,
+      ownAddresses,
+      servedAddresses: this.#servedAddresses,
+      ejectedNodes: this.#ejectedNodes,
+      isReserved,
+    };
     for (const key of this.#dirty) {
       const service = services.get(key);
       const listed = endpointSlices.byIndex(serviceIndex, key);

@@ -1,4 +1,4 @@
-/** Runs the Service proxy and the announcer for load balancer addresses. */
+/** Runs the Service proxy, its outlier detection, and the announcer for load balancer addresses. */
 import { createInformerSet, RequestMetrics, resourceReferences } from "#api/client/index.ts";
 import { serviceTraffic } from "#api/index.ts";
 import { portsOfHttpProxy } from "#features/ingress/app/service-proxy.ts";
@@ -11,10 +11,12 @@ import { withCache } from "#node/offline-mode/index.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
 import { defineComponent, defineSlot, started } from "../../components/component.ts";
-import { lacksProxy } from "../../config/features.ts";
+import { hasBuiltInNetwork, lacksProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
+import { agentLink } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.ts";
 import { offlineCache } from "../offline-cache.ts";
+import { startOutlierDetector } from "./outliers.ts";
 
 export const proxyAccess = defineSlot<ApiAccess>("proxy-access");
 
@@ -35,9 +37,9 @@ export const serviceProxy = defineComponent({
   name: "proxy",
   runsIn: "services",
   isEnabled: ({ disabled }) => !disabled.has("proxy"),
-  needs: { cache: offlineCache, api: proxyAccess, nodes: sharedNodes },
+  needs: { cache: offlineCache, api: proxyAccess, nodes: sharedNodes, agent: agentLink },
   onError: "restart",
-  async start({ world, config, paths, print, cache, api, nodes }, { signal }) {
+  async start({ world, config, paths, print, cache, api, nodes, agent }, { signal }) {
     const { nodeName } = config;
     const dataplanes = await createDataplanes({
       world,
@@ -80,14 +82,23 @@ export const serviceProxy = defineComponent({
     await untilAborted(proxy.synced, signal);
     if (mode !== "userspace") raiseConntrackSettings(paths.network, world.log);
 
+    const eject = (names: ReadonlySet<string>): void => {
+      proxy.setEjectedNodes(names);
+      // The call fails only if the agent has exited, and the HTTP proxy then forgets all ejections.
+      agent.call("reportEjectedNodes", [...names]).catch(() => undefined);
+    };
+    const outliers = stack.use(
+      hasBuiltInNetwork(config) ? startOutlierDetector({ world, config }, nodes, eject) : undefined,
+    );
+
     // Announce only after the rules are in place, because clients connect as soon as they learn an address.
     const announcer = startAnnouncer({ world, services, nodes, client, nodeName, ...neighborDevices });
     stack.defer(() => announcer.stop());
     print("services", mode);
     const formatMetrics = () => proxy.metrics.format() + requests.format();
-    return started({ proxy, announcer, mode, formatMetrics }, stack.move());
+    return started({ proxy, outliers, announcer, mode, formatMetrics }, stack.move());
   },
-  health: ({ proxy, announcer }) => [...proxy.problems, ...announcer.problems],
+  health: ({ proxy, outliers, announcer }) => [...proxy.problems, ...(outliers?.problems ?? []), ...announcer.problems],
 });
 
 /** Announces the addresses of AddressPools for another product's Service proxy. */

@@ -31,12 +31,22 @@ const proxyId = 60_800;
 const finishMsMax = 3_600_000;
 const gatewaysMsMax = 5_000;
 
-export const ingressMethods = (runner: ComponentRunner): SubprocessMethods["ingress"] => ({
-  async start(setup) {
-    runner.provide(ingressSetup, setup);
-    await runner.start([offlineCacheIn("ingress"), httpProxy, routes]);
-  },
-});
+export function ingressMethods(runner: ComponentRunner): SubprocessMethods["ingress"] {
+  let ingress: IngressProxy | undefined;
+  let ejectedNodes: ReadonlySet<string> = new Set();
+  return {
+    async start(setup) {
+      runner.provide(ingressSetup, setup);
+      await runner.start([offlineCacheIn("ingress"), httpProxy, routes]);
+      ({ ingress } = runner.get(httpProxy));
+      ingress.setEjectedNodes(ejectedNodes);
+    },
+    useEjectedNodes(names) {
+      ejectedNodes = new Set(names);
+      ingress?.setEjectedNodes(ejectedNodes);
+    },
+  };
+}
 
 const httpProxy = defineComponent({
   name: "http-proxy",

@@ -52,7 +52,7 @@ export interface ExchangeOptions {
   /** Returns the endpoint for the next attempt, if any. The endpoint must not be in `refused`. */
   readonly selectEndpoint: (refused: readonly Backend[]) => Backend | undefined;
   /** Called before the request is sent to `endpoint`. */
-  readonly onAttemptStart: (endpoint: Backend) => void;
+  readonly onAttemptStart: (endpoint: Backend, exchange: Exchange) => void;
   /** Called when connecting to `endpoint` fails. */
   readonly onConnectFailure: (endpoint: Backend) => void;
   /** Called when the request fails because no endpoint accepted a connection. `last` was tried last. */
@@ -61,7 +61,7 @@ export interface ExchangeOptions {
   /** Rewrites an endpoint's response headers for the client. */
   readonly filterResponseHeaders: (headers: readonly Header[]) => readonly Header[];
   /** Called exactly once for each `onAttemptStart`, however the attempt ends. */
-  readonly onAttemptEnd: (endpoint: Backend) => void;
+  readonly onAttemptEnd: (endpoint: Backend, exchange: Exchange) => void;
   /** Sends an error response from the proxy itself. Called last, and only if no response has started. */
   readonly sendLocalReply: (status: FailureStatus, message: string) => void;
 }
@@ -94,6 +94,8 @@ const attemptsMax = 3;
 const retryBufferBytesMax = 64 * 1024;
 /** Longest allowed pause in a request body. */
 const bodyIdleTimeoutMs = 60_000;
+/** RFC 9110 §9.2.1. Two endpoints may process such a request at once. */
+const safeMethods: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 /** RFC 9110 §9.2.2 allows a retry of these methods. */
 const idempotentMethods: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE"]);
 
@@ -125,6 +127,19 @@ export class Exchange implements BodyEvents {
       this.#body.idleSinceMs = options.world.clock.monotonicMs();
       this.#startBodyIdleTimeout();
     }
+  }
+
+  /**
+   * Retries a safe request that still awaits its response from one of these endpoints. Other requests keep waiting,
+   * because the endpoint may be alive.
+   */
+  retryIfAwaiting(endpoints: readonly Backend[]): void {
+    if (this.#state.type !== "awaitingResponse") return;
+    const { attempt } = this.#state;
+    if (!safeMethods.has(this.#head.method) || !this.#canRetry(attempt)) return;
+    if (!endpoints.some(({ address }) => address === attempt.endpoint.address)) return;
+    attempt.writer.abort();
+    this.#retry(attempt);
   }
 
   // --- Downstream events
@@ -210,7 +225,7 @@ export class Exchange implements BodyEvents {
     if (failure === "handshakeFailure") this.#options.onHandshakeFailure(reason);
     const isUnseen = failure === "connectFailure" || failure === "refusedStream";
     const isRetriable = isUnseen || (failure === "staleConnection" && idempotentMethods.has(this.#head.method));
-    if (isRetriable && this.#body.isReplayable && attempt.number < attemptsMax) this.#retry(attempt);
+    if (isRetriable && this.#canRetry(attempt)) this.#retry(attempt);
     else if (failure === "connectFailure") this.#failUnreachable();
     else if (failure === "handshakeFailure") this.#fail(502, "The TLS handshake with the application failed.");
     else this.#fail(502, "The application closed the connection without a response.");
@@ -229,7 +244,7 @@ export class Exchange implements BodyEvents {
     if (endpoint === undefined) {
       return this.#refused.length > 0 ? this.#failUnreachable() : this.#fail(503, "The Service has no endpoints.");
     }
-    onAttemptStart(endpoint);
+    onAttemptStart(endpoint, this);
     const { address, port } = endpoint;
     const { protocol, tls, connectTimeoutMs } = server;
     const writer = upstream.request({ address, port, protocol, tls, connectTimeoutMs }, this.#head, {
@@ -246,9 +261,13 @@ export class Exchange implements BodyEvents {
     this.#body.replay(writer);
   }
 
+  #canRetry({ number }: Attempt): boolean {
+    return this.#body.isReplayable && number < attemptsMax;
+  }
+
   #retry(failed: Attempt): void {
     this.#state = { type: "selecting" };
-    this.#options.onAttemptEnd(failed.endpoint);
+    this.#options.onAttemptEnd(failed.endpoint, this);
     this.#consumeRequestBytes(failed);
     this.#startAttempt(failed.number + 1);
   }
@@ -274,7 +293,7 @@ export class Exchange implements BodyEvents {
     this.#state = { type: "done", attempt };
     this.#body.dropRetryBuffer();
     this.#cancelTimer?.();
-    if (attempt !== undefined) this.#options.onAttemptEnd(attempt.endpoint);
+    if (attempt !== undefined) this.#options.onAttemptEnd(attempt.endpoint, this);
   }
 
   // --- Timeouts and flow control

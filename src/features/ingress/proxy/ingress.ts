@@ -148,6 +148,11 @@ export class IngressProxy {
     this.#data.stop();
   }
 
+  /** Avoids the endpoints on these nodes, unless they are a Service's last ready endpoints. */
+  setEjectedNodes(names: ReadonlySet<string>): void {
+    this.#forwarder.setEjectedNodes(names);
+  }
+
   /** Returns the auth services and backends that recently caused a route to fail requests. */
   problems(): readonly ComponentProblem[] {
     return this.#failures.list();

@@ -87,7 +87,10 @@ export class ConnectionPool {
   async closeIfUnreachable(server: Address): Promise<void> {
     const before = [...(this.#open.get(addressOf(server)) ?? [])];
     if (before.length === 0 || (await isReachable(server))) return;
-    for (const connection of before) connection.socket?.terminate();
+    for (const connection of before) {
+      connection.failure ??= "staleConnection";
+      connection.socket?.terminate();
+    }
   }
 
   close(): void {

@@ -9,7 +9,10 @@ import type { RouteBackend } from "../../api/routing/index.ts";
 export interface Endpoints {
   /** `namespace/name`. */
   readonly service: string;
+  /** The endpoints that may receive new requests. */
   readonly all: readonly Backend[];
+  /** The endpoints that are left out of `all` because their node is ejected. */
+  readonly ejected: readonly Backend[];
   readonly hasAffinity: boolean;
   /** True if the Service port's `appProtocol` is HTTP/2. */
   readonly isHttp2: boolean;
@@ -29,6 +32,7 @@ export class ServiceEndpoints {
   readonly #sources: EndpointSources;
   /** Cache, reset whenever a Service or an EndpointSlice changes. */
   #known = new WeakMap<RouteBackend, Endpoints>();
+  #ejectedNodes: ReadonlySet<string> = new Set();
 
   constructor(sources: EndpointSources) {
     this.#sources = sources;
@@ -47,15 +51,26 @@ export class ServiceEndpoints {
     ];
   }
 
+  setEjectedNodes(names: ReadonlySet<string>): void {
+    this.#ejectedNodes = names;
+    this.#known = new WeakMap();
+  }
+
   of(backend: RouteBackend): Endpoints {
     const known = this.#known.get(backend);
     if (known !== undefined) return known;
     const { services, endpointSlices, nodeName } = this.#sources;
     const key = `${backend.namespace}/${backend.service}`;
     const service = services.get(key);
+    const slices = endpointSlices.byIndex(serviceIndex, key);
+    const without = (ejectedNodes: ReadonlySet<string>) =>
+      service ? endpointsOfPort(service, slices, backend.port, { nodeName, ejectedNodes }) : [];
+    const all = without(this.#ejectedNodes);
+    const kept = new Set(this.#ejectedNodes.size > 0 ? all.map(({ address }) => address) : []);
     const endpoints: Endpoints = {
       service: key,
-      all: service ? endpointsOfPort(service, endpointSlices.byIndex(serviceIndex, key), backend.port, nodeName) : [],
+      all,
+      ejected: kept.size > 0 ? without(new Set()).filter(({ address }) => !kept.has(address)) : [],
       isHttp2: http2Protocols.has(portOf(service, backend.port)?.appProtocol ?? ""),
       hasAffinity: service?.spec?.sessionAffinity === "ClientIP",
     };

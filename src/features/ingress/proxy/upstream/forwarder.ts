@@ -51,6 +51,8 @@ export class Forwarder {
   readonly #held: HeldRequests;
   readonly #retryBudget = new RetryBudget();
   readonly #copies = { running: 0 };
+  /** The exchanges with endpoints on other nodes. */
+  readonly #remote = new Map<Exchange, RouteBackend>();
   #unsubscribe: readonly (() => void)[] = [];
   #cancelCheck: Cancel | undefined;
 
@@ -75,6 +77,14 @@ export class Forwarder {
   stop(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#cancelCheck?.();
+    // No one would report that an ejected node is back.
+    this.#endpoints.setEjectedNodes(new Set());
+  }
+
+  /** Stops using the endpoints on these nodes, and moves the requests that can safely be sent again. */
+  setEjectedNodes(names: ReadonlySet<string>): void {
+    this.#endpoints.setEjectedNodes(names);
+    for (const [exchange, backend] of [...this.#remote]) exchange.retryIfAwaiting(this.#endpoints.of(backend).ejected);
   }
 
   /**
@@ -145,7 +155,8 @@ export class Forwarder {
       sendIdleMs: timeouts?.sendIdleMs,
       bodyBytesMax,
       selectEndpoint: (refused) => this.#selectEndpoint(backend, request, refused),
-      onAttemptStart: (endpoint) => {
+      onAttemptStart: (endpoint, started) => {
+        if (!endpoint.local) this.#remote.set(started, backend);
         record.endpoint = endpoint;
         this.#hosts.startRequest(endpoint, backend);
       },
@@ -166,7 +177,10 @@ export class Forwarder {
         const changed = changeHeaders(changeHeaders(headers, backend.responseHeaders), filters.responseHeaders);
         return affinity ? [...changed, ...cookieFor(record.endpoint!, affinity, request, world.clock.now())] : changed;
       },
-      onAttemptEnd: (endpoint) => this.#hosts.endRequest(endpoint),
+      onAttemptEnd: (endpoint, ended) => {
+        if (!endpoint.local) this.#remote.delete(ended);
+        this.#hosts.endRequest(endpoint);
+      },
       sendLocalReply: (status, message) => void sendLocalReply(stream, failure(request.head, status, message)),
     });
     const copies = filters.mirrors ? this.#mirror(filters.mirrors, request, common) : [];
@@ -229,8 +243,9 @@ export class Forwarder {
     this.#cancelCheck ??= world.clock.after(delayMs, () => {
       this.#cancelCheck = undefined;
       for (const { endpoint, backend } of this.#hosts.active()) {
-        const { all } = this.#endpoints.of(backend);
-        if (all.some(({ address, port }) => address === endpoint.address && port === endpoint.port)) continue;
+        const { all, ejected } = this.#endpoints.of(backend);
+        const isSame = ({ address, port }: Backend) => address === endpoint.address && port === endpoint.port;
+        if (all.some(isSame) || ejected.some(isSame)) continue;
         void upstream.closeIfUnreachable(endpoint);
         this.#checkRemovedSoon(removedRecheckMs);
       }
