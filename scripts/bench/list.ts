@@ -38,6 +38,13 @@ const inProcessOverEtcd = (title: string, name: string) => ({
   over: ["etcd", name],
 });
 
+/** The goal applies to the worst round. */
+const failoverGoal = (figure: string, atMost: number): Goal => ({
+  title: figure,
+  figure: [{ build: "now", figure }, "max"],
+  atMost,
+});
+
 export const benchmarks: readonly Benchmark[] = [
   {
     name: "upstream",
@@ -180,6 +187,21 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "`docker push`, slowest, ms", figure: ["kubunPushMaxMs"], atMost: 2_000 },
       { title: "`agent image load`, slowest, ms", figure: ["loadMaxMs"], atMost: 2_000 },
     ],
+  },
+  {
+    name: "failover",
+    title: "A dead node",
+    about:
+      "One of three nodes loses its cable under 200 requests a second, each on a new connection. `earlier` is commit 3dbbe6f3, which waits for the node controller.",
+    goals: [
+      ...["leader", "follower"].flatMap((role) => [
+        failoverGoal(`${role}: ClusterIP uses the dead node, ms`, 1_000),
+        failoverGoal(`${role}: NodePort uses the dead node, ms`, 1_000),
+        failoverGoal(`${role}: failed Ingress requests`, 0),
+      ]),
+      failoverGoal("load balancer address moves, ms", 2_000),
+    ],
+    tables: [{ list: [], columns: { build: "build", figure: "figure", median: "median", min: "min", max: "max" } }],
   },
   {
     name: "sites",

@@ -1,7 +1,7 @@
 /** A cluster of three servers on one network segment, with real containers: six pods `web` and three pods `probe`. */
 import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
-import { Cluster, run } from "./harness.ts";
+import { agentPath, Cluster, run } from "./harness.ts";
 import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
 
 export interface PodPlace {
@@ -17,10 +17,10 @@ export class ThreeMachines implements AsyncDisposable {
   readonly first: Cluster;
 
   /** Every agent gets `flags`. */
-  constructor(flags: readonly string[] = []) {
+  constructor(flags: readonly string[] = [], program = agentPath) {
     this.nodes = this.machines.map(
       ({ name, inside }) =>
-        new Cluster(["--node-name", name, "--log-level", "warn", ...flags], { bind: "0.0.0.0", wrap: inside }),
+        new Cluster(["--node-name", name, "--log-level", "warn", ...flags], { bind: "0.0.0.0", wrap: inside, program }),
     );
     this.first = this.nodes[0]!;
   }

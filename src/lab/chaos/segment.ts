@@ -30,7 +30,7 @@ export interface SegmentMachine extends Machine {
   reset(): void;
 }
 
-const bridge = "kubun-chaos";
+export const bridge = "kubun-chaos";
 const table = "kubun-chaos";
 const networks = { near: 78, far: 79 } as const;
 const gatewayNumber = 254;
@@ -42,7 +42,7 @@ const withPrefix = (address: string): string => `${address}/${familyOf(address) 
 /** The bridge's address, at which the machines reach this process. */
 export const gatewayAddress = addressOf("IPv4", networks.near, gatewayNumber);
 /** Returns the name of the machine's veth on the bridge side. */
-const deviceOf = (number: number): string => `chaos${number}`;
+export const deviceOf = (number: number): string => `chaos${number}`;
 
 interface SegmentOptions {
   readonly behindRouter?: number;
