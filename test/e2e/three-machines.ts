@@ -20,7 +20,12 @@ export class ThreeMachines implements AsyncDisposable {
   constructor(flags: readonly string[] = [], program = agentPath) {
     this.nodes = this.machines.map(
       ({ name, inside }) =>
-        new Cluster(["--node-name", name, "--log-level", "warn", ...flags], { bind: "0.0.0.0", wrap: inside, program }),
+        new Cluster(["--node-name", name, "--log-level", "warn", ...flags], {
+          bind: "0.0.0.0",
+          wrap: inside,
+          program,
+          cliProgram: program,
+        }),
     );
     this.first = this.nodes[0]!;
   }

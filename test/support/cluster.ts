@@ -15,6 +15,8 @@ export interface ClusterOptions {
   readonly bind?: string;
   /** The binary of this node. Default: dist/agent. */
   readonly program?: string;
+  /** The binary for `cli` and the final reset. Default: dist/agent. */
+  readonly cliProgram?: string;
   readonly wrap?: (command: readonly string[]) => readonly string[];
 }
 
@@ -25,6 +27,7 @@ export class Cluster {
   readonly flags: readonly string[];
   readonly bind: string;
   program: string;
+  readonly #cliProgram: string;
   /** Wraps a command so that it runs on the agent's host. */
   readonly #wrap: (command: readonly string[]) => readonly string[];
   agent: Bun.Subprocess<"ignore", "pipe", "pipe"> | undefined;
@@ -36,6 +39,7 @@ export class Cluster {
     this.#wrap = options.wrap ?? ((command) => command);
     this.bind = options.bind ?? "127.0.0.1";
     this.program = options.program ?? agentPath;
+    this.#cliProgram = options.cliProgram ?? agentPath;
   }
 
   /** Waits until the agent is ready, and returns the milliseconds since its exec. */
@@ -98,7 +102,7 @@ export class Cluster {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     const reset = await run(
-      this.#wrap([agentPath, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory]),
+      this.#wrap([this.#cliProgram, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory]),
     );
     for (const path of [this.dataDirectory, this.#kubectlCache]) rmSync(path, { recursive: true, force: true });
     if (reset.code !== 0) throw new Error(`agent reset failed: ${reset.stderr}`);
@@ -125,6 +129,6 @@ export class Cluster {
   }
 
   cli(args: readonly string[], options: { readonly stdin?: string } = {}): Promise<RunResult> {
-    return run(this.#wrap([agentPath, ...args]), { ...options, env: { KUBECONFIG: this.kubeconfig } });
+    return run(this.#wrap([this.#cliProgram, ...args]), { ...options, env: { KUBECONFIG: this.kubeconfig } });
   }
 }
