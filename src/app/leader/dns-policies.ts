@@ -6,7 +6,7 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import { repeat } from "#lib/base/index.ts";
 import { defineHostComponent, started } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
-import { administrator } from "../server/api/identities.ts";
+import { controllerManager } from "../server/api/identities.ts";
 
 const checkIntervalMs = 15_000;
 const namesMax = 3;
@@ -25,7 +25,7 @@ export const dnsPolicyCheck = defineHostComponent({
   needs: { apiServer },
   onError: "restart",
   start({ world, apiServer }) {
-    const client = apiServer.clientFor({ user: administrator, userAgent: "agent" });
+    const client = apiServer.clientFor({ user: controllerManager, userAgent: "agent" });
     const last: { problem?: ComponentProblem | undefined } = {};
     const stop = repeat(world.clock, checkIntervalMs, async () => {
       last.problem = problemOf(policiesThatBlockDns(await listPolicies(client)));

@@ -131,7 +131,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
       await untilHealthy(cluster);
     });
 
-    test.if(runtime === "embedded")("a policy that Cilium would use to block DNS is reported", async () => {
+    test("a policy that Cilium would use to block DNS is reported", async () => {
       await apply(
         cluster,
         ciliumDefinition("CiliumNetworkPolicy", "Namespaced"),
