@@ -192,7 +192,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "failover",
     title: "A dead node",
     about:
-      "One of three nodes loses its cable under 200 requests a second, each on a new connection. `earlier` is commit 3dbbe6f3, which waits for the node controller.",
+      "One of three nodes loses its cable under 200 requests a second, each on a new connection. `earlier` is a build without outlier detection, which waits for the node controller.",
     goals: [
       ...["leader", "follower"].flatMap((role) => [
         failoverGoal(`${role}: ClusterIP uses the dead node, ms`, 1_000),
