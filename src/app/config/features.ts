@@ -8,6 +8,10 @@ export const hasDns = ({ disabled, runtime }: NodeConfig): boolean => !disabled.
 export const hasVirtualIps = ({ disabled, proxyMode }: NodeConfig): boolean =>
   !disabled.has("dns") && !disabled.has("proxy") && proxyMode !== "userspace";
 
+/** The nodes answer DNS, and a foreign pod network's policies decide whether pods reach them. */
+export const isDnsSubjectToPolicies = ({ podNetwork, disabled }: NodeConfig): boolean =>
+  podNetwork === "cni" && !disabled.has("dns");
+
 export const hasKubelet = ({ disabled }: NodeConfig): boolean => !disabled.has("kubelet");
 
 /** The Service proxy, DNS and the announcer of load balancer addresses share a subprocess. */

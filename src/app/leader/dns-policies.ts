@@ -5,6 +5,7 @@ import { type AnyNetworkPolicy, policiesThatBlockDns } from "#api/kubun/index.ts
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { repeat } from "#lib/base/index.ts";
 import { defineHostComponent, started } from "../components/component.ts";
+import { isDnsSubjectToPolicies } from "../config/features.ts";
 import { apiServer } from "../server/api/api-server.ts";
 import { controllerManager } from "../server/api/identities.ts";
 
@@ -21,7 +22,7 @@ const policyResources = [
 export const dnsPolicyCheck = defineHostComponent({
   name: "dns-policy-check",
   runsIn: "leader",
-  isEnabled: (config) => config.podNetwork === "cni" && !config.disabled.has("dns"),
+  isEnabled: isDnsSubjectToPolicies,
   needs: { apiServer },
   onError: "restart",
   start({ world, apiServer }) {

@@ -31,6 +31,7 @@ import {
 } from "../../components/component.ts";
 import { onHost } from "../../components/on-host.ts";
 import { ownRunner } from "../../components/runner.ts";
+import { isDnsSubjectToPolicies } from "../../config/features.ts";
 import { serviceAccountIssuer } from "../../config/user-files/access-config.ts";
 import { kubernetesVersion, versionInfo } from "../../config/version.ts";
 import { certificates, firstAddresses } from "../certificates/certificates.ts";
@@ -161,7 +162,7 @@ export const apiServer = defineComponent({
       clusterDns: {
         domain: config.clusterDomain,
         address: config.dnsAddress,
-        isSubjectToPolicies: config.podNetwork === "cni" && !config.disabled.has("dns"),
+        isSubjectToPolicies: isDnsSubjectToPolicies(config),
       },
       advertise: { addresses: [addresses.advertise], port: config.apiPort },
       isOneOfSeveral: true,
