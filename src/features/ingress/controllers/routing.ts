@@ -2,12 +2,12 @@
  * Routing helpers shared by the Ingress and Gateway controllers. Hosts, paths and ports are shared, so each controller
  * plans all objects together.
  */
-import { resourceReferences } from "#api/client/index.ts";
+import { type InformerSet, resourceReferences } from "#api/client/index.ts";
 import type { ControllerContext, ControllerOptions, Watch } from "#control/controllers/controller.ts";
 import { within } from "#lib/base/index.ts";
 import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";
-import { RoutingSource, settingsOf } from "../api/routing/index.ts";
+import { IncrementalPlanner, memoizeByObject, RoutingSource, settingsOf } from "../api/routing/index.ts";
 import type { RoutingOptions } from "./options.ts";
 
 /**
@@ -18,6 +18,9 @@ const planShare = 0.05;
 
 /** How long to wait for the Gateway informers, which never sync if the Gateway API CRDs are missing. */
 const gatewaysMsMax = 5_000;
+
+/** Controllers that share informers also share plans. */
+const plannerFor = memoizeByObject((_: InformerSet) => new IncrementalPlanner());
 
 /**
  * The returned `watch` enqueues `keys` at startup and whenever the plan may have changed. Controllers that write a
@@ -36,6 +39,7 @@ export function followRouting(
   const source = new RoutingSource(
     { ingresses, classes, services, claims, gateways },
     { clock: world.clock, share: planShare },
+    plannerFor(informers),
   );
   const watch: Watch = {
     synced: source.synced,

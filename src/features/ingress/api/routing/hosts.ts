@@ -34,9 +34,10 @@ export class HostOwners {
 
   constructor(claims: Iterable<HostClaim>, uses: readonly HostUse[]) {
     const byRank = (a: HostClaim, b: HostClaim) => Number(isAutomatic(a)) - Number(isAutomatic(b)) || byAge(a, b);
-    for (const claim of [...claims].toSorted(byRank)) {
+    for (const claim of claims) {
       const { host, namespace, sharedWith = [] } = claim.spec;
-      if (this.#owners.has(host)) continue;
+      const other = this.#owners.get(host)?.claim;
+      if (other && byRank(other, claim) < 0) continue;
       this.#owners.set(host, { host, namespace, sharedWith, claim, isReserved: !isAutomatic(claim) });
     }
     const order = ({ since, namespace }: HostUse): string => `${since} ${namespace}`;
@@ -83,16 +84,19 @@ export class HostOwners {
 
   /** If a certificate for this wildcard would cover a host in another namespace, returns that host's owner. */
   rivalBelow(wildcard: string, namespace: string): HostOwner | undefined {
-    return this.#owners
-      .values()
-      .find(({ host }) => host !== wildcard && wildcardOf(host) === wildcard && !this.mayServe(host, namespace));
+    return this.#below(wildcard).find(({ host }) => !this.mayServe(host, namespace));
   }
 
   /** Returns the owners of subdomains that were claimed by namespaces that the wildcard is not shared with. */
   foreignOwnersBelow(wildcard: string): readonly HostOwner[] {
     const own = this.#owners.get(wildcard);
+    return this.#below(wildcard).filter(({ namespace, isReserved }) => !isReserved && own && !admits(own, namespace));
+  }
+
+  /** Returns the owners of the hosts that a certificate for the wildcard covers, sorted by host. */
+  #below(wildcard: string): readonly HostOwner[] {
     const below = this.#owners.values().filter(({ host }) => host !== wildcard && wildcardOf(host) === wildcard);
-    return below.filter(({ namespace, isReserved }) => !isReserved && own && !admits(own, namespace)).toArray();
+    return below.toArray().toSorted((a, b) => (a.host < b.host ? -1 : 1));
   }
 
   /** Returns the owners of the wildcards that cover the host, nearest first. */

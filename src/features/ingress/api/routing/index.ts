@@ -36,7 +36,7 @@ export {
 export { keyOfOwner } from "./ingress/plan.ts";
 export { hostUsesOf, referencesOfIngress } from "./ingress/rules.ts";
 export { TooMuchWorkError } from "./pattern.ts";
-export { planRouting, type RoutingPlan } from "./plan.ts";
+export { IncrementalPlanner, planRouting, type RoutingPlan } from "./plan.ts";
 export { probeHost } from "./probe-host.ts";
 export {
   type Data,
@@ -62,3 +62,4 @@ export {
 export { type RoutingInformers, RoutingSource } from "./source.ts";
 export { type RoutedRequest, RouteTable } from "./table.ts";
 export { expandTemplate, type Template, type Variable } from "./template.ts";
+export { memoizeByObject } from "./reuse.ts";

@@ -7,7 +7,7 @@ import { type Cancel, type Clock, equalJson } from "#lib/base/index.ts";
 import type { GatewayInformers } from "../gateway-informers.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
-import { planRouting, type RoutingPlan } from "./plan.ts";
+import { IncrementalPlanner, type RoutingPlan } from "./plan.ts";
 import { servedIngresses, settingsOf } from "./settings.ts";
 
 export interface RoutingInformers {
@@ -49,11 +49,13 @@ export class RoutingSource {
   readonly #usedServices = new Set<string>();
 
   readonly #pace: Pace;
+  readonly #planner: IncrementalPlanner;
   #restsUntilMs = 0;
   #isLarge = false;
 
-  constructor(informers: RoutingInformers, pace: Pace) {
+  constructor(informers: RoutingInformers, pace: Pace, planner = new IncrementalPlanner()) {
     this.#pace = pace;
+    this.#planner = planner;
     const { ingresses, classes, services, claims } = informers;
     this.informers = informers;
     this.synced = Promise.all([ingresses.synced, classes.synced, services.synced, claims.synced]).then(() => undefined);
@@ -103,7 +105,7 @@ export class RoutingSource {
       port >= 1024 || [80, 443, ...gatewayPorts].includes(port)
         ? undefined
         : "host services, unless it is listed in the annotation kubun.dev/gateway-ports of the IngressClass kubun";
-    const plan = planRouting(
+    const plan = this.#planner.plan(
       this.served,
       objects && {
         ...objects,
@@ -112,7 +114,7 @@ export class RoutingSource {
         userOfPort: (port) => userOfPort(port) ?? userOfLowPort(port),
         problemOfData,
       },
-      this.informers.claims.list(),
+      [...this.informers.claims.list()],
     );
     const entries = [plan.ingresses.routes, plan.ingresses.problems, plan.uses, plan.gateways?.routes ?? []];
     this.#isLarge = entries.reduce((sum, { length }) => sum + length, 0) >= manyEntries;

@@ -20,6 +20,7 @@ import {
 } from "../../api/kinds/gateway-api.ts";
 import {
   gatewayController as controllerName,
+  type GatewayPlan,
   isServedGateway,
   referencesOfGateway,
   referencesOfPolicy,
@@ -70,6 +71,8 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
     const slices = informers.informer(resources.endpointSlices);
     const addresses = new OwnAddresses({ client, pools, services, slices });
     const checks = new ReferenceChecks(context, all);
+    /** The planner returns the same object for a route until the route or its conditions change. */
+    const reportedRoutes = new WeakSet<GatewayPlan["routes"][number]>();
     let hasDefinitions = false;
     let hasClass = false;
 
@@ -146,9 +149,11 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
           const next = statusOfGateway(each, { now, addresses: addresses.of(each.gateway) ?? shared });
           return report(gatewayResources.gateways, each.gateway, next);
         });
-        await writeAll(plan.routes, (each) =>
-          report<GatewayRoute>(routeResources[each.kind], each.route, statusOfRoute(each, now)),
-        );
+        const changedRoutes = plan.routes.filter((each) => !reportedRoutes.has(each));
+        await writeAll(changedRoutes, async (each) => {
+          await report<GatewayRoute>(routeResources[each.kind], each.route, statusOfRoute(each, now));
+          reportedRoutes.add(each);
+        });
         await writeAll(plan.policies, (each) =>
           report(gatewayResources.tlsPolicies, each.policy, statusOfPolicy(each, now)),
         );

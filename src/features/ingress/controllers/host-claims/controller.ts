@@ -1,7 +1,7 @@
 /** Records each host's owner in a HostClaim, so that a later edit to an older object cannot steal the host. */
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { catchUpMs, type ControllerDescriptor, watch } from "#control/controllers/controller.ts";
+import { catchUpMs, type ControllerDescriptor, watch, watchChanges } from "#control/controllers/controller.ts";
 import { deleteObject, unlessChanged, writeAll } from "#control/controllers/shared/writes.ts";
 import { hostClaims } from "../../api/kinds/host-claim.ts";
 import type { RoutingOptions } from "../options.ts";
@@ -19,13 +19,7 @@ export const hostClaimController: ControllerDescriptor<RoutingOptions> = {
   ],
   setUp(context) {
     const { client, informers, world, options } = context;
-    const {
-      source,
-      claims,
-      gateways,
-      gatewaysKnown,
-      watch: routing,
-    } = followRouting(context, [all], { withStatus: true });
+    const { source, claims, gateways, gatewaysKnown, watch: routing } = followRouting(context, [all]);
     const namespaces = informers.informer<KubeObject>(resourceReferences.namespaces, { metadataOnly: true });
     const written = createOwnWrites(claims);
     const hasWork = (): boolean =>
@@ -33,7 +27,12 @@ export const hostClaimController: ControllerDescriptor<RoutingOptions> = {
     /** Namespaces that the informer has not seen yet, although their Ingresses have arrived. */
     let awaited: ReadonlySet<string> = new Set();
     return {
-      watches: [routing, watch(namespaces, ({ metadata }) => (awaited.has(metadata.name!) ? [all] : []))],
+      watches: [
+        routing,
+        // The routing watch ignores changes to the status, after which a write that lost a conflict must be retried.
+        watchChanges(claims, ({ type }, enqueue) => (type === "updated" ? enqueue(all) : undefined)),
+        watch(namespaces, ({ metadata }) => (awaited.has(metadata.name!) ? [all] : [])),
+      ],
       async reconcile() {
         if (options.ingress === undefined || !hasWork()) return undefined;
         await gatewaysKnown();

@@ -11,7 +11,16 @@ import { isServed, routesOf } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { ReferenceChecks, referencePermission } from "../reference-checks.ts";
 import { followRouting } from "../routing.ts";
-import { foreignClassMs, neededData, newWarnings, planReports, reportNameOf, reportOf, type Subject } from "./plan.ts";
+import {
+  foreignClassMs,
+  hasProxyAnnotations,
+  neededData,
+  newWarnings,
+  planReports,
+  reportNameOf,
+  reportOf,
+  type Subject,
+} from "./plan.ts";
 
 const all = "all";
 
@@ -60,7 +69,9 @@ export const routeReportController: ControllerDescriptor<RoutingOptions> = {
         if (ingress === undefined || isEmpty) return undefined;
         await routing.gatewaysKnown();
         if (!written.isCaughtUp(all)) return { requeueAfterMs: catchUpMs };
-        const routes = gateways.objects ? routesOf(gateways.objects) : [];
+        const routes = gateways.objects
+          ? routesOf(gateways.objects).filter(({ route }) => hasProxyAnnotations(route))
+          : [];
         await checks.update([
           ...source.served.flatMap((each) => neededData(each, "Ingress")),
           ...routes.flatMap(({ kind, route }) => neededData(route, kind)),

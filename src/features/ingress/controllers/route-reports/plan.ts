@@ -3,7 +3,7 @@ import { fnv1a32, keyOf, type KubeObject } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
-import type { Gateway } from "../../api/kinds/gateway-api.ts";
+import type { Gateway, GatewayRoute } from "../../api/kinds/gateway-api.ts";
 import type { ReportedProblem, RouteReport } from "../../api/kinds/route-report.ts";
 import {
   annotationsOfIngress,
@@ -13,11 +13,11 @@ import {
   type GatewayObjects,
   isServed,
   isServedGateway,
+  memoizeByObject,
   nameOfReference,
   ownServiceOf,
   referencesOf,
   referencesOfIngress,
-  routesOf,
   type RoutingPlan,
   verdictMessage,
 } from "../../api/routing/index.ts";
@@ -104,7 +104,6 @@ function ofGateways(facts: ReportFacts, takers: ReadonlyMap<number, string>): re
     const balanced = plan.gateways?.gateways.find((each) => each.gateway === gateway)?.balancedPorts ?? [];
     return gateway.spec.listeners.map(({ port }) => port).filter((port) => !balanced.includes(port));
   };
-  const attached = new Set(plan.gateways?.routes.flatMap(({ route, parents }) => (parents.length > 0 ? [route] : [])));
   return [
     ...[...objects.gateways.list()]
       .filter((each) => isServedGateway(each, objects.classes))
@@ -113,8 +112,8 @@ function ofGateways(facts: ReportFacts, takers: ReadonlyMap<number, string>): re
           problems: [...problemsOf(each).values(), ...problemsOfPorts(sharedPortsOf(each), takers)],
         }),
       ),
-    ...routesOf(objects)
-      .filter(({ route }) => attached.has(route))
+    ...(plan.gateways?.routes ?? [])
+      .filter(({ route, parents }) => parents.length > 0 && mayNeedReport(route))
       .map(({ kind, route }) => {
         const own = problemsOfAnnotations(route, kind, facts);
         const others = [...problemsOf(route).values()].filter(
@@ -127,6 +126,12 @@ function ofGateways(facts: ReportFacts, takers: ReadonlyMap<number, string>): re
     ),
   ];
 }
+
+export const hasProxyAnnotations = (route: GatewayRoute): boolean => annotationsOfRoute(route).verdicts.length > 0;
+
+const mayNeedReport = memoizeByObject(
+  (route: GatewayRoute) => hasProxyAnnotations(route) || problemsOf(route).size > 0,
+);
 
 function problemsOfAnnotations(
   object: KubeObject,
@@ -173,8 +178,9 @@ function problemsOfClass(ingress: Ingress, { classes, nowMs }: ReportFacts): rea
 
 /** Returns the LoadBalancer Service that holds each TCP port on the node addresses. */
 function takersOfPorts(services: Iterable<Service>): ReadonlyMap<number, string> {
+  const balanced = Iterator.from(services).filter(({ status }) => status?.loadBalancer?.ingress);
   return new Map(
-    [...services].flatMap((service) =>
+    balanced.flatMap((service) =>
       (service.status?.loadBalancer?.ingress?.[0]?.ports ?? [])
         .filter(({ protocol, error }) => protocol === "TCP" && error === undefined)
         .map(({ port }) => [port, keyOf(service)] as const),

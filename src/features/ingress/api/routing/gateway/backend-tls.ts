@@ -46,12 +46,16 @@ export class BackendTlsPolicies {
     }
   }
 
+  get isEmpty(): boolean {
+    return this.#all.length === 0;
+  }
+
   /**
    * Returns the backend with the TLS settings that `gateway` uses. A policy for the port overrides a policy for the
    * whole Service.
    */
   apply<Backend extends RouteBackend>(backend: Backend, gateway: Gateway): Backend {
-    if (this.#all.length === 0 || backend.isInvalid) return backend;
+    if (backend.isInvalid) return backend;
     const service = `${backend.namespace}/${backend.service}`;
     const port = this.#facts.services.get(service)?.spec?.ports?.find((each) => each.port === backend.port);
     const policies = [port?.name ?? "", ""].flatMap((name) => this.#byTarget.get(`${service}/${name}`) ?? []);

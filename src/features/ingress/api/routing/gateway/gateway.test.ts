@@ -1,6 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import type { KubeObject } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
+import { mulberry32 } from "#lib/base/index.ts";
+import { firstSeed } from "#test/support/seed.ts";
 import type {
   BackendReference,
   Gateway,
@@ -12,8 +14,9 @@ import type {
   HttpRouteRule,
   ReferenceGrant,
 } from "../../kinds/gateway-api.ts";
+import type { HostClaim } from "../../kinds/host-claim.ts";
 import { TooMuchWorkError } from "../pattern.ts";
-import { planRouting } from "../plan.ts";
+import { IncrementalPlanner, planRouting } from "../plan.ts";
 import { RouteTable } from "../table.ts";
 import { type PlannedCondition, gatewayController, type GatewayFacts, isProblem, isReferenceOf } from "./facts.ts";
 import { ownService } from "./own-address.ts";
@@ -450,4 +453,81 @@ test("a Gateway's Service asks for the address in the Gateway's Cilium annotatio
   const fixed = ownService({ ...plain, spec: { ...plain.spec, infrastructure: { annotations } } }, undefined);
   expect(fixed.metadata.annotations).toEqual(annotations);
   expect(ownService(plain, fixed).metadata.annotations).toEqual({});
+});
+
+describe("the incremental planner", () => {
+  test("returns the same plan as a fresh planner after each random change", () => {
+    const random = mulberry32(firstSeed);
+    const pick = <T>(...choices: readonly T[]): T => choices[Math.floor(random() * choices.length)]!;
+    const some = <T>(...choices: readonly T[]): T[] => choices.filter(() => random() < 0.6);
+    const host = () => pick("one.test", "two.test", "*.test");
+    const randomRoute = (index: number) =>
+      route(`${pick("a", "b")}/r${index}`, {
+        parentRefs: [{ name: "g", namespace: "a" }],
+        hostnames: [host()],
+        rules: [{ backendRefs: [backend("web", pick({}, { namespace: "b" }))] }],
+      });
+    const randomGateway = (): Gateway => {
+      const selector = { matchLabels: { team: "b" } };
+      const allowedRoutes = { namespaces: { from: pick("All", "Same", "Selector"), selector } } as const;
+      const tls = pick({}, { certificateRefs: [{ name: "s" }] });
+      const https = { name: "https", port: 443, protocol: "HTTPS", allowedRoutes, tls };
+      const { spec } = gateway("a/g", ...some<GatewayListener>(https, { ...http, allowedRoutes, hostname: host() }));
+      return { metadata: { ...metadata("a/g"), labels: { tier: pick("open", "closed") } }, spec };
+    };
+    const grant = {
+      metadata: metadata("b/grant"),
+      spec: {
+        from: [{ group: "gateway.networking.k8s.io", kind: "HTTPRoute", namespace: "a" }],
+        to: [{ group: "", kind: "Service" }],
+      },
+    };
+    const policy = {
+      metadata: metadata("a/login"),
+      spec: { targetSelectors: [{ kind: "Gateway", matchLabels: { tier: "closed" } }] },
+    };
+    const tlsPolicy = {
+      metadata: metadata("a/tls"),
+      spec: {
+        targetRefs: [{ group: "", kind: "Service", name: "web" }],
+        validation: { hostname: "web", wellKnownCACertificates: "System" as const },
+      },
+    };
+    const answering = (answer: string | undefined) => () => answer;
+    let routes = [0, 1, 2, 3].map(randomRoute);
+    const changes: readonly (() => Partial<GatewayFacts>)[] = [
+      () => {
+        const index = pick(0, 1, 2, 3);
+        routes = routes.with(index, randomRoute(index));
+        return { httpRoutes: collection(...routes) };
+      },
+      () => ({ gateways: collection(randomGateway()) }),
+      () => ({ services: collection(...some(service("a/web"), service("b/web"))) }),
+      () => ({ grants: collection(...some(grant)) }),
+      () => ({ foreignPolicies: collection(...some(policy)) }),
+      () => ({ tlsPolicies: collection(...some(tlsPolicy)) }),
+      () => ({ namespaces: collection({ metadata: { name: "b", labels: { team: pick("b", "c") } } }) }),
+      () => ({ userOfPort: answering(pick(undefined, undefined, "ssh")) }),
+      () => ({ problemOfData: answering(pick(undefined, "it does not exist")) }),
+      () => ({ isSharedPort: pick<(port: number) => boolean>(Boolean, Boolean, (port) => port === 80) }),
+    ];
+    const planner = new IncrementalPlanner();
+    let facts = factsOf({ gateways: [randomGateway()], httpRoutes: routes });
+    let claims: HostClaim[] = [];
+    for (let step = 0; step < 1_000; step++) {
+      if (random() < 0.1) claims = some({ metadata: { name: "c" }, spec: { host: host(), namespace: pick("a", "b") } });
+      else facts = { ...facts, ...pick(...changes)() };
+      expect(planner.plan([], facts, claims)).toEqual(planRouting([], facts, claims));
+    }
+  });
+
+  test("reuses the plan, and after a change the routes that it does not affect", () => {
+    const routes = ["one", "two"].map((name) => route(`a/${name}`, { hostnames: [`${name}.test`] }));
+    const facts = factsOf({ gateways: [gateway("a/g")], httpRoutes: routes });
+    const planner = new IncrementalPlanner();
+    const before = planner.plan([], facts, []);
+    expect(planner.plan([], { ...facts }, [])).toBe(before);
+    const changed = { ...facts, httpRoutes: collection(routes[0]!, route("a/two", { hostnames: ["new.test"] })) };
+    expect(planner.plan([], changed, []).gateways!.routes[0]).toBe(before.gateways!.routes[0]!);
+  });
 });

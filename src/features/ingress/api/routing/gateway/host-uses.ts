@@ -9,27 +9,27 @@ export type HostUseFacts = Pick<GatewayObjects, "classes" | "gateways" | "httpRo
   readonly namespaces: Pick<GatewayObjects["namespaces"], "get">;
 };
 
+export const hostUsesOfRoutes = (facts: HostUseFacts): readonly HostUse[] =>
+  routesOf(facts).flatMap(({ route }) => hostUsesOfRoute(route, facts));
+
 /** A route that its Gateway does not allow claims no hosts, because any namespace can create such a route. */
-export function hostUsesOfRoutes(facts: HostUseFacts): readonly HostUse[] {
-  return routesOf(facts).flatMap(({ route }) =>
-    (route.spec.parentRefs ?? []).flatMap((parent) => {
-      const gateway = facts.gateways.get(gatewayKeyOf(route, parent) ?? "");
-      if (gateway === undefined || !isServedGateway(gateway, facts.classes)) return [];
-      const { namespace = "", creationTimestamp: since = "" } = route.metadata;
-      return gateway.spec.listeners
-        .filter(
-          (listener) =>
-            isNamed(listener, parent) && admitsNamespace({ gateway, listener }, namespace, facts.namespaces),
-        )
-        .flatMap((listener) =>
-          hostsOf(listener.hostname, route.spec.hostnames ?? []).map((host) => ({
-            host,
-            since,
-            namespace: claimantsOf(host, { gateway, listener }, route)[0],
-          })),
-        );
-    }),
-  );
+export function hostUsesOfRoute(route: GatewayRoute, facts: HostUseFacts): readonly HostUse[] {
+  return (route.spec.parentRefs ?? []).flatMap((parent) => {
+    const gateway = facts.gateways.get(gatewayKeyOf(route, parent) ?? "");
+    if (gateway === undefined || !isServedGateway(gateway, facts.classes)) return [];
+    const { namespace = "", creationTimestamp: since = "" } = route.metadata;
+    return gateway.spec.listeners
+      .filter(
+        (listener) => isNamed(listener, parent) && admitsNamespace({ gateway, listener }, namespace, facts.namespaces),
+      )
+      .flatMap((listener) =>
+        hostsOf(listener.hostname, route.spec.hostnames ?? []).map((host) => ({
+          host,
+          since,
+          namespace: claimantsOf(host, { gateway, listener }, route)[0],
+        })),
+      );
+  });
 }
 
 /**

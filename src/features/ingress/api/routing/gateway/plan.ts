@@ -3,8 +3,10 @@ import { keyOf } from "#api/index.ts";
 import type { Gateway, GatewayRoute, ParentReference, RouteKind } from "../../kinds/gateway-api.ts";
 import { byAge } from "../age.ts";
 import { secretForHost } from "../certificates.ts";
-import { conflictMessage, type HostOwners } from "../hosts.ts";
+import { conflictMessage, type HostOwners, type HostUse } from "../hosts.ts";
+import { areIdentical } from "../reuse.ts";
 import type { Route, RouteBackend, RouteCertificate } from "../route.ts";
+import type { AttachedHost, AttachedRoute, Attachment, AttachmentCache } from "./attachments.ts";
 import { BackendTlsPolicies, type PlannedPolicy } from "./backend-tls.ts";
 import {
   type PlannedCondition,
@@ -15,12 +17,8 @@ import {
   type RouteKindName,
   routesOf,
 } from "./facts.ts";
-import { ForeignPolicies } from "./foreign-policies.ts";
-import { claimantsOf, gatewayKeyOf, hostsOf, isNamed } from "./host-uses.ts";
-import { admitsNamespace, backendCertificateOf, type JudgedListener, judgeListeners, portUseOf } from "./listeners.ts";
+import { backendCertificateOf, type JudgedListener, judgeListeners, portUseOf } from "./listeners.ts";
 import { hasPortOfNodes, ownPortsOf, ownServiceName, ownServiceOf } from "./own-address.ts";
-import { type JudgedRules, judgeRules, refusedRules, type RuleRoute } from "./rules.ts";
-import { Unsupported } from "./unsupported.ts";
 
 export interface GatewayPlan {
   /** Keyed by the port that the nodes listen on. */
@@ -65,18 +63,6 @@ export interface PlannedRoute {
   }[];
 }
 
-/** Also records in `owners` which Gateways each host's owner has attached routes to. */
-export function planGateways(facts: GatewayFacts, owners: HostOwners): GatewayPlan {
-  const planner = new Planner(facts, owners);
-  const served = [...facts.gateways.list()].filter((each) => isServedGateway(each, facts.classes)).toSorted(byAge);
-  for (const gateway of served) planner.addGateway(gateway);
-  const routes = routesOf(facts)
-    .toSorted((a, b) => byAge(a.route, b.route))
-    .map(({ kind, route }) => planner.addRoute(kind, route));
-  const gateways = served.map((each) => planner.summarize(each));
-  return { ports: planner.ports, routes, gateways, policies: planner.policies.list() };
-}
-
 interface OpenPort extends PlannedPort {
   speaksHttp: boolean;
   readonly routes: Route[];
@@ -92,29 +78,40 @@ interface Listener extends JudgedListener {
   attachedRoutes: number;
 }
 
-/** Add all Gateways first and then all routes, each oldest first. */
-class Planner {
-  readonly ports = new Map<number, OpenPort>();
-  readonly policies: BackendTlsPolicies;
-  readonly #foreignPolicies: ForeignPolicies;
-  readonly #owners: HostOwners;
+/** Plans in two steps, because the hosts that routes use determine the owners that `finish` needs. */
+export class GatewayPlanner {
+  readonly uses: readonly HostUse[];
+  readonly #ports = new Map<number, OpenPort>();
+  readonly #policies: BackendTlsPolicies;
   readonly #facts: GatewayFacts;
+  /** Oldest first, like `#routes`. */
+  readonly #gateways: readonly Gateway[];
+  readonly #routes: readonly AttachedRoute[];
   /** Keyed by the Gateway's `namespace/name`. */
   readonly #listeners = new Map<string, readonly Listener[]>();
   /** Protocol of each port that Gateways share. */
   readonly #protocols = new Map<number, string>();
-
   /** The first route for each combination of port, host and match. */
   readonly #matches = new Map<string, string>();
 
-  constructor(facts: GatewayFacts, owners: HostOwners) {
+  constructor(facts: GatewayFacts, cache: AttachmentCache) {
     this.#facts = facts;
-    this.#owners = owners;
-    this.#foreignPolicies = new ForeignPolicies(facts.foreignPolicies.list());
-    this.policies = new BackendTlsPolicies(facts);
+    this.#policies = new BackendTlsPolicies(facts);
+    this.#gateways = [...facts.gateways.list()].filter((each) => isServedGateway(each, facts.classes)).toSorted(byAge);
+    for (const gateway of this.#gateways) this.#addGateway(gateway);
+    const routes = routesOf(facts).toSorted((a, b) => byAge(a.route, b.route));
+    this.#routes = cache.attachAll(routes, facts, this.#listeners);
+    this.uses = this.#routes.flatMap(({ uses }) => uses);
   }
 
-  addGateway(gateway: Gateway): void {
+  /** Also records in `owners` which Gateways each host's owner has attached routes to. Call it only once. */
+  finish(owners: HostOwners): GatewayPlan {
+    const routes = this.#routes.map((each) => this.#addRoute(each, owners));
+    const gateways = this.#gateways.map((each) => this.#summarize(each));
+    return { ports: this.#ports, routes, gateways, policies: this.#policies.list() };
+  }
+
+  #addGateway(gateway: Gateway): void {
     const facts = this.#facts;
     const service = ownServiceOf(gateway, facts.services);
     const ownPorts = service && ownPortsOf(service);
@@ -152,7 +149,7 @@ class Planner {
   /** `at` is the port that the nodes listen on. */
   #open({ isProgrammed, listener: { port, protocol }, certificates }: JudgedListener, at: number | undefined) {
     if (!isProgrammed || at === undefined) return undefined;
-    const open = this.ports.get(at) ?? {
+    const open = this.#ports.get(at) ?? {
       port,
       isSecure: protocol !== "HTTP",
       speaksHttp: false,
@@ -161,99 +158,64 @@ class Planner {
     };
     open.speaksHttp ||= protocol !== "TLS";
     open.certificates.push(...certificates);
-    this.ports.set(at, open);
+    this.#ports.set(at, open);
     return open;
   }
 
-  addRoute(kind: RouteKindName, route: GatewayRoute): PlannedRoute {
-    const rules = judgeRules(kind, route, this.#facts);
-    const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => {
-      const plannedConditions = this.#attach(kind, route, parentRef, rules);
-      return plannedConditions === undefined
-        ? []
-        : [{ parentRef, plannedConditions: [...plannedConditions, rules.resolved] }];
-    });
-    return { kind, route, parents };
+  /** Returns the same object as long as the route has no conflicts, so that callers can skip unchanged routes. */
+  #addRoute(attached: AttachedRoute, owners: HostOwners): PlannedRoute {
+    const parents = attached.parents.map((each) => this.#addAttachment(each, owners));
+    return areIdentical(parents, attached.parents) ? attached : { ...attached, parents };
   }
 
-  /** Returns the `Accepted` condition and any problems, or undefined if kubun does not serve the parent. */
-  #attach(
-    kind: RouteKindName,
-    route: GatewayRoute,
-    parent: ParentReference,
-    rules: JudgedRules,
-  ): readonly PlannedCondition[] | undefined {
-    const listeners = this.#listeners.get(gatewayKeyOf(route, parent) ?? "");
-    if (listeners === undefined) return undefined;
-    const refuse = (reason: string, message: string) => [plannedCondition("Accepted", false, reason, message)];
-    const named = listeners.filter(({ listener }) => isNamed(listener, parent));
-    if (named.length === 0) return refuse("NoMatchingParent", "the Gateway has no such listener");
-    const allowed = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, this.#facts));
-    if (allowed.length === 0) return refuse("NotAllowedByListeners", "the Gateway does not allow this route");
-    const hostsAt = ({ listener }: Listener) => hostsOf(listener.hostname, route.spec.hostnames ?? []);
-    const fitting = allowed.filter((each) => hostsAt(each).length > 0);
-    if (fitting.length === 0) return refuse("NoMatchingListenerHostname", "no listener matches any of the hostnames");
-    const served = fitting.map((at) => ({ at, rules: this.#unlessProtected(at, { kind, route, rules }) }));
-    const problems = served.flatMap(({ at, rules }) =>
-      hostsAt(at).flatMap((host) => this.#serve(at, host, route, rules)),
-    );
-    const refusal = served.find(({ rules }) => rules.refusal)?.rules.refusal;
-    if (refusal) return [refusal];
-    for (const each of fitting) each.attachedRoutes++;
-    const plannedConditions = [plannedCondition("Accepted", true, "Accepted"), ...problems];
-    return [...new Map(plannedConditions.map((each) => [each.type, each])).values()];
-  }
-
-  #unlessProtected(
-    { gateway, listener }: Listener,
-    { kind, route, rules }: Pick<PlannedRoute, "kind" | "route"> & { readonly rules: JudgedRules },
-  ): JudgedRules {
-    const policy =
-      this.#foreignPolicies.find({ kind, object: route }) ??
-      this.#foreignPolicies.find({ kind: "Gateway", object: gateway, sectionName: listener.name });
-    if (policy === undefined) return rules;
-    const why = `the ${policy}, so the route returns 503; replace the policy with kubun's access control annotations, or use a Gateway of the policy's product`;
-    return { ...rules, ...refusedRules(kind, route, new Unsupported("UnsupportedValue", why)) };
-  }
-
-  /** Adds the route's rules for one host, and returns any problems. */
-  #serve(at: Listener, host: string, route: GatewayRoute, rules: JudgedRules): readonly PlannedCondition[] {
-    const claimants = claimantsOf(host, at, route);
-    const namespace = claimants.find((each) => this.#owners.rivalOf(host, each) === undefined);
-    if (namespace === undefined) {
-      return [
-        plannedCondition(
-          "Accepted",
-          false,
-          "HostConflict",
-          conflictMessage(host, this.#owners.rivalOf(host, claimants[0])!),
-        ),
-      ];
+  /** Returns the attachment, with further conditions if it conflicts with other routes. */
+  #addAttachment(attachment: Attachment, owners: HostOwners): Attachment {
+    const { gatewayKey, isAccepted, listeners, plannedConditions } = attachment;
+    const problems: PlannedCondition[] = [];
+    for (const { index, hosts } of listeners) {
+      const at = this.#listeners.get(gatewayKey)![index]!;
+      if (isAccepted) at.attachedRoutes++;
+      for (const host of hosts) this.#serve(at, host, owners, problems);
     }
-    this.#owners.trust(host, at.gateway.metadata.namespace!);
-    return [
-      ...rules.routes.flatMap((each) => this.#addRule(at, host, { ...each, namespace })),
-      ...this.#certify(at, host),
-    ];
+    if (!isAccepted || problems.length === 0) return attachment;
+    const all = [plannedConditions[0]!, ...problems, ...plannedConditions.slice(1)];
+    return { ...attachment, plannedConditions: [...new Map(all.map((each) => [each.type, each])).values()] };
   }
 
-  #addRule(at: Listener, host: string, rule: RuleRoute & Pick<Route, "namespace">): readonly PlannedCondition[] {
-    const { open, gateway, listener, clientCertificates } = at;
-    const secure = <T extends RouteBackend>(backend: T): T =>
-      rule.isPassthrough ? backend : this.#withTls(backend, at);
-    const filters = { ...rule.filters, clientCertificates, mirrors: rule.filters?.mirrors?.map(secure) };
-    open?.routes.push({ ...rule, host: deep(host), needsTls: false, backends: rule.backends.map(secure), filters });
-    const { path, method, headers, query, owner } = rule;
-    const key = JSON.stringify([keyOf(gateway), listener.port, host, path, method, headers, query]);
-    const first = this.#matches.get(key) ?? owner;
-    this.#matches.set(key, first);
-    if (first === owner) return [];
-    const message = `the older ${first} has the same match for ${host}${path.value} and takes precedence`;
-    return [plannedCondition("kubun.dev/Shadowed", true, "MatchConflict", message)];
+  /** Adds a route's rules for one host, and appends any problems. */
+  #serve(
+    at: Listener,
+    { host, claimants, rules }: AttachedHost,
+    owners: HostOwners,
+    problems: PlannedCondition[],
+  ): void {
+    const namespace = claimants.find((each) => owners.rivalOf(host, each) === undefined);
+    if (namespace === undefined) {
+      const message = conflictMessage(host, owners.rivalOf(host, claimants[0])!);
+      problems.push(plannedCondition("Accepted", false, "HostConflict", message));
+      return;
+    }
+    owners.trust(host, at.gateway.metadata.namespace!);
+    for (const { route, matchKey } of rules) {
+      const secured = this.#withBackendTls(route.namespace === namespace ? route : { ...route, namespace }, at);
+      at.open?.routes.push(secured);
+      const first = this.#matches.getOrInsert(matchKey, route.owner);
+      if (first === route.owner) continue;
+      const message = `the older ${first} has the same match for ${host}${route.path.value} and takes precedence`;
+      problems.push(plannedCondition("kubun.dev/Shadowed", true, "MatchConflict", message));
+    }
+    if (hasAutomaticCertificates(at.listener)) problems.push(...this.#certify(at, host));
+  }
+
+  #withBackendTls(route: Route, at: Listener): Route {
+    if (this.#policies.isEmpty || route.isPassthrough) return route;
+    const secure = <T extends RouteBackend>(backend: T): T => this.#withTls(backend, at);
+    const filters = { ...route.filters, mirrors: route.filters?.mirrors?.map(secure) };
+    return { ...route, backends: route.backends.map(secure), filters };
   }
 
   #withTls<T extends RouteBackend>(plain: T, { gateway, backendCertificate: { certificate, problem } }: Listener): T {
-    const backend = this.policies.apply(plain, gateway);
+    const backend = this.#policies.apply(plain, gateway);
     if (backend.tls === undefined) return backend;
     return problem
       ? { ...backend, isInvalid: true }
@@ -261,7 +223,6 @@ class Planner {
   }
 
   #certify({ open, gateway, listener }: Listener, host: string): readonly PlannedCondition[] {
-    if (!hasAutomaticCertificates(listener)) return [];
     const none = (reason: string, why: string) => [
       plannedCondition(
         "kubun.dev/CertificateMissing",
@@ -283,7 +244,7 @@ class Planner {
     return [];
   }
 
-  summarize(gateway: Gateway): PlannedGateway {
+  #summarize(gateway: Gateway): PlannedGateway {
     const listeners = this.#listeners.get(keyOf(gateway))!;
     return {
       gateway,
@@ -317,8 +278,3 @@ function conditionsOfTls(listeners: readonly Listener[]): readonly PlannedCondit
     ...(isLenient ? [plannedCondition("InsecureFrontendValidationMode", true, "ConfigurationChanged")] : []),
   ];
 }
-
-const isAllowed = (at: JudgedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
-  at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", facts.namespaces);
-
-const deep = (host: string): string => (host.startsWith("*") ? `*${host}` : host);

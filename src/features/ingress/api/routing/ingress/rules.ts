@@ -6,6 +6,7 @@ import { type SecretForHosts, secretsOf } from "../certificates.ts";
 import type { HostUse } from "../hosts.ts";
 import { literalStartOf, Pattern, patternCompiler } from "../pattern.ts";
 import { referencesOf, referencesOfTls } from "../references.ts";
+import { memoizeByObject } from "../reuse.ts";
 import type { DataReference, PathMatch } from "../route.ts";
 
 export interface IngressRule {
@@ -17,7 +18,9 @@ export interface IngressRule {
   readonly isDefault?: true;
 }
 
-export function rulesOf(ingress: Ingress): readonly IngressRule[] {
+export const rulesOf = memoizeByObject(extractRules);
+
+function extractRules(ingress: Ingress): readonly IngressRule[] {
   const { rules: given = [], defaultBackend } = ingress.spec ?? {};
   const rules = given.flatMap(({ host = "", http }) =>
     (http?.paths ?? []).map(({ path, pathType, backend }) => ({
@@ -56,16 +59,13 @@ export function wwwRedirectsOf(ingress: Ingress): readonly (readonly [from: stri
  */
 export const certificatesMax = 200;
 
-const wantedCertificates = new WeakMap<Ingress, readonly SecretForHosts[]>();
-
 /**
  * Each host in a rule, alias or redirect gets its own certificate, unless the Ingress specifies a certificate for that
  * host.
  */
-export const wantedCertificatesOf = (ingress: Ingress): readonly SecretForHosts[] =>
-  wantedCertificates.getOrInsertComputed(ingress, () =>
-    secretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]),
-  );
+export const wantedCertificatesOf = memoizeByObject((ingress: Ingress): readonly SecretForHosts[] =>
+  secretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]),
+);
 
 /** Certificates that the Ingress specifies come first. */
 export const certificatesOf = (ingress: Ingress) => wantedCertificatesOf(ingress).slice(0, certificatesMax);
@@ -73,12 +73,12 @@ export const certificatesOf = (ingress: Ingress) => wantedCertificatesOf(ingress
 /**
  * A wildcard in a `tls` entry does not claim the host, because many namespaces may hold copies of the same certificate.
  */
-export function hostUsesOf(ingress: Ingress): readonly HostUse[] {
+export const hostUsesOf = memoizeByObject((ingress: Ingress): readonly HostUse[] => {
   const { namespace = "", creationTimestamp: since = "" } = ingress.metadata;
   const certified = certificatesOf(ingress).flatMap(({ hosts }) => hosts.filter((host) => !host.startsWith("*")));
   const hosts = new Set([...rulesOf(ingress).map(({ host }) => host), ...certified]);
   return [...hosts].map((host) => ({ host, namespace, since }));
-}
+});
 
 /** Returns the Secrets and ConfigMaps that an Ingress references in its annotations and `tls` entries. */
 export function referencesOfIngress(ingress: Ingress): readonly DataReference[] {
