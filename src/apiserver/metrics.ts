@@ -24,6 +24,12 @@ const lifetimeBounds = [0, 1, 6, 24, 48, 96, 168, 720, 2160, 4320, 8640].map((ho
 const durationsName = "apiserver_request_duration_seconds";
 const seriesMax = 2_000;
 
+/** Shared by all watches of a resource. */
+interface WatchCounter {
+  readonly labels: string;
+  readonly onEnd: (reason: string) => void;
+}
+
 export class Metrics {
   readonly #isServed: (info: ResourceRequestInfo) => boolean;
   readonly #registry = new Registry();
@@ -51,6 +57,7 @@ export class Metrics {
     "Requests that failed with an unexpected error",
   );
   readonly #watches = this.#registry.gauge("apiserver_registered_watchers", "Open watches of a resource");
+  readonly #watchCounters = new WeakMap<ResourceDefinition, WatchCounter>();
   readonly #watchEnds = this.#registry.counter(
     "apiserver_terminated_watchers_total",
     "Number of terminated watches, by reason",
@@ -101,13 +108,18 @@ export class Metrics {
 
   /** Call the returned function once, with the reason, when the watch is over. */
   watchStarted(definition: ResourceDefinition): (why: string) => void {
-    const { group, version, plural: resource } = definition;
-    const labels = formatLabels({ group, version, resource });
+    const { labels, onEnd } = this.#watchCounters.getOrInsertComputed(definition, () => this.#counterOf(definition));
     this.#watches.add(1, labels);
-    return (reason) => {
+    return onEnd;
+  }
+
+  #counterOf({ group, version, plural: resource }: ResourceDefinition): WatchCounter {
+    const labels = formatLabels({ group, version, resource });
+    const onEnd = (reason: string): void => {
       this.#watches.add(-1, labels);
       this.#watchEnds.add(1, formatLabels({ reason }));
     };
+    return { labels, onEnd };
   }
 
   webhookCalled({ name, type, operation, result, durationMs }: WebhookCallResult): void {

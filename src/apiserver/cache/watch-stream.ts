@@ -78,7 +78,8 @@ export class WatchStream implements CacheWatcher {
   #bufferedBytes = 0;
   #state: "open" | "ending" | "closed" = "open";
   #controller: ReadableStreamDefaultController<WatchChunk> | undefined;
-  #wake: (() => void) | undefined;
+  /** A reader that has asked for a chunk is `waiting` for events, or `scheduled` to get them. */
+  #reader: "served" | "waiting" | "scheduled" = "served";
 
   constructor(options: WatchStreamOptions, start: WatchStart) {
     this.#options = options;
@@ -91,7 +92,9 @@ export class WatchStream implements CacheWatcher {
         start: (controller) => {
           this.#controller = controller;
         },
-        pull: () => this.#pull(),
+        pull: () => {
+          if (this.#reader === "served") this.#serveReader();
+        },
         cancel: () => {
           this.#isCancelled = true;
           this.#close("client");
@@ -172,34 +175,36 @@ export class WatchStream implements CacheWatcher {
 
   /** Wakes the reader after the current event loop turn, so that all events from one turn are sent together. */
   #notify(): void {
-    const wake = this.#wake;
-    if (wake === undefined) return;
-    this.#wake = undefined;
-    this.#options.schedule(wake);
+    if (this.#reader !== "waiting") return;
+    this.#reader = "scheduled";
+    this.#options.schedule(() => this.#serveReader());
   }
 
-  async #pull(): Promise<void> {
-    while (this.#state !== "closed") {
-      const { pause, pauseDelivery } = this.#options;
-      const isLarge = this.#bufferedBytes >= largeDeliveryBytes;
-      const pausing =
-        this.#start.length > 0
-          ? pause(chunkBytes)
-          : isLarge
-            ? pauseDelivery(Math.min(this.#bufferedBytes, chunkBytes))
-            : undefined;
-      if (pausing !== undefined) {
-        await pausing;
-        continue;
-      }
-      const chunk = this.#startChunk() ?? this.#bufferChunk();
-      if (chunk !== undefined) {
-        this.#controller!.enqueue(chunk);
-        return;
-      }
-      if (this.#state === "ending") return this.#close("ended");
-      await new Promise<void>((resolve) => (this.#wake = resolve));
+  /** Uses no pending promise to wait for events, because that would be a fifth of an idle watch's memory. */
+  #serveReader(): void {
+    if (this.#state === "closed") return;
+    const pausing = this.#pauseBeforeChunk();
+    if (pausing !== undefined) {
+      this.#reader = "scheduled";
+      return void pausing.then(() => this.#serveReader());
     }
+    try {
+      const chunk = this.#startChunk() ?? this.#bufferChunk();
+      this.#reader = chunk === undefined ? "waiting" : "served";
+      if (chunk !== undefined) this.#controller!.enqueue(chunk);
+      else if (this.#state === "ending") this.#close("ended");
+    } catch (error) {
+      this.#isCancelled = true;
+      this.#controller!.error(error);
+      this.#close("ended");
+    }
+  }
+
+  #pauseBeforeChunk(): Promise<void> | undefined {
+    const { pause, pauseDelivery } = this.#options;
+    if (this.#start.length > 0) return pause(chunkBytes);
+    const isLarge = this.#bufferedBytes >= largeDeliveryBytes;
+    return isLarge ? pauseDelivery(Math.min(this.#bufferedBytes, chunkBytes)) : undefined;
   }
 
   #startChunk(): WatchChunk | undefined {
@@ -244,7 +249,6 @@ export class WatchStream implements CacheWatcher {
     this.#options.cache.remove(this);
     // Close cleanly even for a slow reader. The client resumes from the last resourceVersion that it read.
     if (!this.#isCancelled) this.#controller?.close();
-    this.#notify();
     this.#options.onClose(why);
   }
 }

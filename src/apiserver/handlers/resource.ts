@@ -8,7 +8,9 @@ import {
   type Subresource,
   badRequest,
 } from "#api/index.ts";
+import type { AuditRecord } from "../audit/record.ts";
 import { addWarning, type RequestContext } from "../context.ts";
+import type { Metrics } from "../metrics.ts";
 import type { StoredObject } from "../registry/object-store.ts";
 import { resourceName } from "../registry/keys.ts";
 import { checkSegments, type ResourceRequestInfo } from "../request-info.ts";
@@ -209,29 +211,35 @@ async function watchObjects(request: ResourceRequest): Promise<Response> {
   const includeObject = includeObjectOf(context);
   const { versions, metrics } = parts;
   const isLocal = form !== "table" && acceptsLocalObjects(context.request);
-  const now = () => parts.world.clock.now();
+  const { clock } = parts.world;
   const stream = await watch({
     ...parts,
     selection: selectionOf(request),
     encoders: isLocal
       ? localEncoders({ versions, definition }, form)
-      : watchEncoders({ versions, definition, form, encoding, includeObject, now }),
+      : watchEncoders({ versions, definition, form, encoding, includeObject, clock }),
     parameters: context.url.searchParams,
     signal: context.request.signal,
     isLocal,
     versions,
-    onOpen() {
-      const counted = metrics.watchStarted(definition);
-      const audited = context.audit?.beginStream();
-      return (why) => {
-        counted(why);
-        audited?.();
-      };
-    },
+    onOpen: watchObserver(metrics, definition, context.audit),
   });
   return new Response(stream as ReadableStream<Uint8Array>, {
     headers: { "content-type": streamContentTypes[encoding] },
   });
+}
+
+/** A separate function, so that an open watch does not retain its request through a closure. */
+function watchObserver(metrics: Metrics, definition: ResourceDefinition, audit: AuditRecord | undefined) {
+  return () => {
+    const counted = metrics.watchStarted(definition);
+    if (audit === undefined) return counted;
+    const audited = audit.beginStream();
+    return (why: string) => {
+      counted(why);
+      audited();
+    };
+  };
 }
 
 function answer(

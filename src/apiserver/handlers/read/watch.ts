@@ -37,7 +37,7 @@ export interface WatchRequest {
 
 /** Returns the event stream. Its starting point is fixed when the promise resolves, and no later event is missed. */
 export async function watch(request: WatchRequest): Promise<ReadableStream<WatchChunk>> {
-  const { world, cache, limits, selection, encoders } = request;
+  const { cache, limits, selection, encoders } = request;
   const parameters = parseWatchParameters(request.parameters);
   if (selection.requirements > requirementsMax) {
     throw badRequest(`the selectors of a watch may have ${requirementsMax} requirements at most`);
@@ -56,8 +56,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     const error = expired(`too old resource version: ${parameters.resourceVersion} (${oldest})`);
     return singleEvent(encoders.error(error.status));
   }
-  const closed = request.onOpen();
-  const options: WatchStreamOptions = {
+  const options: StreamOptions = {
     cache: beginning.source,
     selection,
     encoders,
@@ -67,26 +66,41 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     knownRevision: parameters.resourceVersion,
     pause,
     pauseDelivery: request.eventLoop.pauseDelivery,
-    schedule: request.isLocal ? (wake) => queueMicrotask(wake) : request.eventLoop.wakeWatcher,
+    schedule: request.isLocal ? inMicrotask : request.eventLoop.wakeWatcher,
     bufferBytesMax: limits.watchBufferBytesMax,
     backlog: cache.backlog,
-    onClose: (why) => {
-      cancelTimer();
-      forget();
-      request.signal.removeEventListener("abort", onAbort);
-      closed(why);
-    },
   };
-  const stream = new WatchStream(options, beginning.start);
-  const cancelTimer = world.clock.after(lifetimeMs(request, parameters), () => {
+  return open(request, options, beginning, lifetimeMs(request, parameters));
+}
+
+type StreamOptions = Omit<WatchStreamOptions, "onClose">;
+
+const inMicrotask = (wake: () => void): void => queueMicrotask(wake);
+
+/** The closures live as long as the watch, so they refer to neither the request nor the initial events. */
+function open(
+  { world, cache, versions, signal, onOpen }: WatchRequest,
+  options: StreamOptions,
+  { start, queue }: Beginning,
+  durationMs: number,
+): ReadableStream<WatchChunk> {
+  const closed = onOpen();
+  const onClose = (why: string): void => {
+    cancelTimer();
+    forget();
+    signal.removeEventListener("abort", onAbort);
+    closed(why);
+  };
+  const stream = new WatchStream({ ...options, onClose }, start);
+  const cancelTimer = world.clock.after(durationMs, () => {
     stream.bookmark(cache.revision);
     stream.end();
   });
   // Events still waiting for conversion are sent first.
-  const forget = request.versions.whenGone(selection.definition, () => (beginning.queue ?? stream).end());
+  const forget = versions.whenGone(options.selection.definition, () => (queue ?? stream).end());
   const onAbort = () => stream.abandon();
-  request.signal.addEventListener("abort", onAbort, { once: true });
-  if (request.signal.aborted) stream.abandon();
+  signal.addEventListener("abort", onAbort, { once: true });
+  if (signal.aborted) stream.abandon();
   return stream.stream;
 }
 

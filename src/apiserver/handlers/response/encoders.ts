@@ -17,7 +17,7 @@ import type { Status } from "#api/types/meta.v1.ts";
 import type { EventEncoder } from "../../cache/entry.ts";
 import type { WatchEncoders } from "../../cache/watch-stream.ts";
 import { withoutOwners } from "../../registry/copy.ts";
-import { concatBytes, type DeepReadonly } from "#lib/base/index.ts";
+import { type Clock, concatBytes, type DeepReadonly } from "#lib/base/index.ts";
 import { decodeWithoutOwners } from "../../registry/shortcuts/shared-objects.ts";
 import { encodeText, spliced, splicedWithoutKind, type Stored } from "../../registry/stored.ts";
 import type { Versions } from "../../registry/versions.ts";
@@ -86,14 +86,26 @@ export function protobufType(definition: ResourceDefinition): StructType | undef
   return definition.custom ? undefined : typeOf(definition.type);
 }
 
-export interface FormOptions extends Served, Negotiated {
+interface WatchForm extends Served, Negotiated {
   readonly includeObject: IncludeObject;
-  /** Returns the time for ages in tables. A function, because a watch encodes events over a long period. */
-  readonly now: () => number;
+  /** For the ages in tables. */
+  readonly clock: Pick<Clock, "now">;
 }
 
-export function watchEncoders(options: FormOptions): WatchEncoders {
-  const { definition, form, encoding, includeObject, now } = options;
+/** By server, resource and form. */
+const knownEncoders = new WeakMap<Versions, WeakMap<ResourceDefinition, Map<string, WatchEncoders>>>();
+
+/** All watches of a resource in the same form share their encoders. */
+export function watchEncoders(options: WatchForm): WatchEncoders {
+  const { versions, definition, form, encoding, includeObject } = options;
+  return knownEncoders
+    .getOrInsertComputed(versions, () => new WeakMap())
+    .getOrInsertComputed(definition, () => new Map())
+    .getOrInsertComputed(`${form} ${encoding} ${includeObject}`, () => createWatchEncoders(options));
+}
+
+function createWatchEncoders(options: WatchForm): WatchEncoders {
+  const { definition, form, encoding, includeObject, clock } = options;
   const streamed = encoding === "protobuf" ? "protobuf" : "json";
   const { frame } = framings[streamed];
   const of = `${encoding} ${groupVersion(definition)}`;
@@ -119,11 +131,15 @@ export function watchEncoders(options: FormOptions): WatchEncoders {
     }
     case "table": {
       const table = (columns: boolean) => (object: KubeObject) =>
-        tableOf([object], { resourceVersion: object.metadata.resourceVersion }, { ...options, nowMs: now(), columns });
+        tableOf(
+          [object],
+          { resourceVersion: object.metadata.resourceVersion },
+          { ...options, nowMs: clock.now(), columns },
+        );
       const row = (key: string, columns: boolean) => made(`${key} ${includeObject}`, table(columns));
       const bookmark = (object: KubeObject) => {
         const { resourceVersion } = object.metadata;
-        const empty = tableOf([], { resourceVersion }, { ...options, nowMs: now(), columns: false });
+        const empty = tableOf([], { resourceVersion }, { ...options, nowMs: clock.now(), columns: false });
         return event("BOOKMARK", { ...empty, rows: [{ cells: [], object: partialMetadata(object) }] });
       };
       return { error, first: row("table+columns", true), rest: row("table", false), bookmark };

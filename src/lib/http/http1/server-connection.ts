@@ -8,6 +8,7 @@
  * ```
  */
 import { concatBytes } from "#lib/base/index.ts";
+import { ExchangeStream } from "../exchange-stream.ts";
 import {
   type BodyEvents,
   exchangeBytes,
@@ -17,7 +18,6 @@ import {
   type RequestHead,
   type ResponseHead,
   type ServerConnection,
-  type ServerStream,
   type Header,
 } from "../message.ts";
 import { BodyReader } from "./body-reader.ts";
@@ -129,7 +129,7 @@ export class Http1ServerConnection implements ServerConnection {
     exchange.response = new BodyFormat({ type: "untilClose" }, false);
     exchange.isTunnel = true;
     exchange.hasReceived = false;
-    exchange.events = this.#options.onRequest(head, new Stream(this, exchange));
+    exchange.events = this.#options.onRequest(head, new ExchangeStream(this, exchange));
   }
 
   /** An exchange may finish while its bytes are being read, so this loops instead of recursing. */
@@ -175,7 +175,7 @@ export class Http1ServerConnection implements ServerConnection {
     const length = headLength(bytes, this.#limits);
     if (length === undefined) return 0;
     const exchange = this.#begin(parseRequest(bytes, length, this.#limits), length);
-    exchange.events = this.#options.onRequest(exchange.request.head, new Stream(this, exchange));
+    exchange.events = this.#options.onRequest(exchange.request.head, new ExchangeStream(this, exchange));
     return length;
   }
 
@@ -354,41 +354,3 @@ const ignored: BodyEvents = {
   onDrained: () => undefined,
   onAborted: () => undefined,
 };
-
-class Stream implements ServerStream {
-  readonly #connection: Http1ServerConnection;
-  readonly #exchange: ServerExchange;
-
-  constructor(connection: Http1ServerConnection, exchange: ServerExchange) {
-    this.#connection = connection;
-    this.#exchange = exchange;
-  }
-
-  get isFull(): boolean {
-    return this.#connection.isFull(this.#exchange);
-  }
-
-  respond(head: ResponseHead): void {
-    this.#connection.respond(this.#exchange, head);
-  }
-
-  inform(head: InterimHead): void {
-    this.#connection.inform(this.#exchange, head);
-  }
-
-  write(bytes: Uint8Array): void {
-    this.#connection.write(this.#exchange, bytes);
-  }
-
-  end(trailers: readonly Header[] = []): void {
-    this.#connection.end(this.#exchange, trailers);
-  }
-
-  abort(): void {
-    this.#connection.abort(this.#exchange);
-  }
-
-  consume(count: number): void {
-    this.#connection.consume(this.#exchange, count);
-  }
-}

@@ -1,11 +1,14 @@
 /** The server side of an HTTP/2 connection. Each stream is one exchange. */
+import { ExchangeStream } from "../exchange-stream.ts";
 import {
   type BodyEvents,
   exchangeBytes,
   type Header,
   HttpError,
+  type InterimHead,
   type OnRequest,
   type RequestHead,
+  type ResponseHead,
   type ServerConnection,
 } from "../message.ts";
 import { Http2Connection } from "./connection.ts";
@@ -48,6 +51,8 @@ const answeredStreamBytes = 1024;
 
 /** An exchange is tracked until both its request and its response are complete. */
 interface ServerExchange {
+  readonly stream: number;
+  readonly method: string;
   /** Undefined once the response is complete. */
   events: BodyEvents | undefined;
   /** Remaining body bytes, or undefined without a Content-Length. */
@@ -158,60 +163,68 @@ export class Http2ServerConnection implements ServerConnection {
   }
 
   #open(stream: number, head: RequestHead): void {
-    const http2 = this.#http2;
-    const { onChange, slots } = this.#options;
     const exchange: ServerExchange = {
+      stream,
+      method: head.method,
       events: starting,
       bytesLeft: lengthOf(head.headers),
       hasReceived: !head.hasBody,
       hasResponse: false,
     };
-    if (slots?.take() === false) return http2.reset(stream, errorCodes.refusedStream);
+    if (this.#options.slots?.take() === false) return this.#http2.reset(stream, errorCodes.refusedStream);
     this.#exchanges.set(stream, exchange);
     this.#running++;
-    const isOpen = (): boolean => exchange.events !== undefined;
-    const events = this.#options.onRequest(head, {
-      inform: (interim) => {
-        if (!isOpen() || exchange.hasResponse || http2.output.length > interimBytesMax) return;
-        http2.headers(stream, headersOfResponse(interim));
-        onChange();
-      },
-      respond: (response) => {
-        if (!isOpen()) return;
-        exchange.hasResponse = true;
-        if (response.hasBody && head.method !== "HEAD") http2.headers(stream, headersOfResponse(response));
-        else this.#end(stream, exchange, headersOfResponse(response));
-        onChange();
-      },
-      write: (bytes) => {
-        if (!isOpen()) return;
-        http2.data(stream, new Uint8Array(bytes));
-        onChange();
-      },
-      end: (trailers = []) => {
-        if (!isOpen()) return;
-        this.#end(stream, exchange, trailers);
-        onChange();
-      },
-      abort: () => {
-        if (!isOpen()) return;
-        this.#take(stream);
-        http2.reset(stream, errorCodes.internalError);
-        onChange();
-      },
-      consume: (count) => {
-        http2.consume(stream, count);
-        onChange();
-      },
-      get isFull() {
-        return http2.queuedBytes(stream) > 0;
-      },
-    });
-    if (isOpen()) exchange.events = events;
+    const events = this.#options.onRequest(head, new ExchangeStream(this, exchange));
+    if (exchange.events !== undefined) exchange.events = events;
+  }
+
+  // --- Called by an exchange's stream
+
+  isFull({ stream }: ServerExchange): boolean {
+    return this.#http2.queuedBytes(stream) > 0;
+  }
+
+  inform({ stream, events, hasResponse }: ServerExchange, head: InterimHead): void {
+    if (events === undefined || hasResponse || this.#http2.output.length > interimBytesMax) return;
+    this.#http2.headers(stream, headersOfResponse(head));
+    this.#options.onChange();
+  }
+
+  respond(exchange: ServerExchange, head: ResponseHead): void {
+    if (exchange.events === undefined) return;
+    exchange.hasResponse = true;
+    if (head.hasBody && exchange.method !== "HEAD") this.#http2.headers(exchange.stream, headersOfResponse(head));
+    else this.#end(exchange, headersOfResponse(head));
+    this.#options.onChange();
+  }
+
+  write({ stream, events }: ServerExchange, bytes: Uint8Array): void {
+    if (events === undefined) return;
+    this.#http2.data(stream, new Uint8Array(bytes));
+    this.#options.onChange();
+  }
+
+  end(exchange: ServerExchange, trailers: readonly Header[]): void {
+    if (exchange.events === undefined) return;
+    this.#end(exchange, trailers);
+    this.#options.onChange();
+  }
+
+  abort({ stream, events }: ServerExchange): void {
+    if (events === undefined) return;
+    this.#take(stream);
+    this.#http2.reset(stream, errorCodes.internalError);
+    this.#options.onChange();
+  }
+
+  consume({ stream }: ServerExchange, count: number): void {
+    this.#http2.consume(stream, count);
+    this.#options.onChange();
   }
 
   /** Ends the response. */
-  #end(stream: number, exchange: ServerExchange, trailers: readonly Header[]): void {
+  #end(exchange: ServerExchange, trailers: readonly Header[]): void {
+    const { stream } = exchange;
     exchange.events = undefined;
     this.#running--;
     this.#options.slots?.giveBack();

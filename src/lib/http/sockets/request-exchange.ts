@@ -39,7 +39,8 @@ interface Sink {
 }
 
 export class Exchange implements BodyEvents {
-  readonly #head: RequestHead;
+  /** Loses its headers once the `Request` has them. */
+  #head: RequestHead;
   readonly #stream: ServerStream;
   readonly #options: ExchangeOptions;
   readonly #gone = new AbortController();
@@ -48,6 +49,7 @@ export class Exchange implements BodyEvents {
   #onDrained: (() => void) | undefined;
   #bodyBytes = 0;
   #heldChunkBytes = 0;
+  #heldHeadBytes = 0;
 
   constructor(head: RequestHead, stream: ServerStream, options: ExchangeOptions) {
     this.#head = head;
@@ -178,26 +180,27 @@ export class Exchange implements BodyEvents {
 
   // --- The response
 
+  /** A response may stream for hours, so nothing that waits for its end refers to the `Request` or the `Response`. */
   async #answer(body: Uint8Array | ReadableStream<Uint8Array> | null): Promise<void> {
-    const { serve, log, hold } = this.#options;
     const request = this.#requestWith(body);
-    const heldBytes = heldBytesOf(this.#head);
-    if (heldBytes > 0) hold(heldBytes);
+    this.#heldHeadBytes = heldBytesOf(this.#head);
+    if (this.#heldHeadBytes > 0) this.#options.hold(this.#heldHeadBytes);
+    this.#head = { ...this.#head, headers: noHeaders };
     try {
       const isUpgrade = this.#head.upgrade !== undefined && body === null;
-      const answer = await (request ? serve(request, isUpgrade) : new Response("bad request\n", { status: 400 }));
-      await (answer instanceof Response ? this.#respond(answer) : this.#join(answer));
+      const answer = request
+        ? await this.#options.serve(request, isUpgrade)
+        : new Response("bad request\n", { status: 400 });
+      const rest = await (answer instanceof Response ? this.#respond(answer) : this.#join(answer));
+      if (rest === undefined) this.#finish();
+      else void this.#copy(rest).then(this.#finish.bind(this), this.#fail.bind(this));
     } catch (error) {
-      // A handler fails a response stream to show the client that the response is incomplete.
-      log.debug("response aborted", { error, path: this.#head.target.split("?", 1)[0] });
-      this.#stream.abort();
-      this.onAborted(new Error("the response was interrupted"));
+      this.#fail(error);
     }
-    if (heldBytes > 0) hold(-heldBytes);
-    this.#releaseChunks();
   }
 
-  async #respond(response: Response): Promise<void> {
+  /** Returns the body if it has yet to be streamed. */
+  async #respond(response: Response): Promise<ReadableStream<Uint8Array> | undefined> {
     const stream = this.#stream;
     const { status } = response;
     const headers = headersOf(response.headers);
@@ -205,13 +208,26 @@ export class Exchange implements BodyEvents {
       const bytes = await response.bytes();
       stream.respond({ status, headers, hasBody: bytes.length > 0 });
       await this.#write(bytes);
-      return this.#finish();
+      return undefined;
     }
     const hasBody = response.body !== null && this.#head.method !== "HEAD";
     stream.respond({ status, headers, hasBody });
-    if (hasBody) await this.#copy(response.body as ReadableStream<Uint8Array>);
-    else await response.body?.cancel();
-    this.#finish();
+    if (hasBody) return response.body as ReadableStream<Uint8Array>;
+    await response.body?.cancel();
+    return undefined;
+  }
+
+  /** A handler fails a response stream to show the client that the response is incomplete. */
+  #fail(error: unknown): void {
+    this.#options.log.debug("response aborted", { error, path: this.#head.target.split("?", 1)[0] });
+    this.#stream.abort();
+    this.onAborted(new Error("the response was interrupted"));
+    this.#releaseHead();
+  }
+
+  #releaseHead(): void {
+    if (this.#heldHeadBytes > 0) this.#options.hold(-this.#heldHeadBytes);
+    this.#heldHeadBytes = 0;
   }
 
   /** Ends the response, and aborts the request body so that a handler still reading it does not wait forever. */
@@ -219,9 +235,11 @@ export class Exchange implements BodyEvents {
     this.#sink?.abort(answered);
     this.#sink = undefined;
     this.#stream.end();
+    this.#releaseHead();
+    this.#releaseChunks();
   }
 
-  async #join({ headers, stream: { readable, writable } }: Tunnel): Promise<void> {
+  async #join({ headers, stream: { readable, writable } }: Tunnel): Promise<undefined> {
     const writer = writable.getWriter();
     const ignore = (): undefined => undefined;
     const abort = (): void => void writer.abort().catch(ignore);
@@ -250,7 +268,6 @@ export class Exchange implements BodyEvents {
     this.#stream.respond({ status: 101, headers: headersOf(headers), hasBody: true, upgrade });
     // Aborting would drop the last bytes from a client that closed cleanly.
     await this.#copy(readable).finally(() => this.#sink && abort());
-    this.#finish();
   }
 
   async #copy(body: ReadableStream<Uint8Array>): Promise<void> {
@@ -281,6 +298,7 @@ export class Exchange implements BodyEvents {
   }
 }
 
+const noHeaders: readonly Header[] = [];
 const answered = new Error("the response is complete");
 
 function heldBytesOf({ target, headers }: RequestHead): number {
