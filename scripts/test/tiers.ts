@@ -33,7 +33,7 @@ export const table: readonly Row[] = [
   ["test/hosts/pod-network", "full", "binary", "programs of hosts"],
   ["test/vm/node", "full", "binary", "virtual machine", "guest-apparmor"],
   ["test/vm/nfs", "full", "binary", "virtual machine", "guest-nfs"],
-  ["test/vm/small-machine", "full", "binary", "virtual machine"],
+  ["test/vm/small-machine", "full", "binary", "virtual machine", "restic"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/cni", "full", "binary", "cni-plugins", "programs of hosts"],
   ["test/hosts/{nft-listing,mesh/*}", "full", "root", "programs of hosts"],
