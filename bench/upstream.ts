@@ -62,8 +62,9 @@ if (isRecording) {
 }
 
 async function measure(turn: Turn, round: number): Promise<TurnFigures> {
-  if (!isResumable) return runIsolated(turn);
+  const run = () => runIsolated<TurnFigures>(join(import.meta.dir, "upstream/turn-main.ts"), turn);
+  if (!isResumable) return run();
   const path = join(finishedTurns, `${turn.group}-${round}-${turn.system}.json`);
-  if (!existsSync(path)) await Bun.write(path, JSON.stringify(await runIsolated(turn)));
+  if (!existsSync(path)) await Bun.write(path, JSON.stringify(await run()));
   return JSON.parse(readFileSync(path, "utf8")) as TurnFigures;
 }

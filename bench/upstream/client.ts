@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { parseYamlDocuments } from "#api/index.ts";
 
-interface Kubeconfig {
+export interface Kubeconfig {
   readonly clusters: readonly [{ readonly cluster: Readonly<Record<string, string>> }];
   readonly users: readonly [{ readonly user: Readonly<Record<string, string>> }];
 }

@@ -18,7 +18,7 @@ import { mustRun } from "#scripts/run.ts";
 import { mount } from "#lib/linux/io.ts";
 import { MS } from "#lib/linux/index.ts";
 import type { SystemName } from "./report.ts";
-import type { GroupName, Sizes, TurnFigures } from "./rows.ts";
+import type { GroupName, Sizes } from "./rows.ts";
 
 export interface Turn {
   readonly system: SystemName;
@@ -36,15 +36,18 @@ export const figuresPath = (folder: string) => join(folder, "figures.json");
 /** The kubelet removes cgroups of pods that it does not know, so it must not see the host's. */
 export const cgroupRootOf = (folder: string) => `/${basename(folder)}`;
 
-/** Keeps the log directory after a failure. */
-export async function runIsolated(turn: Turn): Promise<TurnFigures> {
+/**
+ * Runs `script DIRECTORY INPUT`, and returns the JSON that it writes to `figuresPath(DIRECTORY)`. Keeps the directory
+ * with the logs after a failure.
+ */
+export async function runIsolated<Figures>(script: string, input: { readonly system: string }): Promise<Figures> {
   const folder = mkdtempSync("/var/tmp/kubun-bench-upstream-");
   const groups = cgroupHierarchies().map((hierarchy) => join(hierarchy, cgroupRootOf(folder)));
   for (const group of groups) createGroup(group);
   const namespaces = ["--net", "--uts", "--mount-proc", "--pid", "--kill-child"];
   // The shell is process 1, and reaps orphans.
-  const command = ["sh", "-c", '"$@"; exit $?', "sh", process.execPath, join(import.meta.dir, "turn-main.ts")];
-  const child = Bun.spawn(["unshare", ...namespaces, ...command, folder, JSON.stringify(turn)], {
+  const command = ["sh", "-c", '"$@"; exit $?', "sh", process.execPath, script];
+  const child = Bun.spawn(["unshare", ...namespaces, ...command, folder, JSON.stringify(input)], {
     stdio: ["ignore", "inherit", "inherit"],
   });
   const interrupt = () => child.kill("SIGKILL");
@@ -52,8 +55,8 @@ export async function runIsolated(turn: Turn): Promise<TurnFigures> {
   const code = await child.exited;
   process.off("SIGINT", interrupt);
   for (const group of groups) await removeGroup(group);
-  if (code !== 0) throw new Error(`the turn of ${turn.system} has failed; its logs are in ${folder}/var/log`);
-  const figures = JSON.parse(readFileSync(figuresPath(folder), "utf8")) as TurnFigures;
+  if (code !== 0) throw new Error(`the turn of ${input.system} has failed; its logs are in ${folder}/var/log`);
+  const figures = JSON.parse(readFileSync(figuresPath(folder), "utf8")) as Figures;
   rmSync(folder, { recursive: true });
   return figures;
 }

@@ -147,10 +147,10 @@ function stopwatch(): () => number {
 }
 
 /** Uses PSS, which counts shared pages once. */
-const memoryMegabytes = (): number => sumOverSystem(pssKilobytes) / 1024;
+export const memoryMegabytes = (): number => sumOverSystem(pssKilobytes) / 1024;
 
 /** Sums over all processes in the PID namespace, except the client, its shell and the containers. */
-function sumOverSystem(measure: (pid: number) => number): number {
+export function sumOverSystem(measure: (pid: number) => number): number {
   const own = [...commands()].filter(
     ([pid, command]) => pid !== 1 && pid !== process.pid && command !== workloadCommand.join(" "),
   );

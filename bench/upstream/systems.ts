@@ -25,6 +25,8 @@ export interface System {
 
 const maxPods = 250;
 const dataDirectory = "/var/lib/kubun";
+const kubunKubeconfig = join(dataDirectory, "admin.kubeconfig");
+const upstreamKubeconfig = "/etc/kubernetes/super-admin.conf";
 const environment = { PATH: [...programFolders, process.env.PATH].join(":") };
 
 export const prepareSystem: Readonly<Record<SystemName, (folder: string) => Promise<System>>> = {
@@ -33,12 +35,62 @@ export const prepareSystem: Readonly<Record<SystemName, (folder: string) => Prom
   baseline: prepareBaseline,
 };
 
+export type ControlPlaneName = keyof typeof prepareControlPlane;
+
+/** Control planes for thousands of nodes, without a node of their own. They exit with their PID namespace. */
+export const prepareControlPlane = {
+  kubun: async () => controlPlaneOf(kubunKubeconfig, [largeAgentCommand]),
+  kubunWithEtcd: async () =>
+    controlPlaneOf(kubunKubeconfig, [
+      ["etcd", "--data-dir=/var/lib/etcd", "--max-request-bytes=4000000", largeEtcdQuota],
+      [
+        ...largeAgentCommand,
+        "--datastore-endpoint",
+        "http://127.0.0.1:2379",
+        "--etcd-listen",
+        "127.0.0.1:7379",
+        "--peer-port",
+        "7380",
+      ],
+    ]),
+  async upstream() {
+    const commands = (await runKubeadm()).map((command) => [...command, ...withoutRateLimits[command[0]!]!]);
+    return controlPlaneOf(upstreamKubeconfig, commands);
+  },
+};
+
+const largeAgentCommand = [
+  agentPath,
+  "up",
+  "--bind",
+  nodeAddress,
+  "--pod-cidr",
+  "10.128.0.0/9",
+  "--disable",
+  "kubelet,proxy,dns,ingress",
+];
+const largeEtcdQuota = `--quota-backend-bytes=${8 * 2 ** 30}`;
+const unlimitedClient = ["--kube-api-qps=10000", "--kube-api-burst=10000"];
+const withoutRateLimits: Readonly<Record<string, readonly string[]>> = {
+  etcd: [largeEtcdQuota],
+  "kube-apiserver": ["--max-requests-inflight=3000", "--max-mutating-requests-inflight=1000"],
+  "kube-controller-manager": [...unlimitedClient, "--leader-elect=false"],
+  "kube-scheduler": [...unlimitedClient, "--leader-elect=false"],
+};
+
+function controlPlaneOf(kubeconfig: string, commands: readonly (readonly string[])[]): System {
+  const processes = new Processes(commands);
+  const start = () => processes.start();
+  const kill = () => processes.kill("SIGKILL");
+  return { kubeconfig, start, startControlPlane: start, killControlPlane: kill, stop: kill };
+}
+
 /** The agent's certificate generation is part of the measured startup time. */
 async function prepareKubun(folder: string): Promise<System> {
   await provideImage(join(folder, "image.tar"));
   const agent = new Processes([[agentPath, "up", "--bind", nodeAddress, "--max-pods", String(maxPods)]]);
   return {
-    kubeconfig: join(dataDirectory, "admin.kubeconfig"),
+    kubeconfig: kubunKubeconfig,
     start: () => agent.start(),
     killControlPlane: () => agent.kill("SIGKILL"),
     startControlPlane: () => agent.start(),
@@ -94,7 +146,7 @@ async function prepareUpstream(folder: string): Promise<System> {
   const controlPlane = new Processes(await runKubeadm());
   const node = new Processes([kubeletCommand(folder), proxyCommand()]);
   return {
-    kubeconfig: "/etc/kubernetes/super-admin.conf",
+    kubeconfig: upstreamKubeconfig,
     start() {
       controlPlane.start();
       node.start();

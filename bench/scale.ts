@@ -1,0 +1,59 @@
+/**
+ * Measures the steady state of large clusters over the network, for kubun and for upstream's control plane without its
+ * rate limits. Each node has 30 pods, and Deployments replace 100 pods a second. A system's larger sizes are skipped once
+ * it misses upstream's SLOs. Needs root, iproute2, and a limit of 20,000 open files.
+ *
+ *     bun bench/scale.ts [-o json] [--nodes 250,1000,2500,5000] [--seconds 300] [--only SERIES]
+ *
+ * Draws dist/scale.svg.
+ *
+ * @see https://github.com/kubernetes/community/blob/master/sig-scalability/slos/slos.md
+ */
+import { join } from "node:path";
+import { lineCharts } from "#lab/bench/index.ts";
+import type { Run, RunFigures } from "./scale/run.ts";
+import { flag, isJson, numberFlag } from "./support/flags.ts";
+import { runIsolated } from "./upstream/isolation.ts";
+import { ensureUpstream } from "./upstream/programs.ts";
+
+const sizes = flag("--nodes", "250,1000,2500,5000").split(",").map(Number);
+const seconds = numberFlag("--seconds", 300);
+const script = join(import.meta.dir, "scale/turn-main.ts");
+const allSeries: Readonly<
+  Record<string, Pick<Run, "system" | "hasHeartbeats"> & { readonly sizes: readonly number[] }>
+> = {
+  kubun: { system: "kubun", hasHeartbeats: true, sizes },
+  "kubun, leases only": { system: "kubun", hasHeartbeats: false, sizes },
+  "kubun, external etcd": { system: "kubunWithEtcd", hasHeartbeats: false, sizes: [sizes[1] ?? sizes[0]!] },
+  upstream: { system: "upstream", hasHeartbeats: false, sizes },
+};
+const isChosen = (name: string): boolean => flag("--only", name) === name;
+
+if (isChosen("upstream") || isChosen("kubun, external etcd")) await ensureUpstream();
+const runs: (RunFigures & { readonly series: string })[] = [];
+const largest: Record<string, number> = {};
+for (const [series, { system, hasHeartbeats, sizes: own }] of Object.entries(allSeries)) {
+  if (!isChosen(series)) continue;
+  largest[series] = 0;
+  for (const nodes of own) {
+    console.error(`${series}, ${nodes} nodes`);
+    const run: Run = { system, hasHeartbeats, nodes, seconds };
+    const figures = await runIsolated<RunFigures>(script, run);
+    runs.push({ series, ...figures });
+    if (!figures.holdsSlos) break;
+    largest[series] = nodes;
+  }
+}
+const watchKilobytes = isChosen("idle watches") ? await runIsolated<number>(script, { system: "kubun" }) : undefined;
+
+const panels = [...Map.groupBy(runs, ({ series }) => series)].flatMap(([series, own]) => [
+  { name: `${series}: CPU`, unit: "% of a core", points: own.map((each) => ({ x: each.nodes, y: each.cpuPercent })) },
+  { name: `${series}: memory`, unit: "MB", points: own.map((each) => ({ x: each.nodes, y: each.memoryMegabytes })) },
+]);
+await Bun.write("dist/scale.svg", lineCharts("CPU and memory by cluster size", "nodes", panels));
+const figures = {
+  runs: runs.map((each) => ({ ...each, slos: each.holdsSlos ? "held" : "missed" })),
+  largest,
+  watchKilobytes,
+};
+console.log(JSON.stringify(figures, undefined, isJson ? 0 : 2));

@@ -1,0 +1,97 @@
+/**
+ * A cheap API client with one HTTP/2 connection, which it opens on demand. The load generator shares the CPUs with the
+ * server, and node:http2 would use more CPU time per request than the server does.
+ */
+import { readFileSync } from "node:fs";
+import { parseYamlDocuments } from "#api/index.ts";
+import type { Header, ResponseEvents, Server } from "#lib/http/index.ts";
+import { ConnectionPool, loadTlsContext } from "#lib/http/io.ts";
+import type { Kubeconfig } from "../upstream/client.ts";
+
+export interface Call {
+  readonly method: string;
+  readonly path: string;
+  /** Impersonation headers. The default is the kubeconfig's user. */
+  readonly as?: readonly Header[];
+  /** Sent as a strategic merge patch if the method is PATCH. */
+  readonly body?: object;
+}
+
+export interface Reply {
+  /** 0 if the connection failed. */
+  readonly status: number;
+  readonly text: string;
+}
+
+export const isSuccess = ({ status }: Reply): boolean => status >= 200 && status < 300;
+
+export function serverOf(kubeconfig: string): Server {
+  const [{ clusters, users }] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as [Kubeconfig];
+  const { hostname, port } = new URL(clusters[0].cluster["server"]!);
+  const { user } = users[0];
+  const context = loadTlsContext({ cert: atob(user["client-certificate-data"]!), key: atob(user["client-key-data"]!) });
+  return { address: hostname, port: Number(port), protocol: "h2", tls: { context }, connectTimeoutMs: 30_000 };
+}
+
+export class Connection {
+  readonly #server: Server;
+  readonly #pool = new ConnectionPool();
+
+  constructor(server: Server) {
+    this.#server = server;
+  }
+
+  /** Never rejects. */
+  async send(call: Call): Promise<Reply> {
+    let text = "";
+    const status = await this.#request(
+      call,
+      () => undefined,
+      (piece) => (text += piece),
+    );
+    return { status, text };
+  }
+
+  /** Passes each line of a successful response to `onLine`. Resolves when the watch ends or fails. */
+  async watch(call: Omit<Call, "method">, onOpen: () => void, onLine: (line: string) => void): Promise<void> {
+    let rest = "";
+    let isOpen = false;
+    const onStatus = (status: number): void => {
+      isOpen = status === 200;
+      if (isOpen) onOpen();
+    };
+    await this.#request({ ...call, method: "GET" }, onStatus, (piece) => {
+      const lines = (rest + piece).split("\n");
+      rest = lines.pop()!;
+      if (isOpen) for (const line of lines) onLine(line);
+    });
+  }
+
+  #request(call: Call, onStatus: (status: number) => void, onText: (piece: string) => void): Promise<number> {
+    const { method, path: target, as = [], body } = call;
+    const { promise, resolve } = Promise.withResolvers<number>();
+    const type = method === "PATCH" ? "application/strategic-merge-patch+json" : "application/json";
+    const headers: readonly Header[] = body ? [...as, ["content-type", type]] : as;
+    let status = 0;
+    const events: ResponseEvents = {
+      onResponse(head) {
+        onStatus((status = head.status));
+        if (!head.hasBody) resolve(status);
+      },
+      onData(bytes) {
+        writer.consume(bytes.length);
+        onText(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1"));
+      },
+      onEnd: () => resolve(status),
+      onDrained: () => undefined,
+      onAborted: () => resolve(0),
+    };
+    const head = { method, target, authority: this.#server.address, headers, hasBody: body !== undefined };
+    const writer = this.#pool.request(this.#server, head, events);
+    if (body !== undefined) {
+      writer.write(Buffer.from(JSON.stringify(body)));
+      writer.end();
+    }
+    return promise;
+  }
+}

@@ -1,0 +1,149 @@
+/** Fills one cluster, measures its steady state, and restarts its control plane. */
+import { quantile } from "#lab/bench/figures.ts";
+import { inParallel } from "#lab/bench/in-parallel.ts";
+import type { Server } from "#lib/http/index.ts";
+import { eventually } from "#test/support/eventually.ts";
+import { processorTicks } from "../support/agent.ts";
+import { memoryMegabytes, sumOverSystem } from "../upstream/node-measurements.ts";
+import type { ControlPlaneName, System } from "../upstream/systems.ts";
+import { type Call, Connection, isSuccess, serverOf } from "./connection.ts";
+import { HollowNode, nodeLabels, watchesPerNode } from "./node.ts";
+import { Observations } from "./observations.ts";
+
+export interface Run {
+  readonly system: ControlPlaneName;
+  readonly nodes: number;
+  readonly seconds: number;
+  readonly hasHeartbeats: boolean;
+}
+
+export type RunFigures = Awaited<ReturnType<typeof measureRun>>;
+
+const podsPerNode = 30;
+const replicas = 50;
+const deploymentsPerNamespace = 60;
+const changedPodsPerSecond = 100;
+const readsPerSecond = 20;
+/** Filling faster than pods start would only lengthen the controllers' queues. */
+const pendingPodsMax = 1_000;
+const patienceMs = 600_000;
+/** Longer than kubun and upstream wait before they mark a silent node as unready. */
+const afterRestartMs = 60_000;
+
+export async function measureRun(system: System, run: Run) {
+  const server = await startControlPlane(system);
+  const admin = new Connection(server);
+  const observations = new Observations();
+  const options = { server, observations, hasHeartbeats: run.hasHeartbeats };
+  const nodes = Array.from({ length: run.nodes }, (_, index) => new HollowNode(`node-${index}`, options));
+  const allWatch = () => observations.openWatches === nodes.length * watchesPerNode;
+  const deployments = Math.ceil((nodes.length * podsPerNode) / replicas);
+  const pods = deployments * replicas;
+
+  await step(`registering ${nodes.length} nodes`, async () => {
+    await inParallel(nodes.length, 32, (index) => nodes[index]!.start());
+    await until("all watches are open", allWatch);
+  });
+  const fillSeconds = await step(`starting ${pods} pods`, async () => {
+    for (let index = 0; index < deployments; index++) {
+      await until("pods start", () => index * replicas - observations.runningPods < pendingPodsMax);
+      await createDeployment(admin, index);
+    }
+    await until("all pods run", () => observations.runningPods >= pods);
+  });
+
+  console.error(`  changing ${changedPodsPerSecond} pods a second for ${run.seconds} s`);
+  const before = { system: sumOverSystem(processorTicks), generator: processorTicks(process.pid) };
+  const megabytes: number[] = [];
+  const latencies = await observations.measure(async () => {
+    const rollOut = async (count: number) => {
+      const startMs = performance.now();
+      const body = { spec: { template: { metadata: { annotations: { version: String(count) } } } } };
+      const reply = await admin.send({ method: "PATCH", path: deploymentPath(count % deployments), body });
+      observations.answered("writes", isSuccess(reply) ? performance.now() - startMs : Infinity);
+    };
+    await Promise.all([
+      atRate(changedPodsPerSecond / replicas, run.seconds, rollOut),
+      atRate(readsPerSecond, run.seconds, (count) => nodes[count % nodes.length]!.readOwnNode()),
+      atRate(0.1, run.seconds, async () => void megabytes.push(memoryMegabytes())),
+    ]);
+  });
+  // A tick is one percent of a second.
+  const cpuPercent = Math.round((sumOverSystem(processorTicks) - before.system) / run.seconds);
+  const generatorCpuPercent = Math.round((processorTicks(process.pid) - before.generator) / run.seconds);
+  const { writeP99Ms, readP99Ms, podStartP99Ms, podsPerSecond } = latencies;
+  const keepsUp = podsPerSecond >= 0.9 * changedPodsPerSecond;
+  const holdsSlos = keepsUp && Math.max(writeP99Ms, readP99Ms) <= 1_000 && podStartP99Ms <= 5_000;
+  const memory = { memoryMegabytes: Math.round(quantile(megabytes, 1)) };
+  const figures = { ...run, pods, fillSeconds, ...latencies, holdsSlos, cpuPercent, generatorCpuPercent, ...memory };
+  console.error(`  ${JSON.stringify(figures)}`);
+  if (!holdsSlos) return figures;
+
+  await untilRolloutsEnd(observations);
+  const stoppedBefore = observations.stoppedPods;
+  const reconnectSeconds = await step("restarting the control plane", async () => {
+    await system.killControlPlane();
+    await until("the nodes notice", () => !allWatch());
+    system.startControlPlane();
+    await until("all nodes have reconnected", allWatch);
+  });
+  await Bun.sleep(Math.min(afterRestartMs, run.seconds * 1000));
+  return { ...figures, reconnectSeconds, lostPods: observations.stoppedPods - stoppedBefore };
+}
+
+export function startControlPlane(system: System): Promise<Server> {
+  system.start();
+  const path = "/api/v1/namespaces/default/serviceaccounts/default";
+  const probe = async () => {
+    const server = serverOf(system.kubeconfig);
+    return isSuccess(await new Connection(server).send({ method: "GET", path })) && server;
+  };
+  return eventually("the control plane is ready", probe, patienceMs, 500);
+}
+
+const namespaceOf = (index: number): string => `team-${Math.floor(index / deploymentsPerNamespace)}`;
+const deploymentsOf = (index: number): string => `/apis/apps/v1/namespaces/${namespaceOf(index)}/deployments`;
+const deploymentPath = (index: number): string => `${deploymentsOf(index)}/app-${index}`;
+
+async function createDeployment(admin: Connection, index: number): Promise<void> {
+  const create = (path: string, body: Call["body"] & object) =>
+    until(`POST ${path}`, async () => {
+      const reply = await admin.send({ method: "POST", path, body });
+      if (isSuccess(reply) || reply.status === 409) return true;
+      throw new Error(`${reply.status} ${reply.text}`);
+    });
+  if (index % deploymentsPerNamespace === 0)
+    await create("/api/v1/namespaces", { metadata: { name: namespaceOf(index) } });
+  const labels = { app: `app-${index}` };
+  const container = { name: "main", image: "app:1", resources: { requests: { cpu: "10m", memory: "16Mi" } } };
+  const template = { metadata: { labels }, spec: { nodeSelector: nodeLabels, containers: [container] } };
+  const spec = { replicas, revisionHistoryLimit: 1, selector: { matchLabels: labels }, template };
+  await create(deploymentsOf(index), { metadata: { name: labels.app }, spec });
+}
+
+/** Starts `work` on schedule, even if earlier calls have not finished. */
+async function atRate(perSecond: number, seconds: number, work: (count: number) => Promise<void>): Promise<void> {
+  const startMs = performance.now();
+  const running: Promise<void>[] = [];
+  for (let count = 0; count < perSecond * seconds; count++) {
+    running.push(work(count));
+    await Bun.sleep(Math.max(0, startMs + ((count + 1) * 1000) / perSecond - performance.now()));
+  }
+  await Promise.all(running);
+}
+
+async function untilRolloutsEnd(observations: Observations): Promise<void> {
+  for (let last = -1; last !== observations.stoppedPods; await Bun.sleep(5_000)) last = observations.stoppedPods;
+}
+
+function until(what: string, isTrue: () => boolean | Promise<boolean>): Promise<unknown> {
+  return eventually(what, async () => isTrue(), patienceMs, 50);
+}
+
+/** Returns the step's duration in seconds. */
+async function step(what: string, work: () => Promise<void>): Promise<number> {
+  console.error(`  ${what}`);
+  const startMs = performance.now();
+  await work();
+  return Math.round((performance.now() - startMs) / 1000);
+}
