@@ -1,221 +1,129 @@
 /**
- * Compares the Ingress proxy with nginx, and with HAProxy if it is installed, on keep-alive connections and with a new
- * TLS connection per request. Each proxy runs as one process with the same backend, and `wrk` generates the load.
- * Reports requests per second and CPU time per request, as medians of alternating rounds.
+ * Compares the Ingress of dist/agent with nginx and Caddy. Each proxy is pinned to the first core, and the load generator
+ * and the backend to the others. Also measures the CPU time for changing one route. Needs root.
  *
- *     bun bench/ingress.ts [-o json] [--seconds S] [--rounds N] [--connections N] [--routes N]
+ *     bun bench/ingress.ts [-o json] [--seconds 3] [--rounds 3] [--connections 32] [--routes 1000] [--only WORKLOAD]
  */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { quantile } from "#lab/bench/figures.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { mustRun } from "#scripts/run.ts";
-import { ensureTool } from "#scripts/tools.ts";
+import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
+import { backendCommand, caddyCommand, nginxCommand, type Ports, type Setup } from "./ingress/peers.ts";
+import { Routes } from "./ingress/routes.ts";
+import { type Load, workloads } from "./ingress/workloads.ts";
+import { clientOf, cpuSeconds, enterOwnNetwork, processesOf } from "./support/agent.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
-import { startProxy } from "./support/ingress-proxy.ts";
 
-interface Figures {
-  readonly proxy: string;
-  readonly connections: Kind;
-  readonly perSecond: number;
-  readonly p99Ms: number;
-  readonly cpuMicroseconds: number;
+interface Proxy {
+  readonly name: string;
+  readonly pid: number;
+  readonly ports: Ports;
 }
+
+await Promise.all([ensureTool("nginx"), ensureTool("caddy")]);
+for (const [program, name] of Object.entries({ wrk: "wrk", h2load: "nghttp2-client", curl: "curl" }))
+  await ensureInstalled(program, name);
+await enterOwnNetwork();
 
 const options = {
-  seconds: numberFlag("--seconds", 2),
-  rounds: numberFlag("--rounds", 7),
+  seconds: numberFlag("--seconds", 3),
+  rounds: numberFlag("--rounds", 3),
   connections: numberFlag("--connections", 32),
   routes: numberFlag("--routes", 1_000),
-  serve: flag("--serve", ""),
+  only: flag("--only", ""),
 };
-const address = "127.0.0.1";
-const backendPort = 29_080;
-const host = "s0.test";
-const allowed = ["192.0.2.0/24", "10.0.0.0/8", "127.0.0.0/8"];
-const perSecondMax = 1_000_000;
-const urls = {
-  kept: (port: number) => `http://${address}:${port}/`,
-  "kept, with TLS, allow list and rate limit": (port: number) => `https://${address}:${port + 1}/guarded`,
-  "new, with TLS": (port: number) => `https://${address}:${port + 1}/`,
-};
-type Kind = keyof typeof urls;
+const host = "localhost";
+/** An endpoint cannot have a loopback address. */
+const backend = { address: "192.0.2.10", port: 8080 };
+const proxyCores = "0";
+const otherCores = `1-${availableParallelism() - 1}`;
+const onCores = (cores: string, command: readonly string[]) => ["taskset", "--cpu-list", cores, ...command];
 
-if (options.serve === "backend") serveBackend();
-else if (options.serve !== "") await serveProxy(options.serve);
-else await main();
+const figures = await main();
+if (isJson) console.log(JSON.stringify(figures));
+else for (const rows of Object.values(figures)) console.table(rows);
+process.exit(0);
 
-async function main(): Promise<void> {
-  if (Bun.which("wrk") === null) {
-    console.log("this benchmark needs wrk: apt-get install wrk");
-    process.exit(1);
+async function main() {
+  await using stack = new AsyncDisposableStack();
+  const directory = stack.use(temporaryDirectory("kubun-bench-ingress-")).path;
+  const tls = await writeCertificate(directory);
+  const hosts = [host, ...Array.from({ length: options.routes - 1 }, (_, index) => `r${index}.test`)];
+  const setup: Setup = { directory, hosts, backend: `${backend.address}:${backend.port}` };
+  const spawn = (cores: string, command: readonly string[]) =>
+    stack.use(Bun.spawn(onCores(cores, command), { stdout: "ignore", stderr: "ignore" })).pid;
+  await mustRun(["ip", "address", "add", backend.address, "dev", "lo"]);
+  spawn(otherCores, await backendCommand(setup));
+
+  const cluster = stack.use(new Cluster());
+  await cluster.start();
+  const routes = new Routes(await clientOf(cluster), { hosts, backend, tls, agentPid: cluster.agent!.pid });
+  const changes = [await routes.measureChanges("HTTPRoute")];
+  await routes.deleteAll("HTTPRoute");
+  changes.push(await routes.measureChanges("Ingress"));
+
+  const proxies: Proxy[] = [{ name: "kubun", pid: ingressPidOf(cluster), ports: { http: 80, https: 443 } }];
+  await mustRun(["taskset", "--all-tasks", "--pid", "--cpu-list", proxyCores, String(proxies[0]!.pid)]);
+  for (const [name, commandOf] of Object.entries({ nginx: nginxCommand, Caddy: caddyCommand })) {
+    const ports = { http: 1080 + proxies.length, https: 1443 + proxies.length };
+    proxies.push({ name, ports, pid: spawn(proxyCores, await commandOf(setup, ports)) });
+    await eventually(name, async () => (await fetch(`http://${host}:${ports.http}/`)).ok);
   }
-  const folder = mkdtempSync(join(tmpdir(), "kubun-bench-ingress-"));
-  const nowMs = Date.now();
-  const authority = await createCa({ commonName: "bench", nowMs, validDays: 1 });
-  const pair = await issueCertificate(authority, {
-    commonName: host,
-    dnsNames: [host],
-    usages: ["server"],
-    nowMs,
-    validDays: 1,
-  });
-  writeFileSync(join(folder, "tls.pem"), pair.certificate + pair.key);
-  const self = [process.execPath, import.meta.path, "--routes", String(options.routes), "--serve"];
-  const backend = Bun.spawn([...self, "backend"], { stdout: "pipe", stderr: "inherit" });
-  await backend.stdout.getReader().read();
-  const commands = [
-    { name: "kubun", port: 29_081, command: [...self, folder] },
-    { name: "nginx", port: 29_083, command: [await ensureTool("nginx"), "-e", "/dev/null", "-c", writeNginx(folder)] },
-    { name: "haproxy", port: 29_085, command: ["haproxy", "-f", writeHaproxy(folder)] },
-  ].filter(({ command }) => Bun.which(command[0]!) !== null);
-  const proxies = commands.map((each) => ({ ...each, child: Bun.spawn(each.command, { stdout: "ignore" }) }));
-  for (const { port } of proxies) while (!(await isOpen(port + 1)));
-  const figures: (Figures & { readonly ofNginx: number })[] = [];
-  for (const [connections, urlOf] of Object.entries(urls) as [Kind, (port: number) => string][]) {
-    const able = proxies.filter(({ name }) => name !== "haproxy" || !urlOf(0).endsWith("/guarded"));
-    const rounds: Figures[][] = [];
-    // The first rounds warm up the JIT.
-    for (let round = -2; round < options.rounds; round++) {
-      const results: Figures[] = [];
-      for (const { name, child, port } of able) results.push(await measure(name, child.pid, urlOf(port), connections));
-      if (round >= 0) rounds.push(results);
-    }
-    const median = (of: (round: readonly Figures[]) => number): number => quantile(rounds.map(of), 0.5);
-    for (const [at, { name }] of able.entries()) {
-      figures.push({
-        proxy: name,
-        connections,
-        perSecond: median((round) => round[at]!.perSecond),
-        ofNginx: Number(median((round) => round[at]!.perSecond / round[1]!.perSecond).toFixed(2)),
-        p99Ms: median((round) => round[at]!.p99Ms),
-        cpuMicroseconds: median((round) => round[at]!.cpuMicroseconds),
-      });
+  const run = (command: readonly string[]) => mustRun(onCores(otherCores, command));
+  const rows = [];
+  for (const workload of Object.keys(workloads) as (keyof typeof workloads)[])
+    if (workload.includes(options.only))
+      rows.push(...(await compare(workload, proxies, { ...options, host, directory, run })));
+  return { rows, changes };
+}
+
+/** Alternates between the proxies. A rate is in requests or megabytes per second. */
+async function compare(workload: keyof typeof workloads, proxies: readonly Proxy[], load: Omit<Load, "ports">) {
+  console.error(workload);
+  const samples = [];
+  for (let round = 0; round <= options.rounds; round++) {
+    for (const { name, pid, ports } of proxies) {
+      const isWarmUp = round === 0;
+      const cpuBefore = cpuSeconds(pid);
+      const sample = await workloads[workload]({ ...load, ports, seconds: isWarmUp ? 1 : load.seconds });
+      const cpuMicroseconds = ((cpuSeconds(pid) - cpuBefore) * 1e6) / sample.count;
+      if (!isWarmUp) samples.push({ name, rate: sample.count / sample.seconds, p99Ms: sample.p99Ms, cpuMicroseconds });
     }
   }
-  for (const { child } of proxies) child.kill();
-  backend.kill();
-  rmSync(folder, { recursive: true, force: true });
-  if (isJson) console.log(JSON.stringify(figures));
-  else console.table(figures);
-  process.exit(0);
-}
-
-async function isOpen(port: number): Promise<boolean> {
-  const socket = await Bun.connect({ hostname: address, port, socket: { data: () => undefined } }).catch(
-    () => undefined,
+  return Array.from(
+    Map.groupBy(samples, ({ name }) => name),
+    ([proxy, own]) => {
+      const rates = own.map(({ rate }) => Math.round(rate));
+      const median = (values: readonly number[]) => Number(quantile(values, 0.5).toPrecision(3));
+      const p99s = own.flatMap(({ p99Ms }) => p99Ms ?? []);
+      return {
+        workload,
+        proxy,
+        rate: quantile(rates, 0.5),
+        min: Math.min(...rates),
+        max: Math.max(...rates),
+        ...(p99s.length > 0 && { p99Ms: median(p99s) }),
+        cpuMicroseconds: median(own.map((each) => each.cpuMicroseconds)),
+      };
+    },
   );
-  socket?.end();
-  if (socket === undefined) await Bun.sleep(50);
-  return socket !== undefined;
 }
 
-async function measure(proxy: string, pid: number, url: string, connections: Figures["connections"]): Promise<Figures> {
-  const header = connections.startsWith("kept") ? [] : ["-H", "connection: close"];
-  const command = [
-    "wrk",
-    "-t1",
-    `-c${options.connections}`,
-    `-d${options.seconds}s`,
-    "--latency",
-    "-H",
-    `Host: ${host}`,
-  ];
-  const before = cpuMs(pid);
-  const text = await mustRun([...command, ...header, url]);
-  const usedMs = cpuMs(pid) - before;
-  const requests = Number(/(\d+) requests in/.exec(text)?.[1]);
-  const [, p99 = "", unit = ""] = /^\s+99%\s+([\d.]+)(\w+)/m.exec(text) ?? [];
-  if (/Non-2xx/.test(text)) throw new Error(text);
-  return {
-    proxy,
-    connections,
-    perSecond: Math.round(requests / options.seconds),
-    p99Ms: Number(p99) * ({ us: 0.001, ms: 1 }[unit] ?? 1_000),
-    cpuMicroseconds: Math.round((usedMs * 1000) / requests),
-  };
+async function writeCertificate(directory: string) {
+  const validity = { nowMs: Date.now(), validDays: 1 };
+  const ca = await createCa({ commonName: "bench", ...validity });
+  const pair = await issueCertificate(ca, { commonName: host, dnsNames: [host], usages: ["server"], ...validity });
+  const files = { "tls.crt": pair.certificate, "tls.key": pair.key };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+  return files;
 }
 
-/** Includes child processes, because nginx uses a worker process. */
-function cpuMs(pid: number): number {
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
-  const ticks = [String(pid), ...children].filter(Boolean).map((each) => {
-    const fields = readFileSync(`/proc/${each}/stat`, "utf8").split(") ")[1]!.split(" ");
-    return Number(fields[11]) + Number(fields[12]);
-  });
-  return ticks.reduce((sum, each) => sum + each, 0) * 10;
-}
-
-/** Answers each packet with the same bytes, which costs almost nothing. */
-function serveBackend(): void {
-  const answer = Buffer.from(
-    "HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: 60\r\n\r\n".concat("x".repeat(60)),
-  );
-  Bun.listen({ hostname: address, port: backendPort, socket: { data: (socket) => void socket.write(answer) } });
-  process.stdout.write("ready\n");
-}
-
-async function serveProxy(folder: string): Promise<void> {
-  const front = await startProxy({ routes: options.routes, backendPort, ports: [29_081, 29_082] });
-  const pem = readFileSync(join(folder, "tls.pem"), "utf8");
-  front.data("Secret", "tls", { "tls.crt": pem, "tls.key": pem });
-  front.route("all-hosts", { path: "/none", tls: [{ secretName: "tls" }] });
-  front.route("guarded", {
-    host,
-    path: "/guarded",
-    service: "s0",
-    annotations: { "allowlist-source-range": allowed.join(), "limit-rps": String(perSecondMax) },
-  });
-}
-
-function writeNginx(folder: string): string {
-  const path = join(folder, "nginx.conf");
-  const pem = join(folder, "tls.pem");
-  writeFileSync(
-    path,
-    `worker_processes 1; daemon off; pid ${folder}/nginx.pid; error_log /dev/null; events { worker_connections 4096; }
-    http {
-      ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${folder}/${name};`).join(" ")}
-      access_log off; keepalive_requests 1000000000;
-      limit_req_zone $binary_remote_addr zone=each:1m rate=${perSecondMax}r/s;
-      upstream backend { server ${address}:${backendPort}; keepalive 256; keepalive_requests 1000000000; }
-      server {
-        listen ${address}:29083; listen ${address}:29084 ssl; ssl_certificate ${pem}; ssl_certificate_key ${pem};
-        ssl_protocols TLSv1.2 TLSv1.3;
-        proxy_http_version 1.1; proxy_set_header Connection ""; proxy_set_header X-Forwarded-For $remote_addr;
-        location / { proxy_pass http://backend; }
-        location /guarded {
-          ${allowed.map((each) => `allow ${each};`).join(" ")} deny all;
-          limit_req zone=each burst=${5 * perSecondMax} nodelay;
-          proxy_pass http://backend;
-        }
-      }
-    }`,
-  );
-  return path;
-}
-
-function writeHaproxy(folder: string): string {
-  const path = join(folder, "haproxy.cfg");
-  const lines = [
-    "global",
-    " nbthread 1",
-    " maxconn 4096",
-    "defaults",
-    " mode http",
-    " option http-keep-alive",
-    " http-reuse always",
-    " option forwardfor",
-    " timeout client 30s",
-    " timeout server 30s",
-    " timeout connect 5s",
-    "listen all",
-    ` bind ${address}:29085`,
-    ` bind ${address}:29086 ssl crt ${join(folder, "tls.pem")}`,
-    ` server backend ${address}:${backendPort}`,
-    "",
-  ];
-  writeFileSync(path, lines.join("\n"));
-  return path;
+function ingressPidOf({ agent }: Cluster): number {
+  return processesOf(agent!.pid).find((pid) => readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("part\0ingress"))!;
 }

@@ -1,0 +1,63 @@
+/** The load generators: wrk for HTTP/1.1, h2load for HTTP/2, and curl for downloads. */
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { quantile } from "#lab/bench/figures.ts";
+import { downloadBytes, type Ports } from "./peers.ts";
+
+export interface Load {
+  /** Resolves to the loopback address, so that every client sends it in SNI. */
+  readonly host: string;
+  readonly ports: Ports;
+  readonly seconds: number;
+  readonly connections: number;
+  readonly directory: string;
+  /** Runs a generator on the cores that the proxies do not use, and returns its output. */
+  readonly run: (command: readonly string[]) => Promise<string>;
+}
+
+export interface Sample {
+  /** Requests, or megabytes for a download. */
+  readonly count: number;
+  readonly seconds: number;
+  readonly p99Ms?: number;
+}
+
+const streamsPerConnection = 4;
+
+export const workloads = {
+  "HTTP/1.1 keep-alive": (load) => wrk(load, [`http://${load.host}:${load.ports.http}/`]),
+  "TLS with HTTP/2": h2load,
+  "new TLS connections": (load) => wrk(load, ["-H", "Connection: close", `https://${load.host}:${load.ports.https}/`]),
+  "1 GB download": download,
+} satisfies Record<string, (load: Load) => Promise<Sample>>;
+
+async function wrk({ seconds, connections, run }: Load, target: readonly string[]): Promise<Sample> {
+  const text = await run(["wrk", "-t1", `-c${connections}`, `-d${seconds}s`, "--latency", ...target]);
+  if (/Non-2xx/.test(text)) throw new Error(text);
+  const [, p99 = "", unit = ""] = /^\s+99%\s+([\d.]+)(\w+)/m.exec(text) ?? [];
+  const p99Ms = Number(p99) * ({ us: 0.001, ms: 1 }[unit] ?? 1_000);
+  return { count: Number(/(\d+) requests in/.exec(text)?.[1]), seconds, p99Ms };
+}
+
+async function h2load({ host, ports, seconds, connections, directory, run }: Load): Promise<Sample> {
+  const log = join(directory, "h2load.tsv");
+  const sizes = [`-c${Math.ceil(connections / streamsPerConnection)}`, `-m${streamsPerConnection}`, `-D${seconds}`];
+  const text = await run(["h2load", ...sizes, `--log-file=${log}`, `https://${host}:${ports.https}/`]);
+  const rows = readFileSync(log, "utf8")
+    .trim()
+    .split("\n")
+    .map((line) => line.split("\t"));
+  rmSync(log);
+  if (!text.includes("Application protocol: h2") || rows.some(([, status]) => status !== "200")) throw new Error(text);
+  const timesMs = rows.map(([, , microseconds]) => Number(microseconds) / 1000);
+  return { count: rows.length, seconds, p99Ms: quantile(timesMs, 0.99) };
+}
+
+async function download({ host, ports, run }: Load): Promise<Sample> {
+  const flags = ["--silent", "--fail", "--noproxy", "*", "--output", "/dev/null"];
+  const url = `http://${host}:${ports.http}/download`;
+  const text = await run(["curl", ...flags, "--write-out", "%{size_download} %{time_total}", url]);
+  const [bytes, seconds] = text.split(" ").map(Number);
+  if (bytes !== downloadBytes) throw new Error(`the download ended after ${bytes} bytes`);
+  return { count: bytes / 1e6, seconds: seconds! };
+}
