@@ -1,8 +1,9 @@
 /**
  * Runs benchmarks sequentially: `npm run bench` runs all, `npm run bench -- node store -o json` runs the named ones.
+ * `--headline` runs the main comparisons with other systems.
  *
- * `--record` stores each result in bench/results.json and regenerates bench/RESULTS.md. Without names, it skips the
- * benchmarks already recorded for this commit, so that an interrupted run resumes.
+ * `--record` stores each result in bench/results.json, and regenerates the documents that quote it. Without names, it
+ * skips the benchmarks already recorded for this commit, so that an interrupted run resumes.
  */
 import { parseFigures } from "./bench/figures.ts";
 import { readRecordings, saveRecording } from "./bench/io.ts";
@@ -11,12 +12,18 @@ import { formatRecording } from "./bench/results.ts";
 import { refusalOf } from "./recording/conditions.ts";
 import { readConditions } from "./recording/io.ts";
 
-const words = process.argv.slice(2).filter((word) => word !== "--record");
+const words = process.argv.slice(2).filter((word) => word !== "--record" && word !== "--headline");
+const candidates = benchmarks.filter(({ isHeadline }) => isHeadline || !process.argv.includes("--headline"));
 const isRecording = process.argv.includes("--record");
 const firstFlag = words.findIndex((word) => word.startsWith("-"));
 const names = firstFlag < 0 ? words : words.slice(0, firstFlag);
 const flags = words.slice(names.length);
-const chosen = names.length > 0 ? names.map(benchmarkNamed) : isRecording ? await unrecorded() : benchmarks;
+const chosen = names.length > 0 ? names.map(benchmarkNamed) : isRecording ? await unrecorded() : candidates;
+if (names.length === 0 && flags.length > 0 && flags[0] !== "-o") {
+  console.error(`usage: npm run bench -- [NAME...] [--headline] [--record] [flags of the named benchmarks]`);
+  console.error(`names: ${benchmarks.map(({ name }) => name).join(", ")}`);
+  process.exit(flags[0] === "--help" ? 0 : 1);
+}
 
 if (!(await succeeds(["bun", "scripts/build.ts"]))) process.exit(1);
 for (const benchmark of chosen) {
@@ -35,7 +42,7 @@ function benchmarkNamed(word: string): Benchmark {
 async function unrecorded(): Promise<readonly Benchmark[]> {
   const { commit } = await readConditions();
   const recordings = readRecordings();
-  return benchmarks.filter(({ name }) => commit.endsWith("-dirty") || recordings[name]?.conditions.commit !== commit);
+  return candidates.filter(({ name }) => commit.endsWith("-dirty") || recordings[name]?.conditions.commit !== commit);
 }
 
 async function succeeds(command: readonly string[]): Promise<boolean> {

@@ -42,13 +42,19 @@ export function parseFigures(output: string, omitted: readonly string[] = []): u
 /** A goal is "not measured" if its figure is missing, for example because the system to compare with is not installed. */
 export function formatGoals(figures: unknown, goals: readonly Goal[]): string {
   const rows = goals.map((goal) => {
-    const value = numberAt(figures, goal.figure) / (goal.over ? numberAt(figures, goal.over) : 1);
-    const target = "atLeast" in goal ? `≥ ${formatValue(goal.atLeast)}` : `≤ ${formatValue(goal.atMost)}`;
-    if (!Number.isFinite(value)) return [goal.title, "", target, "not measured"];
-    const isMet = "atLeast" in goal ? value >= goal.atLeast : value <= goal.atMost;
-    return [goal.title, formatValue(value), target, isMet ? "met" : "**missed**"];
+    const { value, target, result } = judgeGoal(figures, goal);
+    return [goal.title, value, target, result === "missed" ? "**missed**" : result];
   });
   return markdownTable([["measurement", "value", "goal", "result"], ...rows]);
+}
+
+/** Returns the formatted value and target, and whether the goal is met. */
+export function judgeGoal(figures: unknown, goal: Goal) {
+  const value = numberAt(figures, goal.figure) / (goal.over ? numberAt(figures, goal.over) : 1);
+  const target = "atLeast" in goal ? `≥ ${formatValue(goal.atLeast)}` : `≤ ${formatValue(goal.atMost)}`;
+  if (!Number.isFinite(value)) return { value: "", target, result: "not measured" } as const;
+  const isMet = "atLeast" in goal ? value >= goal.atLeast : value <= goal.atMost;
+  return { value: formatValue(value), target, result: isMet ? "met" : "missed" } as const;
 }
 
 export function formatMeasurements(figures: unknown, measurements: Measurements): string {

@@ -8,6 +8,8 @@ export interface Benchmark {
   readonly title: string;
   /** Markdown that explains the setup and how to read the figures. */
   readonly about: string;
+  /** Whether `--headline` runs it. */
+  readonly isHeadline?: true;
   /** Arguments for `agent bench`. If unset, the benchmark is the script `bench/NAME.ts`. */
   readonly agentBench?: readonly string[];
   /** The script accepts `--record` and saves its own recording. All other benchmarks are run with `-o json`. */
@@ -38,6 +40,12 @@ const inProcessOverEtcd = (title: string, name: string) => ({
   over: ["etcd", name],
 });
 
+const ingressOver = (proxy: string, workload: string, field: "rate" | "p99Ms") => ({
+  title: `${workload}, ${field === "rate" ? "rate" : "p99 latency"}, × ${proxy}`,
+  figure: ["rows", { workload, proxy: "kubun" }, field],
+  over: ["rows", { workload, proxy }, field],
+});
+
 /** The goal applies to the worst round. */
 const failoverGoal = (figure: string, atMost: number): Goal => ({
   title: figure,
@@ -49,6 +57,7 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: "upstream",
     title: "Compared with upstream Kubernetes",
+    isHeadline: true,
     about:
       "Each cell shows the median of the rounds, with the minimum and maximum in parentheses. The **baseline** is an ideal server that only handles TLS, returns a fixed response, and syncs once per batch of writes. kubun's lead is how many times faster or smaller it is than upstream. The goal is a lead of 5 × or 70 % of the baseline's speed, without losing a round to upstream. [Decision 0065](../docs/decisions/0065-beside-upstream.md) describes the setup.",
     format: (figures) => formatTables(figures as Report),
@@ -189,8 +198,26 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "pull",
+    title: "Image pull",
+    isHeadline: true,
+    about:
+      "Pulls and unpacks one gzipped layer with Debian's PostgreSQL, Redis, nginx and PHP from a registry on the same machine.",
+    goals: [{ title: "pull time, × containerd", figure: ["kubunP50Ms"], over: ["containerdP50Ms"], atMost: 1 }],
+    measurements: {
+      "unpacked size, MB": "unpackedMegabytes",
+      "kubun, median, ms": "kubunP50Ms",
+      "kubun, fastest, ms": "kubunMinMs",
+      "kubun, slowest, ms": "kubunMaxMs",
+      "containerd, median, ms": "containerdP50Ms",
+      "containerd, fastest, ms": "containerdMinMs",
+      "containerd, slowest, ms": "containerdMaxMs",
+    },
+  },
+  {
     name: "failover",
     title: "A dead node",
+    isHeadline: true,
     about:
       "One of three nodes loses its cable under 200 requests a second, each on a new connection. `earlier` is a build without outlier detection, which waits for the node controller.",
     goals: [
@@ -492,22 +519,34 @@ export const benchmarks: readonly Benchmark[] = [
     agentBench: ["reconcile"],
   },
   {
-    name: "earlier",
-    title: "Compared with an earlier kubun",
+    name: "scale",
+    title: "Large clusters over the network",
     about:
-      "Runs `agent bench` alternately for this commit and the oldest compatible commit. A lead above 1 means that this commit is better. The million-pod benchmark runs only once.",
-    tables: [
-      { list: ["rows"], columns: { what: "measurement", earlier: "earlier commit", now: "this commit", lead: "lead" } },
-    ],
+      "Each node has 30 pods and its own TLS connection with eight watches, while Deployments replace 100 pods a second for five minutes. The load generator shares the CPUs. [The benchmark's description](../docs/internals/benchmarks.md#large-clusters) explains the series.",
     goals: [
-      { title: "SchedulingBasic, lead", figure: ["rows", { what: "SchedulingBasic, pods/s" }, "lead"], atLeast: 1.5 },
+      { title: "most nodes within the SLOs", figure: ["largest", "kubun"], atLeast: 5_000 },
+      { title: "most nodes within the SLOs, leases only", figure: ["largest", "kubun, leases only"], atLeast: 5_000 },
+      { title: "most nodes, × upstream", figure: ["largest", "kubun"], over: ["largest", "upstream"], atLeast: 5 },
+      { title: "memory with 5,000 nodes, MB", figure: ["runs", { nodes: 5_000 }, "memoryMegabytes"], atMost: 4_096 },
+      { title: "memory of an idle watch, kB", figure: ["watchKilobytes"], atMost: 4 },
+    ],
+    tables: [
       {
-        title: "1,000 Deployments, lead",
-        figure: ["rows", { what: "1,000 Deployments settle, ms" }, "lead"],
-        atLeast: 2,
+        list: ["runs"],
+        columns: {
+          series: "series",
+          nodes: "nodes",
+          slos: "SLOs",
+          writeP99Ms: "write, p99, ms",
+          readP99Ms: "read, p99, ms",
+          podStartP99Ms: "pod start, p99, ms",
+          podsPerSecond: "pods/s",
+          cpuPercent: "CPU, %",
+          memoryMegabytes: "memory, MB",
+          reconnectSeconds: "reconnection after a restart, s",
+          lostPods: "lost pods",
+        },
       },
-      { title: "a million pods, lead", figure: ["rows", { what: "all pods run, s" }, "lead"], atLeast: 2 },
-      { title: "a million pods, peak memory, MB", figure: ["rows", { what: "peak memory, MB" }, "now"], atMost: 8_192 },
     ],
   },
   {
@@ -623,24 +662,37 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: "ingress",
     title: "Ingress",
+    isHeadline: true,
     about:
-      "Uses 1,000 routes and 32 connections. Each proxy runs as one process, and shares the machine with `wrk` and the backend.",
-    measurements: {
-      "kubun, keep-alive, requests/s": [{ proxy: "kubun", connections: "kept" }, "perSecond"],
-      "nginx, keep-alive, requests/s": [{ proxy: "nginx", connections: "kept" }, "perSecond"],
-      "HAProxy, keep-alive, requests/s": [{ proxy: "haproxy", connections: "kept" }, "perSecond"],
-      "kubun, new TLS connections, requests/s": [{ proxy: "kubun", connections: "new, with TLS" }, "perSecond"],
-      "nginx, new TLS connections, requests/s": [{ proxy: "nginx", connections: "new, with TLS" }, "perSecond"],
-      "HAProxy, new TLS connections, requests/s": [{ proxy: "haproxy", connections: "new, with TLS" }, "perSecond"],
-    },
-    goals: Object.entries({ kept: "keep-alive", "new, with TLS": "new TLS connections" }).map(
-      ([connections, label]) => ({
-        title: `throughput, ${label}, × nginx`,
-        figure: [{ proxy: "kubun", connections }, "perSecond"],
-        over: [{ proxy: "nginx", connections }, "perSecond"],
-        atLeast: 0.9,
-      }),
-    ),
+      "Uses 1,000 routes and 32 concurrent requests. Each proxy has one core, and the load generator and the backend share the rest. A rate is the median of three rounds, in requests or megabytes per second. The CPU time of a route change includes the API server and the controllers.",
+    goals: [
+      ...(["HTTP/1.1 keep-alive", "TLS with HTTP/2", "new TLS connections", "1 GB download"] as const).flatMap(
+        (workload) => [
+          { ...ingressOver("nginx", workload, "rate"), atLeast: 0.8 },
+          { ...ingressOver("Caddy", workload, "rate"), atLeast: 1 },
+          ...(workload === "1 GB download" ? [] : [{ ...ingressOver("Caddy", workload, "p99Ms"), atMost: 1 }]),
+        ],
+      ),
+      ...["HTTPRoute", "Ingress"].map((kind) => ({
+        title: `CPU time to change one ${kind}, ms`,
+        figure: ["changes", { kind }, "cpuMs"],
+        atMost: 20,
+      })),
+    ],
+    tables: [
+      {
+        list: ["rows"],
+        columns: {
+          workload: "workload",
+          proxy: "proxy",
+          rate: "rate",
+          min: "min",
+          max: "max",
+          p99Ms: "p99, ms",
+          cpuMicroseconds: "CPU per request or MB, µs",
+        },
+      },
+    ],
   },
   {
     name: "ingress-attacks",

@@ -1,9 +1,9 @@
-/** After you edit list.ts or summary.ts, `UPDATE=1 bun test scripts/bench` regenerates bench/RESULTS.md. */
+/** After you edit list.ts or summary.ts, `UPDATE=1 bun test scripts/bench` regenerates the documents. */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
-import { readRecordings } from "./io.ts";
+import { generatedDocuments, readRecordings } from "./io.ts";
 import { type Benchmark, benchmarks } from "./list.ts";
-import { formatResults, resultsPath } from "./results.ts";
+import { formatResults } from "./results.ts";
 import { summary } from "./summary.ts";
 
 const dns: Benchmark = {
@@ -27,10 +27,9 @@ test("every script in bench is listed", () => {
   expect(listed.sort()).toEqual([...new Bun.Glob("bench/*.ts").scanSync()].sort());
 });
 
-test("bench/RESULTS.md matches bench/results.json", () => {
-  const expected = formatResults(benchmarks, summary, readRecordings());
-  if (process.env["UPDATE"]) writeFileSync(resultsPath, expected);
-  expect(readFileSync(resultsPath, "utf8")).toBe(expected);
+test.each(Object.entries(generatedDocuments()))("%s matches bench/results.json", (path, expected) => {
+  if (process.env["UPDATE"]) writeFileSync(path, expected);
+  expect(readFileSync(path, "utf8")).toBe(expected);
 });
 
 test("every figure in the summary is recorded", () => {

@@ -1,7 +1,15 @@
 /** Renders bench/RESULTS.md from the recordings in bench/results.json. Pure. */
 import { type Conditions, describeMachine } from "../recording/conditions.ts";
 import { formatSection, markdownTable } from "../recording/sections.ts";
-import { formatGoals, formatMeasurements, formatTable, formatValue, numberAt, type Path } from "./figures.ts";
+import {
+  formatGoals,
+  formatMeasurements,
+  formatTable,
+  formatValue,
+  judgeGoal,
+  numberAt,
+  type Path,
+} from "./figures.ts";
 import type { Benchmark } from "./list.ts";
 import type { SummaryRow } from "./summary.ts";
 
@@ -67,6 +75,27 @@ function formatSummary(
     return [`[${title}](#${anchorOf(heading)})`, cell(figure), other ? cell(other.figure) : "", other?.name ?? ""];
   });
   return markdownTable([["measurement", "kubun", "other system", "compared with"], ...rows]);
+}
+
+/** Returns the README's comparison with upstream, rounded to two significant digits. */
+export function formatReadmeTable(rows: readonly SummaryRow[], recordings: Recordings): string {
+  const cells = rows.map(({ title, benchmark, unit, figure, other }) => {
+    const round = (path: Path) => Number(numberAt(recordings[benchmark]?.figures, path).toPrecision(2));
+    return [title, ...[figure, other!.figure].map((path) => `${formatValue(round(path))}${unit}`)];
+  });
+  return markdownTable([["", "kubun", "upstream"], ...cells]);
+}
+
+/** Returns the table of missed goals for docs/reference/limits.md. */
+export function formatMissedGoals(benchmarks: readonly Benchmark[], recordings: Recordings): string {
+  const rows = benchmarks.flatMap(({ name, title, goals = [] }) =>
+    goals.flatMap((goal) => {
+      const { value, target, result } = judgeGoal(recordings[name]?.figures, goal);
+      const link = `[${title}](../../${resultsPath}#${anchorOf(title)})`;
+      return result === "missed" ? [[`${link}: ${goal.title}`, value, target]] : [];
+    }),
+  );
+  return markdownTable([["measurement", "value", "goal"], ...rows]);
 }
 
 const anchorOf = (heading: string): string =>

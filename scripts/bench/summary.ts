@@ -51,8 +51,8 @@ export const summary: readonly SummaryRow[] = [
     title: "Ingress requests on keep-alive connections",
     benchmark: "ingress",
     unit: "/s",
-    figure: [{ proxy: "kubun", connections: "kept" }, "perSecond"],
-    other: { name: "nginx", figure: [{ proxy: "nginx", connections: "kept" }, "perSecond"] },
+    figure: ["rows", { proxy: "kubun", workload: "HTTP/1.1 keep-alive" }, "rate"],
+    other: { name: "nginx", figure: ["rows", { proxy: "nginx", workload: "HTTP/1.1 keep-alive" }, "rate"] },
   },
   {
     title: "First backup of an idle 2 GB volume",
@@ -61,4 +61,12 @@ export const summary: readonly SummaryRow[] = [
     figure: ["firstMs"],
     other: { name: "restic", figure: ["resticFirstMs"] },
   },
+];
+
+/** The table in README.md. */
+export const readmeRows: readonly SummaryRow[] = [
+  versusUpstream("Idle memory of a single-node cluster", "idleMemory", " MB"),
+  versusUpstream("Cold start to the first running pod", "firstPod", " s"),
+  versusUpstream("Rolling update of 100 pods", "rollout", " s"),
+  versusUpstream("API writes per second, 32 clients", "ConfigMap create rate", ""),
 ];
