@@ -10,6 +10,7 @@
  * Needs root. A round takes about two minutes for each binary.
  */
 import { availableParallelism } from "node:os";
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { formatTable } from "#cli/output/table.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { bridge, deviceOf, type SegmentMachine } from "#lab/chaos/segment.ts";
@@ -48,7 +49,7 @@ type Figures = Readonly<Record<string, number>>;
 
 const rows = [];
 for (const [build, program] of Object.entries(programs).filter(([name]) => name === flag("--only", name))) {
-  await using cluster = new ThreeMachines([], program);
+  await using cluster = new ThreeMachines(impairedMinutes > 0 ? ["--log-level", "info"] : [], program);
   await start(cluster);
   const runs: Figures[] = [];
   if (impairedMinutes > 0) runs.push(await measureImpaired(cluster));
@@ -136,6 +137,9 @@ async function measureImpaired(cluster: ThreeMachines): Promise<Figures> {
   const stop = await startClients(cluster, cluster.machines[0]!);
   const device = stack.adopt(openNeighborDevice(bridge, "IPv4"), (each) => each.close());
   let doubled = 0;
+  // This process relays all packets, so the links are down while it stalls.
+  const stalls = monitorEventLoopDelay();
+  stalls.enable();
   for (const endMs = nowMs() + impairedMinutes * 60_000; nowMs() < endMs;) {
     device.send(probeFor(balancerAddress, device.hardwareAddress));
     await Bun.sleep(500);
@@ -148,6 +152,11 @@ async function measureImpaired(cluster: ThreeMachines): Promise<Figures> {
     ...Object.fromEntries(
       Object.entries(outcomes).map(([entrance, all]) => [`${entrance}: failed requests`, failuresIn(all)]),
     ),
+    timeouts: Object.values(outcomes)
+      .flat()
+      .filter(({ error }) => error === "timeout").length,
+    ejections: cluster.nodes.flatMap(({ output }) => output.match(/no Service traffic.* nodes="?m/g) ?? []).length,
+    "longest stall of the links, ms": stalls.max / 1e6,
     "ARP probes that two nodes answered": doubled,
   };
 }
