@@ -196,7 +196,7 @@ export const componentProblemDefinitions = {
     severity: "warning",
     what: "Node {name} cannot monitor other nodes, so it keeps sending Service traffic to a dead node for several seconds.",
     remedy:
-      "Use a kernel with nf_tables, and run the agent with CAP_NET_ADMIN and CAP_NET_RAW. The node retries every minute.",
+      "If the message names a node, allow pings from the pod network in its firewall. Otherwise, use a kernel with nf_tables, and run the agent with CAP_NET_ADMIN and CAP_NET_RAW.",
   },
   HostNetworkConflict: {
     severity: "critical",

@@ -133,7 +133,7 @@ const problemTexts: ProblemTexts = {
   FastFailoverOff: {
     what: "{name} 노드가 다른 노드를 감시할 수 없어, 죽은 노드로 몇 초 동안 서비스 트래픽을 계속 보냅니다.",
     remedy:
-      "nf_tables를 지원하는 커널을 사용하고 에이전트를 CAP_NET_ADMIN과 CAP_NET_RAW로 실행하세요. 노드는 1분마다 다시 시도합니다.",
+      "메시지에 노드가 나오면 그 노드의 방화벽에서 파드 네트워크의 ping을 허용하세요. 그렇지 않으면 nf_tables를 지원하는 커널을 사용하고 에이전트를 CAP_NET_ADMIN과 CAP_NET_RAW로 실행하세요.",
   },
   HostNetworkConflict: {
     what: "{name} 노드의 네트워크 구성이 파드 트래픽을 방해합니다.",

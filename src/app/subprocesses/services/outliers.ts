@@ -18,8 +18,10 @@ export function startOutlierDetector(
   const logs = new Map(cidrsOf(config.podCidr).map((cidr) => [cidr.family, stack.use(new DestinationLog(cidr))]));
   const detector = new OutlierDetector({
     world,
-    readDestinations: () =>
-      podCidrsOf(nodes.get(config.nodeName)).flatMap((own) => logs.get(own.family)?.read(own) ?? []),
+    readDestinations() {
+      const lists = podCidrsOf(nodes.get(config.nodeName)).map((own) => logs.get(own.family)?.read(own) ?? []);
+      return lists.every((each) => each !== "overflow") ? lists.flat() : "overflow";
+    },
     openPinger: (address) => new Pinger(address, world.random.bytes(8)),
     onChange,
   });

@@ -8,8 +8,10 @@ import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 const table = "kubun-destinations";
 const set = "recent";
 const timeoutMs = 1_000;
-/** While the set is full, further addresses wait until an element expires. */
-const addressesMax = 512;
+/** While the set is full, the kernel records no further addresses. */
+const addressesMax = 2_048;
+/** Expired elements are not listed, but take up room until the kernel collects them. */
+const addressesListedMax = 256;
 /** After destination NAT, which has chosen the endpoint. */
 const priority = 300;
 
@@ -21,13 +23,16 @@ export class DestinationLog implements Disposable {
     this.#clusterCidr = clusterCidr;
   }
 
-  /** Returns the destinations of the last second outside `ownCidr`. Creates the table if it is missing. */
-  read(ownCidr: Cidr): readonly IpAddress[] {
+  /**
+   * Returns the destinations of the last second outside `ownCidr`, or `"overflow"` if some may be missing. Creates the
+   * table if it does not exist.
+   */
+  read(ownCidr: Cidr): readonly IpAddress[] | "overflow" {
     const isFirst = this.#socket === undefined;
     const socket = (this.#socket ??= new NftSocket(ownCidr.family));
     const elements = isFirst ? [] : socket.elements(table, set);
     if (isFirst || (elements.length === 0 && !socket.table(table))) socket.commit(this.#tableBatch(ownCidr));
-    return elements.map(({ key }) => parseIp(formatIpBytes(key))!);
+    return elements.length > addressesListedMax ? "overflow" : elements.map(({ key }) => parseIp(formatIpBytes(key))!);
   }
 
   /** Deletes the table, even if another process has created it. */

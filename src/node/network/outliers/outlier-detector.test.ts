@@ -14,7 +14,7 @@ function setUp() {
     world,
     readDestinations() {
       if (!link.canRead) throw new Error("EPERM");
-      return link.destinations.map((each) => parseIp(each)!);
+      return link.destinations.length > 256 ? "overflow" : link.destinations.map((each) => parseIp(each)!);
     },
     openPinger(address) {
       let replies = 0;
@@ -71,6 +71,24 @@ test.each([
   await world.advance(900_000);
   expect(changes).toEqual([]);
   expect(link.pings).toBeGreaterThan(0);
+});
+
+test("a scan of other addresses does not hide a peer", async () => {
+  const { world, link, msUntilChange } = setUp();
+  link.destinations = Array.from({ length: 300 }, () => "10.42.9.9");
+  await world.advance(3_000);
+  link.loss = 1;
+  expect(await msUntilChange()).toBeLessThanOrEqual(750);
+});
+
+test("reports a firewall that drops pings, until it allows them", async () => {
+  const { world, link, detector } = setUp();
+  link.loss = 1;
+  await world.advance(40_000);
+  expect(detector.problems).toMatchObject([{ code: "FastFailoverOff", detail: expect.stringContaining("m2") }]);
+  link.loss = 0;
+  await world.advance(3_000);
+  expect(detector.problems).toEqual([]);
 });
 
 test("kubun's own probes and single requests start no pings", async () => {

@@ -30,8 +30,11 @@ export interface PeerPinger extends Disposable {
 
 export interface OutlierDetectorOptions {
   readonly world: Pick<World, "clock" | "log">;
-  /** Returns the pod network addresses that this node has sent packets to within the last second. May throw. */
-  readonly readDestinations: () => readonly IpAddress[];
+  /**
+   * Returns the pod network addresses that this node has sent packets to within the last second, or `"overflow"` if
+   * there were too many to record. May throw.
+   */
+  readonly readDestinations: () => readonly IpAddress[] | "overflow";
   readonly openPinger: (address: string) => PeerPinger;
   /** Called with the names of all ejected nodes whenever they change. */
   readonly onChange: (ejected: ReadonlySet<string>) => void;
@@ -45,8 +48,8 @@ interface Watch {
 const sampleMs = 1_000;
 /** Traffic flows if two of the last five samples show it. A single request, such as a scrape, starts no pings. */
 const trafficSamples = { window: 5, needed: 2 } as const;
-/** Further peers are left to the node controller. */
-const watchesMax = 32;
+/** The kernel offers each reply to every pinger, so the cost is quadratic. Further peers are left to the node controller. */
+const watchesMax = 64;
 /** By this time, the node controller has removed the endpoints of a node that is down. */
 const confirmedMs = 30_000;
 const retryMs = 60_000;
@@ -71,17 +74,13 @@ export class OutlierDetector {
   }
 
   get problems(): readonly Diagnosis<"PeerEjected" | "FastFailoverOff">[] {
-    const ejected = [...this.#watches]
-      .filter(
-        ([name, { health }]) => health.isEjected && health.silentMs >= confirmedMs && this.#peers.get(name)!.isReady,
-      )
-      .map(([name]) => ({
-        code: "PeerEjected" as const,
+    const silent = [...this.#watches]
+      .filter(([name, { health }]) => health.silentMs >= confirmedMs && this.#peers.get(name)!.isReady)
+      .map(([name, { health }]) => ({
+        code: health.isEjected ? ("PeerEjected" as const) : ("FastFailoverOff" as const),
         detail: `Node ${name} is ready, but does not answer pings to ${gatewayOf(this.#peers.get(name)!.podCidrs[0]!)}.`,
       }));
-    return this.#failure
-      ? [...ejected, { code: "FastFailoverOff", detail: errorMessage(this.#failure.error) }]
-      : ejected;
+    return this.#failure ? [...silent, { code: "FastFailoverOff", detail: errorMessage(this.#failure.error) }] : silent;
   }
 
   /** Adds or updates another node. Without `peer`, removes it. */
@@ -110,7 +109,12 @@ export class OutlierDetector {
     const { clock, log } = this.#options.world;
     if (this.#failure && clock.monotonicMs() - this.#failure.atMs < retryMs) return;
     try {
-      const names = this.#options.readDestinations().flatMap((address) => this.#ownerOf(address) ?? []);
+      const destinations = this.#options.readDestinations();
+      // Otherwise, a pod could hide the traffic to a peer by scanning addresses.
+      const names =
+        destinations === "overflow"
+          ? [...this.#peers.keys()].filter((name) => this.#peers.get(name)!.isReady)
+          : destinations.flatMap((address) => this.#ownerOf(address) ?? []);
       this.#samples = [new Set(names), ...this.#samples].slice(0, trafficSamples.window);
       this.#updateWatches(names);
       this.#failure = undefined;
