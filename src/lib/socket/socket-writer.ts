@@ -111,6 +111,19 @@ export class SocketWriter {
       this.#setPaused(socket, this.isThrottled || (source.isPaused ?? false));
   }
 
+  /**
+   * Writes bytes that are not in the source, whose output must be empty. Returns how many the socket accepted. The caller
+   * adds the rest to the source, so the next flush notices a failure.
+   */
+  writeDirectly(bytes: Uint8Array): number {
+    if (this.#state !== "writable") return 0;
+    const written = this.#socket!.write(bytes);
+    if (written < 0) return 0;
+    if (written < bytes.length && this.#state === "writable") this.#state = "blocked";
+    this.writtenBytes += written;
+    return written;
+  }
+
   /** Call from the socket's `drain` callback. */
   drained(): void {
     if (this.#state === "blocked") this.#state = "writable";

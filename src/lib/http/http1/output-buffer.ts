@@ -7,10 +7,21 @@ const spare: Buffer[][] = [];
 const spareBytesMax = 4 * 1024 * 1024;
 let spareBytes = 0;
 
+/** Smaller pieces are buffered, so that they can share a write. */
+const directBytesMin = 32 * 1024;
+
+/** Writes to the socket without a copy, and returns the number of bytes that it accepted. */
+export type DirectWrite = (bytes: Uint8Array) => number;
+
 export class OutputBuffer {
   #buffer: Buffer = nothing;
   #from = 0;
   #to = 0;
+  readonly #writeDirectly: DirectWrite | undefined;
+
+  constructor(writeDirectly?: DirectWrite) {
+    this.#writeDirectly = writeDirectly;
+  }
 
   get length(): number {
     return this.#to - this.#from;
@@ -31,9 +42,11 @@ export class OutputBuffer {
   }
 
   push(bytes: Uint8Array): void {
-    this.#reserve(bytes.length);
-    this.#buffer.set(bytes, this.#to);
-    this.#to += bytes.length;
+    const isDirect = this.#writeDirectly && this.length === 0 && bytes.length >= directBytesMin;
+    const rest = isDirect ? bytes.subarray(this.#writeDirectly(bytes)) : bytes;
+    this.#reserve(rest.length);
+    this.#buffer.set(rest, this.#to);
+    this.#to += rest.length;
   }
 
   shift(count: number): void {

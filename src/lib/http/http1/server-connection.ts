@@ -25,7 +25,7 @@ import { BodyFormat, formatInterim, formatResponse } from "./format.ts";
 import { parseRequest, type ReceivedHead } from "./head.ts";
 import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
-import { OutputBuffer } from "./output-buffer.ts";
+import { type DirectWrite, OutputBuffer } from "./output-buffer.ts";
 
 /** The handshake record type, which is the first byte of a TLS connection (RFC 8446 §5.1). */
 const tlsHandshake = 22;
@@ -34,6 +34,8 @@ export interface Http1ServerOptions {
   readonly onRequest: OnRequest;
   /** Called when `output`, `isPaused` or `isOver` may have changed outside a call by the socket's owner. */
   readonly onChange: () => void;
+  /** If set, large pieces of a body bypass `output` while it is empty. */
+  readonly writeDirectly?: DirectWrite;
   readonly limits?: HeadLimits;
   /** Whether a client that half-closes after its request still receives the response. */
   readonly answersAfterEnd?: boolean;
@@ -61,7 +63,7 @@ interface ServerExchange {
 export class Http1ServerConnection implements ServerConnection {
   readonly #options: Http1ServerOptions;
   readonly #limits: HeadLimits;
-  readonly #out = new OutputBuffer();
+  readonly #out: OutputBuffer;
   /** Pipelined bytes, or a partial head or chunk-size line. */
   #rest: Uint8Array = nothing;
   #exchange: ServerExchange | undefined;
@@ -72,6 +74,7 @@ export class Http1ServerConnection implements ServerConnection {
 
   constructor(options: Http1ServerOptions) {
     this.#options = options;
+    this.#out = new OutputBuffer(options.writeDirectly);
     this.#limits = options.limits ?? headLimitsDefault;
   }
 

@@ -43,6 +43,8 @@ interface UpstreamConnection {
 const idleTimeoutSeconds = 16;
 const idleConnectionsMax = { ofServer: 256, inAll: 1_024 };
 const connectTimeoutMs = 2_000;
+/** Even a fast client pauses its server briefly. */
+const slowPauseMs = 20;
 const slowWindowBytes = 64 * 1024;
 /** Estimated CPU time for a new connection's first reads and its close, charged to the client in advance. */
 const connectionWorkMs = 0.3;
@@ -51,7 +53,7 @@ const abandoned = "abandoned";
 
 export interface ConnectionPoolOptions {
   /**
-   * Called for a socket that receives data faster than it is forwarded. Bun reads everything that the kernel has
+   * Called for a socket whose data has had to wait for a slow client. Bun reads everything that the kernel has
    * buffered, up to 512 KiB, so a small receive window limits the memory that a slow client ties up.
    */
   readonly limitReceiveWindow?: (fd: number, bytes: number) => void;
@@ -136,11 +138,14 @@ export class ConnectionPool {
       protocol === "h2"
         ? new Http2ClientConnection({ onChange, scheme: tls ? "https" : "http" })
         : new Http1ClientConnection({ onChange, isTunnel: protocol === "tcp" });
+    let pausedAtMs: number | undefined;
     let isLimited = false;
     let writtenBytesAtCheck = 0;
     const http = new HttpSocket(codec, () => {
       if (codec instanceof Http1ClientConnection && codec.isAbandoned) return closeInTurn();
-      if (isLimited || !codec.isPaused) return;
+      const isSlow = pausedAtMs !== undefined && performance.now() - pausedAtMs > slowPauseMs;
+      pausedAtMs = codec.isPaused ? (pausedAtMs ?? performance.now()) : undefined;
+      if (isLimited || !isSlow) return;
       isLimited = true;
       this.#options.limitReceiveWindow?.((connection.socket as unknown as { readonly fd: number }).fd, slowWindowBytes);
     });

@@ -357,7 +357,8 @@ export class DownstreamConnection implements LimitedConnection {
     const { onRequest, http1, http2, streams, streamsOfClientMax } = this.#options;
     const common = { onRequest: onRequest(client, this), onChange: () => this.#http!.changed() };
     if (this.#stage === "closed") return;
-    if (!isHttp2) return this.#begin(new Http1ServerConnection({ ...common, ...http1 }));
+    const writeDirectly = (bytes: Uint8Array) => this.#http!.writeDirectly(bytes);
+    if (!isHttp2) return this.#begin(new Http1ServerConnection({ ...common, ...http1, writeDirectly }));
     const cancels = new TokenBucket(cancelRate, performance.now());
     const slots = this.isShared
       ? undefined

@@ -5,9 +5,18 @@ import type { Connection } from "../message.ts";
 /** Time for the peer to read what the kernel still buffers. A shorter time would truncate responses to slow clients. */
 const lingerMs = 30_000;
 
-/** Sockets that need a flush. They are flushed after the current read, or else in a microtask. */
+/** After a larger read, sockets are flushed at once, so that a transfer neither pauses nor piles up in memory. */
+const smallReadBytes = 4 * 1024;
+
+/**
+ * Sockets that need a flush. Output that small reads cause is written after all reads of the event loop turn. HTTP/2
+ * responses then share a write, and the CPU's caches do not alternate between this code and the kernel's. Other output
+ * is written in a microtask.
+ */
 const due: HttpSocket[] = [];
 let isReceiving = false;
+let isFlushDueInMicrotask = false;
+let isFlushDueAfterReads = false;
 
 export class HttpSocket extends SocketWriter {
   readonly #connection: Connection;
@@ -20,9 +29,11 @@ export class HttpSocket extends SocketWriter {
 
   /** Schedules a flush. Call it when the connection changes outside this socket's callbacks. */
   changed(): void {
-    if (this.#isDue) return;
+    if (!this.#isDue) due.push(this);
     this.#isDue = true;
-    if (due.push(this) === 1 && !isReceiving) queueMicrotask(HttpSocket.#flushAll);
+    if (isReceiving || isFlushDueInMicrotask) return;
+    isFlushDueInMicrotask = true;
+    queueMicrotask(HttpSocket.#flushInMicrotask);
   }
 
   received(bytes: Uint8Array): void {
@@ -34,8 +45,20 @@ export class HttpSocket extends SocketWriter {
       this.changed();
     } finally {
       isReceiving = false;
-      HttpSocket.#flushAll();
+      if (bytes.length > smallReadBytes) HttpSocket.#flushAll();
+      else if (!isFlushDueAfterReads) setImmediate(HttpSocket.#flushAfterReads);
+      isFlushDueAfterReads ||= bytes.length <= smallReadBytes;
     }
+  }
+
+  static #flushInMicrotask(): void {
+    isFlushDueInMicrotask = false;
+    HttpSocket.#flushAll();
+  }
+
+  static #flushAfterReads(): void {
+    isFlushDueAfterReads = false;
+    HttpSocket.#flushAll();
   }
 
   static #flushAll(): void {
