@@ -78,7 +78,7 @@ async function behindBorder(disk: Disk, directory: string): Promise<ConsensusHos
     onCrashPoint: () => {},
   });
   void new ThreadServer({ port: theirs, host, clock: world.clock, lag: new LoopLag(world.clock), peers: undefined });
-  return new ThreadClient(ours, () => {});
+  return new ThreadClient(ours, () => {}, setImmediate);
 }
 
 function portPair(): readonly [Port, Port] {

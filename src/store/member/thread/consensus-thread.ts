@@ -65,7 +65,7 @@ export function startConsensusThread(setup: ThreadSetup): Promise<ConsensusThrea
           post: (message, transfer = []) => worker.postMessage(message, [...transfer]),
           onMessage: () => {},
         };
-        client = new ThreadClient(port, () => worker.terminate());
+        client = new ThreadClient(port, () => worker.terminate(), setImmediate);
         const delivery = new SlicedDelivery<ThreadMessage>({
           handle: (message) => port.onMessage(message),
           nowMs: () => performance.now(),

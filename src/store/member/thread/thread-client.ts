@@ -54,6 +54,7 @@ export class ThreadClient implements ConsensusHost {
   readonly #calls: ThreadCalls;
   /** Called when the thread can be terminated. */
   readonly #onEnd: () => void;
+  readonly #afterOthers: (callback: () => void) => unknown;
   #events: ConsensusHostEvents | undefined;
   #memberId: MemberId = 0;
   #status = unknownStatus;
@@ -66,9 +67,13 @@ export class ThreadClient implements ConsensusHost {
   #read: number | undefined;
   #nextRead = 1;
   #isFlushScheduled = false;
+  /** Whether the thread has not reported anything since it was last sent proposals. */
+  #isThreadBusy = false;
   #isOver = false;
 
-  constructor(port: Port, onEnd: () => void) {
+  /** `afterOthers` schedules a callback to run after timers and sockets, like `setImmediate`. */
+  constructor(port: Port, onEnd: () => void, afterOthers: (callback: () => void) => unknown) {
+    this.#afterOthers = afterOthers;
     this.#port = port;
     this.#onEnd = onEnd;
     this.#calls = new ThreadCalls(port, (call) => this.#answer(call));
@@ -188,7 +193,9 @@ export class ThreadClient implements ConsensusHost {
   #schedule(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    queueMicrotask(() => this.#flush());
+    // A busy thread would not start on the proposals anyway, and each message costs a system call.
+    const defer = this.#isThreadBusy ? this.#afterOthers : queueMicrotask;
+    defer(() => this.#flush());
   }
 
   #flush(): void {
@@ -200,6 +207,7 @@ export class ThreadClient implements ConsensusHost {
   }
 
   #sendProposals(): void {
+    this.#isThreadBusy = true;
     const shared = this.#slots.put(this.#proposals.view());
     if (shared !== undefined) {
       this.#proposals.clear();
@@ -220,6 +228,7 @@ export class ThreadClient implements ConsensusHost {
     if (this.#calls.take(message)) return;
     if (message.type === "fatal") return this.#events?.onFatal(fromPort(message.error));
     assert(message.type === "events", "member: a message that is not for this thread");
+    this.#isThreadBusy = false;
     this.#status = message.status;
     if (message.status.configuration !== undefined) this.#configuration = message.status.configuration;
     if (message.status.followers !== undefined) this.#followers = message.status.followers;

@@ -97,7 +97,7 @@ test("a thread that exits unexpectedly fails the member and its requests", async
   const posted: ThreadMessage[] = [];
   const port: Port = { post: (message) => void posted.push(message), onMessage: () => {} };
   let ended = 0;
-  const client = new ThreadClient(port, () => void ended++);
+  const client = new ThreadClient(port, () => void ended++, queueMicrotask);
   const fatal: unknown[] = [];
   const events = { onFatal: (error: unknown) => void fatal.push(error) } as Parameters<ThreadClient["start"]>[1];
   const identity = { clusterId: "c", memberId: 1 };
