@@ -11,6 +11,7 @@ import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { CordonedPods } from "./cordoned-pods.ts";
 import { countPods, type PodCounts } from "./counts.ts";
+import { Crowding } from "./crowding.ts";
 import { planReplicas, planStatus } from "./plan.ts";
 import { PodCounter } from "./pod-counter.ts";
 
@@ -64,6 +65,7 @@ function replicatedController<T extends Replicated>(
       const podCounter = new PodCounter(pods, resource.kind);
       const cordoned = new CordonedPods({ owners, pods, nodes: informers.informer(resourceReferences.nodes) });
       const throttle = new Throttle(world.clock, podsPerMsCounted);
+      const crowding = new Crowding();
 
       /**
        * Fast path that uses incremental counts. Returns undefined if the pods must be scanned: when some need to be
@@ -106,7 +108,7 @@ function replicatedController<T extends Replicated>(
           };
           const plan = planReplicas(facts);
           const isCounting = plan.create === 0 && plan.remove.length === 0;
-          if (isCounting) throttle.ran(key, counts.active);
+          if (isCounting) throttle.ran(key, counts.active, crowding.delayMsAfter(key, world.clock.monotonicMs()));
           const wanted = Array.from({ length: plan.create }, () => podFrom(resource, owner));
           const failure =
             (await podControl.create(key, owner, wanted)) ?? (await podControl.delete(owner, plan.remove));

@@ -27,9 +27,10 @@ export class Throttle {
   }
 
   /** Records a run. Callers skip this for runs that create or delete pods, so that the next run is not delayed. */
-  ran(key: string, pods: number): void {
-    if (pods < podsMin) this.#dueMs.delete(key);
-    else this.#dueMs.set(key, this.#clock.monotonicMs() + pods / this.#podsPerMs);
+  ran(key: string, pods: number, delayMsMin = 0): void {
+    const delayMs = Math.max(delayMsMin, pods < podsMin ? 0 : pods / this.#podsPerMs);
+    if (delayMs === 0) this.#dueMs.delete(key);
+    else this.#dueMs.set(key, this.#clock.monotonicMs() + delayMs);
   }
 
   forget(key: string): void {
