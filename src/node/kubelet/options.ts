@@ -89,10 +89,10 @@ export interface KubeletOptions {
   /** Enables graceful node shutdown. If omitted, a host shutdown does not wait for pods. */
   readonly shutdown?: { readonly source: ShutdownSource; readonly periods: readonly ShutdownPeriod[] } | undefined;
   /**
-   * Saves bandwidth: unless it has fenced pods, the node sends no heartbeats and only renews its lease, four times per
-   * lease duration.
+   * Saves bandwidth and the servers' CPU time: unless it has fenced pods, the node sends no heartbeats and only renews its
+   * lease, four times per lease duration.
    */
-  readonly isRemote?: boolean;
+  readonly isLeaseOnly?: boolean;
   readonly leasePeriodMs?: number;
   readonly leaseDurationSeconds?: number;
 }

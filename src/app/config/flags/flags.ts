@@ -113,7 +113,8 @@ const node = {
   // The kubelet sends a heartbeat every second. Pods tolerate a dead node for another 5 s, so they move within 10 s.
   nodeLeaseDurationSeconds: {
     flag: "--node-lease-duration-seconds <number>",
-    description: "seconds without a heartbeat before the node is marked not ready (default: 4, or 60 with --remote)",
+    description:
+      "seconds without a heartbeat before the node is marked not ready (default: 4, or 60 with --remote); from 40, the node only renews its Lease, which suits large clusters",
     default: (textOf) => (textOf("--remote") === "true" ? "60" : "4"),
     read: read.integer(4, 300),
   },

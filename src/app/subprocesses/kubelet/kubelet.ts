@@ -27,6 +27,9 @@ import { kubeletReacher } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 
+/** Upstream's lease duration. With such a long grace period, a heartbeat every second would only cost CPU time. */
+const leaseOnlySecondsMin = 40;
+
 export const kubelet = defineComponent({
   name: "kubelet",
   runsIn: "kubelet",
@@ -93,7 +96,7 @@ export const kubelet = defineComponent({
       version: kubernetesVersion,
       port: config.kubeletPort,
       leaseDurationSeconds: config.nodeLeaseDurationSeconds,
-      isRemote: config.isRemote,
+      isLeaseOnly: config.isRemote || config.nodeLeaseDurationSeconds >= leaseOnlySecondsMin,
       moreMetrics: async () => requests.format() + formatMemoryMetrics() + (await readCertificateMetrics(world, agent)),
       sharedImages: images?.shared,
       reachPeer: async (from) => ({

@@ -54,7 +54,7 @@ type NodeSettings = Pick<
   | "version"
   | "port"
   | "instance"
-  | "isRemote"
+  | "isLeaseOnly"
   | "leasePeriodMs"
   | "leaseDurationSeconds"
 >;
@@ -88,7 +88,7 @@ export function createNodePart(
     instance: settings.instance,
     leasePeriodMs: settings.leasePeriodMs ?? defaultLeasePeriodMs,
     leaseDurationSeconds: settings.leaseDurationSeconds ?? defaultLeaseDurationSeconds,
-    isLeaseOnly: () => settings.isRemote === true && !state.hasFences(),
+    isLeaseOnly: () => settings.isLeaseOnly === true && !state.hasFences(),
     onHeartbeat: () => onHeartbeat(),
     facts: async (): Promise<NodeFacts> => ({
       nodeName,
