@@ -71,5 +71,10 @@ export function isServed(ingress: Ingress, classes: Classes): boolean {
   return classes.get(name)?.spec?.controller === ingressController || settingsOf(classes).otherClasses.includes(name);
 }
 
-export const servedIngresses = (ingresses: { list(): Iterable<Ingress> }, classes: Classes): readonly Ingress[] =>
-  [...ingresses.list()].filter((each) => isServed(each, classes));
+export function servedIngresses(ingresses: { list(): Iterable<Ingress> }, classes: Classes): readonly Ingress[] {
+  const byClass = new Map<string | undefined, boolean>();
+  return [...ingresses.list()].filter((each) => {
+    const name = classNameOf(each);
+    return byClass.get(name) ?? byClass.getOrInsert(name, isServed(each, classes));
+  });
+}

@@ -81,7 +81,7 @@ export const hostUsesOf = memoizeByObject((ingress: Ingress): readonly HostUse[]
 });
 
 /** Returns the Secrets and ConfigMaps that an Ingress references in its annotations and `tls` entries. */
-export function referencesOfIngress(ingress: Ingress): readonly DataReference[] {
+export const referencesOfIngress = memoizeByObject((ingress: Ingress): readonly DataReference[] => {
   const { namespace = "" } = ingress.metadata;
   const { filters, protocol } = annotationsOfIngress(ingress);
   return [
@@ -91,7 +91,7 @@ export function referencesOfIngress(ingress: Ingress): readonly DataReference[] 
       ({ secret: name }) => ({ kind: "Secret", namespace, name, use: "certificate" }) as const,
     ),
   ];
-}
+});
 
 export interface CompiledPath {
   readonly match: PathMatch;
