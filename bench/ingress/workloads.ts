@@ -1,4 +1,4 @@
-/** The load generators: wrk for HTTP/1.1, h2load for HTTP/2, and curl for downloads. */
+/** The load generators: wrk for plain HTTP, h2load for TLS, and curl for downloads. */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { quantile } from "#lab/bench/figures.ts";
@@ -23,11 +23,18 @@ export interface Sample {
 }
 
 const streamsPerConnection = 4;
+/** A rough estimate, which only determines how long the workload runs. */
+const handshakesPerSecond = 600;
 
 export const workloads = {
   "HTTP/1.1 keep-alive": (load) => wrk(load, [`http://${load.host}:${load.ports.http}/`]),
-  "TLS with HTTP/2": h2load,
-  "new TLS connections": (load) => wrk(load, ["-H", "Connection: close", `https://${load.host}:${load.ports.https}/`]),
+  "TLS with HTTP/2"({ connections, seconds, ...load }) {
+    const sizes = [`-c${Math.ceil(connections / streamsPerConnection)}`, `-m${streamsPerConnection}`];
+    return h2load(load, "h2", [...sizes, `-D${seconds}`]);
+  },
+  // wrk spends more time on a handshake than the proxies do. h2load ignores its time limit if it has to reconnect.
+  "new TLS connections": ({ connections, seconds, ...load }) =>
+    h2load(load, "http/1.1", [`-c${connections}`, `-n${seconds * handshakesPerSecond}`, "-H", "Connection: close"]),
   "1 GB download": download,
 } satisfies Record<string, (load: Load) => Promise<Sample>>;
 
@@ -39,18 +46,25 @@ async function wrk({ seconds, connections, run }: Load, target: readonly string[
   return { count: Number(/(\d+) requests in/.exec(text)?.[1]), seconds, p99Ms };
 }
 
-async function h2load({ host, ports, seconds, connections, directory, run }: Load): Promise<Sample> {
+async function h2load(
+  load: Omit<Load, "connections" | "seconds">,
+  protocol: string,
+  flags: readonly string[],
+): Promise<Sample> {
+  const { host, ports, directory, run } = load;
   const log = join(directory, "h2load.tsv");
-  const sizes = [`-c${Math.ceil(connections / streamsPerConnection)}`, `-m${streamsPerConnection}`, `-D${seconds}`];
-  const text = await run(["h2load", ...sizes, `--log-file=${log}`, `https://${host}:${ports.https}/`]);
+  const common = [`--npn-list=${protocol}`, `--log-file=${log}`];
+  const text = await run(["h2load", ...common, ...flags, `https://${host}:${ports.https}/`]);
   const rows = readFileSync(log, "utf8")
     .trim()
     .split("\n")
     .map((line) => line.split("\t"));
   rmSync(log);
-  if (!text.includes("Application protocol: h2") || rows.some(([, status]) => status !== "200")) throw new Error(text);
+  if (!text.includes(`Application protocol: ${protocol}`) || rows.some(([, status]) => status !== "200"))
+    throw new Error(text);
   const timesMs = rows.map(([, , microseconds]) => Number(microseconds) / 1000);
-  return { count: rows.length, seconds, p99Ms: quantile(timesMs, 0.99) };
+  const [, time = "", unit] = /^finished in ([\d.]+)(m?s)/m.exec(text) ?? [];
+  return { count: rows.length, seconds: Number(time) / (unit === "ms" ? 1000 : 1), p99Ms: quantile(timesMs, 0.99) };
 }
 
 async function download({ host, ports, run }: Load): Promise<Sample> {
