@@ -1,7 +1,7 @@
 /**
  * Measures the steady state of large clusters over the network, for kubun and for upstream's control plane without its
  * rate limits. Each node has 30 pods, and Deployments replace 100 pods a second. A system's larger sizes are skipped once
- * it misses upstream's SLOs. Needs root, iproute2, and a limit of 20,000 open files.
+ * it falls below half that rate. Needs root, iproute2, and a limit of 20,000 open files.
  *
  *     bun bench/scale.ts [-o json] [--nodes 250,1000,2500,5000] [--seconds 300] [--only SERIES]
  *
@@ -19,29 +19,29 @@ import { ensureUpstream } from "./upstream/programs.ts";
 const sizes = flag("--nodes", "250,1000,2500,5000").split(",").map(Number);
 const seconds = numberFlag("--seconds", 300);
 const script = join(import.meta.dir, "scale/turn-main.ts");
-const allSeries: Readonly<
-  Record<string, Pick<Run, "system" | "hasHeartbeats"> & { readonly sizes: readonly number[] }>
-> = {
-  kubun: { system: "kubun", hasHeartbeats: true, sizes },
-  "kubun, leases only": { system: "kubun", hasHeartbeats: false, sizes },
-  "kubun, external etcd": { system: "kubunWithEtcd", hasHeartbeats: false, sizes: [sizes[1] ?? sizes[0]!] },
-  upstream: { system: "upstream", hasHeartbeats: false, sizes },
+const allSeries: Readonly<Record<string, { readonly system: Run["system"]; readonly sizes: readonly number[] }>> = {
+  kubun: { system: "kubun", sizes },
+  "kubun, external etcd": { system: "kubunWithEtcd", sizes: sizes.slice(0, 1) },
+  upstream: { system: "upstream", sizes },
 };
+/** docs/guides/large-clusters.md recommends Lease renewals instead of heartbeats for larger clusters. */
+const heartbeatNodesMax = 250;
 const isChosen = (name: string): boolean => flag("--only", name) === name;
 
 if (isChosen("upstream") || isChosen("kubun, external etcd")) await ensureUpstream();
 const runs: (RunFigures & { readonly series: string })[] = [];
 const largest: Record<string, number> = {};
-for (const [series, { system, hasHeartbeats, sizes: own }] of Object.entries(allSeries)) {
+for (const [series, { system, sizes: own }] of Object.entries(allSeries)) {
   if (!isChosen(series)) continue;
   largest[series] = 0;
   for (const nodes of own) {
     console.error(`${series}, ${nodes} nodes`);
+    const hasHeartbeats = system !== "upstream" && nodes <= heartbeatNodesMax;
     const run: Run = { system, hasHeartbeats, nodes, seconds };
     const figures = await runIsolated<RunFigures>(script, run);
     runs.push({ series, ...figures });
-    if (!figures.holdsSlos) break;
-    largest[series] = nodes;
+    if (figures.holdsSlos) largest[series] = nodes;
+    if (figures.isOverloaded) break;
   }
 }
 const watchKilobytes = isChosen("idle watches") ? await runIsolated<number>(script, { system: "kubun" }) : undefined;

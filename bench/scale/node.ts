@@ -163,7 +163,9 @@ export class HollowNode {
   async #send(kind: "reads" | "writes" | "heartbeats", call: Call): Promise<Reply> {
     const startMs = performance.now();
     const reply = await this.#connection.send({ ...call, as: this.#asKubelet });
-    this.#options.observations.answered(kind, isUnavailable(reply) ? Infinity : performance.now() - startMs);
+    const { observations } = this.#options;
+    if (isUnavailable(reply)) observations.failed(kind, reply.status);
+    else observations.answered(kind, performance.now() - startMs);
     return reply;
   }
 }

@@ -14,9 +14,16 @@ export class Observations {
   nextAddress = 0;
   /** Undefined outside the measurement, so that the setup does not fill memory. */
   #timesMs: ReturnType<typeof noTimes> | undefined;
+  /** Counts failed requests by HTTP status. 0 stands for a failed connection. */
+  #failures: Record<number, number> = {};
 
   answered(kind: Kind, ms: number): void {
     this.#timesMs?.[kind].push(Math.min(ms, failureMs));
+  }
+
+  failed(kind: Kind, status: number): void {
+    this.answered(kind, failureMs);
+    this.#failures[status] = (this.#failures[status] ?? 0) + 1;
   }
 
   /** A creation timestamp is rounded down to a second, so the latency is overestimated by up to a second. */
@@ -33,6 +40,7 @@ export class Observations {
   /** Returns the latencies that the nodes observe while `work` runs. */
   async measure(work: () => Promise<void>) {
     const timesMs = (this.#timesMs = noTimes());
+    const failures = (this.#failures = {});
     const startMs = performance.now();
     await work();
     this.#timesMs = undefined;
@@ -43,6 +51,7 @@ export class Observations {
       readP99Ms: p99("reads") ?? failureMs,
       podStartP99Ms: p99("podStarts") ?? failureMs,
       heartbeatP99Ms: p99("heartbeats"),
+      failures: { ...failures },
     };
   }
 }

@@ -60,7 +60,8 @@ export async function measureRun(system: System, run: Run) {
       const startMs = performance.now();
       const body = { spec: { template: { metadata: { annotations: { version: String(count) } } } } };
       const reply = await admin.send({ method: "PATCH", path: deploymentPath(count % deployments), body });
-      observations.answered("writes", isSuccess(reply) ? performance.now() - startMs : Infinity);
+      if (isSuccess(reply)) observations.answered("writes", performance.now() - startMs);
+      else observations.failed("writes", reply.status);
     };
     await Promise.all([
       atRate(changedPodsPerSecond / replicas, run.seconds, rollOut),
@@ -75,9 +76,10 @@ export async function measureRun(system: System, run: Run) {
   const keepsUp = podsPerSecond >= 0.9 * changedPodsPerSecond;
   const holdsSlos = keepsUp && Math.max(writeP99Ms, readP99Ms) <= 1_000 && podStartP99Ms <= 5_000;
   const memory = { memoryMegabytes: Math.round(quantile(megabytes, 1)) };
-  const figures = { ...run, pods, fillSeconds, ...latencies, holdsSlos, cpuPercent, generatorCpuPercent, ...memory };
+  const verdicts = { holdsSlos, isOverloaded: podsPerSecond < changedPodsPerSecond / 2 };
+  const figures = { ...run, pods, fillSeconds, ...latencies, ...verdicts, cpuPercent, generatorCpuPercent, ...memory };
   console.error(`  ${JSON.stringify(figures)}`);
-  if (!holdsSlos) return figures;
+  if (verdicts.isOverloaded) return figures;
 
   await untilRolloutsEnd(observations);
   const stoppedBefore = observations.stoppedPods;
