@@ -1,5 +1,5 @@
 /** `npm run release` builds all release artifacts, but does not publish them (docs/internals/releasing.md). */
-import { readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command, Option } from "commander";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
@@ -17,7 +17,7 @@ import { makeLinuxPackages } from "./release/linux-packages.ts";
 import { releaseNotes } from "./release/notes.ts";
 import { makeNpmPackages } from "./release/npm-packages.ts";
 import { noticesName, type ReleasePlan } from "./release/plan.ts";
-import { platforms, programNameOf } from "./release/platforms.ts";
+import { type Platform, platforms, programNameOf } from "./release/platforms.ts";
 import { mustRun } from "./run.ts";
 
 const platformNames = platforms.map(({ name }) => name);
@@ -27,9 +27,19 @@ const options = new Command("npm run release --")
   .option("--repository <owner/name>", "repository on GitHub, for links and for the name of the image")
   .option("--image <name>", "name of the image, without a tag (default: ghcr.io/OWNER/NAME, or kubun.local/kubun)")
   .addOption(new Option("--only <platform...>", "build only these platforms").choices(platformNames))
+  .option("--binaries-only", "stop after compiling the binaries, to pass them to --prebuilt on another machine")
+  .option("--prebuilt <directory>", "use the binaries in this directory instead of compiling them")
   .option("--no-tests", "skip the tests, because they have already passed on this commit")
   .parse()
-  .opts<{ key?: string; repository?: string; image?: string; only?: string[]; tests: boolean }>();
+  .opts<{
+    key?: string;
+    repository?: string;
+    image?: string;
+    only?: string[];
+    binariesOnly?: true;
+    prebuilt?: string;
+    tests: boolean;
+  }>();
 
 /** Each step adds its files to the release directory. */
 const parts: Readonly<Record<string, (plan: ReleasePlan) => Promise<void>>> = {
@@ -56,19 +66,34 @@ async function release(): Promise<void> {
 
   const { folder } = plan;
   emptyReleaseFolder(folder);
+  await makeBinaries(plan);
+  if (options.binariesOnly) return;
   writeFileSync(join(folder, "NOTES.md"), notes);
   writeFileSync(join(folder, noticesName), formatNotices(components));
   writeFileSync(join(folder, `kubun-${version}.cdx.json`), formatCycloneDx(components, plan));
-  await prepareAssets();
-  const isBytecode = process.env.KUBUN_BUILD === "bytecode";
-  for (const platform of plan.platforms)
-    await compile(join(folder, programNameOf(platform)), { platform, isBytecode, release: plan });
   for (const [name, make] of Object.entries(parts)) {
     console.log(`making ${name}`);
     await make(plan);
   }
   console.log(await finishReleaseFolder(folder, key));
   console.log(`It is signed by the key ${plan.publicKey}. docs/internals/releasing.md says how to publish it.`);
+}
+
+async function makeBinaries(plan: ReleasePlan): Promise<void> {
+  const { prebuilt } = options;
+  const isPrebuilt = (platform: Platform) =>
+    prebuilt !== undefined && existsSync(join(prebuilt, programNameOf(platform)));
+  if (prebuilt !== undefined && !plan.platforms.some(isPrebuilt))
+    throw new Error(`${prebuilt} contains no binary; it must be outside ${releaseFolder}, which is emptied first`);
+  await prepareAssets();
+  const isBytecode = process.env.KUBUN_BUILD === "bytecode";
+  for (const platform of plan.platforms) {
+    const path = join(plan.folder, programNameOf(platform));
+    if (isPrebuilt(platform)) copyFileSync(join(prebuilt!, programNameOf(platform)), path);
+    else await compile(path, { platform, isBytecode, release: plan });
+    // A workflow artifact does not preserve file modes.
+    chmodSync(path, 0o755);
+  }
 }
 
 async function planRelease(work: string, publicKey: string): Promise<ReleasePlan> {

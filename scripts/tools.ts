@@ -9,6 +9,8 @@ const cache = resolve(import.meta.dir, "..", ".cache", "tools");
 interface Tool {
   readonly packages: readonly string[];
   readonly suite?: string;
+  /** Debian architecture name. Defaults to the host's. */
+  readonly architecture?: string;
   /** Set if the tool needs libraries that a fresh machine lacks. */
   readonly withDependencies?: boolean;
   /** Path of the binary in the unpacked package. */
@@ -18,6 +20,12 @@ interface Tool {
 /** Debian multiarch directory name. */
 export const debianArchitecture = { x64: "x86_64-linux-gnu", arm64: "aarch64-linux-gnu" }[
   process.arch as "x64" | "arm64"
+];
+
+/** Debian omits essential packages from dependency lists. */
+const guestPackages = [
+  ...["base-files", "dash", "coreutils", "findutils", "grep", "sed", "util-linux", "mount", "libc-bin"],
+  ...["systemd", "kmod", "iproute2", "busybox-static"],
 ];
 
 const tools = {
@@ -43,6 +51,8 @@ const tools = {
   knot: { packages: ["knot"], withDependencies: true, binary: "usr/sbin/knotd" },
   crun: { packages: ["crun", "libyajl2"], binary: "usr/bin/crun" },
   qemu: { packages: ["qemu-system-x86", "e2fsprogs"], withDependencies: true, binary: "usr/bin/qemu-system-x86_64" },
+  "qemu-arm64": { packages: ["qemu-system-arm"], withDependencies: true, binary: "usr/bin/qemu-system-aarch64" },
+  "qemu-user": { packages: ["qemu-user-static"], binary: "usr/bin/qemu-aarch64-static" },
   "docker-compose": {
     packages: ["docker-compose"],
     suite: "sid",
@@ -57,12 +67,15 @@ const tools = {
     withDependencies: true,
     binary: "usr/sbin/nginx",
   },
-  // This is the root file system of virtual machines. Debian omits essential packages from dependency lists.
+  // These are the root file systems of virtual machines.
   guest: {
-    packages: [
-      ...["base-files", "dash", "coreutils", "findutils", "grep", "sed", "util-linux", "mount", "libc-bin"],
-      ...["linux-image-cloud-amd64", "systemd", "kmod", "iproute2", "busybox-static"],
-    ],
+    packages: [...guestPackages, "linux-image-cloud-amd64"],
+    withDependencies: true,
+    binary: "usr/bin/systemd-run",
+  },
+  "guest-arm64": {
+    packages: [...guestPackages, "linux-image-cloud-arm64"],
+    architecture: "arm64",
     withDependencies: true,
     binary: "usr/bin/systemd-run",
   },
@@ -85,6 +98,7 @@ export async function ensureTool(name: ToolName): Promise<string> {
   const root = await unpackDebianPackages({
     packages: tool.packages,
     ...(tool.suite ? { suite: tool.suite } : {}),
+    ...(tool.architecture ? { architecture: tool.architecture } : {}),
     withDependencies: tool.withDependencies ?? false,
     into: join(cache, name),
   });

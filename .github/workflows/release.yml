@@ -14,9 +14,31 @@ jobs:
     with:
       is-release: true
 
-  # The key is only in this job, which runs no test, and has no right to change the repository.
-  build:
+  # Bun compiles ahead of time only for the architecture that it runs on.
+  arm64:
     needs: test
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    environment: release
+    container: node:24-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm run setup
+      - run: npm run release -- --no-tests --repository "$GITHUB_REPOSITORY" --binaries-only --only linux-arm64
+        env:
+          KUBUN_RELEASE_KEY: ${{ secrets.KUBUN_RELEASE_KEY }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: arm64
+          path: dist/release
+          retention-days: 1
+
+  # The key is only in this job and the previous one, which run no test, and cannot change the repository.
+  build:
+    needs: arm64
     runs-on: ubuntu-latest
     timeout-minutes: 60
     environment: release
@@ -29,7 +51,11 @@ jobs:
       - name: The tag names the version of package.json
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm run setup
-      - run: npm run release -- --no-tests --repository "$GITHUB_REPOSITORY"
+      - uses: actions/download-artifact@v5
+        with:
+          name: arm64
+          path: .cache/prebuilt
+      - run: npm run release -- --no-tests --repository "$GITHUB_REPOSITORY" --prebuilt .cache/prebuilt
         env:
           KUBUN_RELEASE_KEY: ${{ secrets.KUBUN_RELEASE_KEY }}
       - uses: actions/upload-artifact@v4

@@ -46,3 +46,19 @@ jobs:
         run: npm run test:full
       - if: inputs.is-release
         run: npm run conformance
+
+  # Checks the ahead-of-time compiler on arm64, with real containers.
+  demo-on-arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 20
+    container:
+      image: node:24-bookworm
+      options: --privileged --cgroupns=host
+      volumes:
+        - /tmp
+        - /var/tmp
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: npm run demo

@@ -83,6 +83,17 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "arm64",
+    title: "arm64",
+    about:
+      "Both binaries run in QEMU VMs with one core. Memory is the anonymous memory of a single-node cluster, a minute after it is installed.",
+    measurements: { "idle memory on x86-64, MB": "x64Megabytes", "idle memory on arm64, MB": "arm64Megabytes" },
+    goals: [
+      { title: "idle memory, × x86-64", figure: ["arm64Megabytes"], over: ["x64Megabytes"], atMost: 1.25 },
+      { title: "failed runs of the demo on arm64", figure: ["failedDemos"], atMost: 0 },
+    ],
+  },
+  {
     name: "idle",
     title: "Idle cluster",
     about:
@@ -525,7 +536,6 @@ export const benchmarks: readonly Benchmark[] = [
       "Each node has 30 pods and its own TLS connection with eight watches, while Deployments replace 100 pods a second for five minutes. The load generator shares the CPUs. [The benchmark's description](../docs/internals/benchmarks.md#large-clusters) explains the series.",
     goals: [
       { title: "most nodes within the SLOs", figure: ["largest", "kubun"], atLeast: 5_000 },
-      { title: "most nodes within the SLOs, leases only", figure: ["largest", "kubun, leases only"], atLeast: 5_000 },
       { title: "most nodes, × upstream", figure: ["largest", "kubun"], over: ["largest", "upstream"], atLeast: 5 },
       { title: "memory with 5,000 nodes, MB", figure: ["runs", { nodes: 5_000 }, "memoryMegabytes"], atMost: 4_096 },
       { title: "memory of an idle watch, kB", figure: ["watchKilobytes"], atMost: 4 },

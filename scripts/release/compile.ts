@@ -33,6 +33,8 @@ export async function compile(path: string, options: CompileOptions): Promise<vo
     ...(release && { KUBUN_PUBLIC_KEY: release.publicKey, KUBUN_IMAGE: release.image }),
   };
   if (flags.includes("--aot")) console.log(`compiling ${path} ahead of time, which takes a minute or two`);
+  else if (options.platform?.os === "linux" && !options.isBytecode)
+    console.log(`${path} will need twice the memory, because it is not compiled on ${options.platform.name}`);
   await must([
     process.execPath,
     "build",
@@ -60,13 +62,11 @@ export async function compile(path: string, options: CompileOptions): Promise<vo
 
 const bytecode = ["--bytecode", "--minify-syntax", "--minify-whitespace"];
 
-/**
- * Bun compiles ahead of time only for the platform that it runs on, and only one platform is tested (decision 0111).
- */
+/** Bun compiles ahead of time only for the platform that it runs on, and only Linux is tested (decision 0111). */
 async function codeFlags({ platform, isBytecode }: CompileOptions): Promise<readonly string[]> {
   if (platform && (platform.os !== process.platform || platform.cpu !== process.arch))
     return [...bytecode, `--target=${platform.bunTarget}`, `--compile-executable-path=${await ensureBun(platform)}`];
-  if (isBytecode || process.platform !== "linux" || process.arch !== "x64") return bytecode;
+  if (isBytecode || process.platform !== "linux") return bytecode;
   const { compileSpawnCode } = await import("#node/runtime/embedded/shim/spawn-code.ts");
   return ["--aot", `--define=KUBUN_SPAWN_CODE="${compileSpawnCode().toHex()}"`];
 }

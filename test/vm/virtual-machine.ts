@@ -4,7 +4,7 @@
  * not depend on host load. That clock falls behind real time.
  */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { mustRun, type RunResult } from "#scripts/run.ts";
 import { cachedTool, type ToolName } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
@@ -14,7 +14,15 @@ import { noRoot, noTool, type SkipReason } from "../support/skip.ts";
 export const noVirtualMachine = (): SkipReason =>
   noRoot || (process.arch !== "x64" && "the virtual machine needs x86-64") || noTool("qemu") || noTool("guest");
 
+/** Each CPU is the oldest model that kubun supports. The Cortex-A72 is the Raspberry Pi 4's. */
+export const boards = {
+  x64: { emulator: "qemu", guest: "guest", machine: "q35", cpu: "Nehalem", serialPort: "ttyS0" },
+  arm64: { emulator: "qemu-arm64", guest: "guest-arm64", machine: "virt", cpu: "cortex-a72", serialPort: "ttyAMA0" },
+} as const;
+
 export interface VirtualMachineOptions {
+  /** Defaults to x86-64. Another board needs its own tools in addition to those of x86-64, which make its disk. */
+  readonly board?: (typeof boards)[keyof typeof boards];
   /** Maps guest paths to host files or directories, which the guest cannot modify. */
   readonly files?: Readonly<Record<string, string>>;
   /** Guest TCP ports to forward. See `outsidePort`. */
@@ -55,20 +63,21 @@ export class VirtualMachine implements AsyncDisposable {
     }
   }
 
-  private constructor(folder: string, { ports = [], memoryMebibytes }: VirtualMachineOptions) {
+  private constructor(folder: string, { board = boards.x64, ports = [], memoryMebibytes }: VirtualMachineOptions) {
     const outside = freePorts(ports.length + 1);
     this.#ports = new Map([shellPort, ...ports].map((port, index) => [port, outside[index]!]));
     const forwards = [...this.#ports].map(([port, from]) => `hostfwd=tcp:127.0.0.1:${from}-:${port}`);
-    const root = rootOf("qemu");
-    const kernelFlags = "root=/dev/nvme0n1 rw console=ttyS0 quiet mitigations=off cryptomgr.notests panic=0";
+    const root = rootOf(board.emulator);
+    const kernel = `${rootOf(board.guest)}/boot/vmlinuz-${kernelVersion(board.guest)}`;
+    const kernelFlags = `root=/dev/nvme0n1 rw console=${board.serialPort} quiet mitigations=off cryptomgr.notests panic=0`;
     const command = [
-      unpacked("qemu", "usr/bin/qemu-system-x86_64"),
+      unpacked(board.emulator, relative(root, cachedTool(board.emulator)!)),
       ["-L", `${root}/usr/share/qemu`, "-L", `${root}/usr/share/seabios`],
-      ["-nodefaults", "-display", "none", "-serial", "stdio", "-machine", "q35", "-m", String(memoryMebibytes)],
-      // Nehalem is the oldest CPU that Bun runs on. Each instruction takes 2 ns.
-      ["-accel", "tcg", "-cpu", "Nehalem", "-icount", "shift=1"],
+      ["-nodefaults", "-display", "none", "-serial", "stdio", "-machine", board.machine, "-m", String(memoryMebibytes)],
+      // Each instruction takes 2 ns.
+      ["-accel", "tcg", "-cpu", board.cpu, "-icount", "shift=1"],
       // The NVMe and ext4 drivers are built into the kernel, so it needs no initrd.
-      ["-kernel", `${rootOf("guest")}/boot/vmlinuz-${kernelVersion()}`, "-append", kernelFlags],
+      ["-kernel", kernel, "-append", kernelFlags],
       ["-drive", `file=${folder}/disk,format=raw,if=none,id=disk,cache=unsafe`, "-device", "nvme,drive=disk,serial=1"],
       ["-netdev", `user,id=net,ipv6=off,${forwards.join()}`, "-device", "virtio-net-pci,netdev=net,romfile="],
     ].flat();
@@ -159,7 +168,7 @@ Environment=HOME=/root
 OOMScoreAdjust=-900
 OOMPolicy=continue
 ExecStart=busybox nc -ll -p ${shellPort} -e /bin/sh
-ExecStartPost=sh -c 'echo ${readyLine} >/dev/ttyS0'
+ExecStartPost=sh -c 'echo ${readyLine} >/dev/console'
 `,
   "/etc/systemd/system/multi-user.target.d/test.conf": "[Unit]\nWants=network.service shell.service\n",
 };
@@ -172,7 +181,8 @@ const maskedUnits = [
   .map((name) => `${name}.service`)
   .concat("getty.target", "timers.target", "systemd-udevd-control.socket", "systemd-udevd-kernel.socket");
 
-async function makeDisk(folder: string, { files = {}, tools = [] }: VirtualMachineOptions): Promise<void> {
+async function makeDisk(folder: string, options: VirtualMachineOptions): Promise<void> {
+  const { board = boards.x64, files = {}, tools = [] } = options;
   const root = join(folder, "root");
   /** An existing file is a hard link into the tools, and must not be overwritten. */
   const vacant = (path: string) => {
@@ -180,7 +190,7 @@ async function makeDisk(folder: string, { files = {}, tools = [] }: VirtualMachi
     rmSync(root + path, { force: true });
     return root + path;
   };
-  for (const tool of [...tools, "guest" as const])
+  for (const tool of [...tools, board.guest])
     await mustRun(["cp", "--archive", "--link", "--remove-destination", "-T", rootOf(tool), root]);
   for (const [path, source] of Object.entries(files)) {
     const copy = (...flags: string[]) => mustRun(["cp", "-RHT", "--preserve=mode", ...flags, source, root + path]);
@@ -190,7 +200,7 @@ async function makeDisk(folder: string, { files = {}, tools = [] }: VirtualMachi
   for (const [path, text] of Object.entries(settings)) writeFileSync(vacant(path), text);
   for (const unit of maskedUnits) symlinkSync("/dev/null", vacant(`/etc/systemd/system/${unit}`));
   symlinkSync("/lib/systemd/systemd", vacant("/sbin/init"));
-  await mustRun([...unpacked("guest", "bin/kmod", "depmod"), "--basedir", root, kernelVersion()]);
+  await mustRun([...unpacked("guest", "bin/kmod", "depmod"), "--basedir", root, kernelVersion(board.guest)]);
   const format = ["-q", "-t", "ext4", "-E", "assume_storage_prezeroed=1", "-d", root, join(folder, "disk"), "8G"];
   const env = { MKE2FS_CONFIG: `${rootOf("qemu")}/etc/mke2fs.conf` };
   await mustRun([...unpacked("qemu", "sbin/mke2fs"), ...format], { env });
@@ -198,8 +208,8 @@ async function makeDisk(folder: string, { files = {}, tools = [] }: VirtualMachi
 
 const rootOf = (tool: ToolName): string => resolve(cachedTool(tool)!, "../../..");
 
-const kernelVersion = (): string =>
-  readdirSync(join(rootOf("guest"), "boot"))
+const kernelVersion = (guest: ToolName): string =>
+  readdirSync(join(rootOf(guest), "boot"))
     .find((name) => name.startsWith("vmlinuz-"))!
     .replace("vmlinuz-", "");
 
