@@ -5,12 +5,9 @@
  *
  *     bun bench/scale.ts [-o json] [--nodes 250,1000,2500,5000] [--seconds 300] [--only SERIES]
  *
- * Draws dist/scale.svg.
- *
  * @see https://github.com/kubernetes/community/blob/master/sig-scalability/slos/slos.md
  */
 import { join } from "node:path";
-import { lineCharts } from "#lab/bench/index.ts";
 import type { Run, RunFigures } from "./scale/run.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { runIsolated } from "./upstream/isolation.ts";
@@ -29,7 +26,7 @@ const heartbeatNodesMax = 250;
 const isChosen = (name: string): boolean => flag("--only", name) === name;
 
 if (isChosen("upstream") || isChosen("kubun, external etcd")) await ensureUpstream();
-const runs: (RunFigures & { readonly series: string })[] = [];
+const runs: object[] = [];
 const largest: Record<string, number> = {};
 for (const [series, { system, sizes: own }] of Object.entries(allSeries)) {
   if (!isChosen(series)) continue;
@@ -38,22 +35,12 @@ for (const [series, { system, sizes: own }] of Object.entries(allSeries)) {
     console.error(`${series}, ${nodes} nodes`);
     const hasHeartbeats = system !== "upstream" && nodes <= heartbeatNodesMax;
     const run: Run = { system, hasHeartbeats, nodes, seconds };
-    const figures = await runIsolated<RunFigures>(script, run);
-    runs.push({ series, ...figures });
-    if (figures.holdsSlos) largest[series] = nodes;
-    if (figures.isOverloaded) break;
+    const figures = await runIsolated<RunFigures>(script, run).catch((error: unknown) => console.error(error));
+    runs.push({ series, ...run, ...figures, slos: !figures ? "run failed" : figures.holdsSlos ? "held" : "missed" });
+    if (figures?.holdsSlos) largest[series] = nodes;
+    if (!figures || figures.isOverloaded) break;
   }
 }
 const watchKilobytes = isChosen("idle watches") ? await runIsolated<number>(script, { system: "kubun" }) : undefined;
 
-const panels = [...Map.groupBy(runs, ({ series }) => series)].flatMap(([series, own]) => [
-  { name: `${series}: CPU`, unit: "% of a core", points: own.map((each) => ({ x: each.nodes, y: each.cpuPercent })) },
-  { name: `${series}: memory`, unit: "MB", points: own.map((each) => ({ x: each.nodes, y: each.memoryMegabytes })) },
-]);
-await Bun.write("dist/scale.svg", lineCharts("CPU and memory by cluster size", "nodes", panels));
-const figures = {
-  runs: runs.map((each) => ({ ...each, slos: each.holdsSlos ? "held" : "missed" })),
-  largest,
-  watchKilobytes,
-};
-console.log(JSON.stringify(figures, undefined, isJson ? 0 : 2));
+console.log(JSON.stringify({ runs, largest, watchKilobytes }, undefined, isJson ? 0 : 2));

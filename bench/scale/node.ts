@@ -8,12 +8,11 @@ import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { leaseNamespace, leaseObject, nodeObject, readyCondition } from "#lab/hollow/node.ts";
 import { podAddress, runningStatus } from "#lab/hollow/pod.ts";
-import type { Header, Server } from "#lib/http/index.ts";
-import { type Call, Connection, isSuccess, type Reply } from "./connection.ts";
+import type { Header } from "#lib/http/index.ts";
+import { type Call, type Connection, isSuccess, type Reply } from "./connection.ts";
 import type { Observations } from "./observations.ts";
 
 export interface NodeOptions {
-  readonly server: Server;
   readonly observations: Observations;
   /** Whether to send kubun's heartbeat every second, and to renew the Lease less often (decision 0110). */
   readonly hasHeartbeats: boolean;
@@ -40,10 +39,10 @@ export class HollowNode {
   #lease: Lease | undefined;
   #podsVersion = "0";
 
-  constructor(name: string, options: NodeOptions) {
+  constructor(name: string, connection: Connection, options: NodeOptions) {
     this.#name = name;
     this.#options = options;
-    this.#connection = new Connection(options.server);
+    this.#connection = connection;
     this.#asKubelet = [
       ["impersonate-user", `system:node:${name}`],
       ["impersonate-group", "system:nodes"],

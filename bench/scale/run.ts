@@ -32,10 +32,12 @@ const afterRestartMs = 60_000;
 
 export async function measureRun(system: System, run: Run) {
   const server = await startControlPlane(system);
-  const admin = new Connection(server);
+  const connections = Array.from({ length: run.nodes }, () => new Connection(server));
+  // With a limit of 20,000 open files, kubun accepts exactly 5,000 connections.
+  const admin = connections[0]!;
   const observations = new Observations();
-  const options = { server, observations, hasHeartbeats: run.hasHeartbeats };
-  const nodes = Array.from({ length: run.nodes }, (_, index) => new HollowNode(`node-${index}`, options));
+  const options = { observations, hasHeartbeats: run.hasHeartbeats };
+  const nodes = connections.map((each, index) => new HollowNode(`node-${index}`, each, options));
   const allWatch = () => observations.openWatches === nodes.length * watchesPerNode;
   const deployments = Math.ceil((nodes.length * podsPerNode) / replicas);
   const pods = deployments * replicas;
@@ -90,7 +92,9 @@ export async function measureRun(system: System, run: Run) {
     await until("all nodes have reconnected", allWatch);
   });
   await Bun.sleep(Math.min(afterRestartMs, run.seconds * 1000));
-  return { ...figures, reconnectSeconds, lostPods: observations.stoppedPods - stoppedBefore };
+  const restart = { reconnectSeconds, lostPods: observations.stoppedPods - stoppedBefore };
+  console.error(`  ${JSON.stringify(restart)}`);
+  return { ...figures, ...restart };
 }
 
 export function startControlPlane(system: System): Promise<Server> {

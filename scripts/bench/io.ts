@@ -22,7 +22,11 @@ export function generatedDocuments(): Readonly<Record<string, string>> {
   const withSection = (path: string, text: string) => ({
     [path]: replaceSection(readFileSync(path, "utf8"), "npm run bench", text),
   });
+  const charts = benchmarks.flatMap(({ name, chart }) =>
+    chart && recordings[name] ? [[chart.path, chart.draw(recordings[name].figures)] as const] : [],
+  );
   return {
+    ...Object.fromEntries(charts),
     [resultsPath]: formatResults(benchmarks, summary, recordings),
     ...withSection("README.md", formatReadmeTable(readmeRows, recordings)),
     ...withSection("docs/reference/limits.md", formatMissedGoals(benchmarks, recordings)),

@@ -1,4 +1,5 @@
 /** The benchmarks, with their goals and the figures to display, in the order of bench/RESULTS.md. */
+import { drawScale } from "../../bench/scale/chart.ts";
 import { formatTables, type Report } from "../../bench/upstream/report.ts";
 import type { Goal, Measurements, Table } from "./figures.ts";
 
@@ -22,6 +23,8 @@ export interface Benchmark {
   readonly tables?: readonly Table[];
   /** Renders the figures as Markdown, for a benchmark with a custom layout. */
   readonly format?: (figures: unknown) => string;
+  /** An SVG file that is redrawn with each recording. */
+  readonly chart?: { readonly path: string; readonly draw: (figures: unknown) => string };
 }
 
 export const commandOf = ({ name, agentBench }: Benchmark): readonly string[] =>
@@ -534,6 +537,8 @@ export const benchmarks: readonly Benchmark[] = [
     title: "Large clusters over the network",
     about:
       "Each node has 30 pods and its own TLS connection with eight watches, while Deployments replace 100 pods a second for five minutes. The load generator shares the CPUs. [The benchmark's description](../docs/internals/benchmarks.md#large-clusters) explains the series.",
+    chart: { path: "docs/pictures/scale.svg", draw: drawScale },
+    measurements: { "upstream: most nodes within the SLOs": ["largest", "upstream"] },
     goals: [
       { title: "most nodes within the SLOs", figure: ["largest", "kubun"], atLeast: 5_000 },
       { title: "most nodes, × upstream", figure: ["largest", "kubun"], over: ["largest", "upstream"], atLeast: 5 },

@@ -52,6 +52,6 @@ export async function writeSection(path: string, writer: string, text: string): 
 
 export async function writeDocument(path: string, text: string): Promise<void> {
   writeFileSync(path, text);
-  await mustRun([process.execPath, "fmt", "--no-script", path]);
+  if (!path.endsWith(".svg")) await mustRun([process.execPath, "fmt", "--no-script", path]);
   console.log(`recorded in ${path}`);
 }

@@ -46,14 +46,19 @@ export interface Series {
 /** Draws one panel per series, stacked vertically with a shared x axis. */
 export function lineCharts(title: string, xUnit: string, series: readonly Series[]): string {
   const height = 190;
+  const labeledPointsMax = 6;
   const left = 70;
   const xMax = Math.max(1, ...series.flatMap(({ points }) => points.map(({ x }) => x)));
   const panels = series.map(({ name, unit, points }, index) => {
     const top = 40 + index * height;
     const bottom = top + height - 50;
     const yMax = Math.max(1, ...points.map(({ y }) => y));
-    const at = ({ x, y }: { readonly x: number; readonly y: number }) =>
-      `${(left + (x / xMax) * (width - left - 20)).toFixed(1)},${(bottom - (y / yMax) * (bottom - top)).toFixed(1)}`;
+    const xOf = (x: number) => left + (x / xMax) * (width - left - 20);
+    const yOf = (y: number) => bottom - (y / yMax) * (bottom - top);
+    const at = ({ x, y }: Series["points"][number]) => `${xOf(x).toFixed(1)},${yOf(y).toFixed(1)}`;
+    const label = ({ x, y }: Series["points"][number]) =>
+      text(xOf(x), Math.round(yOf(y)) - 4, String(Math.round(y)), "middle") +
+      (x < xMax ? text(xOf(x), bottom + 14, String(x), "middle") : "");
     return [
       text(left, top - 8, `${name} (${unit})`),
       line(left, bottom, width - 20, bottom),
@@ -61,6 +66,7 @@ export function lineCharts(title: string, xUnit: string, series: readonly Series
       text(left - 6, top + 4, String(Math.round(yMax)), "end"),
       text(left - 6, bottom + 4, "0", "end"),
       `<polyline fill="none" stroke="${colors.value}" stroke-width="1.5" points="${points.map(at).join(" ")}"/>`,
+      ...(points.length <= labeledPointsMax ? points.map(label) : []),
     ].join("");
   });
   const bottom = 40 + series.length * height;
