@@ -56,18 +56,19 @@ export const loadBalancerController: ControllerDescriptor = {
     function planChanges(usable: PoolFacts | undefined): readonly ServiceChange[] {
       const groups = Map.groupBy(services.list(), (service) => responsibilityFor(service, isOn));
       const balanced = groups.get("balance") ?? [];
-      const balances = settings
-        ? planBalances({
-            services: balanced,
-            nodes: [...nodes.list()],
-            nodesWithEndpoints,
-            podsWithHostPort: (port) => pods.byIndex(byHostPort, port),
-            reserved: settings,
-            hasForeignProxy: settings.hasForeignProxy,
-            proxy: balanced.length === 0 ? undefined : proxyPorts?.current(),
-            pools: usable,
-          })
-        : new Map<string, never>();
+      const balances =
+        settings && balanced.length > 0
+          ? planBalances({
+              services: balanced,
+              nodes: [...nodes.list()],
+              nodesWithEndpoints,
+              podsWithHostPort: (port) => pods.byIndex(byHostPort, port),
+              reserved: settings,
+              hasForeignProxy: settings.hasForeignProxy,
+              proxy: proxyPorts?.current(),
+              pools: usable,
+            })
+          : new Map<string, never>();
       const nowMs = world.clock.now();
       return [
         ...(groups.get("release") ?? []).map(planRelease),
