@@ -70,6 +70,16 @@ test("expensive requests share their turn with few others", async () => {
   }
 });
 
+test("many waiting users get full turns, even if other work makes each turn long", async () => {
+  const loop = createLoop();
+  const eventLoop = new EventLoop(loop.clock);
+  let begun = 0;
+  for (let node = 0; node < 100; node++) void eventLoop.begin(`node-${node}`)?.then(() => begun++);
+  loop.work(100);
+  await loop.nextTurn();
+  expect(begun).toBe(16);
+});
+
 test("a request does not wait behind all those of another user", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);

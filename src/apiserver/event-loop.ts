@@ -104,12 +104,15 @@ export class EventLoop {
     return this.#current;
   }
 
-  /** Ends the turn. Waiting requests start before new ones. The next turn grows only if this one was full and short. */
+  /** Ends the turn. Waiting requests start before new ones. The next turn grows if this one was full and short, or if many users wait. */
   #end(): void {
     const { startMs, requests } = this.#current!;
     this.#current = undefined;
     const fitting = Math.floor((requests * sliceMs) / Math.max(1, this.#clock.monotonicMs() - startMs));
-    this.#requestsMax = Math.max(requestsPerTurn.min, Math.min(fitting, 2 * requests, requestsPerTurn.max));
+    // Other work can make every turn long. Thousands of nodes would then share the minimum, and their Leases would expire.
+    const forWaitingUsers = Math.floor(this.#waiting.size / 2);
+    const wanted = Math.max(Math.min(fitting, 2 * requests), forWaitingUsers);
+    this.#requestsMax = Math.max(requestsPerTurn.min, Math.min(wanted, requestsPerTurn.max));
     // Round-robin over users. A user who has more waiting requests moves to the end of the map, where this loop visits
     // that user again.
     for (const [username, queue] of this.#waiting) {

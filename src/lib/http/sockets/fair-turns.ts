@@ -2,11 +2,13 @@
  * Fair scheduling of the thread among clients. Each client gets a short time slice per event loop turn, and its
  * remaining input waits for the next turn. A flood of requests or handshakes therefore barely delays other clients. In
  * addition, all unauthenticated clients together share one budget per turn, so a flood from many addresses gets no more
- * time than a flood from two addresses.
+ * time than a flood from two addresses. A turn's total is limited too. Otherwise, thousands of clients that retry at once
+ * would make turns last for seconds, and the requests in flight, which need several turns, would hardly advance.
  */
 
 const turnMsMax = 1.5;
 const unauthenticatedTurnMsMax = 2 * turnMsMax;
+const totalTurnMsMax = 10;
 const unauthenticatedPrefix = "unauthenticated ";
 
 /** Returns the scheduling key for this network's unauthenticated connections. */
@@ -20,9 +22,11 @@ class FairTurns {
   /** Each client's deferred work, in arrival order. */
   readonly #waiting = new Map<string, Set<() => void>>();
   #unauthenticatedMs = 0;
+  #totalMs = 0;
   #isScheduled = false;
 
   hasTime(client: string): boolean {
+    if (this.#totalMs >= totalTurnMsMax) return false;
     if (this.#unauthenticatedMs >= unauthenticatedTurnMsMax && client.startsWith(unauthenticatedPrefix)) return false;
     return (this.#usedMs.get(client) ?? 0) < turnMsMax;
   }
@@ -40,6 +44,7 @@ class FairTurns {
   /** Charges the client for work that cannot be measured. */
   chargeMs(client: string, ms: number): void {
     this.#usedMs.set(client, (this.#usedMs.get(client) ?? 0) + ms);
+    this.#totalMs += ms;
     if (client.startsWith(unauthenticatedPrefix)) this.#unauthenticatedMs += ms;
     this.#schedule();
   }
@@ -65,8 +70,9 @@ class FairTurns {
   readonly #beginTurn = (): void => {
     this.#isScheduled = false;
     this.#usedMs.clear();
-    this.#unauthenticatedMs = 0;
+    this.#unauthenticatedMs = this.#totalMs = 0;
     for (const [client, queue] of [...this.#waiting]) {
+      if (this.#totalMs >= totalTurnMsMax) break;
       if (!this.hasTime(client)) continue;
       for (const work of queue) {
         if (!this.hasTime(client)) break;
