@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { parseYamlDocuments } from "#api/index.ts";
 import type { Header, ResponseEvents, Server } from "#lib/http/index.ts";
 import { ConnectionPool, loadTlsContext } from "#lib/http/io.ts";
+import { mustRun } from "#scripts/run.ts";
 import type { Kubeconfig } from "../upstream/client.ts";
 
 export interface Call {
@@ -31,6 +32,16 @@ export function serverOf(kubeconfig: string): Server {
   const { user } = users[0];
   const context = loadTlsContext({ cert: atob(user["client-certificate-data"]!), key: atob(user["client-key-data"]!) });
   return { address: hostname, port: Number(port), protocol: "h2", tls: { context }, connectTimeoutMs: 30_000 };
+}
+
+/**
+ * Returns connections from distinct source addresses, because kubun shares its time fairly among addresses. The server
+ * must listen on all addresses: a connection to an address of a local route also comes from that address.
+ */
+export async function connectFromOwnAddresses(server: Server, count: number): Promise<readonly Connection[]> {
+  await mustRun(["ip", "route", "replace", "local", "172.20.0.0/16", "dev", "lo"]);
+  const addressOf = (index: number) => `172.20.${index >> 7}.${1 + (index & 127)}`;
+  return Array.from({ length: count }, (_, index) => new Connection({ ...server, address: addressOf(index) }));
 }
 
 export class Connection {

@@ -25,7 +25,8 @@ const resources = { cpu: "32", memory: "128Gi", pods: "110" };
 const statusPeriodMs = 300_000;
 const heartbeatPeriodMs = 1_000;
 const heartbeatGraceSeconds = 40;
-const retryMs = 1_000;
+/** The backoff of client-go's reflector. */
+const retryMs = { first: 800, max: 30_000 };
 const asProxy: readonly Header[] = [["impersonate-user", "system:kube-proxy"]];
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${leaseNamespace}/leases`;
 
@@ -114,15 +115,16 @@ export class HollowNode {
   async #follow(path: () => string, how: { as?: readonly Header[]; onLine?: (line: string) => void }): Promise<never> {
     const { observations } = this.#options;
     const { as = this.#asKubelet, onLine = () => undefined } = how;
-    for (;;) {
+    for (let failures = 0; ; failures++) {
       let opened = 0;
       const onOpen = (): void => {
         opened = 1;
+        failures = 0;
         observations.openWatches++;
       };
       await this.#connection.watch({ path: `${path()}&watch=true&allowWatchBookmarks=true`, as }, onOpen, onLine);
       observations.openWatches -= opened;
-      await pauseBeforeRetry();
+      await pauseBeforeRetry(failures);
     }
   }
 
@@ -152,10 +154,11 @@ export class HollowNode {
 
   /** Retries while the server is unavailable. */
   async #write(call: Call): Promise<Reply> {
-    for (;;) {
+    for (let failures = 0; ; failures++) {
       const reply = await this.#send("writes", call);
       if (!isUnavailable(reply)) return reply;
-      await pauseBeforeRetry();
+      // A kubelet retries its Lease at least every seven seconds.
+      await pauseBeforeRetry(Math.min(failures, 2));
     }
   }
 
@@ -172,7 +175,8 @@ export class HollowNode {
 /** A starting server may return 403 until it has loaded its roles. */
 const isUnavailable = ({ status }: Reply): boolean => status === 0 || status === 403 || status === 429 || status >= 500;
 
-const pauseBeforeRetry = (): Promise<void> => Bun.sleep(retryMs * (1 + Math.random()));
+const pauseBeforeRetry = (failures: number): Promise<void> =>
+  Bun.sleep(Math.min(retryMs.max, retryMs.first * 2 ** failures) * (1 + Math.random()));
 
 /** Starts at a random point in the period, so that the nodes' work is spread evenly. */
 async function every(periodMs: number, work: () => Promise<unknown>): Promise<never> {

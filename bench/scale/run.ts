@@ -6,7 +6,7 @@ import { eventually } from "#test/support/eventually.ts";
 import { processorTicks } from "../support/agent.ts";
 import { memoryMegabytes, sumOverSystem } from "../upstream/node-measurements.ts";
 import type { ControlPlaneName, System } from "../upstream/systems.ts";
-import { type Call, Connection, isSuccess, serverOf } from "./connection.ts";
+import { type Call, connectFromOwnAddresses, Connection, isSuccess, serverOf } from "./connection.ts";
 import { HollowNode, nodeLabels, watchesPerNode } from "./node.ts";
 import { Observations } from "./observations.ts";
 
@@ -32,7 +32,7 @@ const afterRestartMs = 60_000;
 
 export async function measureRun(system: System, run: Run) {
   const server = await startControlPlane(system);
-  const connections = Array.from({ length: run.nodes }, () => new Connection(server));
+  const connections = await connectFromOwnAddresses(server, run.nodes);
   // With a limit of 20,000 open files, kubun accepts exactly 5,000 connections.
   const admin = connections[0]!;
   const observations = new Observations();

@@ -63,7 +63,7 @@ const largeAgentCommand = [
   agentPath,
   "up",
   "--bind",
-  nodeAddress,
+  "0.0.0.0",
   "--pod-cidr",
   "10.128.0.0/9",
   "--disable",
