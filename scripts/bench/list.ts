@@ -364,19 +364,6 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
-    name: "history",
-    title: "Change history",
-    about: "Writes pods through the API server to a durable store, with history enabled and disabled.",
-    measurements: {
-      "creates per second with history": "createsPerSecond",
-      "creates per second without history": "createsPerSecondWithout",
-      "patches per second with history": "patchesPerSecond",
-      "patches per second without history": "patchesPerSecondWithout",
-      "history size per create, bytes": "bytesPerCreate",
-      "history size per patch, bytes": "bytesPerPatch",
-    },
-  },
-  {
     name: "api",
     title: "API server",
     about: "The store is in memory. Lists run one at a time, and other requests 32 at a time.",
@@ -615,26 +602,12 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
-    name: "network-policies",
-    title: "NetworkPolicies",
-    about:
-      "Applies 1,000 policies to 10,000 pods. The last two rows measure the compiled binary; the others measure only computing the rules and loading them into the kernel.",
-    measurements: {
-      "apply all rules, ms": "allRulesMs",
-      "apply one policy change, p50, ms": "policyChangeP50Ms",
-      "TCP connect without policies, p50, µs": "connectWithoutRulesP50Us",
-      "TCP connect with policies, p50, µs": "connectP50Us",
-      "API response → traffic allowed, p50, ms": "answerToOpenP50Ms",
-      "API response → traffic blocked, p50, ms": "answerToClosedP50Ms",
-    },
-  },
-  {
     name: "network-scale",
     title: "Many Services, policies and routes",
     about: "Runs one server with 10,000 Services, 1,000 NetworkPolicies and 1,000 HTTPRoutes.",
+    goals: [{ title: "endpoint change takes effect, p50, ms", figure: ["endpointP50Ms"], atMost: 5 }],
     measurements: {
       "create and apply all objects, s": "fillSeconds",
-      "endpoint change takes effect, p50, ms": "endpointP50Ms",
       "NetworkPolicy change takes effect, p50, ms": "policyP50Ms",
       "HTTPRoute change takes effect, p50, ms": "routeP50Ms",
       "idle CPU, % of a core": "idleCpuPercent",
@@ -643,14 +616,9 @@ export const benchmarks: readonly Benchmark[] = [
   },
   {
     name: "traffic",
-    title: "Traffic during node failures",
-    about:
-      "Sends requests through a load balancer, an Ingress, a ClusterIP and cluster DNS. The cluster has three servers, one of them behind a router.",
+    title: "Pod network throughput",
+    about: "One TCP connection on each path. The veth pair is the baseline, without the pod network.",
     tables: [
-      {
-        list: ["requests"],
-        columns: { event: "event", path: "path", requests: "requests", failed: "failed", slowestMs: "slowest, ms" },
-      },
       {
         list: ["throughput"],
         columns: { path: "path", gigabitsPerSecond: "throughput, Gbit/s", cpuMsPerGigabyte: "CPU ms per GB" },
