@@ -49,7 +49,11 @@ export function createOwnedPods<T extends KubeObject>(options: {
   return {
     hasOrphans: (owner) => claimOf(owner, orphans(owner)).adopt.length > 0,
     async of(key, owner) {
-      const claim = claimOf(owner, [...pods.byIndex(byControllerUid, owner.metadata.uid!), ...orphans(owner)]);
+      // Filter before the first await. Once the informer has seen a deletion, these copies would look like live pods.
+      const live = pods
+        .byIndex(byControllerUid, owner.metadata.uid!)
+        .filter((pod) => !podControl.isPendingDeletion(pod));
+      const claim = claimOf(owner, [...live, ...orphans(owner)]);
       const changed = await applyClaim<T, Pod>({
         client,
         owner,
@@ -59,7 +63,7 @@ export function createOwnedPods<T extends KubeObject>(options: {
       });
       for (const pod of changed) podControl.written.wrote(key, pod.metadata.resourceVersion);
       const adopted = changed.filter((pod) => isControlledBy(pod, owner));
-      return [...claim.owned, ...adopted].filter((pod) => !podControl.isPendingDeletion(pod));
+      return [...claim.owned, ...adopted];
     },
     keysFor(pod) {
       const controller = controllerOf(pod);
