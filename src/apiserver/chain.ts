@@ -247,8 +247,11 @@ const takeSeat =
  * Spreads requests that arrive together over several event loop turns. Health checks and in-process clients never wait.
  */
 const limitRequestsPerTurn: Middleware = (context, next) => {
-  const isWaiting = context.info.type === "resource" && !acceptsLocalObjects(context.request);
-  const waiting = isWaiting ? context.eventLoop.begin(context.user.username) : undefined;
+  const { info, user, request, eventLoop } = context;
+  if (info.type !== "resource" || acceptsLocalObjects(request)) return next(context);
+  // Overload must slow down pods, not make nodes appear dead.
+  const isNodeLease = info.resource === "leases" && user.groups.includes("system:nodes");
+  const waiting = eventLoop.begin(user.username, isNodeLease);
   return waiting === undefined ? next(context) : waiting.then(() => next(context));
 };
 

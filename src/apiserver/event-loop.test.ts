@@ -80,6 +80,13 @@ test("many waiting users get full turns, even if other work makes each turn long
   expect(begun).toBe(16);
 });
 
+test("each user starts one urgent request in a full turn", () => {
+  const eventLoop = new EventLoop(createLoop().clock);
+  for (let count = 0; count < 20; count++) void eventLoop.begin("busy");
+  const isWaiting = (username: string) => eventLoop.begin(username, true) !== undefined;
+  expect(["node-1", "node-2", "node-1"].map(isWaiting)).toEqual([false, false, true]);
+});
+
 test("a request does not wait behind all those of another user", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);

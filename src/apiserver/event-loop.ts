@@ -29,6 +29,8 @@ export class EventLoop {
   #requestsMax = requestsPerTurn.min;
   /** Each user's requests that are waiting for a later turn, oldest first. The first user in the map is served next. */
   readonly #waiting = new Map<string, (() => void)[]>();
+  /** The users who have started an urgent request in this turn. */
+  readonly #urgentUsers = new Set<string>();
   /** Shared by all watches, because one event can go to many of them. */
   readonly pauseDelivery: Pause;
 
@@ -41,9 +43,16 @@ export class EventLoop {
     this.pauseDelivery = this.pauses();
   }
 
-  /** Starts a request. Returns a promise to await if this turn is already full. */
-  begin(username: string): Promise<void> | undefined {
+  /**
+   * Starts a request. Returns a promise to await if this turn is already full. Each user may start one urgent request per
+   * turn regardless.
+   */
+  begin(username: string, isUrgent = false): Promise<void> | undefined {
     const turn = this.#turn();
+    if (isUrgent && !this.#urgentUsers.has(username)) {
+      this.#urgentUsers.add(username);
+      return undefined;
+    }
     if (turn.requests < this.#requestsMax) {
       turn.requests++;
       return undefined;
@@ -108,6 +117,7 @@ export class EventLoop {
   #end(): void {
     const { startMs, requests } = this.#current!;
     this.#current = undefined;
+    this.#urgentUsers.clear();
     const fitting = Math.floor((requests * sliceMs) / Math.max(1, this.#clock.monotonicMs() - startMs));
     // Other work can make every turn long. Thousands of nodes would then share the minimum, and their Leases would expire.
     const forWaitingUsers = Math.floor(this.#waiting.size / 2);
