@@ -3,7 +3,7 @@
  * rate limits. Each node has 30 pods, and Deployments replace 100 pods a second. A system's larger sizes are skipped once
  * it falls below half that rate. Needs root, iproute2, and a limit of 20,000 open files.
  *
- *     bun bench/scale.ts [-o json] [--nodes 250,1000,5000] [--seconds 300] [--only SERIES]
+ *     bun bench/scale.ts [-o json] [--nodes 250,1000,2500,5000] [--seconds 300] [--only SERIES]
  *
  * @see https://github.com/kubernetes/community/blob/master/sig-scalability/slos/slos.md
  */
@@ -13,7 +13,7 @@ import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { runIsolated } from "./upstream/isolation.ts";
 import { ensureUpstream } from "./upstream/programs.ts";
 
-const sizes = flag("--nodes", "250,1000,5000").split(",").map(Number);
+const sizes = flag("--nodes", "250,1000,2500,5000").split(",").map(Number);
 const seconds = numberFlag("--seconds", 300);
 const script = join(import.meta.dir, "scale/turn-main.ts");
 const allSeries: Readonly<Record<string, { readonly system: Run["system"]; readonly sizes: readonly number[] }>> = {
