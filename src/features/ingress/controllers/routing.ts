@@ -20,7 +20,7 @@ const planShare = 0.05;
 const gatewaysMsMax = 5_000;
 
 /** Controllers that share informers also share plans. */
-const plannerFor = memoizeByObject((_: InformerSet) => new IncrementalPlanner());
+const plannerFor = memoizeByObject<InformerSet, IncrementalPlanner>(() => new IncrementalPlanner());
 
 /**
  * The returned `watch` enqueues `keys` at startup and whenever the plan may have changed. Controllers that write a
