@@ -82,13 +82,13 @@ const withoutSystem: BunPlugin = {
   },
 };
 
-/** Drops the editor's field descriptions for API groups whose descriptions are long and that no lesson needs. */
+/** Drops the editor's field descriptions for API groups that no lesson needs. */
 const withFewerDescriptions: BunPlugin = {
   name: "fewer descriptions",
   setup(build) {
     build.onLoad({ filter: /descriptions\.generated\.txt$/ }, async ({ path }) => ({
       contents: (await Bun.file(path).text()).replaceAll(
-        /^\{"name":"(resource|storage|admissionregistration|flowcontrol|apiextensions|certificates|authorization|authentication|apiregistration)\/.*\n/gm,
+        /^\{"name":"(resource|storage|admissionregistration|flowcontrol|apiextensions|certificates|authorization|authentication|apiregistration|coordination|node|events)\/.*\n/gm,
         "",
       ),
       loader: "text",
