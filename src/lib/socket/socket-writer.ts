@@ -97,11 +97,9 @@ export class SocketWriter {
     while (this.#state === "writable") {
       const { output } = source;
       if (output.length === 0) break;
-      const written = socket.write(output);
+      const written = this.#write(socket, output);
       // The connection is closed. Bun does not always report that with an event.
       if (written < 0) return this.#onRefused ? this.#onRefused() : socket.terminate();
-      if (written < output.length && this.#state === "writable") this.#state = "blocked";
-      this.writtenBytes += written;
       source.sent(written);
     }
     if (this.isClosed) return;
@@ -116,12 +114,7 @@ export class SocketWriter {
    * adds the rest to the source, so the next flush notices a failure.
    */
   writeDirectly(bytes: Uint8Array): number {
-    if (this.#state !== "writable") return 0;
-    const written = this.#socket!.write(bytes);
-    if (written < 0) return 0;
-    if (written < bytes.length && this.#state === "writable") this.#state = "blocked";
-    this.writtenBytes += written;
-    return written;
+    return this.#state === "writable" ? Math.max(0, this.#write(this.#socket!, bytes)) : 0;
   }
 
   /** Call from the socket's `drain` callback. */
@@ -135,6 +128,15 @@ export class SocketWriter {
     this.#state = "closed";
     this.#socket = undefined;
     clearTimeout(this.#lingerTimer);
+  }
+
+  /** Returns the number of bytes that the socket accepted, or a negative number if it is closed. */
+  #write(socket: WritableSocket, bytes: Uint8Array): number {
+    const written = socket.write(bytes);
+    if (written < 0) return written;
+    if (written < bytes.length && this.#state === "writable") this.#state = "blocked";
+    this.writtenBytes += written;
+    return written;
   }
 
   #setPaused(socket: WritableSocket, isPaused: boolean): void {
