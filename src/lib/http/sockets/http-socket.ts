@@ -46,8 +46,10 @@ export class HttpSocket extends SocketWriter {
     } finally {
       isReceiving = false;
       if (bytes.length > smallReadBytes) HttpSocket.#flushAll();
-      else if (!isFlushDueAfterReads) setImmediate(HttpSocket.#flushAfterReads);
-      isFlushDueAfterReads ||= bytes.length <= smallReadBytes;
+      else if (!isFlushDueAfterReads) {
+        isFlushDueAfterReads = true;
+        setImmediate(HttpSocket.#flushAfterReads);
+      }
     }
   }
 
