@@ -8,6 +8,7 @@ import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { leaseNamespace, leaseObject, nodeObject, readyCondition } from "#lab/hollow/node.ts";
 import { podAddress, runningStatus } from "#lab/hollow/pod.ts";
+import { exactBackoffMs } from "#lib/base/index.ts";
 import type { Header } from "#lib/http/index.ts";
 import { type Call, type Connection, isSuccess, type Reply } from "./connection.ts";
 import type { Observations } from "./observations.ts";
@@ -25,8 +26,8 @@ const resources = { cpu: "32", memory: "128Gi", pods: "110" };
 const statusPeriodMs = 300_000;
 const heartbeatPeriodMs = 1_000;
 const heartbeatGraceSeconds = 40;
-/** The backoff of client-go's reflector. */
-const retryMs = { first: 800, max: 30_000 };
+/** The backoff of client-go's reflector, whose jitter adds up to 100%. */
+const backoff = { initialMs: 800, maxMs: 30_000 };
 const asProxy: readonly Header[] = [["impersonate-user", "system:kube-proxy"]];
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${leaseNamespace}/leases`;
 
@@ -176,7 +177,7 @@ export class HollowNode {
 const isUnavailable = ({ status }: Reply): boolean => status === 0 || status === 403 || status === 429 || status >= 500;
 
 const pauseBeforeRetry = (failures: number): Promise<void> =>
-  Bun.sleep(Math.min(retryMs.max, retryMs.first * 2 ** failures) * (1 + Math.random()));
+  Bun.sleep(exactBackoffMs(backoff, failures) * (1 + Math.random()));
 
 /** Starts at a random point in the period, so that the nodes' work is spread evenly. */
 async function every(periodMs: number, work: () => Promise<unknown>): Promise<never> {
