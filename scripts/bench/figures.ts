@@ -52,7 +52,7 @@ export function formatGoals(figures: unknown, goals: readonly Goal[]): string {
 export function judgeGoal(figures: unknown, goal: Goal) {
   const value = numberAt(figures, goal.figure) / (goal.over ? numberAt(figures, goal.over) : 1);
   const target = "atLeast" in goal ? `≥ ${formatValue(goal.atLeast)}` : `≤ ${formatValue(goal.atMost)}`;
-  if (Number.isNaN(value)) return { value: "", target, result: "not measured" } as const;
+  if (!Number.isFinite(value)) return { value: "", target, result: "not measured" } as const;
   const isMet = "atLeast" in goal ? value >= goal.atLeast : value <= goal.atMost;
   return { value: formatValue(value), target, result: isMet ? "met" : "missed" } as const;
 }
