@@ -113,7 +113,10 @@ export class EventLoop {
     return this.#current;
   }
 
-  /** Ends the turn. Waiting requests start before new ones. The next turn grows if this one was full and short, or if many users wait. */
+  /**
+   * Ends the turn. Waiting requests start before new ones. The next turn grows if this one was full and short, or if many
+   * users are waiting.
+   */
   #end(): void {
     const { startMs, requests } = this.#current!;
     this.#current = undefined;

@@ -14,14 +14,14 @@ import { noRoot, noTool, type SkipReason } from "../support/skip.ts";
 export const noVirtualMachine = (): SkipReason =>
   noRoot || (process.arch !== "x64" && "the virtual machine needs x86-64") || noTool("qemu") || noTool("guest");
 
-/** Each CPU is the oldest model that kubun supports. The Cortex-A72 is the Raspberry Pi 4's. */
+/** Nehalem is the oldest x86-64 CPU that Bun runs on. The Cortex-A72 is the Raspberry Pi 4's CPU. */
 export const boards = {
   x64: { emulator: "qemu", guest: "guest", machine: "q35", cpu: "Nehalem", serialPort: "ttyS0" },
   arm64: { emulator: "qemu-arm64", guest: "guest-arm64", machine: "virt", cpu: "cortex-a72", serialPort: "ttyAMA0" },
 } as const;
 
 export interface VirtualMachineOptions {
-  /** Defaults to x86-64. Another board needs its own tools in addition to those of x86-64, which make its disk. */
+  /** Defaults to x86-64. An arm64 VM also needs the `qemu` and `guest` tools, for mke2fs and depmod. */
   readonly board?: (typeof boards)[keyof typeof boards];
   /** Maps guest paths to host files or directories, which the guest cannot modify. */
   readonly files?: Readonly<Record<string, string>>;

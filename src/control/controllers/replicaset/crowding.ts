@@ -1,6 +1,6 @@
 /**
  * Paces status updates while many ReplicaSets are changing at once. A status write for each pod, and the Deployment's
- * status write that follows it, would otherwise take a third of the API server's time. Pure.
+ * status write that follows it, would otherwise make up a fifth of all writes. Pure.
  */
 
 const windowMs = 2_000;
@@ -11,7 +11,7 @@ const delayMsMax = 250;
 const setsCountedMax = freeSets + Math.ceil(delayMsMax / msPerFurtherSet);
 
 export class Crowding {
-  /** The time of each ReplicaSet's last update, oldest first. */
+  /** The time of each ReplicaSet's last update, oldest first. Holds at most `setsCountedMax` entries. */
   readonly #updatedMs = new Map<string, number>();
 
   /** Records an update, and returns the minimum time until the ReplicaSet's next one. */
