@@ -6,6 +6,7 @@ import { formatMicroTime } from "#api/index.ts";
 import { graceSecondsAnnotation, heartbeatPath } from "#api/kubun/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
+import { workerGroup } from "#apiserver/index.ts";
 import { leaseNamespace, leaseObject, nodeObject, readyCondition } from "#lab/hollow/node.ts";
 import { podAddress, runningStatus } from "#lab/hollow/pod.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
@@ -28,7 +29,6 @@ const heartbeatPeriodMs = 1_000;
 const heartbeatGraceSeconds = 40;
 /** The backoff of client-go's reflector, whose jitter adds up to 100%. */
 const backoff = { initialMs: 800, maxMs: 30_000 };
-const asProxy: readonly Header[] = [["impersonate-user", "system:kube-proxy"]];
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${leaseNamespace}/leases`;
 
 export class HollowNode {
@@ -78,6 +78,10 @@ export class HollowNode {
       "/apis/node.k8s.io/v1/runtimeclasses?",
     ];
     const ofProxy = [ownNode, "/api/v1/services?", "/apis/discovery.k8s.io/v1/endpointslices?"];
+    const asProxy: readonly Header[] = [
+      ["impersonate-user", "system:kube-proxy"],
+      ["impersonate-group", workerGroup(name)],
+    ];
     for (const path of ofKubelet) void this.#follow(() => `${path}resourceVersion=0`, {});
     for (const path of ofProxy) void this.#follow(() => `${path}resourceVersion=0`, { as: asProxy });
   }

@@ -9,6 +9,7 @@ import { authenticate, type Credentials, isOpenPath } from "./authn/index.ts";
 import { denial, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, Decision } from "./authz/authorizer.ts";
 import { anonymous, type Handler, type MountedApi, readBodyAhead, type RequestContext } from "./context.ts";
+import { flowUserOf } from "./flow-control/classify.ts";
 import type { FlowControl, Seat } from "./flow-control/flow-control.ts";
 import { gzip, gzipStream } from "./gzip.ts";
 import { statusResponse } from "./handlers/response/responses.ts";
@@ -222,6 +223,7 @@ const takeSeat =
       verb: info.verb,
       path: info.path,
       resource: resource && flowOf(resource),
+      isUrgent: isLeaseRenewal(context),
     };
     let seat: Seat;
     try {
@@ -249,11 +251,19 @@ const takeSeat =
 const limitRequestsPerTurn: Middleware = (context, next) => {
   const { info, user, request, eventLoop } = context;
   if (info.type !== "resource" || acceptsLocalObjects(request)) return next(context);
-  // Overload must slow down pods, not make nodes appear dead.
-  const isNodeLease = info.resource === "leases" && user.groups.includes("system:nodes");
-  const waiting = eventLoop.begin(user.username, isNodeLease);
+  const waiting = eventLoop.begin(flowUserOf(user), isLeaseRenewal(context));
   return waiting === undefined ? next(context) : waiting.then(() => next(context));
 };
+
+/**
+ * Lease renewals are urgent, because overload must slow down pods, not make nodes appear dead. After a failed update, a
+ * kubelet reads its Lease first.
+ */
+const isLeaseRenewal = ({ info, user }: RequestContext): boolean =>
+  info.type === "resource" &&
+  info.resource === "leases" &&
+  (info.verb === "update" || info.verb === "get") &&
+  user.groups.includes("system:nodes");
 
 const objectsPerSeat = 100;
 const widthMax = 10;

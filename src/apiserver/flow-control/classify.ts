@@ -1,5 +1,6 @@
 /** Finds the FlowSchema of a request: the first matching one by precedence. Pure. */
 import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "#api/types/flowcontrol.v1.ts";
+import { workerOf } from "../authn/worker-group.ts";
 import type { UserInfo } from "../types.ts";
 
 export interface FlowRequest {
@@ -8,6 +9,8 @@ export interface FlowRequest {
   /** Undefined for non-resource paths. */
   readonly resource: { readonly group: string; readonly resource: string; readonly namespace: string } | undefined;
   readonly path: string;
+  /** An urgent request needs no seat, unless its client has another request executing in the same priority level. */
+  readonly isUrgent?: boolean;
 }
 
 export interface Flow {
@@ -15,6 +18,15 @@ export interface Flow {
   readonly level: string;
   /** The user or namespace by which the schema separates its flows. */
   readonly distinguisher: string;
+}
+
+/**
+ * Returns the name under which a user gets a fair share. The proxies of all nodes have the same username, and so do their
+ * DNS servers. Each worker's must count separately, or one of them could starve the others.
+ */
+export function flowUserOf({ username, groups }: UserInfo): string {
+  const worker = workerOf(groups);
+  return worker === undefined ? username : `${username}@${worker}`;
 }
 
 interface SubjectRules {
@@ -110,7 +122,7 @@ function covers(url: string, path: string): boolean {
 function distinguisherOf({ spec }: FlowSchema, { user, resource }: FlowRequest): string {
   switch (spec?.distinguisherMethod?.type) {
     case "ByUser":
-      return user.username;
+      return flowUserOf(user);
     case "ByNamespace":
       return resource?.namespace ?? "";
     default:

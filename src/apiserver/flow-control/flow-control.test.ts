@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
+import { workerGroup } from "../authn/worker-group.ts";
 import type { UserInfo } from "../types.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";
 import { Classifier, type FlowRequest } from "./classify.ts";
@@ -36,6 +37,11 @@ describe("a request belongs to", () => {
       user("system:node:n1", "system:nodes"),
       on("update", "coordination.k8s.io|leases", "kube-node-lease"),
       "system-node-high node-high system:node:n1",
+    ],
+    [
+      user("system:kube-proxy", workerGroup("n1")),
+      on("watch", "|services"),
+      "global-default global-default system:kube-proxy@n1",
     ],
     [user("system:node:n1", "system:nodes"), on("get", "|secrets", "a"), "system-nodes system system:node:n1"],
     [
@@ -243,6 +249,23 @@ describe("flow control", () => {
     const seats = Array.from({ length: 100 }, (_, index) => ask(control, user(`u${index}`)));
     const { seats: nominal } = control.stats().get("global-default")!;
     expect(seats.filter((seat) => !(seat instanceof Promise)).length).toBe(nominal);
+  });
+
+  test("one worker's proxy cannot take the seats of another worker's proxy", () => {
+    const { control } = start();
+    const proxyOf = (worker: string) => user("system:kube-proxy", workerGroup(worker));
+    while (!(ask(control, proxyOf("n1")) instanceof Promise));
+    expect(ask(control, proxyOf("n2"))).not.toBeInstanceOf(Promise);
+  });
+
+  test("each client may have one urgent request, which takes no seat", () => {
+    const { control } = start();
+    const renewal = { ...on("update", "coordination.k8s.io|leases", "kube-node-lease"), isUrgent: true };
+    const renew = (index: number) => control.enter({ user: user(`system:node:n${index}`, "system:nodes"), ...renewal });
+    for (let index = 0; index < 5_000; index++) expect(renew(index)).not.toBeInstanceOf(Promise);
+    expect(control.stats().get("node-high")).toMatchObject({ executing: 0, waiting: 0 });
+    void renew(0);
+    expect(control.stats().get("node-high")!.executing).toBe(1);
   });
 
   test("other priority levels are not affected", () => {

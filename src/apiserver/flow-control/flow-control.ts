@@ -10,7 +10,7 @@ import { tooManyRequests } from "#api/index.ts";
 import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
-import { Classifier, type Flow, type FlowRequest } from "./classify.ts";
+import { Classifier, type Flow, type FlowRequest, flowUserOf } from "./classify.ts";
 import { hasSeat, sharesOf, shareOut, type LevelSeats } from "./levels.ts";
 import { hashFlow, QueueSet } from "./queue-set.ts";
 
@@ -112,6 +112,7 @@ export class FlowControl {
     const level = this.#levelOf(flow);
     const wanted = { flow, width, client: clientOf(request.user) };
     if (level === undefined || level.config.spec?.type === "Exempt") return this.#seat(wanted, level);
+    if (request.isUrgent && !level.clients.has(wanted.client)) return this.#seat({ ...wanted, width: 0 }, level);
     const hasSeat = this.#hasSeat(level);
     if ((level.queues?.waiting ?? 0) === 0 && hasSeat) return this.#seat(wanted, level);
     if (!hasSeat && getsExtraSeat(level, wanted)) return this.#seat(wanted, level, { isExtra: true });
@@ -144,7 +145,9 @@ export class FlowControl {
   #classify(request: FlowRequest): Flow {
     this.#classifier ??= new Classifier(byName(this.#options.defaults.schemas, this.#schemas).values());
     const flow = this.#classifier.classify(request);
-    return flow ?? { schema: { metadata: { name: catchAll } }, level: catchAll, distinguisher: request.user.username };
+    return (
+      flow ?? { schema: { metadata: { name: catchAll } }, level: catchAll, distinguisher: flowUserOf(request.user) }
+    );
   }
 
   /** Schemas with an unknown priority level use `catch-all`. */
@@ -280,7 +283,8 @@ const getsExtraSeat = ({ clients, extra, seats }: Level, { client }: SeatRequest
   extra < seats.nominal && !clients.has(client);
 
 /** All ServiceAccounts in a namespace count as one client, because the same people create them. */
-const clientOf = ({ username }: UserInfo): string => /^system:serviceaccount:[^:]*/.exec(username)?.[0] ?? username;
+const clientOf = (user: UserInfo): string =>
+  /^system:serviceaccount:[^:]*/.exec(user.username)?.[0] ?? flowUserOf(user);
 
 const catchAll = "catch-all";
 
