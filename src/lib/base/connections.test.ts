@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { Connections } from "./connections.ts";
-import { createFakeWorld } from "./fake-world.ts";
+import { Connections, ConnectionsByAddress } from "./connections.ts";
+import { createFakeWorld, mulberry32 } from "./fake-world.ts";
 
 /** In these tests, a connection's address is the first letter of its name. */
 function limited(openFilesMax = 1000) {
@@ -31,8 +31,35 @@ test("too many new connections: the address with the most loses its oldest", () 
   add("a1", "a2", "a3", "b1");
   connections.requested("a1");
   expect(closed).toEqual([]);
-  add("b2", "a4", "c1");
-  expect(closed).toEqual(["a1", "a2", "a3"]);
+  add("b2", "a4", "b3");
+  expect(closed).toEqual(["a1", "a2", "b1"]);
+});
+
+test("a connection whose handshake has begun outlives those that were waiting behind it", async () => {
+  const { world, closed, connections, add } = limited(32);
+  add("a1", "b1", "c1", "d1");
+  await world.advance(900);
+  connections.handshaking("a1");
+  add("e1", "f1");
+  await world.advance(900);
+  expect(closed).toEqual(["b1", "c1", "d1"]);
+});
+
+test("the largest address is found after any sequence of changes", () => {
+  const random = mulberry32(1);
+  const connections = new ConnectionsByAddress<number>();
+  const open = new Set<number>();
+  const addressOf = (connection: number) => `192.0.2.${connection % 5}`;
+  for (let step = 0; step < 5_000; step++) {
+    const connection = Math.floor(random() * 15);
+    if (open.delete(connection)) connections.delete(addressOf(connection), connection);
+    else {
+      open.add(connection);
+      connections.add(addressOf(connection), connection);
+    }
+    const sizes = [...Map.groupBy(open, addressOf).values()].map((each) => each.length);
+    if (open.size > 0) expect(connections.ofLargest().length).toBe(Math.max(...sizes));
+  }
 });
 
 test("too many authenticated connections: the address with the most loses its newest", () => {

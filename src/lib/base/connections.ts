@@ -4,13 +4,13 @@
  * connections, the oldest is closed. Among authenticated connections, the newest is closed, because older connections
  * may carry watches.
  */
-import { largestClient, networkOfClient } from "./largest-client.ts";
+import { networkOfClient } from "./largest-client.ts";
 import type { Cancel, Clock } from "./world.ts";
 
 export interface ConnectionsOptions<T> {
   readonly clock: Clock;
   readonly close: (connection: T) => void;
-  /** Total timeout for the handshake and the first request's headers, however slowly they arrive. */
+  /** Timeout for the handshake to start, and then for the first request's headers, however slowly they arrive. */
   readonly firstRequestMs?: number | undefined;
   /** Maximum number of unauthenticated connections. Defaults to 5,000. */
   readonly newMax?: number;
@@ -48,6 +48,17 @@ export class Connections<T> {
     if (this.#new.size > this.#newMax) this.#close(this.#new.ofLargest()[0]!);
   }
 
+  /**
+   * Records that the server has begun a connection's handshake, which makes it count as the newest. Handshakes start in
+   * order of arrival, so when thousands of clients connect at once, each would otherwise be closed as soon as it starts.
+   */
+  handshaking(connection: T): void {
+    const address = this.#entries.get(connection)?.address;
+    if (address === undefined) return;
+    this.delete(connection);
+    this.add(address, connection);
+  }
+
   /** Records that a request's headers have arrived. */
   requested(connection: T): void {
     this.#entries.get(connection)?.cancelTimeout();
@@ -76,29 +87,60 @@ export class Connections<T> {
   }
 }
 
-/** Connections grouped by address, oldest first. */
+/** Connections grouped by address, oldest first. Ranks clients as `largestClient` does, but without scanning all of them. */
 export class ConnectionsByAddress<T> {
-  readonly #byAddress = new Map<string, { readonly network: string; readonly connections: Set<T> }>();
+  readonly #byAddress = new Map<string, Set<T>>();
+  readonly #networks = new Ranking();
+  readonly #addressesByNetwork = new Map<string, Ranking>();
   size = 0;
 
   add(address: string, connection: T): void {
-    const own = this.#byAddress.get(address);
-    if (own === undefined)
-      this.#byAddress.set(address, { network: networkOfClient(address), connections: new Set([connection]) });
-    else own.connections.add(connection);
-    this.size++;
+    this.#byAddress.getOrInsertComputed(address, () => new Set()).add(connection);
+    this.#count(address, 1);
   }
 
   delete(address: string, connection: T): boolean {
-    const own = this.#byAddress.get(address);
-    if (own?.connections.delete(connection) !== true) return false;
-    if (own.connections.size === 0) this.#byAddress.delete(address);
-    this.size--;
+    const connections = this.#byAddress.get(address);
+    if (connections?.delete(connection) !== true) return false;
+    if (connections.size === 0) this.#byAddress.delete(address);
+    this.#count(address, -1);
     return true;
   }
 
-  /** Returns the connections of the address with the most connections. */
+  /** Returns the connections of the largest address in the largest network. There must be at least one connection. */
   ofLargest(): readonly T[] {
-    return [...largestClient(this.#byAddress, ({ connections }) => connections.size).connections];
+    return [...this.#byAddress.get(this.#addressesByNetwork.get(this.#networks.first!)!.first!)!];
+  }
+
+  #count(address: string, change: 1 | -1): void {
+    const network = networkOfClient(address);
+    const addresses = this.#addressesByNetwork.getOrInsertComputed(network, () => new Ranking());
+    addresses.count(address, change);
+    if (addresses.first === undefined) this.#addressesByNetwork.delete(network);
+    this.#networks.count(network, change);
+    this.size += change;
+  }
+}
+
+/** Finds the key with the highest count in constant time. In a tie, the key that has had its count the longest wins. */
+class Ranking {
+  readonly #counts = new Map<string, number>();
+  readonly #keysByCount = new Map<number, Set<string>>();
+  #highest = 0;
+
+  get first(): string | undefined {
+    return this.#keysByCount.get(this.#highest)?.values().next().value;
+  }
+
+  count(key: string, change: 1 | -1): void {
+    const before = this.#counts.get(key) ?? 0;
+    const after = before + change;
+    const peers = this.#keysByCount.get(before);
+    peers?.delete(key);
+    if (peers?.size === 0) this.#keysByCount.delete(before);
+    if (after > this.#highest || !this.#keysByCount.has(this.#highest)) this.#highest = after;
+    if (after === 0) return void this.#counts.delete(key);
+    this.#counts.set(key, after);
+    this.#keysByCount.getOrInsertComputed(after, () => new Set()).add(key);
   }
 }

@@ -20,6 +20,8 @@ export interface ConnectionLimits {
   setHeld(connection: LimitedConnection, bytes: number): void;
   /** Reports whether the connection has yet to authenticate. Absent on ports that require no credentials. */
   isUnauthenticated?(connection: LimitedConnection): boolean;
+  /** Reports that the server has begun the TLS handshake. */
+  handshaking?(connection: LimitedConnection): void;
   /** Reports bytes that were read from the connection. */
   received?(connection: LimitedConnection, bytes: number): void;
   delete(connection: LimitedConnection): void;

@@ -321,6 +321,7 @@ export class DownstreamConnection implements LimitedConnection {
     this.#setPausedEarly(false);
     this.#stage = "handshake";
     this.#tls = choice;
+    this.#options.limits.handshaking?.(this);
     // Bun supports these options for node:tls, but omits them from its types.
     const options = {
       isServer: true,

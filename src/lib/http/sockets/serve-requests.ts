@@ -158,6 +158,10 @@ class PortLimits {
     return unauthenticated.has(connection);
   }
 
+  handshaking(connection: LimitedConnection): void {
+    this.connections.handshaking(connection);
+  }
+
   received(connection: LimitedConnection, bytes: number): void {
     if (unauthenticated.has(connection)) countGarbage(bytes);
   }
