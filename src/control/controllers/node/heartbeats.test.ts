@@ -9,8 +9,8 @@ import { testInformer } from "../shared/test-objects.ts";
 import { Heartbeats } from "./heartbeats.ts";
 
 const node: Node = { metadata: { name: "n" } };
-const leaseAt = (renewTime: string): Lease => ({
-  metadata: { name: "n", namespace: nodeLeaseNamespace },
+const leaseAt = (renewTime: string, name = "n"): Lease => ({
+  metadata: { name, namespace: nodeLeaseNamespace },
   spec: { renewTime, leaseDurationSeconds: 4 },
 });
 
@@ -31,4 +31,24 @@ test("silence is the time since the Lease last changed, and can be confirmed wit
   expect(heartbeats.silenceOf(node)).toEqual({ silentForMs: 3000, graceMs: 4000, hasHeartbeat: true });
   onServer = leaseAt("2");
   expect(await heartbeats.isStillSilent(node)).toBe(false);
+});
+
+test("a new leader waits for a silent node while other nodes reconnect, but for at most five minutes", async () => {
+  const world = createFakeWorld();
+  const leases = testInformer<Lease>();
+  const heartbeats = new Heartbeats({ client: {} as Client, clock: world.clock, leases });
+  const renew = (name: string, renewTime: string): void => {
+    leases.set(leaseAt(renewTime, name));
+    heartbeats.silenceOf({ metadata: { name } });
+  };
+  for (const name of ["n", "early", "late"]) renew(name, "1");
+
+  await world.advance(3_000);
+  renew("early", "2");
+  await world.advance(3_000);
+  renew("early", "3");
+  expect(heartbeats.silenceOf(node).silentForMs).toBe(3_000);
+  await world.advance(400_000);
+  renew("late", "2");
+  expect(heartbeats.silenceOf(node).silentForMs).toBe(106_000);
 });

@@ -14,6 +14,9 @@ import { statusHeartbeat } from "./health.ts";
 /** Grace period for nodes without a Lease, as upstream. */
 const defaultGraceMs = 50_000;
 
+/** The longest time that a new leader waits for a node because other nodes are still reconnecting. */
+const reconnectionMsMax = 300_000;
+
 interface Heartbeat {
   readonly lease: string;
   readonly status: string;
@@ -41,6 +44,8 @@ export class Heartbeats implements KeyMemory {
   readonly #last = new Map<string, Heartbeat>();
   /** For each node that is not live, the latest time at which its last heartbeat can have arrived. */
   readonly #lastLiveMs = new Map<string, number>();
+  /** The last time that a node without heartbeats renewed its Lease for the first time under this leader. */
+  #lastReconnectedMs = Number.NEGATIVE_INFINITY;
 
   constructor(of: {
     readonly client: Client;
@@ -61,15 +66,20 @@ export class Heartbeats implements KeyMemory {
     const lease = this.#leases.get(`${nodeLeaseNamespace}/${name}`);
     const nowMs = this.#clock.monotonicMs();
     const next = { lease: lease?.spec?.renewTime ?? "", status: statusHeartbeat(node) };
+    const announced = this.#live && Number(lease?.metadata.annotations?.[graceSecondsAnnotation]);
+    const hasHeartbeats = announced !== undefined && announced > 0;
     let last = this.#last.get(name);
     if (last?.lease !== next.lease || last.status !== next.status) {
+      if (last?.isFirst && last.lease !== "" && !hasHeartbeats) this.#lastReconnectedMs = nowMs;
       this.#last.set(name, (last = { ...next, seenMs: nowMs, isFirst: last === undefined }));
     }
-    const announced = this.#live && Number(lease?.metadata.annotations?.[graceSecondsAnnotation]);
-    const seconds = announced !== undefined && announced > 0 ? announced : lease?.spec?.leaseDurationSeconds;
+    const seconds = hasHeartbeats ? announced : lease?.spec?.leaseDurationSeconds;
     const graceMs = seconds ? seconds * 1000 : this.#graceMs;
     if (this.isLive(name)) return { silentForMs: 0, graceMs, hasHeartbeat: true };
-    const silentForMs = nowMs - Math.max(last.seenMs, this.#lastLiveMs.get(name) ?? last.seenMs);
+    // Thousands of nodes need longer than the grace period to reconnect. While they keep arriving, this one may be next.
+    const waitedUntilMs = Math.min(this.#lastReconnectedMs, last.seenMs + reconnectionMsMax);
+    const sinceMs = last.isFirst && !hasHeartbeats ? Math.max(last.seenMs, waitedUntilMs) : last.seenMs;
+    const silentForMs = nowMs - Math.max(sinceMs, this.#lastLiveMs.get(name) ?? sinceMs);
     return { silentForMs, graceMs, hasHeartbeat: !last.isFirst };
   }
 
