@@ -1,4 +1,4 @@
-/** Fills one cluster, measures its steady state, and restarts its control plane. */
+/** Fills one cluster, measures its steady state, and restarts kubun's server. */
 import { quantile } from "#lab/bench/figures.ts";
 import { inParallel } from "#lab/bench/in-parallel.ts";
 import type { Server } from "#lib/http/index.ts";
@@ -81,7 +81,7 @@ export async function measureRun(system: System, run: Run) {
   const verdicts = { holdsSlos, isOverloaded: podsPerSecond < changedPodsPerSecond / 2 };
   const figures = { ...run, pods, fillSeconds, ...latencies, ...verdicts, cpuPercent, generatorCpuPercent, ...memory };
   console.error(`  ${JSON.stringify(figures)}`);
-  if (verdicts.isOverloaded) return figures;
+  if (run.system === "upstream") return figures;
 
   await untilRolloutsEnd(observations);
   const stoppedBefore = observations.stoppedPods;
@@ -90,7 +90,7 @@ export async function measureRun(system: System, run: Run) {
     await until("the nodes notice", () => !allWatch());
     system.startControlPlane();
     await until("all nodes have reconnected", allWatch);
-  });
+  }).catch(() => "never" as const);
   await Bun.sleep(Math.min(afterRestartMs, run.seconds * 1000));
   const restart = { reconnectSeconds, lostPods: observations.stoppedPods - stoppedBefore };
   console.error(`  ${JSON.stringify(restart)}`);
