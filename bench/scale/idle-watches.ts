@@ -7,8 +7,8 @@ import { startControlPlane } from "./run.ts";
 
 const connections = 500;
 const watchesPerConnection = 80;
-/** The server collects garbage and returns memory to the kernel when it is idle. */
-const settleSeconds = 45;
+/** The server collects garbage after a whole idle minute, which can end up to two minutes after the last request. */
+const settleSeconds = 135;
 
 /** Returns the kilobytes per watch. The connections, and one watch on each, are open before the first sample. */
 export async function measureIdleWatches(system: System): Promise<number> {
