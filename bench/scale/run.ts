@@ -90,7 +90,10 @@ export async function measureRun(system: System, run: Run) {
     await until("the nodes notice", () => !allWatch());
     system.startControlPlane();
     await until("all nodes have reconnected", allWatch);
-  }).catch(() => "never" as const);
+  }).catch((error: unknown) => {
+    console.error(error);
+    return "never" as const;
+  });
   await Bun.sleep(Math.min(afterRestartMs, run.seconds * 1000));
   const restart = { reconnectSeconds, lostPods: observations.stoppedPods - stoppedBefore };
   console.error(`  ${JSON.stringify(restart)}`);
