@@ -4,7 +4,8 @@
  * client that floods the server thus fills only its own queues.
  *
  * Unlike upstream, a client that holds no seat gets an extra one even if none is free, up to the level's nominal number
- * of seats. This keeps long requests, such as slow uploads, from blocking other clients.
+ * of seats. This keeps long requests, such as slow uploads, from blocking other clients. Such a client's urgent request
+ * needs no seat at all.
  */
 import { tooManyRequests } from "#api/index.ts";
 import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";

@@ -10,7 +10,7 @@ import type { Cancel, Clock } from "./world.ts";
 export interface ConnectionsOptions<T> {
   readonly clock: Clock;
   readonly close: (connection: T) => void;
-  /** Timeout for the handshake to start, and then for the first request's headers, however slowly they arrive. */
+  /** Timeout for the handshake and the first request's headers, however slowly they arrive. `handshaking` restarts it. */
   readonly firstRequestMs?: number | undefined;
   /** Maximum number of unauthenticated connections. Defaults to 5,000. */
   readonly newMax?: number;
