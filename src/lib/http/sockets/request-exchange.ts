@@ -191,9 +191,9 @@ export class Exchange implements BodyEvents {
       const answer = request
         ? await this.#options.serve(request, isUpgrade)
         : new Response("bad request\n", { status: 400 });
-      const rest = await (answer instanceof Response ? this.#respond(answer) : this.#join(answer));
+      const rest = answer instanceof Response ? await this.#respond(answer) : this.#join(answer);
       if (rest === undefined) this.#finish();
-      else void this.#copy(rest).then(this.#finish.bind(this), this.#fail.bind(this));
+      else void this.#copy(rest);
     } catch (error) {
       this.#fail(error);
     }
@@ -239,10 +239,10 @@ export class Exchange implements BodyEvents {
     this.#releaseChunks();
   }
 
-  async #join({ headers, stream: { readable, writable } }: Tunnel): Promise<undefined> {
+  /** Passes the client's bytes to the tunnel, and returns the bytes for the client. */
+  #join({ headers, stream: { readable, writable } }: Tunnel): ReadableStream<Uint8Array> {
     const writer = writable.getWriter();
     const ignore = (): undefined => undefined;
-    const abort = (): void => void writer.abort().catch(ignore);
     // One socket read arrives as many chunks. Coalesce them, because a write per chunk would dominate the cost.
     const pieces: Uint8Array[] = [];
     const flush = (): void => {
@@ -262,20 +262,25 @@ export class Exchange implements BodyEvents {
         flush();
         writer.close().catch(ignore);
       },
-      abort,
+      abort: () => void writer.abort().catch(ignore),
     };
     const upgrade = headers.get("upgrade") ?? this.#head.upgrade;
     this.#stream.respond({ status: 101, headers: headersOf(headers), hasBody: true, upgrade });
-    // Aborting would drop the last bytes from a client that closed cleanly.
-    await this.#copy(readable).finally(() => this.#sink && abort());
+    return readable;
   }
 
+  /** Sends the body, and then finishes or fails the exchange. Never rejects. */
   async #copy(body: ReadableStream<Uint8Array>): Promise<void> {
-    if (this.#gone.signal.aborted) return body.cancel();
-    const reader = (this.#reader = body.getReader());
-    for (let next = await reader.read(); !next.done; next = await reader.read()) {
-      const waiting = this.#write(next.value);
-      if (waiting !== undefined) await waiting;
+    try {
+      const reader = (this.#reader = body.getReader());
+      if (this.#gone.signal.aborted) await reader.cancel();
+      for (let next = await reader.read(); !next.done; next = await reader.read()) {
+        const waiting = this.#write(next.value);
+        if (waiting !== undefined) await waiting;
+      }
+      this.#finish();
+    } catch (error) {
+      this.#fail(error);
     }
   }
 
