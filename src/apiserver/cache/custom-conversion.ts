@@ -5,7 +5,8 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import { convertCustomValues } from "../registry/custom-conversion.ts";
 import { CacheEntry, CacheEvent } from "./entry.ts";
-import type { CacheWatcher, ResourceCache } from "./resource-cache.ts";
+import type { ResourceCache } from "./resource-cache.ts";
+import type { CacheWatcher } from "./watcher-index.ts";
 import type { Trigger } from "./field-index.ts";
 
 type Maybe<T> = T | Promise<T>;

@@ -13,12 +13,17 @@ export interface Trigger {
 export const keyField = "key";
 export const nodeNameField = "spec.nodeName";
 
-export const keyTrigger = (key: string): Trigger => ({ field: keyField, value: key, valueOf: (entry) => entry.key });
+export const keyTrigger = (key: string): Trigger => ({ field: keyField, value: key, valueOf: keyOf });
 
-export const nodeNameOf =
-  (definition: ResourceDefinition) =>
-  (entry: CacheEntry): string =>
-    entry.selectable(definition).fields[nodeNameField] ?? "";
+const keyOf = (entry: CacheEntry): string => entry.key;
+const nodeNameReaders = new WeakMap<ResourceDefinition, Trigger["valueOf"]>();
+
+/** Returns the same function for each watch of a resource. */
+export const nodeNameOf = (definition: ResourceDefinition): Trigger["valueOf"] =>
+  nodeNameReaders.getOrInsertComputed(
+    definition,
+    () => (entry) => entry.selectable(definition).fields[nodeNameField] ?? "",
+  );
 
 /** Indexes entries by a field's value, skipping entries where it is empty. */
 export class FieldIndex implements CacheFollower {

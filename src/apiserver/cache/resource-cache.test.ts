@@ -1,7 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { resources } from "#api/index.ts";
 import { resourcePrefix } from "../registry/keys.ts";
-import { ResourceCache, type CacheWatcher } from "./resource-cache.ts";
+import { ResourceCache } from "./resource-cache.ts";
+import type { CacheWatcher } from "./watcher-index.ts";
 import { keyTrigger, nodeNameField, nodeNameOf, type Trigger } from "./field-index.ts";
 
 const pods = resources.find((each) => each.plural === "pods")!;

@@ -9,6 +9,7 @@ import { isUnreadable, unreadableError } from "#apiserver/encryption/index.ts";
 import { namespacePrefix, prefixEnd } from "../registry/keys.ts";
 import { CacheEntry, CacheEvent, type CacheFollower } from "./entry.ts";
 import { FieldIndex, keyField, type Trigger } from "./field-index.ts";
+import { type CacheWatcher, WatcherIndex } from "./watcher-index.ts";
 
 /** Holds a key's entry. It is mutable so that updating an object does not touch the long-lived indexes. */
 interface Slot {
@@ -17,15 +18,6 @@ interface Slot {
 }
 
 const isOf = (slot: Slot, key: string): boolean => slot.key === key;
-
-export interface CacheWatcher {
-  readonly trigger: Trigger | undefined;
-  deliver(event: CacheEvent): void;
-  /** Everything up to `revision` has been delivered. */
-  bookmark(revision: number): void;
-  /** The cache missed events or the server is closing, so the client must restart its watch. */
-  end(): void;
-}
 
 /**
  * Minimum number of events kept, as upstream. On a rarely changing resource, this lets a client resume its watch after
@@ -48,8 +40,7 @@ export class ResourceCache {
   #floor = 0;
   readonly #followers: CacheFollower[] = [];
   readonly #indexes = new Map<string, FieldIndex>();
-  readonly #untriggered = new Set<CacheWatcher>();
-  readonly #triggered = new Map<string, TriggeredWatchers>();
+  readonly #watchers = new WatcherIndex();
 
   /**
    * `floor` is the revision up to which no events are available. The caller must ensure that nothing was stored for
@@ -221,26 +212,11 @@ export class ResourceCache {
   }
 
   add(watcher: CacheWatcher): void {
-    this.#setOf(watcher).add(watcher);
+    this.#watchers.add(watcher);
   }
 
   remove(watcher: CacheWatcher): void {
-    const set = this.#setOf(watcher);
-    set.delete(watcher);
-    if (watcher.trigger === undefined || set.size > 0) return;
-    const byValue = this.#triggered.get(watcher.trigger.field)?.byValue;
-    byValue?.delete(watcher.trigger.value);
-    if (byValue?.size === 0) this.#triggered.delete(watcher.trigger.field);
-  }
-
-  #setOf(watcher: CacheWatcher): Set<CacheWatcher> {
-    if (watcher.trigger === undefined) return this.#untriggered;
-    const { field, value, valueOf } = watcher.trigger;
-    let triggered = this.#triggered.get(field);
-    if (triggered === undefined) this.#triggered.set(field, (triggered = { valueOf, byValue: new Map() }));
-    let watchers = triggered.byValue.get(value);
-    if (watchers === undefined) triggered.byValue.set(value, (watchers = new Set()));
-    return watchers;
+    this.#watchers.delete(watcher);
   }
 
   /** Drops the oldest events until at most `eventsMax` with at most `bytesMax` are left. */
@@ -261,26 +237,11 @@ export class ResourceCache {
     this.#windowBytes += event.entry.value.length;
     if (this.#window.length >= this.#windowMax * 2) this.#shorten(this.#windowMax, this.#windowBytesMax);
     else if (this.#windowBytes > this.#windowBytesMax) this.#shorten(this.#window.length, this.#windowBytesMax / 2);
-    for (const watcher of this.#untriggered) watcher.deliver(event);
-    for (const { valueOf, byValue } of this.#triggered.values()) {
-      const now = valueOf(event.entry);
-      const before = event.previous === undefined ? now : valueOf(event.previous);
-      for (const watcher of byValue.get(now) ?? []) watcher.deliver(event);
-      if (before !== now) for (const watcher of byValue.get(before) ?? []) watcher.deliver(event);
-    }
+    this.#watchers.deliver(event);
     event.forgetEncoded();
   }
 
   watchers(): readonly CacheWatcher[] {
-    const all = [...this.#untriggered];
-    for (const { byValue } of this.#triggered.values()) {
-      for (const watchers of byValue.values()) all.push(...watchers);
-    }
-    return all;
+    return this.#watchers.all();
   }
-}
-
-interface TriggeredWatchers {
-  readonly valueOf: Trigger["valueOf"];
-  readonly byValue: Map<string, Set<CacheWatcher>>;
 }

@@ -18,17 +18,50 @@ import type { Versions } from "../registry/versions.ts";
 import { selectableOf, type CacheEntry } from "./entry.ts";
 import { keyTrigger, nodeNameField, nodeNameOf, type Trigger } from "./field-index.ts";
 
-export interface Selection {
+export class Selection {
   readonly definition: ResourceDefinition;
   readonly namespace: string;
   /** Set if the selection can match only one object, as with a kubelet's Secret watch or `kubectl wait`. */
   readonly key: string | undefined;
-  /** False if the selection includes every object in the namespace. */
-  readonly isFiltered: boolean;
-  /** Total requirements in the label and field selectors. */
-  readonly requirements: number;
-  matches(entry: CacheEntry): boolean;
   readonly trigger: Trigger | undefined;
+  readonly #labels: Selector;
+  readonly #fields: FieldSelector;
+  /** Set if objects are stored in another version. */
+  readonly #versions: Versions | undefined;
+
+  /** Throws BadRequest for an invalid selector. */
+  constructor({ definition, versions, namespace, name, parameters }: SelectionRequest) {
+    const isStorage = versions.isStorage(definition);
+    this.definition = definition;
+    this.namespace = namespace;
+    this.#labels = parseLabels(parameters);
+    this.#fields = parseFields(definition, parameters, name);
+    this.#versions = isStorage ? undefined : versions;
+    this.key = keyOfOne(definition, this.#fields, namespace);
+    if (this.key) this.trigger = keyTrigger(this.key);
+    else if (isStorage) this.trigger = triggerOf(definition, this.#fields, namespace);
+  }
+
+  /** Total requirements in the label and field selectors. */
+  get requirements(): number {
+    return this.#labels.length + this.#fields.length;
+  }
+
+  /** False if the selection includes every object in the namespace. */
+  get isFiltered(): boolean {
+    return this.requirements > 0;
+  }
+
+  matches(entry: CacheEntry): boolean {
+    const { definition, key, namespace } = this;
+    if (key !== undefined && entry.key !== key) return false;
+    if (namespace !== "" && entry.namespace !== namespace) return false;
+    if (!this.isFiltered) return true;
+    const { labels, fields } = this.#versions
+      ? selectableOf(definition, this.#versions.decode(definition, entry))
+      : entry.selectable(definition);
+    return selectorMatches(this.#labels, labels) && fieldsMatch(this.#fields, fields);
+  }
 }
 
 /** Returns the matching entries. Yields periodically, because each entry is parsed on first use. */
@@ -56,32 +89,6 @@ export interface SelectionRequest {
   readonly parameters: URLSearchParams;
 }
 
-export function parseSelection(request: SelectionRequest): Selection {
-  const { definition, versions, namespace, name, parameters } = request;
-  const labels = parseLabels(parameters);
-  const fields = parseFields(definition, parameters, name);
-  const key = keyOfOne(definition, fields, namespace);
-  const isStorage = versions.isStorage(definition);
-  const selectableFor = (entry: CacheEntry) =>
-    isStorage ? entry.selectable(definition) : selectableOf(definition, versions.decode(definition, entry));
-  const isFiltered = labels.length > 0 || fields.length > 0;
-  return {
-    definition,
-    namespace,
-    key,
-    isFiltered,
-    requirements: labels.length + fields.length,
-    matches(entry) {
-      if (key !== undefined && entry.key !== key) return false;
-      if (namespace !== "" && entry.namespace !== namespace) return false;
-      if (!isFiltered) return true;
-      const selectable = selectableFor(entry);
-      return selectorMatches(labels, selectable.labels) && fieldsMatch(fields, selectable.fields);
-    },
-    trigger: key ? keyTrigger(key) : isStorage ? triggerOf(definition, fields, namespace) : undefined,
-  };
-}
-
 function keyOfOne(definition: ResourceDefinition, fields: FieldSelector, namespace: string): string | undefined {
   const name = exactFieldValue(fields, "metadata.name");
   if (!name) return undefined;
@@ -106,9 +113,11 @@ function triggerOf(definition: ResourceDefinition, fields: FieldSelector, namesp
   return { field: "metadata.namespace", value: namespace, valueOf: (entry) => entry.namespace };
 }
 
+const everything: Selector = [];
+
 function parseLabels(parameters: URLSearchParams): Selector {
   const text = parameters.get("labelSelector");
-  return text === null || text === "" ? [] : parseLabelSelector(text);
+  return text === null || text === "" ? everything : parseLabelSelector(text);
 }
 
 function parseFields(definition: ResourceDefinition, parameters: URLSearchParams, name: string): FieldSelector {

@@ -11,7 +11,8 @@ import { concatBytes } from "#lib/base/index.ts";
 import type { KubeObject, LocalEvent, WatchEventType } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { CacheEntry, type CacheEvent, type Encoded, type EventEncoder } from "./entry.ts";
-import type { CacheWatcher, ResourceCache } from "./resource-cache.ts";
+import type { ResourceCache } from "./resource-cache.ts";
+import type { CacheWatcher } from "./watcher-index.ts";
 import type { Trigger } from "./field-index.ts";
 import type { Pause } from "../event-loop.ts";
 import type { WatchBacklog } from "./watch-backlog.ts";
@@ -63,14 +64,16 @@ const bytesPerStartByte = 2;
  * Deliveries smaller than this do not yield to the event loop, because even thousands of them take only milliseconds.
  */
 const largeDeliveryBytes = 16 * 1024;
+const nothing: WatchStart = [];
 
-export class WatchStream implements CacheWatcher {
+/** Is its own underlying source, which saves each watch three closures. */
+export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChunk> {
   readonly trigger: Trigger | undefined;
   readonly stream: ReadableStream<WatchChunk>;
   readonly #options: WatchStreamOptions;
   /** Cleared once sent, so that a long-lived watch does not retain old object versions. */
-  #start: WatchStart;
-  #startIndex = 0;
+  #initial: WatchStart;
+  #initialIndex = 0;
   #isFirst = true;
   #isCancelled = false;
   /** Events after the initial ones, up to `bufferBytesMax`. */
@@ -83,32 +86,31 @@ export class WatchStream implements CacheWatcher {
 
   constructor(options: WatchStreamOptions, start: WatchStart) {
     this.#options = options;
-    this.#start = start;
+    this.#initial = start.length > 0 ? start : nothing;
     this.trigger = options.selection.trigger;
     if (options.marksInitialEnd) this.#bookmark(options.revision, true);
     options.cache.add(this);
-    this.stream = new ReadableStream<WatchChunk>(
-      {
-        start: (controller) => {
-          this.#controller = controller;
-        },
-        pull: () => {
-          if (this.#reader === "served") this.#serveReader();
-        },
-        cancel: () => {
-          this.#isCancelled = true;
-          this.#close("client");
-        },
-      },
-      { highWaterMark: 1 },
-    );
+    this.stream = new ReadableStream<WatchChunk>(this, { highWaterMark: 1 });
+  }
+
+  start(controller: ReadableStreamDefaultController<WatchChunk>): void {
+    this.#controller = controller;
+  }
+
+  pull(): void {
+    if (this.#reader === "served") this.#serveReader();
+  }
+
+  cancel(): void {
+    this.#isCancelled = true;
+    this.#close("client");
   }
 
   deliver(event: CacheEvent): void {
     if (this.#state !== "open" || event.entry.revision <= this.#options.knownRevision) return;
     const seen = this.#classify(event);
     if (seen === undefined) return;
-    const encoder = this.#start.length > 0 ? this.#options.encoders.rest : this.#encoder();
+    const encoder = this.#initial.length > 0 ? this.#options.encoders.rest : this.#encoder();
     this.#push(event.encoded(encoder, seen.type, seen.entry));
   }
 
@@ -189,7 +191,7 @@ export class WatchStream implements CacheWatcher {
       return void pausing.then(() => this.#serveReader());
     }
     try {
-      const chunk = this.#startChunk() ?? this.#bufferChunk();
+      const chunk = this.#initialChunk() ?? this.#bufferChunk();
       this.#reader = chunk === undefined ? "waiting" : "served";
       if (chunk !== undefined) this.#controller!.enqueue(chunk);
       else if (this.#state === "ending") this.#close("ended");
@@ -202,29 +204,29 @@ export class WatchStream implements CacheWatcher {
 
   #pauseBeforeChunk(): Promise<void> | undefined {
     const { pause, pauseDelivery } = this.#options;
-    if (this.#start.length > 0) return pause(chunkBytes);
+    if (this.#initial.length > 0) return pause(chunkBytes);
     const isLarge = this.#bufferedBytes >= largeDeliveryBytes;
     return isLarge ? pauseDelivery(Math.min(this.#bufferedBytes, chunkBytes)) : undefined;
   }
 
-  #startChunk(): WatchChunk | undefined {
+  #initialChunk(): WatchChunk | undefined {
     const events: Encoded[] = [];
     let length = 0;
-    while (this.#startIndex < this.#start.length && length < chunkBytes) {
-      const item = this.#start[this.#startIndex++]!;
+    while (this.#initialIndex < this.#initial.length && length < chunkBytes) {
+      const item = this.#initial[this.#initialIndex++]!;
       // Count the stored object's size toward the chunk limit too. A table row is short, but producing it costs as much
       // as encoding the whole object.
       length += (item instanceof CacheEntry ? item : item.entry).value.length / bytesPerStartByte;
-      const event = this.#startEvent(item);
+      const event = this.#initialEvent(item);
       if (event === undefined) continue;
       events.push(event);
       length += sizeOf(event);
     }
-    if (this.#startIndex === this.#start.length) this.#start = [];
+    if (this.#initialIndex === this.#initial.length) this.#initial = nothing;
     return events.length === 0 ? undefined : joined(events);
   }
 
-  #startEvent(item: CacheEntry | CacheEvent): Encoded | undefined {
+  #initialEvent(item: CacheEntry | CacheEvent): Encoded | undefined {
     if (item instanceof CacheEntry) return this.#encoder().encode("ADDED", item);
     const seen = this.#classify(item);
     return seen && this.#encoder().encode(seen.type, seen.entry);
@@ -244,7 +246,7 @@ export class WatchStream implements CacheWatcher {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#buffer = [];
-    this.#start = [];
+    this.#initial = nothing;
     this.#options.backlog.delete(this);
     this.#options.cache.remove(this);
     // Close cleanly even for a slow reader. The client resumes from the last resourceVersion that it read.

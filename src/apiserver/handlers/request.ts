@@ -2,7 +2,7 @@
 import { ApiError, badRequest, type KubeObject, methodNotAllowed, type ResourceDefinition } from "#api/index.ts";
 import { addWarning, type RequestContext } from "../context.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
-import { parseSelection, type Selection } from "../cache/selection.ts";
+import { Selection } from "../cache/selection.ts";
 import type { AdmissionOperation } from "../admission/plugin.ts";
 import { resourceName } from "../registry/keys.ts";
 import type { WriteRequest } from "../registry/registry.ts";
@@ -94,5 +94,5 @@ export function checkName(object: KubeObject, name: string): void {
 export function selectionOf({ parts, context, definition, info }: ResourceRequest): Selection {
   const { versions } = parts;
   const { namespace, name } = info;
-  return parseSelection({ definition, versions, namespace, name, parameters: context.url.searchParams });
+  return new Selection({ definition, versions, namespace, name, parameters: context.url.searchParams });
 }

@@ -13,6 +13,7 @@ import { decodeStored, spliceOffset, type Stored } from "./stored.ts";
 
 export type Definitions = readonly ResourceDefinition[];
 
+const nothingToCancel = (): void => undefined;
 const none: Definitions = [];
 
 export class Versions {
@@ -71,6 +72,7 @@ export class Versions {
 
   /** Calls `callback` once when the definition is replaced or no longer served. The returned function cancels that. */
   whenGone(definition: ResourceDefinition, callback: () => void): () => void {
+    if (this.#isBuiltIn(definition)) return nothingToCancel;
     let users = this.#users.get(definition);
     if (users === undefined) this.#users.set(definition, (users = new Set()));
     users.add(callback);

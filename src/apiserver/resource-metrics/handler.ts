@@ -14,7 +14,7 @@ import {
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
 import type { DeepReadonly } from "#lib/base/index.ts";
-import { parseSelection } from "../cache/selection.ts";
+import { Selection } from "../cache/selection.ts";
 import { list } from "../handlers/read/list.ts";
 import type { ResourceRequest } from "../handlers/request.ts";
 import { derivedListResponse, derivedResponse } from "../handlers/response/responses.ts";
@@ -61,7 +61,7 @@ export async function readMetrics(request: ResourceRequest): Promise<Response> {
     return derivedResponse(context, definition, metrics);
   }
   const parameters = context.url.searchParams;
-  const selection = parseSelection({ ...info, definition: measured, versions, parameters });
+  const selection = new Selection({ ...info, definition: measured, versions, parameters });
   const { entries, metadata } = await list({ ...parts, selection, parameters, pageKeys: limits.listPageKeys });
   const objects: DeepReadonly<KubeObject>[] = [];
   const pause = eventLoop.pauses();

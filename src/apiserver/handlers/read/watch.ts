@@ -9,7 +9,7 @@ import {
   type WatchStreamOptions,
 } from "../../cache/watch-stream.ts";
 import type { CacheEntry, CacheEvent, Encoded } from "../../cache/entry.ts";
-import type { CacheWatcher } from "../../cache/resource-cache.ts";
+import type { CacheWatcher } from "../../cache/watcher-index.ts";
 import type { Versions } from "../../registry/versions.ts";
 import { select, type Selection } from "../../cache/selection.ts";
 import type { WatchCache } from "../../cache/watch-cache.ts";
@@ -64,7 +64,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     wantsBookmarks: parameters.wantsBookmarks,
     revision: beginning.revision,
     knownRevision: parameters.resourceVersion,
-    pause,
+    pause: beginning.start.length > 0 ? pause : neverPause,
     pauseDelivery: request.eventLoop.pauseDelivery,
     schedule: request.isLocal ? inMicrotask : request.eventLoop.wakeWatcher,
     bufferBytesMax: limits.watchBufferBytesMax,
@@ -75,6 +75,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
 
 type StreamOptions = Omit<WatchStreamOptions, "onClose">;
 
+const neverPause = (): undefined => undefined;
 const inMicrotask = (wake: () => void): void => queueMicrotask(wake);
 
 /** The closures live as long as the watch, so they refer to neither the request nor the initial events. */
