@@ -76,6 +76,7 @@ export class ShimSandbox {
         return;
       case "start":
         await this.#find(request.containerId).start();
+        collectGarbageSoon();
         return answer(connection);
       case "stop":
         this.#find(request.containerId).stop(request.graceMs);
@@ -135,6 +136,17 @@ export class ShimSandbox {
     this.stopListening();
     for (const watcher of this.#watchers) watcher.end();
   }
+}
+
+let collection: ReturnType<typeof setTimeout> | undefined;
+
+/**
+ * Collects garbage once containers have stopped starting. The engine collects only after allocations, and a shim with
+ * quiet containers makes none.
+ */
+function collectGarbageSoon(): void {
+  clearTimeout(collection);
+  collection = setTimeout(() => Bun.gc(true), 200).unref();
 }
 
 function stateEvent(container: ShimContainer): StateEvent {
