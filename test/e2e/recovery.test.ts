@@ -10,8 +10,8 @@ import { Cluster, skipReason, run } from "./harness.ts";
 import { get, ThreeMachines } from "./three-machines.ts";
 
 /** An agent with its own loopback address, and a file in a volume. */
-function node(n: number, name = `n${n}`): Cluster {
-  const flags = ["--node-name", name, "--runtime", "simulated", "--disable", "proxy,dns"];
+function node(n: number, name = `n${n}`, moreFlags: readonly string[] = []): Cluster {
+  const flags = ["--node-name", name, "--runtime", "simulated", "--disable", "proxy,dns", ...moreFlags];
   const made = new Cluster(flags, { bind: `127.0.0.${n}` });
   replaceFileSync(volumeFile(made), "rows");
   return made;
@@ -153,6 +153,40 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     await second.join("127.0.0.1", secret);
     expect(existsSync(join(second.dataDirectory, "former-2"))).toBe(false);
     expectVolumes(survivor, second, worker);
+  });
+
+  test("the leader and a worker without heartbeats die together, and only those two are reported", async () => {
+    const leaseOnly = ["--node-lease-duration-seconds", "40"];
+    await using leader = node(1);
+    await using second = node(2);
+    await using third = node(3);
+    await using dead = node(4, "n4", leaseOnly);
+    await using alive = node(5, "n5", leaseOnly);
+    await leader.start();
+    const secret = await token(leader);
+    for (const each of [second, third]) await each.join("127.0.0.1", secret);
+    for (const each of [dead, alive]) await each.join("127.0.0.1", await workerToken(leader));
+    await eventually(
+      "three voters",
+      async () => Object.values(await roles(leader)).filter((role) => role === "voter").length === 2,
+    );
+    await runOn(leader, "n5", "database");
+    const container = await containerOf(leader, "database");
+    await Promise.all([leader.crash(), dead.crash()]);
+
+    const ready = ["get", "node", "n4", "-o", 'jsonpath={.status.conditions[?(@.type=="Ready")].status}'];
+    await eventually(
+      "the dead worker is noticed",
+      async () => (await second.must(ready)) === "Unknown",
+      120_000,
+      1_000,
+    );
+    await expectProblems(second, "n1 NodeSilent", "n4 NodeSilent");
+    expect(await containerOf(second, "database")).toBe(container);
+
+    await leader.start();
+    await dead.join();
+    await expectProblems(second);
   });
 
   test("three nodes are restored on one machine, and the applications start", async () => {
