@@ -70,7 +70,12 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
   expect(tooFew.map(([name, least]) => `${name}: ${count(name)} of ${leastOf(least)}`)).toEqual([]);
 }, 600_000);
 
+test("a run continues while its few clients wait for a hanging disk", () => {
+  expect(simulate({ seed: 109_815_446, seconds: 6 }).counts["writes"]).toBeGreaterThanOrEqual(3);
+});
+
 test("a run without answers fails", () => {
-  const run = (): unknown => simulate({ seed: 1, seconds: 1, adjust: (profile) => ({ ...profile, clients: 0 }) });
+  const run = (): unknown =>
+    simulate({ seed: 1, seconds: 1, adjust: (profile) => ({ ...profile, clients: 0, leaseholders: 0 }) });
   expect(run).toThrow("vacuous");
 });

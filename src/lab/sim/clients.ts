@@ -21,7 +21,7 @@ export interface ClientOptions {
 /** Exceeds the longest time that a member can wait for peers and be paused, so every live member responds in time. */
 const callTimeoutMs = 30_000;
 /** Name of the client that checks at the end of a run that members serve requests. */
-export const probe = "probe";
+const probe = "probe";
 const encoder = new TextEncoder();
 /** Errors that guarantee that nothing was written. */
 const harmless: ReadonlySet<string> = new Set([

@@ -13,7 +13,7 @@ import { RaftChecker } from "./checkers/raft.ts";
 import { isSameKeyValue, isSameList, show } from "./checkers/equality.ts";
 import { demand } from "./checkers/violation.ts";
 import { checkWatch } from "./checkers/watches.ts";
-import { Clients, probe } from "./clients.ts";
+import { Clients } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
 import type { Machine, Observer } from "./machine.ts";
 import { Nemesis } from "./nemesis.ts";
@@ -104,6 +104,8 @@ export class Simulation {
     this.#heal();
     this.#await("there is no leader", convergenceMs, () => this.#cluster.leader !== undefined);
     this.#timeline.run(this.#timeline.nowMs + 3_000);
+    // All clients may still be waiting for a member whose disk hangs.
+    this.#await("vacuous: too few requests are answered", convergenceMs, () => this.#hasEnoughAnswers());
     this.#clients.stop();
     this.#converge();
     this.#checkStates();
@@ -287,14 +289,12 @@ export class Simulation {
     checkOperations(operations, this.#model);
     for (const watch of watches) checkWatch(watch, this.#model);
     checkLeases(leases, this.#model, this.#profile.clockDriftMax);
+  }
+
+  #hasEnoughAnswers(): boolean {
     const count = (type: "txn" | "range"): number =>
-      operations.filter(({ client, answer }) => client !== probe && answer.type === type).length;
-    const writes = count("txn");
-    const reads = count("range");
-    demand(
-      writes >= writesMin && writes + reads >= answersMin,
-      () => `vacuous: ${writes} writes and ${reads} reads were answered`,
-    );
+      this.#clients.operations.filter(({ answer }) => answer.type === type).length;
+    return count("txn") >= writesMin && count("txn") + count("range") >= answersMin;
   }
 
   #count(what: string, by = 1): void {
