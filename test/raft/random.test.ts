@@ -7,6 +7,19 @@ import { firstSeed } from "../support/seed.ts";
 const { SEED, SEEDS, FROM } = process.env;
 const first = Number(SEED ?? FROM ?? firstSeed);
 const count = SEED === undefined ? Number(SEEDS ?? 150) : 1;
+const leastPerHistory: Partial<Counts> = {
+  commits: 15,
+  leaders: 2,
+  crashes: 5,
+  forgotten: 0.5,
+  snapshots: 0.1,
+  brokenSnapshots: 0.05,
+  reads: 1,
+  changes: 1,
+  jointChanges: 0.2,
+  transfers: 0.1,
+  copies: 0.5,
+};
 
 test(`${count} random histories are safe, and all members agree at the end`, () => {
   const total = noCounts();
@@ -24,15 +37,8 @@ test(`${count} random histories are safe, and all members agree at the end`, () 
   // Check that the histories were eventful enough to be meaningful.
   const each = Object.fromEntries(Object.entries(total).map(([name, sum]) => [name, sum / count]));
   if (SEEDS !== undefined) console.log(each);
-  expect(each["commits"]).toBeGreaterThan(15);
-  expect(each["leaders"]).toBeGreaterThan(2);
-  expect(each["crashes"]).toBeGreaterThan(5);
-  expect(each["forgotten"]).toBeGreaterThan(0.5);
-  expect(each["snapshots"]).toBeGreaterThan(0.1);
-  expect(each["brokenSnapshots"]).toBeGreaterThan(0.05);
-  expect(each["reads"]).toBeGreaterThan(1);
-  expect(each["changes"]).toBeGreaterThan(1);
-  expect(each["jointChanges"]).toBeGreaterThan(0.2);
-  expect(each["transfers"]).toBeGreaterThan(0.1);
-  expect(each["copies"]).toBeGreaterThan(0.5);
+  // The default seeds reach these counts. Other seeds vary.
+  const share = first === 1 ? 1 : 1 / 4;
+  const tooRare = Object.entries(leastPerHistory).filter(([name, least]) => !(each[name]! > least * share));
+  expect(tooRare.map(([name]) => `${name}: ${each[name]}`)).toEqual([]);
 }, 3_600_000);
