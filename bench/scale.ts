@@ -1,7 +1,8 @@
 /**
  * Measures the steady state of large clusters over the network, for kubun and for upstream's control plane without its
- * rate limits. Each node has 30 pods, and Deployments replace 100 pods a second. A system's larger sizes are skipped once
- * it falls below half that rate. Needs root, iproute2, and a limit of 20,000 open files.
+ * rate limits. Each node has 30 pods, and Deployments replace 100 pods a second. Upstream's larger sizes are skipped
+ * once it misses the SLOs, and kubun's once it falls below half that rate. Needs root, iproute2, and a limit of 20,000
+ * open files.
  *
  *     bun bench/scale.ts [-o json] [--nodes 250,1000,2500,5000] [--seconds 300] [--only SERIES]
  *
@@ -38,7 +39,7 @@ for (const [series, { system, sizes: own }] of Object.entries(allSeries)) {
     const figures = await runIsolated<RunFigures>(script, run).catch((error: unknown) => console.error(error));
     runs.push({ series, ...run, ...figures, slos: !figures ? "run failed" : figures.holdsSlos ? "held" : "missed" });
     if (figures?.holdsSlos) largest[series] = nodes;
-    if (!figures || figures.isOverloaded) break;
+    if (!figures || (system === "upstream" ? !figures.holdsSlos : figures.isOverloaded)) break;
   }
 }
 const watchKilobytes = isChosen("idle watches") ? await runIsolated<number>(script, { system: "kubun" }) : undefined;
