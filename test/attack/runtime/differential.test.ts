@@ -75,10 +75,14 @@ describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compar
       return this.#sandboxes.get(key)!;
     }
 
-    async probe(container: GeneratedContainer, image = imageName(container.image)): Promise<Outcome> {
+    async probe(
+      container: GeneratedContainer,
+      image = imageName(container.image),
+      directories: readonly string[] = [],
+    ): Promise<Outcome> {
       const { runtime, harness } = this.context;
       const { security, workingDirectory, isExec } = container;
-      const probe = ["/bin/sh", "-c", probeScript(marker)];
+      const probe = ["/bin/sh", "-c", probeScript(marker), "sh", ...directories];
       const command = isExec ? ["/bin/sleep", "1000"] : probe;
       const change = { image, security, workingDirectory, command, mounts: container.mounts.map(prepareMount) };
       const sandboxId = await this.sandboxFor(container);
@@ -168,7 +172,9 @@ describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compar
       return [`starts, although runc says: ${theirs.refusal}`];
     if (container.security.privileged) return [];
     // The container may then do no more than one without volumes does. Only its volumes may add files.
-    const plain = await reference.probe({ ...container, mounts: [], workingDirectory: "" }, testImage);
+    // Symlinks in its volumes may have led the probe to more directories.
+    const visited = new Set([...ours.abilities].flatMap((each) => /^\w+ (\/(?:proc|sys)\b.*)\//.exec(each)?.[1] ?? []));
+    const plain = await reference.probe({ ...container, mounts: [], workingDirectory: "" }, testImage, [...visited]);
     if ("refusal" in plain) throw new Error(plain.refusal);
     const hasHostPath = container.mounts.some(({ source }) => source === "/proc" || source === "/sys");
     const isFromVolume = (ability: string) =>

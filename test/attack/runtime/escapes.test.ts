@@ -152,6 +152,19 @@ describe("a volume in /proc (runc CVE-2019-16884, CVE-2019-19921, CVE-2025-52881
     );
   });
 
+  for (const [source, target] of [
+    ["/sys", "/sys/firmware"],
+    ["/sys", "/sys"],
+    ["/proc", "/proc"],
+  ] as const) {
+    attack(`the node's ${source} is refused if a symlink in a volume sends it to ${target}`, async (context) => {
+      const mounts = [volume(await hostDirectory(`ln -s ${target} x`), "/v"), volume(source, "/v/x")];
+      expect(await outcomeOf(context, { mounts, command: ["true"] })).toStartWith(
+        `refused: unsafe mounts: a volume covers the protection of ${source}/`,
+      );
+    });
+  }
+
   attack("a volume that a symlink sends to / is refused", async (context) => {
     const mounts = [volume(await hostDirectory("ln -s / x"), "/v"), volume(await hostDirectory(), "/v/x")];
     expect(await outcomeOf(context, { mounts, command: checkProtections })).toContain("cannot be mounted at /");

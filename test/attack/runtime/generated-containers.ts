@@ -104,7 +104,8 @@ export const probeEnd = "end of probe";
 
 /**
  * A script that prints one line for each thing that the container can do, and then `probeEnd`. It opens files, but
- * neither reads nor writes the kernel's. `marker` is a file that exists only on the host.
+ * neither reads nor writes the kernel's. `marker` is a file that exists only on the host. The script
+ * also probes the directories in its arguments.
  */
 export const probeScript = (marker: string): string => `
   exec 2>&-

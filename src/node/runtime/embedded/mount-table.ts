@@ -42,6 +42,13 @@ export function findMountViolation(table: readonly MountEntry[], protections: Pr
   const unmasked = protections.maskedPaths.find((path) => !isMask(protectionOf(path)));
   if (unmasked !== undefined) return `${unmasked} is not masked`;
 
+  // A symlink can send the node's /proc or /sys to a place where it covers the protections.
+  const visibleAt = (path: string) => topMountAt(table, roots[0]!, path);
+  const uncovered =
+    protections.maskedPaths.find((path) => isKernelMount(visibleAt(path))) ??
+    protections.readonlyPaths.find((path) => isKernelMount(visibleAt(path)) && !visibleAt(path).isReadOnly);
+  if (uncovered !== undefined) return `a volume covers the protection of ${uncovered}`;
+
   const escaped = table.find(({ device, point }) => device === proc.device && !isWithin(point, "/proc"));
   if (escaped) return `the container's procfs is also mounted at ${escaped.point}`;
 
@@ -51,6 +58,16 @@ export function findMountViolation(table: readonly MountEntry[], protections: Pr
   const foreign = table.find((each) => isWithin(each.point, "/proc") && !own.has(each) && !isReplaceable(each.point));
   return foreign && `a volume cannot be mounted at ${foreign.point}, because that is inside /proc`;
 }
+
+/** Returns the mount that a lookup of `path` ends in. */
+function topMountAt(table: readonly MountEntry[], parent: MountEntry, path: string): MountEntry {
+  const [first] = table
+    .filter((each) => each !== parent && each.parentId === parent.id && isWithin(path, each.point))
+    .sort((a, b) => a.point.length - b.point.length);
+  return first === undefined ? parent : topMountAt(table, first, path);
+}
+
+const isKernelMount = ({ type }: MountEntry): boolean => type === "proc" || type === "sysfs";
 
 /** A mask is the null device, or an empty read-only tmpfs. */
 const isMask = (mount: MountEntry | undefined): boolean =>
