@@ -135,6 +135,12 @@ export const componentProblemDefinitions = {
     what: "Alerts from server {name} are delayed or not sent at all.",
     remedy: "Fix this server's other problems first.",
   },
+  ApiConnectionsFull: {
+    severity: "critical",
+    what: "The API server on {name} is at or near its connection limit. At the limit, it disconnects clients.",
+    remedy:
+      'Restart the agent after "ulimit -n 120000" if the message names the open file limit. Otherwise, add servers, or stop the client that opens the connections.',
+  },
   ConntrackFull: {
     severity: "critical",
     what: "The connection tracking (conntrack) table on node {name} is full or nearly full. When it is full, the kernel drops new connections.",

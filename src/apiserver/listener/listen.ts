@@ -1,6 +1,6 @@
 /** Accepts TLS connections with HTTP/1.1 and HTTP/2, and passes their requests to the API server (decision 0002). */
 import { totalmem } from "node:os";
-import type { Logger } from "#lib/base/index.ts";
+import type { ConnectionUsage, Logger } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
 import { setConnection } from "../remote-address.ts";
@@ -22,6 +22,7 @@ export interface ListenOptions {
 export interface Listener {
   readonly hostname: string;
   readonly port: number;
+  connectionUsage(): ConnectionUsage;
   /** New connections use these certificates; existing ones are not affected. */
   reload(tls: ListenOptions["tls"]): void;
   /** Closes the port and all connections. Further calls do nothing. */

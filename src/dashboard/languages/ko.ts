@@ -85,6 +85,11 @@ const problemTexts: ProblemTexts = {
     what: "{name} 서버가 알림을 늦게 보내거나 보내지 못합니다.",
     remedy: "먼저 이 서버의 다른 문제를 해결하세요.",
   },
+  ApiConnectionsFull: {
+    what: "{name} 서버의 API 연결 수가 한도에 도달했거나 가깝습니다. 한도에 도달하면 클라이언트의 연결을 끊습니다.",
+    remedy:
+      '메시지에 열린 파일 한도가 나오면 "ulimit -n 120000"을 실행한 뒤 에이전트를 다시 시작하세요. 그렇지 않으면 서버를 추가하거나 연결을 여는 클라이언트를 중지하세요.',
+  },
   ConntrackFull: {
     what: "{name} 노드의 연결 추적 테이블이 가득 찼거나 거의 찼습니다. 가득 차면 커널이 새 연결을 버립니다.",
     remedy:

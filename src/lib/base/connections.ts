@@ -19,6 +19,16 @@ export interface ConnectionsOptions<T> {
   readonly filesPerConnection: number;
 }
 
+/** Counts authenticated connections. */
+export interface ConnectionUsage {
+  readonly count: number;
+  readonly max: number;
+  /** Whether a higher open file limit would raise `max`. */
+  readonly isLimitedByFiles: boolean;
+}
+
+const authenticatedMax = 20_000;
+
 interface Entry {
   readonly address: string;
   readonly cancelTimeout: Cancel;
@@ -37,7 +47,12 @@ export class Connections<T> {
     this.#options = options;
     const possible = Math.floor(options.openFilesMax / options.filesPerConnection);
     this.#newMax = Math.min(options.newMax ?? 5_000, possible >> 2);
-    this.#authenticatedMax = Math.min(20_000, possible >> 1);
+    this.#authenticatedMax = Math.min(authenticatedMax, possible >> 1);
+  }
+
+  get usage(): ConnectionUsage {
+    const max = this.#authenticatedMax;
+    return { count: this.#authenticated.size, max, isLimitedByFiles: max < authenticatedMax };
   }
 
   add(address: string, connection: T): void {

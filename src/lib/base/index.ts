@@ -13,7 +13,7 @@ export {
 } from "./byte-stream.ts";
 export { concatBytes } from "./bytes.ts";
 export { Counts } from "./counts.ts";
-export { Connections, ConnectionsByAddress } from "./connections.ts";
+export { Connections, ConnectionsByAddress, type ConnectionUsage } from "./connections.ts";
 export { crc32 } from "./crc32.ts";
 export type { Diagnosis } from "./diagnosis.ts";
 export { digestOf } from "./digest.ts";

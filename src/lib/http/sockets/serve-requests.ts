@@ -4,7 +4,7 @@
  * of the process's ports (decision 0136).
  */
 import { X509Certificate } from "node:crypto";
-import { type Clock, Connections, type Logger, networkOfClient } from "#lib/base/index.ts";
+import { type Clock, Connections, type ConnectionUsage, type Logger, networkOfClient } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
 import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
@@ -55,6 +55,7 @@ export interface RequestServerOptions {
 
 export interface RequestServer {
   readonly port: number;
+  connectionUsage(): ConnectionUsage;
   /** New connections use these certificates; existing ones are not affected. */
   reload(tls: TlsMaterial): void;
   /** Closes the port and all connections. Further calls do nothing. */
@@ -102,6 +103,7 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
   });
   return {
     port: http.port,
+    connectionUsage: () => limits.connections.usage,
     reload: (tls) => {
       context = loadTlsContext(tls);
     },
