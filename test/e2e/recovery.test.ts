@@ -9,6 +9,8 @@ import { testFolder } from "../support/test-folder.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { get, ThreeMachines } from "./three-machines.ts";
 
+const leaseOnly = ["--node-lease-duration-seconds", "40"];
+
 /** An agent with its own loopback address, and a file in a volume. */
 function node(n: number, name = `n${n}`, moreFlags: readonly string[] = []): Cluster {
   const flags = ["--node-name", name, "--runtime", "simulated", "--disable", "proxy,dns", ...moreFlags];
@@ -79,10 +81,13 @@ const containerOf = (of: Cluster, pod: string): Promise<string> =>
   ]);
 
 describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
-  test("the only server is restored at another address, and its workers return by themselves", async () => {
+  test.each([
+    ["workers", []],
+    ["workers without heartbeats", leaseOnly],
+  ])("the only server is restored at another address, and its %s return by themselves", async (_, flags) => {
     await using lost = node(1);
-    await using running = node(2);
-    await using rebooted = node(3);
+    await using running = node(2, "n2", flags);
+    await using rebooted = node(3, "n3", flags);
     await using removed = node(4);
     await using restored = node(5);
     await lost.start();
@@ -156,7 +161,6 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
   });
 
   test("the leader and a worker without heartbeats die together, and only those two are reported", async () => {
-    const leaseOnly = ["--node-lease-duration-seconds", "40"];
     await using leader = node(1);
     await using second = node(2);
     await using third = node(3);
