@@ -59,6 +59,12 @@ describe.skipIf(cannotRun(skipReason))("chaos", () => {
     for (const { sent, failed } of Object.values(requests)) expect(sent).toBeGreaterThan(failed);
   }, 420_000);
 
+  test("the Ingress recovers when another process releases its port", async () => {
+    const { faults, requests } = await chaosRun(["take port 80"], ["--for", "1s", "--seed", `${seed}`]);
+    expect(faults).toMatchObject([{ name: "take port 80" }]);
+    expect(requests["Ingress"]!.failed).toBeGreaterThan(0);
+  }, 420_000);
+
   test("the saved history can be checked again", async () => {
     const checked = await run([agentPath, "chaos", "check", history]);
     expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining("all checks passed")]);

@@ -150,9 +150,11 @@ export const hostFaults: readonly Fault[] = [
   },
   {
     name: "take port 80",
-    what: "another process binds port 80 while the agent restarts",
+    what: "the machine reboots, and another process binds port 80 before the agent does",
     async inflict({ victim, last }) {
-      await victim.signal("SIGTERM");
+      // Restarting only the agent would not free the port (decision 0108).
+      await victim.powerOff();
+      victim.powerOn();
       const socket = { open: (connection: Bun.Socket) => connection.terminate(), data() {} };
       using _program = victim.machine.run(() => Bun.listen({ hostname: "0.0.0.0", port: 80, socket }));
       await victim.restart();
