@@ -7,7 +7,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { fullName } from "#node/runtime/images/index.ts";
 import { version } from "../package.json";
-import { compile, prepareAssets } from "./release/compile.ts";
+import { checkPrebuilt, compile, prepareAssets } from "./release/compile.ts";
 import { findComponents, formatCycloneDx, formatNotices } from "./release/components.ts";
 import { emptyReleaseFolder, finishReleaseFolder, releaseFolder } from "./release/folder.ts";
 import { makeImage } from "./release/image.ts";
@@ -85,6 +85,8 @@ async function makeBinaries(plan: ReleasePlan): Promise<void> {
     prebuilt !== undefined && existsSync(join(prebuilt, programNameOf(platform)));
   if (prebuilt !== undefined && !plan.platforms.some(isPrebuilt))
     throw new Error(`${prebuilt} contains no binary; it must be outside ${releaseFolder}, which is emptied first`);
+  for (const platform of plan.platforms.filter(isPrebuilt))
+    await checkPrebuilt(join(prebuilt!, programNameOf(platform)), plan);
   await prepareAssets();
   const isBytecode = process.env.KUBUN_BUILD === "bytecode";
   for (const platform of plan.platforms) {

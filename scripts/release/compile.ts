@@ -11,8 +11,13 @@ export interface CompileOptions {
   /** Defaults to the host platform. */
   readonly platform?: Platform;
   readonly isBytecode: boolean;
-  /** See src/app/config/version.ts. */
-  readonly release?: { readonly publicKey: string; readonly image: string };
+  readonly release?: ReleaseConstants;
+}
+
+/** See src/app/config/version.ts. */
+interface ReleaseConstants {
+  readonly publicKey: string;
+  readonly image: string;
 }
 
 /** Generates the files that every binary embeds. */
@@ -58,6 +63,15 @@ export async function compile(path: string, options: CompileOptions): Promise<vo
   ]);
   const megabytes = (statSync(path).size / 1e6).toFixed(1);
   console.log(`${path}: ${megabytes} MB in ${((performance.now() - started) / 1000).toFixed(1)} s`);
+}
+
+/** Throws unless the binary at `path` was compiled from this commit, with this key and image name. */
+export async function checkPrebuilt(path: string, { publicKey, image }: ReleaseConstants): Promise<void> {
+  const binary = readFileSync(path);
+  for (const [what, value] of Object.entries({ commit: await commit(), key: publicKey, image })) {
+    if (!binary.includes(value))
+      throw new Error(`${path} was not built with the ${what} ${value}; build it again with --binaries-only`);
+  }
 }
 
 const bytecode = ["--bytecode", "--minify-syntax", "--minify-whitespace"];
