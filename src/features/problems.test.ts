@@ -541,6 +541,7 @@ test("objects of a namespace that was not listed are not missing", () => {
 describe("no problem", () => {
   const young = { creationTimestamp: ago(5) };
   const finished = { state: { terminated: { exitCode: 0 } }, restartCount: 1 };
+  const lost = { lastState: { terminated: { exitCode: 137, reason: "ContainerStatusUnknown" } }, restartCount: 3 };
   test.each(
     Object.entries({
       "Leases that were renewed at different moments": renewedAgo(1, 119),
@@ -559,6 +560,7 @@ describe("no problem", () => {
         events: [{ ...event("a", "FailedMount", 200), firstTimestamp: ago(300) }],
       },
       "a single crash": { pods: [pod("a", { ...running, ...ended(1, "Error"), restartCount: 1 }, { ready: true })] },
+      "a container that was lost with its disk": { pods: [pod("a", { ...running, ...lost }, { ready: true })] },
       "a container that may end": { pods: [pod("a", finished, { ready: true, spec: { restartPolicy: "OnFailure" } })] },
       "an evicted pod that was replaced": { pods: [pod("a", {}, { phase: "Failed" })] },
       "a pod that was just deleted": { pods: [pod("a", crashing, { metadata: { deletionTimestamp: ago(5) } })] },

@@ -265,8 +265,8 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   if (ended === undefined) return undefined;
   const { exitCode = 0, reason, message: detail } = ended;
   const isBackingOff = state?.waiting?.reason === "CrashLoopBackOff";
-  // Runtimes report this reason for a container that stopped with its machine. Each reboot counts as a restart.
-  if (reason === "Unknown" && !isBackingOff) return undefined;
+  // The container stopped with its machine, or its record was lost with a disk. Both count as restarts.
+  if ((reason === "Unknown" || reason === "ContainerStatusUnknown") && !isBackingOff) return undefined;
   // Fencing stopped the container, which is reported as a node problem.
   if (reason === "Fenced") return undefined;
   // Init containers and Job containers are expected to exit.
