@@ -12,6 +12,22 @@ export interface PortCheck {
   readonly needs: string;
 }
 
+const pollMs = 50;
+const pollsMax = 3_000 / pollMs;
+
+/** Like `checkPort`, but gives the subprocesses of a killed agent three seconds to exit and release the port. */
+export async function waitForPort(check: PortCheck): Promise<void> {
+  for (let polls = 0; ; polls++) {
+    try {
+      return checkPort(check);
+    } catch (error) {
+      const { code } = (error as PreflightError).cause as NodeJS.ErrnoException;
+      if (code !== "EADDRINUSE" || polls === pollsMax) throw error;
+      await Bun.sleep(pollMs);
+    }
+  }
+}
+
 /** Throws PreflightError if the port is unavailable. The message has the form "cause; remedy". */
 export function checkPort({ address, port, flag, needs }: PortCheck): void {
   try {

@@ -23,6 +23,7 @@ import { formatKubeconfig, writeKubeconfig } from "../config/data-directory/kube
 import { readNodeFile, writeNodeFile } from "../config/data-directory/node-file.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import type { NodeSettings } from "../config/node-config.ts";
+import { waitForPort } from "./check-port.ts";
 import { sampleNodeFile as nodeFile } from "../config/node-file.fixture.ts";
 import { resetNode } from "../maintenance/reset.ts";
 import { listeningInodes } from "./port-owner.ts";
@@ -100,6 +101,13 @@ describe("a start that can succeed", () => {
     writeNodeFile(dataPaths(directory).node, nodeFile);
     expect(await check(directory)).toMatchObject({ isFirstStart: false, made: undefined });
   });
+});
+
+test("a start waits for an exiting process to release its port", async () => {
+  const taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const waiting = waitForPort({ address: "127.0.0.1", port: taken.port, flag: "--kubelet-port", needs: "the kubelet" });
+  taken.stop(true);
+  expect(await waiting).toBeUndefined();
 });
 
 /** The kernel's name for this process: `bun`, or `bun.exe` where npm put the binary. */

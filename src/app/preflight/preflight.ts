@@ -21,7 +21,7 @@ import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { refuseMissingNodeFile } from "../config/data-directory/store-record.ts";
 import { bindAddress } from "../config/network/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { checkPort, type PortCheck, PreflightError } from "./check-port.ts";
+import { type PortCheck, PreflightError, waitForPort } from "./check-port.ts";
 import { type Claim, claimDataplane } from "./dataplane-claim.ts";
 import { findRangeClashes } from "./range-clashes.ts";
 import { endStrayProcesses } from "./stray-processes.ts";
@@ -48,7 +48,7 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
     const existing = readNodeFile(paths.node);
     if (existing) checkNodeFile(paths.node, existing, config);
     await refuseSecondAgent(paths);
-    for (const port of portsOf(config)) checkPort(port);
+    for (const port of portsOf(config)) await waitForPort(port);
     const isRoot = process.getuid?.() === 0;
     if (usesDataplane(config) && isRoot) claim = (await claimDataplane()) ?? refuseSecondDataplane(paths);
     if (claim) await endStrayProcesses(paths);
