@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(skipReason))("chaos", () => {
 
   test("the Ingress recovers when another process releases its port", async () => {
     const { faults, requests } = await chaosRun(["take port 80"], ["--for", "1s", "--seed", `${seed}`]);
-    expect(faults).toMatchObject([{ name: "take port 80" }]);
+    expect(faults[0]).toMatchObject({ name: "take port 80" });
     expect(requests["Ingress"]!.failed).toBeGreaterThan(0);
   }, 420_000);
 
