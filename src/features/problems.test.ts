@@ -542,6 +542,11 @@ describe("no problem", () => {
   const young = { creationTimestamp: ago(5) };
   const finished = { state: { terminated: { exitCode: 0 } }, restartCount: 1 };
   const lost = { lastState: { terminated: { exitCode: 137, reason: "ContainerStatusUnknown" } }, restartCount: 3 };
+  const recovered = {
+    state: { running: { startedAt: ago(700) } },
+    lastState: { terminated: { exitCode: 1, reason: "Error" } },
+    restartCount: 3,
+  };
   test.each(
     Object.entries({
       "Leases that were renewed at different moments": renewedAgo(1, 119),
@@ -561,6 +566,7 @@ describe("no problem", () => {
       },
       "a single crash": { pods: [pod("a", { ...running, ...ended(1, "Error"), restartCount: 1 }, { ready: true })] },
       "a container that was lost with its disk": { pods: [pod("a", { ...running, ...lost }, { ready: true })] },
+      "an old crash without a recorded time": { pods: [pod("a", recovered, { ready: true })] },
       "a container that may end": { pods: [pod("a", finished, { ready: true, spec: { restartPolicy: "OnFailure" } })] },
       "an evicted pod that was replaced": { pods: [pod("a", {}, { phase: "Failed" })] },
       "a pod that was just deleted": { pods: [pod("a", crashing, { metadata: { deletionTimestamp: ago(5) } })] },

@@ -271,8 +271,10 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   if (reason === "Fenced") return undefined;
   // Init containers and Job containers are expected to exit.
   if (state?.terminated && exitCode === 0 && !mustKeepRunning(pod, status)) return undefined;
-  if (!isBackingOff && !state?.terminated && context.ageMs(ended.finishedAt) >= recentMs) return undefined;
-  const [since] = [status.ready ? ended.finishedAt : unreadySince(pod), ...backOffsSince(pod, container, context)].sort(
+  // The time of an exit is optional, but a container that runs again exited before it started.
+  const endedAt = ended.finishedAt ?? state?.running?.startedAt;
+  if (!isBackingOff && !state?.terminated && context.ageMs(endedAt) >= recentMs) return undefined;
+  const [since] = [status.ready ? endedAt : unreadySince(pod), ...backOffsSince(pod, container, context)].sort(
     (a, b) => context.ageMs(b) - context.ageMs(a),
   );
   const next = `logs ${pod.metadata.name} -c ${container}${state?.running ? " --previous" : ""}`;
