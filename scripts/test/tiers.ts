@@ -123,6 +123,9 @@ export const table: readonly Row[] = [
     "shared",
   ],
   ["test/{conformance/kinds/lifecycle,autoscaler/day,attack/cache-flood,fuzz/front,library/*}", "full", "shared"],
+  ["test/integration/controllers/{attachments,cluster-objects,convergence,resource-claims,rollouts}", "full", "shared"],
+  ["test/integration/kubelet/{certificates,configuration,containers,csi}", "full", "shared"],
+  ["test/integration/{member/cluster,custom-resources/missed-events}", "full", "shared"],
   ["test/integration/{contributing,apiserver/{oidc,kubectl,built-in-kubectl}}", "full", "shared", "kubectl"],
 
   ["test/integration/install-script", "default", "shared", "curl"],
