@@ -5,12 +5,14 @@
  *   FUZZ_SEEDS=200 bun test test/fuzz/api.test.ts  runs seeds 1 to 200
  */
 import { afterAll, expect, test } from "bun:test";
+import * as v from "valibot";
 import { decodeBody, resources } from "#api/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import { claimPrefix, prefixEnd } from "#apiserver/registry/keys.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
 import { systemClock, systemRandom } from "#lib/base/io.ts";
 import type { LogFields, Logger, World } from "#lib/base/index.ts";
+import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { admin, readWatch, startServer, type TestServer, type WatchReader } from "../integration/apiserver/harness.ts";
 import { samples, type Loose } from "./objects.ts";
 import { nextRequest, type FuzzRequest } from "./requests.ts";
@@ -26,6 +28,8 @@ const answerMsMax = 20_000;
 const silentMs = 50;
 const memoryGrowthBytesMax = 400 * 1024 * 1024;
 const secretMarker = "only-for-administrators";
+/** Every user may review themselves. The response repeats the request's fields, so `kind` need not come first. */
+const selfReview = v.object({ kind: v.pipe(v.string(), v.startsWith("SelfSubject")) });
 
 const jane: UserInfo = { username: "jane", groups: [] };
 const account: UserInfo = {
@@ -175,11 +179,12 @@ function checkResponse(request: FuzzRequest, answer: FuzzAnswer, user: UserInfo 
   expect({ ...about, isExpected }).toEqual({ ...about, isExpected: true });
 }
 
-/** Reports whether the path reveals nothing about objects. */
+/** Reports whether the response body reveals nothing about objects. */
 function isPublic(text: string): boolean {
   return (
     !text.startsWith("{") ||
-    /^\{("kind":"(Status|API)|[^{]*"kind":"SelfSubject|"(paths|major|openapi|swagger)")/.test(text)
+    /^\{("kind":"(Status|API)|"(paths|major|openapi|swagger)")/.test(text) ||
+    tryDecodeJson(selfReview, text) !== undefined
   );
 }
 
