@@ -1,4 +1,4 @@
-/** Builds other kubun versions into .cache/tools, for the upgrade test and bench/failover.ts. */
+/** Builds other kubun versions into .cache/tools, for the upgrade test and the failover benchmarks. */
 import {
   existsSync,
   mkdirSync,

@@ -245,6 +245,29 @@ export const benchmarks: readonly Benchmark[] = [
     tables: [{ list: [], columns: { build: "build", figure: "figure", median: "median", min: "min", max: "max" } }],
   },
   {
+    name: "lossy-links",
+    title: "Lossy links",
+    about:
+      "Three healthy nodes serve 200 requests a second for 15 minutes, with saturated CPUs, 1.5% packet loss and 100 ms of delay. `earlier` is a build without outlier detection. An address conflict is an ARP probe for the load balancer address that two nodes answered.",
+    goals: [
+      { title: "failed requests, minus the earlier build's", figure: ["additionalFailures"], atMost: 0 },
+      { title: "address conflicts", figure: ["rows", { build: "now" }, "addressConflicts"], atMost: 0 },
+    ],
+    tables: [
+      {
+        list: ["rows"],
+        columns: {
+          build: "build",
+          requests: "requests",
+          failedRequests: "failed requests",
+          ejections: "ejections",
+          answeredProbes: "answered ARP probes",
+          addressConflicts: "address conflicts",
+        },
+      },
+    ],
+  },
+  {
     name: "sites",
     title: "A worker behind NAT",
     about:
