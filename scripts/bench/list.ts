@@ -100,7 +100,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "idle",
     title: "Idle cluster",
     about:
-      "Each node has its own ext4 file system, and writes are counted at the block device. Memory is the anonymous memory of all of a node's processes.",
+      "Each node has its own ext4 file system, and writes are counted at the block device for five minutes. That misses less frequent writes: over 20 minutes, the daily figures are about twice as high. Memory is the anonymous memory of all of a node's processes.",
     measurements: {
       "CPU, single node, % of a core": [{ node: "alone" }, "percentOfACore"],
       "CPU, leader of three servers, % of a core": [{ node: "leader" }, "percentOfACore"],
