@@ -81,7 +81,7 @@ function readAnswer(
   if (apiVersion !== type.apiVersion || kind !== type.kind) {
     throw new Error(`expected ${type.apiVersion}, Kind=${type.kind}, got ${String(apiVersion)}, ${String(kind)}`);
   }
-  const { status } = answer as { readonly status?: unknown };
+  const { status = null } = answer as { readonly status?: unknown };
   const review = { ...type, apiVersion: "authorization.k8s.io/v1", metadata: {}, spec: {}, status };
   return (
     decodeParsed<SubjectAccessReview>(review, "authorization/v1.SubjectAccessReview").object.status ?? {
