@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import type { ClusterRole, RoleBinding } from "#api/types/rbac.v1.ts";
+import { reconciledBinding, reconciledRole } from "./reconcile-roles.ts";
+
+const metadata = { name: "x", namespace: "a", labels: { l: "1" }, annotations: { a: "1" } };
+const subject = { kind: "ServiceAccount", name: "web", namespace: "a" };
+const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "x" };
+const wanted: RoleBinding = { metadata, roleRef, subjects: [subject] };
+
+test.each(["kind", "name", "namespace"])("a subject with another %s does not replace the wanted subject", (field) => {
+  const other = { ...subject, [field]: "other" };
+  expect(reconciledBinding({ ...wanted, subjects: [other] }, wanted)).toEqual({
+    type: "update",
+    object: { ...wanted, subjects: [other, subject] },
+  });
+  expect(reconciledBinding({ ...wanted, subjects: [other, subject] }, wanted)).toEqual({ type: "keep" });
+});
+
+test("a binding is restored unless automatic updates are off", () => {
+  expect(reconciledBinding({ metadata: { name: "x", namespace: "a" }, roleRef }, wanted)).toEqual({
+    type: "update",
+    object: wanted,
+  });
+  expect(
+    reconciledBinding(
+      { metadata: { annotations: { "rbac.authorization.kubernetes.io/autoupdate": "false" } }, roleRef },
+      wanted,
+    ),
+  ).toEqual({ type: "keep" });
+  expect(reconciledBinding(wanted, { metadata, roleRef })).toEqual({ type: "keep" });
+});
+
+test("a replacement binding keeps the name, namespace, labels and annotations", () => {
+  expect(
+    reconciledBinding({ metadata: { ...metadata, uid: "1" }, roleRef: { ...roleRef, name: "y" } }, wanted),
+  ).toEqual({ type: "replace", object: wanted });
+});
+
+test("a role without rules receives all of them", () => {
+  const role = { metadata, rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get", "list"] }] };
+  expect(reconciledRole<ClusterRole>({ metadata }, role)).toEqual(role);
+});
+
+test("an aggregated role keeps additional selectors", () => {
+  const role = (...values: string[]) => ({
+    metadata,
+    aggregationRule: { clusterRoleSelectors: values.map((to) => ({ matchLabels: { to } })) },
+  });
+  expect(reconciledRole(role("mine", "a"), role("a", "b"))).toEqual(role("mine", "a", "b"));
+});
