@@ -83,7 +83,7 @@ export class MembershipReconciler {
 
   async start(): Promise<void> {
     const { storage } = this.#options;
-    for (const record of await readNodes(storage)) this.#records.set(record.name, record);
+    this.#records = new Map((await readNodes(storage)).map((record) => [record.name, record]));
     if (this.#isStopped) return;
     this.#follow(storage.revision + 1);
     this.#reconcile();
@@ -113,8 +113,7 @@ export class MembershipReconciler {
         onClosed: (reason) => {
           if (this.#isStopped) return;
           world.log.debug("node record watch closed; relisting", { reason });
-          this.#records = new Map();
-          world.clock.after(reconcileMs, () => void this.start().catch((error: unknown) => this.#warn(error)));
+          this.#relistSoon();
         },
       },
     );
@@ -129,8 +128,16 @@ export class MembershipReconciler {
     });
   }
 
-  #warn(error: unknown): void {
-    if (!this.#isStopped) this.#options.world.log.warn("failed to read node records", { error });
+  /** Keeps the cached records until the read succeeds, because a member without a record is removed from Raft. */
+  #relistSoon(): void {
+    const { clock, log } = this.#options.world;
+    clock.after(reconcileMs, () => {
+      this.start().catch((error: unknown) => {
+        if (this.#isStopped) return;
+        log.warn("failed to read node records", { error });
+        this.#relistSoon();
+      });
+    });
   }
 
   #reconcileSoon(): void {
