@@ -1,9 +1,10 @@
-import { describe, expect, test } from "bun:test";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { describe, expect, spyOn, test } from "bun:test";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readState, writeState } from "#cluster/upgrade/state.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { Clock } from "#lib/base/index.ts";
-import { createTextLogger, systemClock } from "#lib/base/io.ts";
+import { systemClock } from "#lib/base/io.ts";
 import { identifyProcess } from "#lib/linux/io.ts";
 import { until } from "#test/support/eventually.ts";
 import { testFolder } from "#test/support/test-folder.ts";
@@ -40,7 +41,7 @@ function begin(script: string) {
       return systemClock.after(ms, callback);
     },
   };
-  const world = { clock, log: createTextLogger({ level: "error", clock, write: () => undefined }) };
+  const world = { ...createFakeWorld(), clock };
   const stop = Promise.withResolvers<void>();
   const outcome = runProbation({ world, folder, words: [note], stopped: stop.promise });
   const result = async () => ({
@@ -52,7 +53,7 @@ function begin(script: string) {
     await until(() => existsSync(note) && readFileSync(note, "utf8").endsWith("\n"));
     return readFileSync(note, "utf8").trim();
   };
-  return { result, noted, stop: stop.resolve, endTime: () => endTime() };
+  return { folder, outcome, logs: world.logs, result, noted, stop: stop.resolve, endTime: () => endTime() };
 }
 
 describe("a binary on probation", () => {
@@ -69,6 +70,10 @@ describe("a binary on probation", () => {
     ],
     ["printf 'first\\nlast words'; exit 3", "the new binary exited (exit code 3): last words"],
     ["printf 'Error: the cause\\n  at a frame\\n' >&2; exit 1", "the new binary exited (exit code 1): the cause"],
+    ["echo '  cause  ' >&2; echo output; exit 1", "the new binary exited (exit code 1): cause"],
+    ["echo 'panic(main):   the cause' >&2; exit 1", "the new binary exited (exit code 1): the cause"],
+    ["seq -s '' 1000 1100 | tr 0-9 x", `the new binary exited (exit code 0): ${"x".repeat(300)}`],
+    ["echo ERROR $(seq -s '' 1000 1100 | tr 0-9 x) >&2", `the new binary exited (exit code 0): ${"x".repeat(300)}`],
     ["exit 0", "the new binary exited (exit code 0)"],
     ["kill -KILL $$", "the new binary exited (SIGKILL)"],
   ])("is rejected after %s", async (script, problem) => {
@@ -82,6 +87,47 @@ describe("a binary on probation", () => {
     const problem = "the new binary was not confirmed as healthy within 3600 s (--timeout allows more)";
     expect(await probation.result()).toEqual({ type: "rejected", isReplaced: false, problem });
     await until(() => identifyProcess(part) === undefined);
+  });
+
+  test("that times out is quoted from before the signal, and cannot prove itself any more", async () => {
+    using write = spyOn(process.stdout, "write").mockReturnValue(true);
+    const probation = begin(
+      `trap 'echo bye; exit ${provenExitCode}' TERM; printf 'no '; until [ -e "$1" ]; do sleep 0.01; done; echo quorum; sleep 600 & wait`,
+    );
+    await until(() => write.mock.calls.length === 1);
+    writeFileSync(join(probation.folder, "note"), "");
+    await until(() => write.mock.calls.length === 2);
+    probation.endTime();
+    const problem =
+      "the new binary was not confirmed as healthy within 3600 s (--timeout allows more); last output: no quorum";
+    expect(await probation.result()).toEqual({ type: "rejected", isReplaced: false, problem });
+  });
+
+  test("is rejected even if the reason cannot be recorded", async () => {
+    const { folder, outcome, logs } = begin("exit 1");
+    rmSync(join(folder, "state.json"));
+    mkdirSync(join(folder, "state.json"));
+    expect(await outcome).toEqual({ type: "rejected" });
+    expect(logs).toMatchObject([
+      { message: "the new binary exited (exit code 1); restarting the node with the installed binary" },
+      { message: "failed to record why the probation failed", fields: { error: expect.any(Error) } },
+    ]);
+  });
+
+  test("can shut down gracefully", async () => {
+    const probation = begin(`trap 'sleep 0.05; echo stopped >"$1"; exit' TERM; sleep 600 & echo started >"$1"; wait`);
+    await probation.noted();
+    probation.stop();
+    await probation.outcome;
+    expect(await probation.noted()).toBe("stopped");
+  });
+
+  test.each([
+    ["knows that it is on probation", "", "installed"],
+    ["does not pass its probation on to other processes", "KUBUN_TRIAL=0", "rejected"],
+  ] as const)("%s", async (_title, variables, type) => {
+    const code = `process.exit(require("${import.meta.dir}/probation-protocol.ts").isOnProbation ? 80 : 1)`;
+    expect((await begin(`exec env ${variables} "${process.execPath}" -e '${code}'`).outcome).type).toBe(type);
   });
 
   test("is stopped together with the node", async () => {

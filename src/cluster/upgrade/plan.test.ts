@@ -1,6 +1,15 @@
 import { describe, expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
-import { noticeMs, instructionFor, waitMsMax, planNode, rollBack, type UpgradeNode, UpgradePlanner } from "./plan.ts";
+import {
+  namesOf,
+  noticeMs,
+  instructionFor,
+  waitMsMax,
+  planNode,
+  rollBack,
+  type UpgradeNode,
+  UpgradePlanner,
+} from "./plan.ts";
 import { isUnderWay, type NodeReport, type Side, type Upgrade } from "./records.ts";
 
 const begun: Upgrade = {
@@ -180,4 +189,137 @@ describe("an upgrade", () => {
     }
     expect([...phases].sort()).toEqual(["rolledBack", "succeeded"]);
   });
+});
+
+describe("the next state", () => {
+  const node = (name: string, report?: Partial<NodeReport>, more: Partial<UpgradeNode> = {}): UpgradeNode => ({
+    name,
+    role: "worker",
+    report: report && { ...prepared, ...report },
+    ...more,
+  });
+  const upgrading = { phase: "upgrading" } as const;
+  const trying = { phase: "upgrading", step: { node: "a", action: "try" } } as const;
+  const keeping = { phase: "upgrading", step: { node: "a", action: "keep" } } as const;
+  const reverting = { ...trying, phase: "rollingBack" } as const;
+  const onProbation = node("a", { runs: "new", isTrial: true });
+  const copying = node("b", { isPrepared: false });
+  const down = { trouble: "is down" };
+
+  test.each<[string, Partial<Upgrade>, UpgradeNode[], number, Partial<Upgrade>]>([
+    [
+      "waits for a silent node",
+      {},
+      [node("a"), copying, node("c", {})],
+      noticeMs,
+      { message: "copying the new binary to a, b" },
+    ],
+    [
+      "gives up on a silent node",
+      {},
+      [node("a"), copying],
+      noticeMs + 1,
+      {
+        phase: "failed",
+        message: "no response from a (stopped, too old, or started with --disable upgrade); no node was changed",
+      },
+    ],
+    ["waits for a slow download", {}, [copying], 600_000, { message: "copying the new binary to b" }],
+    [
+      "gives up on a slow download",
+      {},
+      [copying],
+      600_001,
+      { phase: "failed", message: "the new binary did not reach b; no node was changed" },
+    ],
+    [
+      "waits for a node that joined later",
+      upgrading,
+      [node("a")],
+      waitMsMax,
+      { message: "waiting: a does not have the new binary yet" },
+    ],
+    [
+      "does not roll back a node that joined later",
+      { phase: "rollingBack" },
+      [node("a")],
+      0,
+      { phase: "rolledBack", message: "all nodes run their old binary" },
+    ],
+    [
+      "rolls back if the next node has a problem",
+      upgrading,
+      [node("a", { problem: "full" })],
+      0,
+      { phase: "rollingBack", cause: "a: full", message: "rolling back: a: full" },
+    ],
+    [
+      "names the skipped nodes",
+      { ...trying, without: ["a", "b"] },
+      [node("a")],
+      0,
+      { phase: "succeeded", step: undefined, message: "all nodes run the new binary, except a, b" },
+    ],
+    ["waits for a restart", trying, [node("a")], 50_000 + noticeMs, {}],
+    ["waits for the settle time", trying, [onProbation], 9_999, { message: "a has the new binary on probation" }],
+    [
+      "installs nothing in an unhealthy cluster",
+      trying,
+      [onProbation, node("b", {}, down)],
+      10_000,
+      { message: "a has the new binary on probation; waiting: b is down" },
+    ],
+    ["does not revoke an installation", keeping, [onProbation], 0, {}],
+    ["does not install the wrong binary", reverting, [onProbation], 10_000, {}],
+    ["ignores a report from before the rollback", reverting, [node("a", { problem: "crashed" })], 10_000, {}],
+    [
+      "requires the worker that rolls back to be healthy",
+      reverting,
+      [node("a", { isTrial: true }, down)],
+      10_000,
+      { message: "a has the old binary on probation; waiting: a is down" },
+    ],
+    [
+      "gives up on a node that cannot roll back",
+      { ...reverting, lost: ["b"] },
+      [node("a", { wants: "old", problem: "full" })],
+      0,
+      { step: undefined, lost: ["b", "a"], message: "a: full" },
+    ],
+  ])("%s", (_title, fields, nodes, afterMs, change) => {
+    const planner = new UpgradePlanner();
+    const upgrade = { ...begun, ...fields };
+    planner.next(upgrade, nodes, 1_000);
+    expect(planner.next(upgrade, nodes, 1_000 + afterMs)).toEqual({ ...upgrade, ...change });
+  });
+
+  test.each([
+    ["preparing", "preparing"],
+    ["upgrading", "failed"],
+  ] as const)("while %s, a late download on another node leads to %s", (phase, expected) => {
+    const planner = new UpgradePlanner();
+    planner.next({ ...begun, phase }, [copying, node("c")], 0);
+    expect(planner.next({ ...begun, phase }, [copying, node("c", {})], waitMsMax + 1).phase).toBe(expected);
+  });
+
+  test("after an abort during preparation is a failure", () => {
+    expect(rollBack(begun, "aborted")).toEqual({ ...begun, phase: "failed", message: "aborted; no node was changed" });
+  });
+});
+
+test("waiting nodes poll less often in large clusters, and skipped nodes get no instruction", () => {
+  const upgrade: Upgrade = { ...begun, without: ["c"], step: { node: "a", action: "try" } };
+  const delays = (name: string) => [1, 100, 10_000].map((count) => instructionFor(upgrade, name, count)?.againMs);
+  expect(delays("a")).toEqual([250, 250, 250]);
+  expect(delays("b")).toEqual([250, 500, 20_000]);
+  expect(instructionFor(upgrade, "c", 1)).toBeUndefined();
+});
+
+test("a node does not prepare during a rollback", () => {
+  const instruction = instructionFor({ ...begun, phase: "rollingBack" }, "a", 1)!;
+  expect(planNode(instruction, { ...prepared, isPrepared: false })).toBe("wait");
+});
+
+test("a message names at most three nodes", () => {
+  expect(namesOf(["a", "b", "c", "d", "e"].map((name) => ({ name })))).toBe("a, b, c and 2 more");
 });

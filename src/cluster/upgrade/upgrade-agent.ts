@@ -38,8 +38,16 @@ export interface RunningBinary {
 export interface UpgradeAgentOptions {
   readonly world: World;
   readonly running: RunningBinary;
-  /** `upgrade` is the state directory. `previousProgram` is where the old binary is kept for a rollback. */
-  readonly paths: { readonly upgrade: string; readonly previousProgram: string };
+  readonly paths: {
+    /** The state directory. */
+    readonly upgrade: string;
+    /** Where the old binary is kept for a rollback. */
+    readonly previousProgram: string;
+    /** The installed binary. Default: this process's executable. */
+    readonly program?: string;
+    /** Refers to the running binary even if its file has been replaced. Default: `/proc/self/exe`. */
+    readonly runningProgram?: string;
+  };
   readonly nodeName: string;
   /** Servers download the binaries for all architectures, and serve them to other nodes. */
   readonly isServer: boolean;
@@ -53,13 +61,11 @@ export interface UpgradeAgentOptions {
   readonly stopNode: (why: "probation" | ProbationResult) => void;
 }
 
-/** Refers to the running binary even if its file has been replaced. */
-const runningProgram = "/proc/self/exe";
 /**
- * Cached checksum of `runningProgram`. A node that an upgrade skips is notified of that upgrade repeatedly, and would
- * otherwise hash the binary each time.
+ * Cached checksum of `runningProgram`, by path. A node that an upgrade skips is notified of that upgrade repeatedly,
+ * and would otherwise hash the binary each time.
  */
-let knownSha256: string | undefined;
+const knownSha256 = new Map<string, string>();
 const retryMs = 250;
 const requestMsMax = 5_000;
 const pieceMsMax = 60_000;
@@ -67,6 +73,7 @@ const pieceMsMax = 60_000;
 export class UpgradeAgent {
   readonly #options: UpgradeAgentOptions;
   readonly #signal: AbortSignal;
+  readonly #paths: Required<UpgradeAgentOptions["paths"]>;
   readonly #folder: string;
   #state: UpgradeState | undefined;
   #wants: Side = "new";
@@ -75,6 +82,7 @@ export class UpgradeAgent {
   constructor(options: UpgradeAgentOptions, signal: AbortSignal) {
     this.#options = options;
     this.#signal = signal;
+    this.#paths = { program: process.execPath, runningProgram: "/proc/self/exe", ...options.paths };
     this.#folder = options.paths.upgrade;
     this.#state = readState(this.#folder);
   }
@@ -82,7 +90,9 @@ export class UpgradeAgent {
   /** Runs until no upgrade is in progress, the node stops, or the signal aborts. */
   async run(): Promise<void> {
     const { world } = this.#options;
-    this.#runningSha256 = knownSha256 ??= await sha256OfFile(runningProgram);
+    const { runningProgram } = this.#paths;
+    this.#runningSha256 = knownSha256.get(runningProgram) ?? (await sha256OfFile(runningProgram));
+    knownSha256.set(runningProgram, this.#runningSha256);
     while (!this.#signal.aborted) {
       const pauseMs = await this.#round().catch((error: unknown) => {
         // Expected while the servers restart.
@@ -164,7 +174,7 @@ export class UpgradeAgent {
     const { architecture } = this.#options.running;
     const old = this.#runningSha256;
     const sha256 = { old, new: binaries.find((binary) => binary.architecture === architecture)?.sha256 ?? old };
-    this.#state = { id, program: process.execPath, sha256, isPrepared: false, problems: {} };
+    this.#state = { id, program: this.#paths.program, sha256, isPrepared: false, problems: {} };
   }
 
   /** Does everything that can fail while the node is still running. Returns false if no server has the binary yet. */
@@ -212,7 +222,7 @@ export class UpgradeAgent {
   async #stage(state: UpgradeState, side: Side): Promise<string> {
     const path = this.#stagedPath(state, side);
     const sha256 = state.sha256[side];
-    const source = side === "old" ? this.#options.paths.previousProgram : join(this.#folder, state.id, sha256);
+    const source = side === "old" ? this.#paths.previousProgram : join(this.#folder, state.id, sha256);
     if (!existsSync(path)) await copyProgram(source, path);
     if ((await sha256OfFile(path)) !== sha256) throw new ChecksumError(`${path} does not have the checksum ${sha256}`);
     return path;
@@ -225,11 +235,11 @@ export class UpgradeAgent {
 
   /** Saves the running binary for a rollback. A hard link needs no space, but works only within one file system. */
   async #keepRunningProgram(): Promise<void> {
-    const { previousProgram } = this.#options.paths;
+    const { program, runningProgram, previousProgram } = this.#paths;
     const copy = () => copyProgram(runningProgram, previousProgram);
     await rm(previousProgram, { force: true });
-    if (statSync(process.execPath).ino !== statSync(runningProgram).ino) await copy();
-    else await link(process.execPath, previousProgram).catch(copy);
+    if (statSync(program).ino !== statSync(runningProgram).ino) await copy();
+    else await link(program, previousProgram).catch(copy);
     await syncDirectory(dirname(previousProgram));
   }
 

@@ -1,0 +1,332 @@
+import { describe, expect, test } from "bun:test";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { type Client, createClient } from "#api/client/index.ts";
+import { kubernetesRelease } from "#api/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { type Clock, formats } from "#lib/base/index.ts";
+import { sha256Hex } from "#lib/pki/index.ts";
+import { statusResponse } from "#test/support/status-response.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { architectureOfFile, copyProgram } from "./binaries.ts";
+import type { Instruction, NodeReport } from "./records.ts";
+import { hasState, readState, type UpgradeState, writeState } from "./state.ts";
+import { type RunningBinary, UpgradeAgent, type UpgradeAgentOptions } from "./upgrade-agent.ts";
+
+/** Shell scripts stand in for binaries. */
+const printing = (output: string) => `#!/bin/sh\n[ "$*" = "version -o json" ] && echo '${output}'\n`;
+const release = (minor: number) =>
+  printing(JSON.stringify({ kubun: "2", kubernetes: `v1.${minor}.0`, commit: "", formats }, null, 1));
+const programs = { old: "old binary", new: release(kubernetesRelease.minor + 1), arm: "arm64 binary" };
+const sha256 = { old: sha256Hex(programs.old), new: sha256Hex(programs.new) };
+const binaryOf = (text: string, architecture = "amd64") => ({
+  architecture,
+  sha256: sha256Hex(text),
+  sizeBytes: text.length,
+});
+
+const id = "11111111-1111-4111-8111-111111111111";
+const nextId = "22222222-2222-4222-8222-222222222222";
+const instruction: Instruction = {
+  id,
+  binaries: [binaryOf(programs.arm, "arm64"), binaryOf(programs.new)],
+  wants: "new",
+  action: "wait",
+  trialMs: 9_000,
+  againMs: 700,
+};
+const prepared: NodeReport = { id, version: "v1", runs: "old", wants: "new", isTrial: false, isPrepared: true };
+
+const clientOf = (respond: (request: Request) => Response | Promise<Response>) =>
+  createClient({ transport: async (request) => respond(request), userAgent: "test" });
+const read = (path: string) => readFileSync(path, "utf8");
+
+/** Serves these binaries in small chunks. */
+const serverWith = (...texts: readonly string[]): Client =>
+  clientOf(({ url, headers }) => {
+    const { pathname, searchParams } = new URL(url);
+    const text = texts.find((each) => pathname === `/kubun/v1/upgrade/binaries/${sha256Hex(each)}`);
+    if (text === undefined || headers.get("accept-encoding") !== "identity") return statusResponse(404, "NotFound");
+    return new Response(text.slice(Number(searchParams.get("offset"))).slice(0, 400));
+  });
+
+function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary> = {}) {
+  const root = testFolder();
+  const program = join(root, "agent");
+  const paths = {
+    upgrade: join(root, "upgrade"),
+    previousProgram: join(root, "previous"),
+    program,
+    runningProgram: join(root, "exe"),
+  };
+  writeFileSync(program, programs[side]);
+  symlinkSync(program, paths.runningProgram);
+  const state: UpgradeState = { id, program, sha256, isPrepared: true, problems: {} };
+  const world = createFakeWorld();
+
+  /** Runs an agent until it returns or pauses. Without `order`, no upgrade is in progress. */
+  async function run(
+    order: Partial<Instruction> | undefined,
+    options: Partial<UpgradeAgentOptions> = {},
+    abort = new AbortController(),
+  ) {
+    const reports: (NodeReport | undefined)[] = [];
+    const events: string[] = [];
+    const after: Clock["after"] = (ms, callback) => {
+      if (ms > 0 || reports.length > 10) {
+        events.push(`pause ${ms}`);
+        abort.abort();
+      }
+      callback();
+      return () => undefined;
+    };
+    const client = clientOf(async (request) => {
+      expect([request.method, new URL(request.url).pathname]).toEqual(["POST", "/kubun/v1/upgrade/reports"]);
+      reports.push(((await request.json()) as { report?: NodeReport }).report);
+      return Response.json({ order: order && { ...instruction, ...order } });
+    });
+    const defaults: UpgradeAgentOptions = {
+      world: { ...world, clock: { ...world.clock, after }, random: { ...world.random, float: () => 0.5 } },
+      running: { version: "v1", architecture: "amd64", isCompiled: true, isOnProbation: false, ...running },
+      paths,
+      nodeName: "w1",
+      isServer: false,
+      client,
+      servers: () => [serverWith(...Object.values(programs))],
+      failedSubprocess: () => undefined,
+      stopNode: (why) => void events.push(why),
+    };
+    await new UpgradeAgent({ ...defaults, ...options }, abort.signal).run();
+    return { events, reports, report: reports.at(-1) };
+  }
+  const save = (fields: Partial<UpgradeState> = {}) => writeState(paths.upgrade, { ...state, ...fields });
+  return { world, root, paths, state, run, save, staged: { old: `${program}.old-on-w1`, new: `${program}.new-on-w1` } };
+}
+
+describe("preparing", () => {
+  test("a worker stages its own binary and keeps the running binary for a rollback", async () => {
+    const { run, paths, state, staged } = createNode();
+    const { events, reports } = await run({}, { failedSubprocess: () => "kubelet" });
+    expect(events).toEqual(["pause 700"]);
+    expect(reports).toEqual([undefined, { ...prepared, isPrepared: false }, prepared]);
+    expect([hasState(paths.upgrade), readState(paths.upgrade)]).toEqual([true, state]);
+    expect(readdirSync(join(paths.upgrade, id))).toEqual([sha256.new]);
+    expect(statSync(join(paths.upgrade, id, sha256.new)).mode & 0o777).toBe(0o600);
+    expect([paths.program, staged.new].map(read)).toEqual([programs.old, programs.new]);
+    expect(statSync(paths.previousProgram).ino).toBe(statSync(paths.program).ino);
+  });
+
+  test("the running binary is kept even if its file was replaced", async () => {
+    const { run, paths } = createNode();
+    rmSync(paths.runningProgram);
+    writeFileSync(paths.runningProgram, "running binary");
+    await run({});
+    expect(read(paths.previousProgram)).toBe("running binary");
+  });
+
+  test.each(["old", "new"] as const)("a server that runs the %s binary downloads all architectures", async (side) => {
+    const { run, paths } = createNode(side);
+    await run({}, { isServer: true });
+    expect(readdirSync(join(paths.upgrade, id)).sort()).toEqual([sha256.new, sha256Hex(programs.arm)].sort());
+  });
+
+  test("a worker that already runs the new binary neither downloads nor restarts", async () => {
+    const { run, paths } = createNode("new");
+    const { events, reports } = await run({ action: "try" }, { servers: () => [] });
+    expect(events).toEqual(["pause 700"]);
+    expect(reports).toEqual([undefined, { ...prepared, isPrepared: false }, { ...prepared, runs: "both" }]);
+    expect(existsSync(paths.previousProgram)).toBe(false);
+  });
+
+  test("a download tries each server once, starting at a random one, and is retried later", async () => {
+    const { run, paths, state } = createNode();
+    const asked: string[] = [];
+    const empty = ["a", "b", "c", "d"].map((name) =>
+      clientOf(() => {
+        asked.push(name);
+        return name === "d" ? new Response("") : statusResponse(404, "NotFound");
+      }),
+    );
+    expect((await run({}, { servers: () => empty })).events).toEqual(["pause 250"]);
+    expect(asked).toEqual(["c", "d", "a", "b"]);
+    expect(readState(paths.upgrade)).toEqual({ ...state, isPrepared: false });
+    expect((await run({}, { servers: () => [serverWith(programs.new), ...empty] })).report).toEqual(prepared);
+  });
+
+  const tooOld = kubernetesRelease.minor - 2;
+  test.each<[string, Partial<RunningBinary>, string]>([
+    ["there is no binary for its architecture, riscv64", { architecture: "riscv64" }, programs.new],
+    ["it runs from source, not from a compiled binary", { isCompiled: false }, programs.new],
+    ["the new binary does not run here: it is not kubun", {}, printing('usage: {"kubun":')],
+    ["the new binary does not run here: its version", {}, printing('{"kubun":1}')],
+    [
+      `Kubernetes v1.${tooOld}.0 is more than one minor version away; upgrade through the releases in between`,
+      {},
+      release(tooOld),
+    ],
+  ])("a node does not restart if %s", async (problem, running, text) => {
+    const { run, paths } = createNode("old", running);
+    const { events, report } = await run(
+      { action: "try", binaries: [binaryOf(text)] },
+      { servers: () => [serverWith(text)] },
+    );
+    expect(events).toEqual(["pause 700"]);
+    expect(report).toEqual({ ...prepared, isPrepared: false, problem: expect.stringContaining(problem) });
+    expect(readState(paths.upgrade)?.problems).toEqual({ new: report!.problem });
+  });
+
+  test("a download with the wrong checksum is discarded", async () => {
+    const { run, paths, staged } = createNode();
+    const { report } = await run({}, { servers: () => [clientOf(() => new Response(`${programs.new}# forged`))] });
+    expect(report?.problem).toBe(`the file does not have the checksum ${sha256.new}`);
+    expect([readdirSync(join(paths.upgrade, id)), existsSync(staged.new)]).toEqual([[], false]);
+  });
+});
+
+describe("starting a probation", () => {
+  test("records a failure in advance, so that a binary that crashes the machine is tried only once", async () => {
+    const { run, paths, state, staged } = createNode();
+    const problem = "the node was stopped while the new binary was on probation";
+    expect((await run({ action: "try" })).events).toEqual(["probation"]);
+    expect(readState(paths.upgrade)).toEqual({
+      ...state,
+      problems: { new: problem },
+      trial: { side: "new", path: staged.new, timeMs: 9_000 },
+    });
+    expect(read(paths.program)).toBe(programs.old);
+    expect(await run({ action: "try" })).toMatchObject({ events: ["pause 700"], report: { problem } });
+  });
+
+  test("rejects a staged binary that has changed", async () => {
+    const { run, save, staged } = createNode();
+    save();
+    writeFileSync(staged.new, "forged");
+    const problem = `${staged.new} does not have the checksum ${sha256.new}`;
+    expect(await run({ action: "try" })).toMatchObject({ events: ["pause 700"], report: { problem } });
+  });
+
+  test("is skipped if the node is shutting down", async () => {
+    const { run, save, staged, paths, state } = createNode();
+    save();
+    writeFileSync(staged.new, programs.new);
+    const abort = new AbortController();
+    const client = clientOf(() => {
+      abort.abort();
+      return Response.json({ order: { ...instruction, action: "try" } });
+    });
+    expect((await run({}, { client }, abort)).events).toEqual([]);
+    expect(readState(paths.upgrade)).toEqual(state);
+  });
+
+  test("in a rollback, acknowledges the instruction before it tries the previous binary", async () => {
+    const { run, save, paths, staged } = createNode("new");
+    save({ problems: { new: "recorded in advance" } });
+    writeFileSync(paths.previousProgram, programs.old);
+    const { events, reports } = await run({ wants: "old", action: "try" });
+    expect(reports).toEqual([
+      { ...prepared, runs: "new" },
+      { ...prepared, runs: "new", wants: "old" },
+    ]);
+    expect([events, read(staged.old)]).toEqual([["probation"], programs.old]);
+    expect(readState(paths.upgrade)).toMatchObject({
+      trial: { side: "old", path: staged.old },
+      problems: { new: "recorded in advance" },
+    });
+  });
+});
+
+describe("a binary on probation", () => {
+  test.each<[string, Partial<Instruction> | undefined, string]>([
+    ["waits for the leader's decision", { action: "try" }, "pause 700"],
+    ["is proven when the leader keeps it", { action: "keep" }, "proven"],
+    ["is rejected when the leader has moved on", { action: "wait" }, "rejected"],
+    ["is rejected by a rollback", { action: "try", wants: "old" }, "rejected"],
+    ["is rejected when the leader keeps the other binary", { action: "keep", wants: "old" }, "rejected"],
+    ["is rejected when the upgrade has ended", undefined, "rejected"],
+    ["is rejected when another upgrade has started", { id: nextId, action: "keep" }, "rejected"],
+  ])("%s", async (_title, order, event) => {
+    const { run, save, paths, state } = createNode("new", { isOnProbation: true });
+    save();
+    const { events, reports } = await run(order);
+    expect(events).toEqual([event]);
+    expect(reports[0]).toEqual({ ...prepared, runs: "new", isTrial: true });
+    expect(readState(paths.upgrade)).toEqual(state);
+  });
+
+  test("is rejected if a subprocess has exited", async () => {
+    const { run, save, world } = createNode("new", { isOnProbation: true });
+    save();
+    expect((await run({ action: "keep" }, { failedSubprocess: () => "kubelet" })).events).toEqual(["rejected"]);
+    expect(world.logs).toMatchObject([{ level: "error", message: "the kubelet subprocess exited during probation" }]);
+  });
+
+  test("keeps running while the servers are unavailable", async () => {
+    const { run, save, world } = createNode("new", { isOnProbation: true });
+    save();
+    expect((await run({}, { client: clientOf(() => statusResponse(500, "InternalError")) })).events).toEqual([
+      "pause 250",
+    ]);
+    expect(world.logs).toMatchObject([
+      { message: "failed to fetch the upgrade instruction, retrying", fields: { error: expect.any(Error) } },
+    ]);
+  });
+});
+
+describe("cleaning up", () => {
+  test("removes only the files of the finished upgrade", async () => {
+    const { run, root, paths, staged } = createNode();
+    await run({});
+    writeFileSync(staged.old, "");
+    const others = [`${id}.copy`, `copy-${id}`, "uploads"];
+    for (const name of others) mkdirSync(join(paths.upgrade, name));
+    expect((await run(undefined)).events).toEqual([]);
+    expect(readdirSync(root).sort()).toEqual(["agent", "exe", "previous", "upgrade"]);
+    expect(readdirSync(paths.upgrade).sort()).toEqual(others);
+  });
+
+  test("keeps the binaries of the next upgrade, even if they arrive during the request", async () => {
+    const { run, paths } = createNode();
+    await run({});
+    const client = clientOf(async () => {
+      await Bun.write(join(paths.upgrade, nextId, sha256.new), programs.new);
+      return Response.json({});
+    });
+    await run(undefined, { client });
+    expect((await run({ id: nextId }, { servers: () => [] })).report).toEqual({ ...prepared, id: nextId });
+    expect(readdirSync(paths.upgrade).sort()).toEqual([nextId, "state.json"]);
+  });
+
+  test("a failed copy leaves no partial file", async () => {
+    const { paths, root, save } = createNode();
+    save();
+    await expect(copyProgram(paths.program, paths.upgrade)).rejects.toThrow("rename");
+    expect(readdirSync(root).sort()).toEqual(["agent", "exe", "upgrade"]);
+  });
+});
+
+test.each([
+  ["\x7fELF", 62, 64, "amd64"],
+  ["\x7fELF", 183, 20, "arm64"],
+  ["\x7fELF", 3, 64, undefined],
+  ["\x7fELF", 62, 19, undefined],
+  ["MZ", 62, 64, undefined],
+])(
+  "a file with the magic %j, machine %d and %d bytes has the architecture %p",
+  async (magic, machine, size, expected) => {
+    const path = join(testFolder(), "binary");
+    const header = Buffer.alloc(size);
+    header.write(magic);
+    header[18] = machine;
+    writeFileSync(path, header);
+    expect<unknown>(await architectureOfFile(path)).toBe(expected);
+  },
+);
