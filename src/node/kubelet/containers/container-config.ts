@@ -299,7 +299,7 @@ function seccompOf(profile: SeccompProfile | undefined, node: NodeSeccomp): Cont
 
 const bareCapability = (name: string): string => name.toUpperCase().replace(/^CAP_/, "");
 
-export function verifyNonRoot(
+function verifyNonRoot(
   pod: Pod,
   container: Container,
   runAsUser: number | undefined,

@@ -1,6 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import { parseSignal } from "#lib/linux/index.ts";
-import { type Capability, capabilityNames, parseCapabilityMask, resolveCapabilities } from "./capabilities.ts";
+import {
+  type Capability,
+  capabilityNames,
+  encodeCapabilities,
+  parseCapabilityMask,
+  resolveCapabilities,
+} from "./capabilities.ts";
 
 describe("capabilities", () => {
   const resolve = (add: string[], drop: string[]) => resolveCapabilities({ privileged: false, add, drop });
@@ -15,6 +21,23 @@ describe("capabilities", () => {
     expect(resolveCapabilities({ privileged: true, add: [], drop: ["ALL"] })).toEqual(capabilityNames);
     expect(resolve(["NOSUCH", "KILL"], ["ALL", "OTHER"])).toEqual(["KILL"]);
     expect(resolve(["ALL"], ["ALL"])).toEqual([]);
+  });
+
+  test("each name has its number from linux/capability.h", () => {
+    const names = `chown dac_override dac_read_search fowner fsetid kill setgid setuid setpcap linux_immutable
+      net_bind_service net_broadcast net_admin net_raw ipc_lock ipc_owner sys_module sys_rawio sys_chroot sys_ptrace
+      sys_pacct sys_admin sys_boot sys_nice sys_resource sys_time sys_tty_config mknod lease audit_write audit_control
+      setfcap mac_override mac_admin syslog wake_alarm block_suspend audit_read perfmon bpf checkpoint_restore`;
+    for (const [number, name] of names.split(/\s+/).entries()) {
+      expect(resolve([name], ["all"])).toEqual(parseCapabilityMask((2 ** number).toString(16)));
+    }
+    expect(resolve(["SYS_CAP_ADMIN"], ["ALL"])).toEqual([]);
+  });
+
+  test("capset(2) gets effective and permitted capabilities, but no inheritable ones", () => {
+    const { header, data } = encodeCapabilities(["CHOWN", "KILL", "BPF"]);
+    expect([...new Uint32Array(header.buffer)]).toEqual([0x20080522, 0]);
+    expect([...new Uint32Array(data.buffer)]).toEqual([0x21, 0x21, 0, 0x80, 0x80, 0]);
   });
 
   test("the mask of /proc/<pid>/status", () => {
