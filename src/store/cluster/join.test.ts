@@ -1,9 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
-import { JoinRejection, JoinService, type JoinOptions } from "./join.ts";
+import { putRecord, readRecord, serverRecord, workerRecord } from "#test/support/node-records.ts";
+import { JoinRejection, JoinService, type JoinOptions, serverAddresses } from "./join.ts";
 import { type JoinRequest, type MembershipRequest, membershipText, rejoinText } from "./protocol.ts";
-import { encodeRecord, formerMemberKey, nodeKey, readNodes } from "./records.ts";
+import { encodeRecord, formerMemberKey, nodeKey, type NodeRecord, putNode, readNodes } from "./records.ts";
 import { formatToken, newToken, parseToken, tokenKey, tokenRefusal, type TokenRecord, withUse } from "./token.ts";
 
 const sha256Hex = (text: string) => `hash of ${text}`;
@@ -17,6 +18,8 @@ const settings = {
 };
 
 describe("tokens", () => {
+  const user = { node: "a", key: "k" };
+
   test("round-trip through formatting and parsing; other strings are rejected", () => {
     const token = newToken("a".repeat(43), createFakeWorld().random);
     expect(parseToken(` ${formatToken(token)}\n`)).toEqual(token);
@@ -25,7 +28,27 @@ describe("tokens", () => {
     }
   });
 
-  const user = { node: "a", key: "k" };
+  test("are URL-safe, and each part has a fixed length", () => {
+    const bytes = (length: number) => new Uint8Array(length).fill(0xfb);
+    const token = newToken("a".repeat(43), { ...createFakeWorld().random, bytes });
+    const text = `kubun1.${token.caHash}.-_v7-_v7.-_v7-_v7-_v7-_v7-_v7-w`;
+    expect(formatToken(token)).toBe(text);
+    const parts = text.split(".");
+    for (const [at, part] of parts.entries()) expect(parseToken(parts.with(at, `${part}a`).join("."))).toBeUndefined();
+  });
+
+  test.each(["", "ab", "abcd", "xbc", "axc", "abx"])("the hash %j does not match abc", (secretSha256) => {
+    const record: TokenRecord = { id: "x", role: "server", secretSha256: "abc", createdMs: 0, expiresMs: 0 };
+    expect(tokenRefusal(record, { secretSha256, nowMs: 0, user })).toContain("not known");
+  });
+
+  test("remember their machines only if their uses are limited", () => {
+    const record: TokenRecord = { id: "x", role: "worker", secretSha256: "h", createdMs: 0, expiresMs: 0 };
+    expect(withUse(record, user, 7)).toEqual({ ...record, uses: 1, lastUse: { node: "a", atMs: 7 } });
+    const used = withUse(withUse({ ...record, usesMax: 2 }, user, 7), { ...user, node: "b" }, 8);
+    const refusalOf = (node: string) => tokenRefusal(used, { secretSha256: "h", nowMs: 9, user: { ...user, node } });
+    expect(["a", "b", "c"].map(refusalOf)).toEqual([undefined, undefined, expect.stringContaining("used by a, b;")]);
+  });
 
   test("an unknown ID and a wrong secret produce the same error; expired tokens are rejected", () => {
     const record: TokenRecord = { id: "x", role: "server", secretSha256: "h", createdMs: 0, expiresMs: 100 };
@@ -265,4 +288,146 @@ describe("joining", () => {
     await world.advance(10_000);
     expect(await refusal(guess())).toStartWith("Unauthorized");
   });
+});
+
+describe("a new node's record", () => {
+  const peerAddress = "10.0.0.9:2380";
+  const server = { role: "server", memberId: expect.any(Number), isEligible: true, peerAddress } as const;
+  const waiting = { isEligible: true, peerAddress, awaitsPeering: true } as const;
+  const external = { externalAddresses: ["203.0.113.1"] };
+  const dialled = "192.0.2.1";
+
+  test.each<[string, Partial<JoinRequest["node"]>, NodeRecord[], Partial<NodeRecord>]>([
+    ["with --role worker", { wants: "worker" }, [], { wants: "worker" }],
+    ["through an HTTP proxy", {}, [serverRecord(1, { address: "2001:db8::1" })], waiting],
+    ["through a worker", { dialled: "192.0.2.100" }, [serverRecord(1), workerRecord("w1")], waiting],
+    ["through a server's pod endpoint", { dialled }, [serverRecord(2), serverRecord(3, { endpoint: dialled })], server],
+    ["one server with an external address", { dialled }, [serverRecord(1, external)], server],
+    ["servers that may be at several sites", { dialled }, [serverRecord(1, external), serverRecord(2)], waiting],
+    ["many workers", { dialled }, [serverRecord(1), ...["w1", "w2", "w3"].map((name) => workerRecord(name))], server],
+    [
+      "enough servers with --role voter",
+      { dialled, wants: "voter" },
+      [1, 2, 3, 4].map((id) => serverRecord(id)),
+      { ...server, wants: "voter" },
+    ],
+    [
+      "in place of one of enough servers",
+      { dialled },
+      [serverRecord(9, { name: "a" }), ...[1, 2, 3].map((id) => serverRecord(id))],
+      server,
+    ],
+  ])("after joining %s", async (_title, node, records, expected) => {
+    const { service, storage, request } = await setUp();
+    for (const record of records) await putNode(storage, record);
+    const own = request("a", { address: "192.0.2.100", ...node });
+    await service.join(own);
+    expect((await readNodes(storage))[0]).toEqual(workerRecord("a", { keys: own.keys, ...expected }));
+  });
+
+  test("with an external etcd, is a server's without a member ID, however many servers there are", async () => {
+    const { service, storage, request } = await setUp({ hasMembers: false, votersMax: 1 });
+    for (const name of ["c", "b", "a"]) await service.join(request(name), "203.0.113.7");
+    expect((await readNodes(storage))[0]).toMatchObject({ role: "server", memberId: 0, peerAddress: "" });
+  });
+
+  test("allows promotion only after a join with a server token", async () => {
+    const { service, storage, request } = await setUp();
+    const own = request("a", { address: "192.0.2.100" }, "worker");
+    await putRecord(storage, formerMemberKey("a"), { keys: [] });
+    await service.join(own);
+    expect(await readNodes(storage)).toEqual([workerRecord("a", { keys: own.keys })]);
+    expect(await readRecord(storage, formerMemberKey("a"))).toBeUndefined();
+    expect((await service.join(request("a"))).role).toBe("server");
+    // A worker token must not fetch the server's files by repeating its request.
+    expect(await refusal(service.join(own))).toEndWith(
+      'first run "agent member remove a" on a server, which deletes no volume',
+    );
+  });
+
+  test("is not written if its token is deleted during the join", async () => {
+    const { service, storage, request } = await setUp({
+      async nodeState() {
+        await storage.txn({ compare: [], success: [{ type: "delete", key: tokenKey("server") }], failure: [] });
+        return "absent" as const;
+      },
+    });
+    expect(await refusal(service.join(request("a")))).toStartWith("Unauthorized: the token is not known here");
+    expect(await readNodes(storage)).toEqual([]);
+  });
+
+  test("is not written after ten conflicts with other joins", async () => {
+    let conflicts = 0;
+    const { service, storage, request } = await setUp({
+      async nodeState() {
+        await putNode(storage, workerRecord(`w${conflicts++}`));
+        return "absent" as const;
+      },
+    });
+    expect(await refusal(service.join(request("a")))).toBe(
+      "Conflict: too many nodes are joining at the same time; try again",
+    );
+    expect(conflicts).toBe(10);
+  });
+});
+
+test("a healthy node's name can be used only to repeat a rejoin", async () => {
+  const { service, storage, request } = await setUp({ nodeState: async () => "ready" });
+  const own = request("m1", {}, "server", "key");
+  await putNode(storage, serverRecord(1, { keys: own.keys }));
+  const formerProofs = ["by a key that the first request replaced"];
+  for (const each of [own, { ...request("m1"), formerProofs }]) {
+    expect(await refusal(service.join(each))).toMatch(
+      /^Conflict: a healthy node called m1 .* try again in ten seconds\)$/,
+    );
+  }
+  expect(await refusal(service.join({ ...own, formerProofs }))).toBe("joined");
+});
+
+test("a rejected takeover names everything that is in the way", async () => {
+  const { service, storage, request } = await setUp({ nodeState: async () => "not ready" });
+  const join = () => refusal(service.join(request("m1", {}, "worker")));
+  expect(await join()).toStartWith("Conflict: there is a Node called m1;");
+  await putNode(storage, serverRecord(1));
+  expect(await join()).toContain('first run "agent member remove m1" and "kubectl delete node m1" on');
+});
+
+test("the clocks may differ by up to a minute", async () => {
+  const { service, request, world } = await setUp();
+  const join = (skewMs: number) => refusal(service.join({ ...request("a"), nowMs: world.clock.now() + skewMs }));
+  expect(await join(60_000)).toBe("joined");
+  expect(await join(60_001)).toStartWith("BadRequest: the clocks differ by 60 s");
+});
+
+test.each([
+  ["removed", "worker"],
+  ["removed", "server"],
+  ["promoted", "worker"],
+  ["demoted", "server"],
+] as const)("a %s %s is a former member", async (name, role) => {
+  const { service, storage } = await setUp();
+  await putRecord(storage, formerMemberKey("removed"), { keys: ["other key", "key"] });
+  await putNode(storage, serverRecord(0, { name: "promoted", nodeKey: "key" }));
+  await putNode(storage, workerRecord("demoted", { nodeKey: "key" }));
+  const proofs = ["invalid", sign("key", membershipText(name))];
+  expect(await service.membership({ name, role, memberId: 0, proofs })).toEqual({ type: "former" });
+});
+
+test("a node on another host gets a server's pod endpoint instead of its loopback address", () => {
+  const local = { address: "127.0.0.1" };
+  const endpoint = "10.42.0.1";
+  const externalAddresses = ["203.0.113.1"];
+  const records = [
+    serverRecord(1, { endpoint, externalAddresses }),
+    serverRecord(2, { ...local, endpoint }),
+    serverRecord(3, local),
+    workerRecord("w1"),
+  ];
+  expect(serverAddresses(records, workerRecord("w1"))).toEqual([
+    { name: "m1", port: 6443, address: "192.0.2.1", externalAddresses },
+    { name: "m2", port: 6443, address: endpoint },
+    { name: "m3", port: 6443, ...local },
+  ]);
+  for (const asking of [undefined, workerRecord("w1", local)])
+    expect(serverAddresses(records, asking)[1]).toMatchObject(local);
 });

@@ -162,3 +162,50 @@ test("random changes: each step keeps a live majority, and planning terminates",
     }
   }
 });
+
+describe("with at most three voters", () => {
+  const dead = { silentMs: 60_000 };
+  const voter = { wants: "voter" } as const;
+  const learner = { wants: "learner" } as const;
+
+  // Each row has the states of the servers 1, 2 and so on, the voters, the learners, and the next step.
+  test.each<[string, Partial<ServerState>[], number[], number[], string]>([
+    [
+      "the voter that is silent longest is replaced first",
+      [{}, dead, { silentMs: 70_000 }, {}],
+      [1, 2, 3],
+      [4],
+      "1,2,4|3",
+    ],
+    ["the leader does not replace itself", [dead, {}, {}, {}], [1, 2, 3], [4], "nothing"],
+    [
+      "a briefly silent learner is promoted",
+      [{}, {}, { silentMs: 3_000 }],
+      [1, 2],
+      [3],
+      "1,2,3|: promoting member 3 to",
+    ],
+    ["an unwilling learner replaces no voter", [{}, {}, dead, learner], [1, 2, 3], [4], "nothing"],
+    ["a surplus voter that left is not replaced", [{}, {}, {}, {}], [1, 2, 3, 9], [4], "1,2,3|4"],
+    ["a surplus voter that is unwilling is not replaced", [{}, {}, {}, learner, {}], [1, 2, 3, 4], [5], "1,2,3|4,5"],
+    ["the only server keeps its vote", [learner], [1], [], "nothing"],
+    ["unwilling servers do not count", [{}, {}, learner], [1, 2], [3], "1|2,3"],
+    [
+      "a silent voter is demoted first",
+      [{}, {}, { silentMs: 3_000 }, { silentMs: 3_001 }],
+      [1, 2, 3, 4],
+      [],
+      "1,2,3|4: 3 voters are enough",
+    ],
+    ["volunteers are demoted last", [{}, voter, {}, voter, {}], [1, 2, 3, 4, 5], [], "1,2,4|3,5"],
+    ["a volunteer replaces neither the leader nor a volunteer", [{}, voter, voter, voter], [1, 2, 3], [4], "nothing"],
+    ["a new learner joins the others", [{}, {}, {}], [1], [2], "1|2,3"],
+  ])("%s", (_title, states, voters, learners, step) => {
+    const servers = states.map((state, at) => server(at + 1, state));
+    expect(next(input(servers, voters, learners, { votersMax: 3 }))).toStartWith(step);
+  });
+});
+
+test("an unknown address does not replace a known address", () => {
+  expect(next(input([server(1, { address: "" })], [1], [], { addresses: { 1: "10.0.0.1:2380" } }))).toBe("nothing");
+});

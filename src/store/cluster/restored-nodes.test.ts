@@ -56,3 +56,14 @@ test("the new store keeps the records of expected workers, and the keys of forme
   expect(Object.keys(restored)).toEqual(oldNodesIn(kvs).map(({ name }) => name));
   expect(restored).toMatchObject({ excluded: { state: "excluded" }, worker: { state: "awaited", revision: 9 } });
 });
+
+test("other keys are kept in order, and excluded nodes cannot reclaim their names", () => {
+  const former = ["excluded", "removed", "self"].map((name) => kv(`/kubun/former-members/${name}`));
+  const secret = kv("/registry/secrets/default/a");
+  const all = [secret, ...kvs, ...former];
+  const planned = planRestoredNodes({ kvs: all, revision: 9, nodeName: "self", excluded: ["excluded", "server"] });
+  const plannedKeys = planned.map(({ key }) => key);
+  expect(plannedKeys).toEqual(plannedKeys.toSorted());
+  expect(planned.at(-1)).toEqual(secret);
+  expect(planned.filter(({ key }) => key.includes("former-members"))).toEqual([former[1]!]);
+});

@@ -1,0 +1,363 @@
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { affinityToNode, localAnnotations, localVolumeDriver, volumeMoves } from "#api/index.ts";
+import type { PersistentVolumeSpec, Pod } from "#api/types/core.v1.ts";
+import { kubeletKeysClaim } from "#apiserver/index.ts";
+import {
+  deleteNodeAndPods,
+  drain,
+  findNode,
+  leaveCluster,
+  moveVolumesAway,
+  readMemberInfos,
+  removeWorkersOfDeletedNodes,
+  reportLostEntries,
+  requestPodCidr,
+  startMove,
+} from "#cluster/membership/index.ts";
+import { formerMemberKey, putNode, readNode, readNodes } from "#store/cluster/index.ts";
+import { until } from "../../support/eventually.ts";
+import { electLeader, putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
+import { statusResponse } from "../../support/status-response.ts";
+import { establish } from "../apiserver/establish.ts";
+import { admin } from "../apiserver/harness.ts";
+import { failureOf, nodeUser, useClusters } from "./harness.ts";
+
+const newCluster = useClusters();
+const { nodes, pods, persistentVolumes, persistentVolumeClaims } = resourceReferences;
+const namespace = "default";
+const merge = { type: "merge" } as const;
+const ownedBy = (kind: string, controller = true) => ({
+  ownerReferences: [
+    { apiVersion: "v1", kind: "ConfigMap", name: "other", uid: "2" },
+    { apiVersion: "v1", kind, name: "owner", uid: "1", controller },
+  ],
+});
+
+describe("members", () => {
+  test("are listed with their Raft role and progress", async () => {
+    const { call, storage, update, member } = await newCluster();
+    for (const id of [2, 3, 42]) await putNode(storage, serverRecord(id, { awaitsPeering: true }));
+    await putNode(storage, workerRecord("w1", { awaitsPeering: true, peerAddress: "w1:2380", zone: "a" }));
+    await putNode(storage, workerRecord("w2"));
+    update({
+      configuration: { voters: [[1], [2]], learners: [3] },
+      followers: [
+        { member: 2, match: 5_001, isActive: true },
+        { member: 3, match: 4_990, isActive: false },
+      ],
+      lostEntries: new Map([[3, 4]]),
+    });
+    const server = (id: number) => ({
+      name: `m${id}`,
+      wants: "auto",
+      zone: "",
+      address: `192.0.2.${id}`,
+      peerAddress: `192.0.2.${id}:2380`,
+    });
+    const worker = { ...server(100), id: "", role: "worker", peerAddress: "" };
+    expect((await call("GET", "members")).body).toEqual([
+      { ...server(1), id: "1", role: "leader" },
+      { ...server(2), id: "2", role: "voter", behind: 0, isActive: true },
+      { ...server(3), id: "3", role: "learner", behind: 10, isActive: false, lostEntries: 4 },
+      { ...server(42), id: "2a", role: "joining" },
+      { ...worker, name: "w1", zone: "a", awaitsPeering: true },
+      { ...worker, name: "w2" },
+    ]);
+    update({ leader: 0 });
+    await putNode(storage, serverRecord(0));
+    for (const each of [member, undefined])
+      expect((await readMemberInfos(storage, each)).map(({ role }) => role)).not.toContain("leader");
+  });
+
+  test("and servers are listed without a quorum", async () => {
+    const { call, storage, faults, member } = await newCluster();
+    await putNode(storage, workerRecord("w1"));
+    const range = storage.range.bind(storage);
+    const noQuorum = () => Promise.reject(new Error("no quorum"));
+    faults.range = (request) => (request.serializable ? range(request) : noQuorum());
+    member.followers = noQuorum;
+    expect((await call("GET", "members")).body).toHaveLength(2);
+    const list = {
+      servers: [{ name: "m1", address: "192.0.2.1", port: 6443 }],
+      clusterId: "cluster-1",
+      isUpgrading: false,
+    };
+    for (const [name, role] of Object.entries({ m1: "server", w1: "worker", unknown: "worker" })) {
+      expect((await call("GET", "servers", undefined, nodeUser(name))).body).toEqual({ ...list, role });
+    }
+  });
+
+  test("can be asked to vote or not, if they are servers", async () => {
+    const { call, storage } = await newCluster();
+    await putNode(storage, serverRecord(2));
+    await putNode(storage, workerRecord("w1"));
+    for (const wants of ["voter", "learner", "auto"] as const) {
+      expect((await call("PATCH", "members/m2", { wants })).body).toEqual(serverRecord(2, { wants }));
+      expect(await readNode(storage, "m2")).toEqual(serverRecord(2, { wants }));
+    }
+    expect(failureOf(await call("PATCH", "members/m2", { wants: "worker" }))).toBe(
+      '400 wants must be "auto", "voter" or "learner"',
+    );
+    expect(failureOf(await call("PATCH", "members/w1", { wants: "voter" }))).toBe(
+      "400 w1 is a worker; it holds no replica that could vote",
+    );
+  });
+
+  test("lose their keys when removed, and can reclaim only a Node that still exists", async () => {
+    const { call, storage, addNode, client } = await newCluster();
+    const record = serverRecord(2, { nodeKey: "key" });
+    await addNode(record);
+    await putNode(storage, workerRecord("w1"));
+    await putRecord(storage, kubeletKeysClaim("m2"), {});
+    expect((await call("DELETE", "members/m2")).body).toEqual(record);
+    await call("DELETE", "members/w1");
+    expect(await readNodes(storage)).toEqual([serverRecord(1)]);
+    expect(await readRecord(storage, kubeletKeysClaim("m2"))).toBeUndefined();
+    expect(await readRecord(storage, formerMemberKey("m2"))).toEqual({ keys: ["key"] });
+    expect(await readRecord(storage, formerMemberKey("w1"))).toBeUndefined();
+    expect(await findNode(client, "m2")).toBeDefined();
+  });
+});
+
+describe("leaving", () => {
+  test("is rejected for the only server, for other users, and with invalid steps", async () => {
+    const { call, storage } = await newCluster();
+    await putNode(storage, workerRecord("w1"));
+    const onlyServer = "409 m1 is the only server; without it there would be no cluster";
+    expect(failureOf(await call("DELETE", "members/m1"))).toBe(onlyServer);
+    expect(failureOf(await call("POST", "leave", { step: "forget" }, nodeUser("m1")))).toBe(onlyServer);
+    expect(failureOf(await call("POST", "leave", { step: "forget" }))).toStartWith("400 only nodes can leave;");
+    for (const body of [{ timeoutMs: 0 }, { step: "drain", timeoutMs: "0" }, { step: "drain", timeoutMs: -1 }]) {
+      expect(failureOf(await call("POST", "leave", body, nodeUser("w1")))).toBe(
+        '400 step must be "drain", with timeoutMs, or "forget"',
+      );
+    }
+    expect(await readNodes(storage)).toHaveLength(2);
+  });
+
+  test("cordons the node, and then deletes only its own Node, pods and record", async () => {
+    const { world, storage, client, clientOf, addNode, addPod, podNames, call } = await newCluster();
+    for (const name of ["w1", "w2"]) {
+      await addNode(workerRecord(name));
+      await addPod(`on-${name}`, name);
+    }
+    const stopKubelet = async () => expect((await findNode(client, "w1"))?.spec?.unschedulable).toBe(true);
+    expect(await leaveCluster({ world, stopKubelet, client: clientOf(nodeUser("w1")) }, { drainTimeoutMs: 0 })).toEqual(
+      { left: ["default/on-w1"] },
+    );
+    expect(await podNames()).toEqual(["on-w2"]);
+    expect((await client.list(nodes)).items).toMatchObject([{ metadata: { name: "w2" } }]);
+    expect(await readNodes(storage)).toEqual([serverRecord(1), workerRecord("w2")]);
+    expect((await call("POST", "leave", { step: "forget" }, nodeUser("w2"))).body).toEqual({ left: [] });
+  });
+
+  test("evicts each pod once, except for DaemonSet pods, static pods and finished pods", async () => {
+    const { api, world, client, clientOf, addPod, tick } = await newCluster();
+    await addPod("replica", "w1", { ...ownedBy("ReplicaSet"), annotations: { a: "b" } });
+    await addPod("uncontrolled", "w1", ownedBy("DaemonSet", false));
+    await addPod("daemon", "w1", ownedBy("DaemonSet"));
+    await addPod("static", "w1", { annotations: { "kubernetes.io/config.mirror": "1" } });
+    await addPod("elsewhere", "w2");
+    for (const phase of ["Succeeded", "Failed"]) {
+      const pod = await addPod(phase.toLowerCase(), "w1");
+      await api.call("PUT", `/api/v1/namespaces/default/pods/${pod.metadata.name}/status`, {
+        ...pod,
+        status: { ...pod.status, phase },
+      });
+    }
+    const evicted: string[] = [];
+    const recording = clientOf(admin, async ({ url }) => {
+      if (url.endsWith("/eviction")) evicted.push(url.split("/").at(-2)!);
+      return undefined;
+    });
+    const left = drain({ world, client: recording, nodeName: "w1", timeoutMs: 60_000 });
+    await tick(500);
+    await until(() => world.pendingTimers > 0);
+    expect(evicted).toEqual(["replica", "uncontrolled"]);
+    for (const name of evicted) await client.delete(pods, { name, namespace }, { gracePeriodSeconds: 0 });
+    await tick(500);
+    expect(await left).toEqual([]);
+  });
+
+  test.each([
+    [404, "NotFound"],
+    [429, "TooManyRequests"],
+    [409, "Conflict"],
+    [403, "Forbidden"],
+  ])("reports a pod whose eviction fails with %d %s at the timeout", async (code, reason) => {
+    const { world, clientOf, addPod, tick } = await newCluster();
+    await addPod("web", "w1");
+    const client = clientOf(admin, async ({ method }) =>
+      method === "POST" ? statusResponse(code, reason) : undefined,
+    );
+    const [left] = await Promise.all([drain({ world, client, nodeName: "w1", timeoutMs: 500 }), tick(500)]);
+    expect(left).toEqual(["default/web"]);
+  });
+
+  test("fails on other API errors", async () => {
+    const { world, clientOf, addPod } = await newCluster();
+    await addPod("web", "w1");
+    const client = clientOf(admin, async ({ url }) =>
+      url.includes("/web") ? statusResponse(500, "InternalError") : undefined,
+    );
+    await expect(drain({ world, client, nodeName: "w1", timeoutMs: 500 })).rejects.toThrow("InternalError");
+    await expect(deleteNodeAndPods(client, "w1")).rejects.toThrow("InternalError");
+    await expect(findNode(client, "web")).rejects.toThrow("InternalError");
+  });
+
+  test("spares a pod that was replaced on another node in the meantime", async () => {
+    const { client, clientOf, addPod, podNames } = await newCluster();
+    for (const name of ["gone", "replaced"]) await addPod(name, "w1");
+    const slow = clientOf(admin, async ({ url }) => {
+      const name = /pods\/(\w+)/.exec(url)?.[1];
+      if (name) await client.delete(pods, { name, namespace }, { gracePeriodSeconds: 0 });
+      if (name === "replaced") await addPod(name, "w2");
+      return undefined;
+    });
+    await deleteNodeAndPods(slow, "w1");
+    expect(await podNames()).toEqual(["replaced"]);
+  });
+
+  test("moves the node's volumes that outlive their pods", async () => {
+    const { api, client, clientOf, addNode } = await newCluster();
+    await establish(api, "volumemoves.kubun.dev");
+    await addNode(workerRecord("w1"));
+    const capacity = { storage: "1Gi" };
+    const accessModes = ["ReadWriteOnce" as const];
+    const addVolume = async (name: string, spec: PersistentVolumeSpec = {}, ofClaim: Pod["metadata"] = {}) => {
+      const claim = await client.create(persistentVolumeClaims, {
+        metadata: { name, namespace, ...ofClaim },
+        spec: { accessModes, resources: { requests: capacity } },
+      });
+      await client.create(persistentVolumes, {
+        metadata: { name, annotations: { [localAnnotations.used]: "true" } },
+        spec: {
+          accessModes,
+          capacity,
+          csi: { driver: localVolumeDriver, volumeHandle: name },
+          nodeAffinity: affinityToNode("w1"),
+          persistentVolumeReclaimPolicy: "Delete",
+          claimRef: { name, namespace, uid: claim.metadata.uid },
+          ...spec,
+        },
+      });
+    };
+    await addVolume("bound");
+    await addVolume("retained", { persistentVolumeReclaimPolicy: "Retain", claimRef: undefined });
+    await addVolume("stateful", {}, ownedBy("StatefulSet"));
+    await addVolume("uncontrolled", {}, ownedBy("Pod", false));
+    await addVolume("ephemeral", {}, ownedBy("Pod"));
+    await addVolume("elsewhere", { nodeAffinity: affinityToNode("w2") });
+    await addVolume("foreign", { csi: { driver: "example.com", volumeHandle: "1" } });
+    await addVolume("unclaimed", { claimRef: undefined });
+    await addVolume("released", { claimRef: { namespace, name: "gone", uid: "1" } });
+    await addVolume("reclaimed", { claimRef: { namespace, name: "bound", uid: "1" } });
+    await addVolume("terminating");
+    await client.delete(persistentVolumeClaims, { namespace, name: "terminating" });
+    await addVolume("unused");
+    await client.patch(persistentVolumes, { name: "unused" }, { metadata: { annotations: null } }, merge);
+    await startMove(client, { volumeName: "elsewhere", from: "w2" });
+
+    const node = clientOf(nodeUser("w1"));
+    const moves = await moveVolumesAway(node, "startMoves");
+    expect(moves.map(({ spec }) => spec)).toEqual(
+      ["bound", "retained", "stateful", "uncontrolled"].map((volumeName) => ({ volumeName, from: "w1", force: true })),
+    );
+    expect((await findNode(client, "w1"))?.spec?.unschedulable).toBe(true);
+    expect(await moveVolumesAway(node, "readMoves")).toMatchObject(moves);
+  });
+
+  test("keeps a volume move in progress, and replaces a finished move", async () => {
+    const { api, client } = await newCluster();
+    await establish(api, "volumemoves.kubun.dev");
+    const spec = { volumeName: "data", from: "w3" };
+    const move = await client.create(volumeMoves, { metadata: { name: "data", finalizers: ["kubun.dev/test"] }, spec });
+    expect(await startMove(client, spec)).toMatchObject(move);
+    await api.call("PUT", `/apis/${move.apiVersion}/volumemoves/data/status`, { ...move, status: { phase: "Failed" } });
+    expect((await startMove(client, spec)).metadata.uid).not.toBe(move.metadata.uid);
+  });
+});
+
+test("deleting a Node removes a worker, but neither a server nor a worker that has rejoined", async () => {
+  const cluster = await newCluster();
+  const { world, storage, client, clientOf, addNode, beforeNextWrite } = cluster;
+  for (const record of [serverRecord(1), ...["w1", "w2", "w3"].map((name) => workerRecord(name))])
+    await addNode(record);
+  await client.create(nodes, { metadata: { name: "former" } });
+  await putRecord(storage, formerMemberKey("former"), { keys: [] });
+  const watching = Promise.withResolvers<void>();
+  const watcher = clientOf(admin, async (request) => {
+    const response = await cluster.api.server.handle(request, admin);
+    if (request.url.includes("watch=")) watching.resolve();
+    return response;
+  });
+  const stop = removeWorkersOfDeletedNodes({ ...cluster, client: watcher });
+  await watching.promise;
+  for (const name of ["m1", "former", "w1"]) await client.delete(nodes, { name });
+  await until(() => world.logs.length > 0);
+  expect(world.logs).toEqual([
+    { level: "info", message: "removed a worker because its Node was deleted", fields: { node: "w1" } },
+  ]);
+  expect(await readRecord(storage, formerMemberKey("former"))).toBeUndefined();
+
+  const rejoined = workerRecord("w2", { zone: "new" });
+  beforeNextWrite(() => putNode(storage, rejoined));
+  await client.delete(nodes, { name: "w2" });
+  await until(() => cluster.faults.txn === undefined);
+  await world.settle();
+  await electLeader(storage);
+  await client.delete(nodes, { name: "w3" });
+  await until(() =>
+    world.logs.some(({ message, fields }) => message === "failed to remove a worker" && fields["node"] === "w3"),
+  );
+  stop();
+  expect(await readNodes(storage)).toEqual([serverRecord(1), rejoined, workerRecord("w3")]);
+});
+
+test("a new node creates a tainted Node, and waits for its pod CIDRs", async () => {
+  const { world, client } = await newCluster();
+  const node = { nodeName: "w1", labels: { a: "b" }, taints: [{ key: "gpu", effect: "NoExecute" }] } as const;
+  await expect(requestPodCidr(world, client, node, AbortSignal.abort(new Error("stopped")))).rejects.toThrow("stopped");
+  const requests = Promise.all([requestPodCidr(world, client, node), requestPodCidr(world, client, node)]);
+  await until(() => world.pendingTimers === 2);
+  const podCIDRs = ["10.42.1.0/24", "fd00::/64"];
+  expect(await client.patch(nodes, { name: "w1" }, { spec: { podCIDR: podCIDRs[0], podCIDRs } }, merge)).toMatchObject({
+    metadata: { labels: node.labels },
+    spec: { taints: [...node.taints, { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" }] },
+  });
+  await world.advance(50);
+  expect(await requests).toEqual([podCIDRs.join(), podCIDRs.join()]);
+});
+
+test("each loss of log entries is reported in one Event, as soon as the Node exists", async () => {
+  const cluster = await newCluster();
+  const { world, api, update, addNode } = cluster;
+  const events = async () => {
+    await world.advance(5_000);
+    return (await api.call("GET", "/api/v1/events?fieldSelector=reason=DiskLostWrites")).body.items;
+  };
+  const stop = reportLostEntries({ ...cluster, nodeName: "m1" });
+  update({ lostEntries: new Map([[1, 2]]) });
+  await world.advance(5_000);
+  await until(() => world.logs.length > 0);
+  expect(world.logs).toMatchObject([
+    { message: "failed to report lost log entries", fields: { error: expect.any(Error) } },
+  ]);
+  await addNode(serverRecord(1));
+  await until(async () => (await events()).length > 0);
+  await events();
+  update({ lostEntries: new Map([[1, 5]]) });
+  await until(async () => (await events()).length > 1);
+  expect(await events()).toMatchObject(
+    [2, 3].map((count) => ({
+      type: "Warning",
+      count: 1,
+      source: { component: "agent", host: "m1" },
+      involvedObject: { name: "m1" },
+      message: `The disk of m1 has lost writes that it had confirmed as synced (log entries: ${count}). The leader has sent them again. Check the disk and its write cache.`,
+    })),
+  );
+  stop();
+  await until(() => world.pendingTimers === 0);
+});
