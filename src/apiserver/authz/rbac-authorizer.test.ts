@@ -189,3 +189,36 @@ test("a denial names the user, the resource and the namespace", () => {
     'forbidden: User "jane" cannot get path "/metrics"',
   );
 });
+
+test("a user's rules are listed by type, with the roles that are missing", async () => {
+  const index = indexed();
+  index.deleteRole({ namespace: "", name: "scaler" });
+  const authorizer = createAuthorizer(() => [
+    { authorize: () => undefined, rulesFor: () => undefined },
+    createRbacAuthorizer(index),
+  ]);
+  const problems = [`clusterrole.${apiGroup} "scaler" not found`, `role.${apiGroup} "gone" not found`];
+  expect<unknown>(authorizer.rulesFor({ username: "jane", groups: ["testers"] }, "shop")).toEqual({
+    resourceRules: [rule("get,list,watch |pods,pods/log"), rule("get,update,list |secrets s1")],
+    nonResourceRules: [rule("get /logs,/metrics/*")],
+    problems,
+  });
+  expect((await authorizer.authorize(users.jane, attributes("get |pods shop"))).reason).toBe(
+    `RBAC: [${problems.join(", ")}]`,
+  );
+});
+
+test("cached rules are not shared between users, and clearing the index revokes everything", () => {
+  const index = indexed();
+  expect(index.effectiveRulesOf(users.tom, "").rules).toHaveLength(2);
+  expect(index.effectiveRulesOf({ ...users.tom, groups: [users.tom.groups.join("")] }, "").rules).toEqual([]);
+  index.clear();
+  expect(index.effectiveRulesOf(users.tom, "")).toEqual({ rules: [], problems: [] });
+  expect(index.rulesOf({ kind: "ClusterRole", namespace: "", name: "reader" })).toBeUndefined();
+});
+
+test("only rules for a single target are compacted", () => {
+  expect(compactRules(["get |pods a", "get,list |pods a"].map(rule))).toEqual([rule("get,list |pods a")]);
+  for (const target of ["a,b|pods", "|pods,nodes", "|pods a,b", "/a"])
+    expect(compactRules([rule(`get ${target}`), rule(`list ${target}`)])).toHaveLength(2);
+});
