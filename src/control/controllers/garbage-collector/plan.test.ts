@@ -55,6 +55,21 @@ describe("planCollection", () => {
       decide(node("a", ["o!"]), { o: "waiting" }, [node("o", ["a!"], foreground)]),
       { type: "delete", propagation: "Foreground", unblockOwners: true },
     ],
+    [
+      "its owner is gone and it has dependents of its own",
+      decide(node("a", ["o"]), {}, [node("b", ["a"])]),
+      { type: "delete", propagation: "Background", unblockOwners: false },
+    ],
+    [
+      "one owner waits and the other is gone",
+      decide(node("a", ["o!", "p"]), { o: "waiting" }, [node("b", ["a"])]),
+      { type: "delete", propagation: "Foreground", unblockOwners: false },
+    ],
+    [
+      "foreground, blocked by a dependent that has another owner",
+      decide(node("a", [], foreground), {}, [node("b", ["o", "a!"])]),
+      { type: "wakeDependents", dependents: [node("b", ["o", "a!"])] },
+    ],
     ["being deleted anyhow", decide(node("a", ["o"], { deletionTimestamp: at })), { type: "keep" }],
     [
       "orphaning, with dependents",
@@ -68,7 +83,7 @@ describe("planCollection", () => {
     ],
     [
       "foreground, no dependent blocks",
-      decide(node("a", [], foreground), {}, [node("b", ["a"])]),
+      decide(node("a", [], foreground), {}, [node("b", ["a", "o!"])]),
       { type: "removeFinalizer", finalizer: "foregroundDeletion" },
     ],
     [

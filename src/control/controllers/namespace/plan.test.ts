@@ -17,7 +17,37 @@ describe("planNamespace", () => {
   test("an empty namespace is finalized", () => {
     const { finalize, conditions } = plan({ remainders: [{ resource: "pods.", count: 0, finalizers: new Map() }] });
     expect(finalize).toBe(true);
-    expect(conditions.every((each) => each.status === "False")).toBe(true);
+    expect(conditions.map(({ type, status, reason, message }) => `${type}=${status} ${reason}: ${message}`)).toEqual([
+      "NamespaceDeletionDiscoveryFailure=False ResourcesDiscovered: All resources successfully discovered",
+      "NamespaceDeletionGroupVersionParsingFailure=False ParsedGroupVersions: All legacy kube types successfully parsed",
+      "NamespaceDeletionContentFailure=False ContentDeleted: All content successfully deleted, may be waiting on finalization",
+      "NamespaceContentRemaining=False ContentRemoved: All content successfully removed",
+      "NamespaceFinalizersRemaining=False ContentHasNoFinalizers: All content-preserving finalizers finished",
+    ]);
+  });
+
+  test("each obstacle has its own condition, and other conditions are kept", () => {
+    const { conditions } = plan({
+      namespace: { metadata: {}, status: { conditions: [{ type: "Other", status: "True" }] } },
+      remainders: [{ resource: "pods.", count: 1, finalizers: new Map([["a/x", 1]]) }],
+      discoveryErrors: ["a", "b"],
+      contentErrors: ["c", "d"],
+    });
+    expect(conditions.filter(({ status }) => status === "True")).toMatchObject([
+      { type: "Other" },
+      {
+        type: "NamespaceDeletionDiscoveryFailure",
+        reason: "DiscoveryFailed",
+        message: "Discovery failed for some groups, 2 failing: a, b",
+      },
+      {
+        type: "NamespaceDeletionContentFailure",
+        reason: "ContentDeletionFailed",
+        message: "Failed to delete all resource types, 2 remaining: c, d",
+      },
+      { type: "NamespaceContentRemaining", reason: "SomeResourcesRemain" },
+      { type: "NamespaceFinalizersRemaining", reason: "SomeFinalizersRemain" },
+    ]);
   });
 
   test("conditions name the remaining objects and their finalizers", () => {

@@ -46,3 +46,29 @@ test("pods of missing nodes after a while, deleted pods without a node, and the 
   expect(plan(1)).toEqual([["orphan"], ["abandoned"], ["never-placed"], ["done-1", "done-2"]]);
   expect(plan(0)).toEqual([["orphan"], ["abandoned"], ["never-placed"], []]);
 });
+
+test("surplus pods are chosen by age and then by name, among the pods that are not leaving anyway", () => {
+  const done = (name: string, createdMs: number, more: object = {}) =>
+    testPod(name, { nodeName: "here", phase: "Succeeded", createdMs: startMs + createdMs, ...more });
+  const { orphaned, surplus } = planPodGc({
+    pods: [
+      done("c", 1000),
+      done("a", 2000),
+      done("b", 1000),
+      done("d", 1000, { nodeName: "" }),
+      done("z", 0),
+      done("orphan", 0, { nodeName: "lost" }),
+      done("ending", 0, { deleting: true }),
+      { metadata: { name: "unscheduled" } },
+    ],
+    hasNode: (name) => name === "here",
+    isOutOfService: () => false,
+    missingForMs: () => 0,
+    quarantineMs: 0,
+    terminatedMax: 1,
+  });
+  expect([orphaned, surplus].map((pods) => pods.map(({ metadata }) => metadata.name))).toEqual([
+    ["orphan"],
+    ["z", "b", "c", "d"],
+  ]);
+});

@@ -1,0 +1,296 @@
+import { beforeEach, describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { affinityToNode, formatTime, localAnnotations, type VolumeMoveStatus, volumeMoves } from "#api/index.ts";
+import { volumeMoveController } from "#control/controllers/volume-move/controller.ts";
+import { predecessorOf, refusalOf } from "#control/controllers/volume-move/plan.ts";
+import { SharedApi, startMs, Stepper } from "./stepper.ts";
+import {
+  claimOf,
+  failure,
+  foreignDriver,
+  locationOf,
+  nodeOf,
+  ownedBy,
+  podOf,
+  readiness,
+  volumeOf,
+} from "./storage-objects.ts";
+
+const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
+const api = new SharedApi();
+const spec = { volumeName: "data", from: "m1" };
+const planned = (name: string) => ({ name, fromFolder: name, toFolder: `${name}.new` });
+const inPhase = (phase: VolumeMoveStatus["phase"]) => ({ phase, to: "m2", volumes: [planned("data")], passes: 2 });
+const removeOld = "DELETE nodes/m1/proxy/localVolumes/data";
+const removeNew = "DELETE nodes/m2/proxy/localVolumes/data.new";
+
+/** Creates a move, and lets the controller add its finalizer. The scheduler chooses m2, and rejects the node `full`. */
+async function start(status?: VolumeMoveStatus, changes: object = {}) {
+  const { metadata } = await api.add(volumeMoves, {
+    metadata: { name: "move" },
+    spec: { ...spec, ...changes },
+    status,
+  });
+  const controller = new Stepper(api, volumeMoveController, {
+    chooseNodeForVolumes: async ({ to, volumeNames }) =>
+      to === "full" ? { reason: `no space for ${volumeNames.join()}` } : { nodeName: "m2" },
+  });
+  const kubelet = { isInUse: false, transfers: [] as string[] };
+  const faults = new Map<string, () => Response>();
+  controller.intercept = (line, { url }) => {
+    if (line.endsWith("/transfer")) kubelet.transfers.push(new URL(url).search);
+    return faults.get(line)?.() ?? (line.includes("/proxy/") && Response.json({ isInUse: kubelet.isInUse }));
+  };
+  const step = async () => {
+    await controller.reconcile("move");
+    return (await api.get(volumeMoves, "move")).status!;
+  };
+  await step();
+  return { controller, step, kubelet, faults, unique: metadata.uid!.slice(0, 8) };
+}
+
+const place = (nodeName: string, folder: string, moving: string | null = null) =>
+  api.patch(volumes, "data", {
+    metadata: { annotations: { [localAnnotations.folder]: folder, [localAnnotations.moving]: moving } },
+    spec: { nodeAffinity: affinityToNode(nodeName) },
+  });
+
+async function volumeState(): Promise<string> {
+  const volume = await api.get(volumes, "data");
+  return `${locationOf(volume)}${volume.metadata.annotations![localAnnotations.moving] ? " (moving)" : ""}`;
+}
+
+describe("a volume move", () => {
+  beforeEach(async () => {
+    for (const name of ["m1", "m2"]) await api.add(nodes, nodeOf(name));
+    await api.add(volumes, volumeOf("data"));
+    await api.add(claims, claimOf("data"));
+    await api.add(pods, podOf("db", ["data"]));
+    await api.add(pods, podOf("web", []));
+  });
+
+  test("deletes the old directory only after the pod has stopped and the last pass is complete", async () => {
+    const { controller, step, kubelet, unique } = await start();
+    const toFolder = `data.${unique}`;
+    kubelet.isInUse = true;
+    expect(await step()).toEqual({
+      phase: "Copying",
+      to: "m2",
+      volumes: [{ name: "data", fromFolder: "data", toFolder }],
+      passes: 0,
+      since: formatTime(startMs),
+    });
+    await controller.world.advance(1_000);
+    expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 500 });
+    expect(await step()).toMatchObject({ passes: 2, since: formatTime(startMs) });
+    expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 50 });
+    expect([await volumeState(), await api.names(pods)]).toEqual(["m1/data", ["db", "web"]]);
+
+    expect(await step()).toMatchObject({ phase: "Switching", message: "waiting for pod default/db to stop" });
+    expect([await volumeState(), await api.names(pods)]).toEqual([
+      `m2/${toFolder} (moving)`,
+      ["db (terminating)", "web"],
+    ]);
+    await step();
+    expect(controller.writes).toEqual([]);
+    await api.remove(pods, "db");
+    expect((await step()).phase).toBe("Switching");
+    kubelet.isInUse = false;
+    expect((await step()).phase).toBe("Finishing");
+    expect(kubelet.transfers).toEqual(
+      [1, 2, "last"].map((pass) => `?node=m1&address=192.0.2.1&port=10250&folder=data&sizeBytes=1024&pass=${pass}`),
+    );
+
+    await api.add(pods, podOf("misplaced", ["data"]));
+    await api.add(pods, podOf("new", ["data"], { spec: { nodeName: "m2" } }));
+    expect((await step()).phase).toBe("Succeeded");
+    expect(controller.writes.slice(0, -1)).toEqual([
+      "PATCH persistentvolumes/data",
+      "PATCH persistentvolumeclaims/data",
+      "DELETE pods/misplaced",
+      removeOld,
+    ]);
+    expect([await volumeState(), controller.events]).toEqual([`m2/${toFolder}`, []]);
+
+    expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 3_600_000 });
+    await controller.world.advance(3_600_000);
+    await controller.reconcile("move");
+    expect(await api.names(volumeMoves)).toEqual([]);
+  });
+
+  test("of several volumes waits for every pod and every transfer", async () => {
+    await api.add(volumes, volumeOf("wal"));
+    const { step, faults } = await start({ ...inPhase("Switching"), volumes: ["data", "wal"].map(planned) });
+    expect((await step()).phase).toBe("Switching");
+    await api.remove(pods, "db");
+    faults.set("PUT nodes/m2/proxy/localVolumes/wal.new/transfer", () => new Response("", { status: 202 }));
+    expect((await step()).phase).toBe("Switching");
+  });
+
+  test.each<[string, object, () => unknown]>([
+    ["x is not a local volume", { volumeName: "x" }, () => undefined],
+    ["y is not a local volume", { volumeName: "y" }, () => api.add(volumes, volumeOf("y", { spec: foreignDriver }))],
+    ["the node m1 is not ready, so its files cannot be read", {}, () => api.patch(nodes, "m1", readiness(false))],
+    [
+      "the node has not reported files of data yet",
+      {},
+      () => api.patch(volumes, "data", { metadata: { annotations: null } }),
+    ],
+    [
+      "the node full cannot take it: no space for data",
+      { to: "full" },
+      () => api.patch(volumes, "data", { spec: { claimRef: null } }),
+    ],
+    [
+      "the pod default/db of a DaemonSet uses it, and must stay on its node",
+      { force: true },
+      () => api.patch(pods, "db", { metadata: ownedBy("DaemonSet") }),
+    ],
+  ])("fails, and is kept, if %s", async (message, changes, prepare) => {
+    await prepare();
+    const { controller, step } = await start(undefined, changes);
+    expect((await controller.settle()).filter((line) => !line.includes("volumemoves"))).toEqual([]);
+    await controller.world.advance(7_200_000);
+    expect(await step()).toMatchObject({ phase: "Failed", message });
+    expect(controller.events).toEqual([`Warning MoveFailed move: ${message}`]);
+  });
+
+  test.each([{ from: "m2" }, { to: "m1" }])("with %j has nothing to do", async (changes) => {
+    expect(await (await start(undefined, changes)).step()).toMatchObject({ phase: "Succeeded", to: "m1" });
+  });
+
+  test("waits for an earlier move, and needs a scheduler", async () => {
+    await api.add(volumeMoves, { metadata: { name: "first" }, spec });
+    expect(await (await start()).step()).toMatchObject({ phase: "Pending", message: "waiting for move first" });
+    await new Stepper(api, volumeMoveController).settle();
+    expect((await api.get(volumeMoves, "first")).status!.message).toBe("this cluster cannot move volumes");
+  });
+
+  const budget = "a disruption budget does not allow the eviction of default/db";
+  test.each([
+    ["Copying", "TooManyRequests", budget],
+    ["Switching", "TooManyRequests", budget],
+    ["Switching", "NotFound", "waiting for pod default/db to stop"],
+    ["Switching", "Conflict", "waiting for pod default/db to stop"],
+    ["Copying", "Forbidden", "Forbidden"],
+  ] as const)("stays in %s if the eviction returns %s", async (phase, reason, message) => {
+    const { step, faults } = await start(inPhase(phase));
+    faults.set("POST pods/db/eviction", () => failure(400, reason));
+    expect(await step()).toMatchObject({ phase, message });
+  });
+
+  const replaced = "the volume data was deleted or restored during the move";
+  test.each<[string, () => unknown, string]>([
+    ["is restored", () => place("m1", "data.restored"), replaced],
+    ["is deleted", () => api.remove(volumes, "data"), replaced],
+    [
+      "gets a bare pod",
+      () => api.patch(pods, "db", { metadata: { ownerReferences: null } }),
+      "no controller would create the pod default/db again; delete it first, or allow that with --force",
+    ],
+  ])("deletes only its own copy if the volume %s", async (_, change, message) => {
+    const { controller, step } = await start(inPhase("Switching"));
+    await change();
+    expect((await controller.settle()).filter((line) => /DELETE|eviction/.test(line))).toEqual([removeNew]);
+    expect(await step()).toMatchObject({ phase: "Failed", message });
+  });
+
+  test("that is canceled returns to the old directory, and deletes the pods that wait on the new node", async () => {
+    await place("m2", "data.new", "move");
+    await api.add(pods, podOf("waiting", ["data"], { spec: { nodeName: "m2" } }));
+    await api.add(pods, podOf("unrelated", [], { spec: { nodeName: "m2" } }));
+    const { controller } = await start(inPhase("Switching"));
+    await api.client.delete(volumeMoves, { name: "move" });
+    expect((await controller.settle()).filter((line) => line.includes("proxy"))).toEqual([removeNew]);
+    expect([await volumeState(), await api.names(pods), await api.names(volumeMoves)]).toEqual([
+      "m1/data",
+      ["db", "unrelated", "web"],
+      [],
+    ]);
+    expect(controller.events).toEqual(["Warning MoveFailed move: the move was cancelled"]);
+  });
+
+  test.each<[VolumeMoveStatus["phase"], string, () => unknown, string[]]>([
+    ["Finishing", "the volume still uses the old directory", () => undefined, []],
+    ["Finishing", "another move holds the volume", () => place("m1", "data.other", "other"), [removeOld]],
+    ["Finishing", "the volume is deleted", () => api.remove(volumes, "data"), [removeOld]],
+    [
+      "RollingBack",
+      "pods may have used the new directory",
+      () => place("m2", "data.new").then(() => api.add(pods, podOf("new", ["data"], { spec: { nodeName: "m2" } }))),
+      [],
+    ],
+    [
+      "RollingBack",
+      "the new node is down",
+      () => api.patch(nodes, "m2", readiness(false)),
+      ["PATCH persistentvolumeclaims/data"],
+    ],
+    [
+      "RollingBack",
+      "the volume is released",
+      () => api.patch(volumes, "data", { status: { phase: "Released" } }),
+      [removeNew],
+    ],
+  ])("in %s touches nothing in use if %s", async (phase, _, prepare, writes) => {
+    await prepare();
+    const { controller, step } = await start(inPhase(phase));
+    expect((await step()).phase).toBe(phase === "Finishing" ? "Succeeded" : "Failed");
+    expect(controller.writes.slice(0, -1)).toEqual(writes);
+  });
+
+  test.each([
+    ["Switching", "RollingBack", "InternalError"],
+    ["Finishing", "Finishing", "InternalError"],
+    ["RollingBack", "RollingBack", "the cause"],
+  ] as const)("in %s is %s after 30 s of errors", async (phase, next, message) => {
+    const { controller, step, faults } = await start({ ...inPhase(phase), message: "the cause" });
+    faults.set("GET persistentvolumes/data", () => failure(500, "InternalError"));
+    await controller.world.advance(60_000);
+    expect(await controller.reconcile("move")).toEqual({ requeueAfterMs: 1_000 });
+    await controller.world.advance(29_999);
+    expect([(await step()).phase, controller.events]).toEqual([phase, []]);
+    await controller.world.advance(1);
+    expect(await step()).toMatchObject({ phase: next, message });
+  });
+
+  test("counts only consecutive errors", async () => {
+    const { controller, step } = await start({ ...inPhase("Copying"), passes: 0 });
+    const loseAddress = () => api.patch(nodes, "m1", { status: { addresses: null } });
+    await loseAddress();
+    await step();
+    await api.patch(nodes, "m1", nodeOf("m1"));
+    expect((await step()).message).toBeUndefined();
+    await controller.world.advance(60_000);
+    await loseAddress();
+    expect(await step()).toMatchObject({ phase: "Copying", message: "the node m1 has no address yet" });
+  });
+});
+
+test("only --force deletes a bare pod or an ephemeral volume", () => {
+  const pod = podOf("db", [], {
+    metadata: { ownerReferences: [] },
+    spec: { volumes: [{ name: "a" }, { name: "b", ephemeral: {} }] },
+  });
+  const refusal = (force: boolean) =>
+    refusalOf({ volumes: [], pods: [pod] }, { metadata: {}, spec: { ...spec, force } });
+  expect(refusal(false)).toBe(
+    "the pod db has an ephemeral volume, which would be deleted with it; allow that with --force",
+  );
+  expect(refusal(true)).toBeUndefined();
+});
+
+test.each<[string, string, VolumeMoveStatus, boolean]>([
+  ["a", "m1", { phase: "Pending" }, true],
+  ["z", "m1", { phase: "Pending" }, false],
+  ["z", "m1", { phase: "Copying" }, true],
+  ["a", "m1", { phase: "Failed" }, false],
+  ["a", "m2", { phase: "Copying", to: "m1" }, true],
+  ["a", "m2", { phase: "Copying", to: "m3" }, false],
+])("a move from m1 waits for the move %s from %s with %j: %p", (name, from, status, waits) => {
+  const others = [
+    { metadata: { name: "a" }, spec: { ...spec, from: "m4" } },
+    { metadata: { name }, spec: { ...spec, from }, status },
+  ];
+  expect(predecessorOf({ metadata: { name: "move" }, spec }, others) !== undefined).toBe(waits);
+});
