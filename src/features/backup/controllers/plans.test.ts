@@ -180,6 +180,78 @@ describe("a schedule", () => {
     expect(discarded([backup(1, { state, lostCopies: state }), backup(2), backup(3)], { keep: none })).toEqual(["3h"]);
   });
 
+  test("keeps lost backups and the newest copy that is not lost, because a disk may return", () => {
+    const copies = [{ place: "node:a", snapshotId: "1" }];
+    const volumes = [
+      { name: "other", copies },
+      { name: "v", copies },
+    ];
+    const all = [backup(1), backup(2, { volumes, lostCopies: copies }), backup(3, { volumes }), backup(4, { volumes })];
+    expect(discarded(all, { keep: none }, { volumeNames: new Set(["v"]) })).toEqual(["4h"]);
+  });
+
+  test("keeps an incomplete and a failed backup if none is complete", () => {
+    expect(
+      discarded([backup(1, { phase: "Failed" }), backup(2, { phase: "PartiallyFailed" })], { keep: none }),
+    ).toEqual([]);
+  });
+
+  test("neither deletes a backup that is being verified, nor starts a second verification", () => {
+    const verifying = { ...backup(2), spec: { target, verificationRequest: "now" } };
+    expect(plan([backup(1), verifying], { keep: none })).toMatchObject({ verify: undefined, discard: [] });
+  });
+
+  test("counts only the newest successful verification, and verifies no backup twice", () => {
+    const verified = (hours: number, error?: string) =>
+      backup(hours, { verification: { time: formatTime(nowMs - hours * hourMs), error } });
+    const cases = [
+      [backup(1), verified(48)],
+      [backup(1), verified(47), verified(90), verified(100)],
+      [backup(1), verified(2, "damaged")],
+      [verified(1, "damaged")],
+    ];
+    expect(cases.map((each) => plan(each, { verifyEveryDays: 2 }).verify?.metadata.name)).toEqual([
+      "1h",
+      undefined,
+      "1h",
+      undefined,
+    ]);
+  });
+
+  test.each<[string, Backup[], object]>([
+    [
+      "no backup",
+      [],
+      { lastScheduleTime: "2026-12-26T12:00:00Z", nextTime: "2026-12-27T03:00:00Z", lateTime: "2026-12-27T11:00:00Z" },
+    ],
+    ["an incomplete backup", [backup(0.5, { phase: "PartiallyFailed" })], { nextTime: "2026-12-26T12:30:00Z" }],
+    ["a failure dated in the future", [backup(-50, { phase: "Failed" })], { nextTime: "2026-12-26T12:15:00Z" }],
+    [
+      "a slow failure",
+      [backup(2, { phase: "Failed", completionTime: formatTime(nowMs) })],
+      { nextTime: "2026-12-26T12:15:00Z" },
+    ],
+    ["a slow backup", [backup(2, { completionTime: formatTime(nowMs) })], { lateTime: "2026-12-27T07:00:00Z" }],
+    ["several backups", [backup(30), backup(1), backup(50)], { lastScheduleTime: "2026-12-26T11:00:00Z" }],
+    [
+      "a canceled backup",
+      [{ ...backup(30, { phase: "Running" }), spec: { target, discard: true } }],
+      { lastScheduleTime: "2026-12-26T12:00:00Z" },
+    ],
+  ])("reports its times after %s", (_, backups, status) => {
+    expect(plan(backups).status).toMatchObject(status);
+  });
+
+  test("remembers its times when its backups are gone, and explains an invalid schedule", () => {
+    const time = formatTime(nowMs - hourMs);
+    const status = { lastScheduleTime: time, lastSuccessTime: time, lastVerificationTime: time };
+    const statusOf = (schedule: string) =>
+      plan([], {}, { schedule: { metadata: {}, spec: { schedule, target }, status } }).status;
+    expect(statusOf("0 3 * * *")).toMatchObject(status);
+    expect(statusOf("0 0 31 2 *")).toEqual({ ...status, message: "the schedule never fires" });
+    expect(statusOf("often").message).toContain("often");
+  });
+
   test.each([{ suspend: true }, { schedule: "often" }, { schedule: "0 0 31 2 *" }])("does nothing with %j", (spec) => {
     expect(plan([backup(50), backup(60)], { keep: none, ...spec })).toMatchObject({ isDue: false, discard: [] });
   });
@@ -213,6 +285,145 @@ describe("a namespace restore", () => {
       "Deployment",
       "ResourceQuota",
     ]);
+  });
+
+  test("orders the kinds", () => {
+    const kinds =
+      "Namespace LimitRange NetworkPolicy ServiceAccount Role RoleBinding Secret ConfigMap PersistentVolumeClaim Service Pod ResourceQuota".split(
+        " ",
+      );
+    expect(
+      plan(...kinds.toReversed().map((kind) => object(kind, { spec: {} }))).map(({ wanted }) => wanted.kind),
+    ).toEqual(kinds);
+  });
+
+  const condition = (type: string, status: string) => ({
+    conditions: [
+      { type: "Other", status: "True" },
+      { type, status },
+    ],
+  });
+  test.each<[string, object | undefined, object, boolean]>([
+    ["ConfigMap", undefined, { deletionTimestamp: "now" }, false],
+    ["ReplicaSet", undefined, owned, false],
+    ["EndpointSlice", undefined, owned, false],
+    ["ResourceClaim", undefined, owned, false],
+    ["Job", undefined, owned, false],
+    ["Job", {}, {}, true],
+    ["Job", condition("Failed", "True"), {}, false],
+    ["Job", condition("Failed", "False"), {}, true],
+    ["Pod", { phase: "Running" }, {}, true],
+    ["Pod", { phase: "Succeeded" }, {}, false],
+    ["Pod", { phase: "Failed" }, {}, false],
+    ["Pod", undefined, { annotations: { "kubernetes.io/config.mirror": "hash" } }, false],
+    ["PersistentVolumeClaim", undefined, owned, true],
+    ["PersistentVolumeClaim", undefined, { ownerReferences: [{ kind: "Pod", controller: true }] }, false],
+  ])("restores a %s with the status %j and the metadata %j: %p", (kind, status, metadata, isRestored) => {
+    expect(plan(object(kind, { spec: { template: {} }, status }, metadata))).toHaveLength(Number(isRestored));
+  });
+
+  test("restores only the Endpoints that no selector produces", () => {
+    const selecting = { spec: { selector: { app: "x" } } };
+    const others = [
+      object("Service", selecting),
+      object("Service", selecting, { name: "y" }),
+      object("Service"),
+      object("Deployment", selecting),
+    ];
+    expect(others.map((other) => plan(other, object("Endpoints")).length)).toEqual([1, 2, 2, 2]);
+  });
+
+  const token = { type: "kubernetes.io/service-account-token" };
+  const labels = { app: "x", "controller-uid": "1", "batch.kubernetes.io/controller-uid": "1" };
+  const job = { selector: {}, template: { metadata: { labels } } };
+  const metadata = { namespace: "copy", name: "x", labels: {}, annotations: {} };
+
+  test.each<[string, object, object, object]>([
+    ["Namespace", { status: {} }, {}, { metadata: { name: "copy", labels: {}, annotations: {} } }],
+    ["Pod", { spec: { nodeName: "m1", ephemeralContainers: [], hostname: "h" } }, {}, { spec: { hostname: "h" } }],
+    [
+      "Secret",
+      { ...token, data: { token: "old" } },
+      { annotations: { "kubernetes.io/service-account.uid": "1" } },
+      token,
+    ],
+    [
+      "Job",
+      { spec: job },
+      { labels: { "controller-uid": "1" } },
+      { spec: { template: { metadata: { labels: { app: "x" } } } } },
+    ],
+    ["Service", { spec: { clusterIPs: ["10.43.0.9"], healthCheckNodePort: 30001 } }, {}, { spec: {} }],
+    [
+      "PersistentVolumeClaim",
+      { spec: { volumeName: "pvc-1", dataSource: {}, dataSourceRef: {} } },
+      {},
+      { spec: { volumeName: "pvc-1-u" } },
+    ],
+    [
+      "RoleBinding",
+      { apiVersion: "rbac.authorization.k8s.io/v1", subjects: [{ namespace: "shop" }] },
+      {},
+      { apiVersion: "rbac.authorization.k8s.io/v1", subjects: [{ namespace: "copy" }] },
+    ],
+  ])("removes what ties a %s to its original", (kind, saved, savedMetadata, expected) => {
+    expect(plan(object(kind, saved, savedMetadata))[0]!.wanted).toEqual({
+      apiVersion: "v1",
+      kind,
+      metadata,
+      ...expected,
+    });
+  });
+
+  test.each<[string, object]>([
+    ["Secret", { data: { password: "sesame" } }],
+    ["Job", { spec: { ...job, manualSelector: true } }],
+    ["Service", { spec: { clusterIP: "None" } }],
+    ["Service", { apiVersion: "serving.knative.dev/v1", spec: { clusterIP: "10.43.0.9" } }],
+    ["PersistentVolumeClaim", { spec: { dataSource: { name: "snapshot" } } }],
+  ])("leaves a %s with %j unchanged", (kind, fields) => {
+    const saved = object(kind, fields);
+    expect(plan(saved)).toEqual([{ saved, wanted: { ...saved, metadata } }]);
+  });
+
+  test("keeps node ports in the original namespace, and a claim's class, and does not lengthen a volume's name again", () => {
+    const name = "pvc-".padEnd(40, "0");
+    const annotations = { "volume.beta.kubernetes.io/storage-class": "fast", "my-pv.kubernetes.io/note": "" };
+    const spec = { ports: [{ nodePort: 30080 }] };
+    const objects = [
+      object(
+        "PersistentVolumeClaim",
+        { spec: { volumeName: `${name}-old` } },
+        { annotations: { ...annotations, "volume.beta.kubernetes.io/storage-provisioner": "x" } },
+      ),
+      object("Service", { spec }),
+    ];
+    const planned = planNamespace({
+      source: "shop",
+      name: "shop",
+      objects,
+      volumes: [{ name: `${name}-old` } as SavedVolume],
+      unique: "u",
+    });
+    expect(planned).toMatchObject([{ wanted: { spec: { volumeName: `${name}-u` } } }, { wanted: { spec } }]);
+    expect(planned[0]!.wanted.metadata.annotations).toEqual(annotations);
+  });
+
+  test("warns about host paths that pods write to", () => {
+    const pod = (readOnly: boolean) => ({
+      spec: {
+        volumes: [{ name: "v", hostPath: { path: "/srv" } }],
+        containers: [{ volumeMounts: [{ name: "v", readOnly }] }],
+      },
+    });
+    const planned = plan(
+      object("Pod", pod(false)),
+      object("Deployment", { spec: { template: pod(false) } }),
+      object("Pod", pod(true)),
+    );
+    const text =
+      'x writes to the host path /srv, which was not restored; use "agent volume restore" to restore its files';
+    expect(planned.map(({ warning }) => warning)).toEqual([`Pod ${text}`, `Deployment ${text}`, undefined]);
   });
 
   test("gives a claim a new volume, but never an empty one if its files are not in the backup", () => {

@@ -1,0 +1,12 @@
+import { expect, mock, test } from "bun:test";
+import { fromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+
+test.each([
+  ["an error is reported once, after every copy was tried", new Error("refused"), 2],
+  ["a permanent error stops at the first copy", new PermanentRestoreError("too large"), 1],
+])("%s", async (_, error, count) => {
+  const read = mock(() => Promise.reject(error));
+  const copies = ["node:a", "node:b"].map((place) => ({ place, snapshotId: "1" }));
+  await expect(fromAnyCopy("the objects", copies, read)).rejects.toEqual(error);
+  expect(read).toHaveBeenCalledTimes(count);
+});

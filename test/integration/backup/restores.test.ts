@@ -1,0 +1,616 @@
+import { beforeEach, describe, expect, test } from "bun:test";
+import { createClient, resourceReferences } from "#api/client/index.ts";
+import { type KubeObject, localAnnotations, localNodeOf } from "#api/index.ts";
+import { restoredByAnnotation } from "#api/kubun/index.ts";
+import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
+import {
+  backupRules,
+  backups,
+  type HostPathJob,
+  newBackupRule,
+  type Restore,
+  restores,
+} from "#features/backup/api/index.ts";
+import type { BackupEngine } from "#features/backup/controllers/index.ts";
+import { restoreController } from "#features/backup/controllers/restore/controller.ts";
+import { newDeployment } from "../controllers/cluster.ts";
+import { SharedApi, Stepper } from "../controllers/stepper.ts";
+import {
+  claimOf,
+  failure,
+  foreignDriver,
+  locationOf,
+  nodeOf,
+  podOf,
+  readiness,
+  terminating,
+  volumeOf,
+} from "../controllers/storage-objects.ts";
+import { addBackup, bucket, createEngine, hourMs, hoursAgo, savedVolume } from "./stored-backups.ts";
+
+const {
+  configMaps,
+  deployments,
+  namespaces,
+  nodes,
+  persistentVolumeClaims: claims,
+  persistentVolumes: volumes,
+  pods,
+  storageClasses,
+} = resourceReferences;
+const api = new SharedApi();
+
+beforeEach(async () => {
+  for (const name of ["m1", "m2", "leader"]) await api.add(nodes, nodeOf(name));
+  await addBackup(api, "b", { status: { volumes: [savedVolume("other"), savedVolume("data")] } });
+});
+
+const setSaved = (...saved: object[]) => api.patch(backups, "b", { status: { volumes: saved } });
+const setReady = (name: string, isReady: boolean) => api.patch(nodes, name, readiness(isReady));
+
+/** Creates the Restore `r` from the backup `b`. The scheduler chooses m2 by default, and rejects the node `full`. */
+async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngine> = {}) {
+  const { engine, store } = await createEngine(api);
+  store(`${bucket} m1`, { id: "data" }, { id: "m1:/srv" });
+  const uid = (await api.add(restores, { metadata: { name: "r" }, spec: { backupName: "b", ...spec } })).metadata.uid!;
+  const choices: Parameters<ChooseNodeForVolumes>[0][] = [];
+  const chooseNodeForVolumes: ChooseNodeForVolumes = async (choice) => {
+    choices.push(choice);
+    return choice.to === "full" ? { reason: "no space" } : { nodeName: choice.to ?? "m2" };
+  };
+  const controller = new Stepper(api, restoreController, { backups: { ...engine, ...changes }, chooseNodeForVolumes });
+  const kubelet = { jobs: [] as object[], answer: (_job: HostPathJob): object => ({ result: {} }) };
+  /** The response for each request that should fail. */
+  const faults = new Map<string, Response>();
+  controller.intercept = async (line, request) => {
+    if (!line.includes("/proxy/")) return faults.get(line);
+    if (request.method === "DELETE") return new Response();
+    const job = (await request.json()) as HostPathJob;
+    kubelet.jobs.push(job);
+    return new Response(`${JSON.stringify(kubelet.answer(job))}\n`);
+  };
+  /** Reconciles `count` times, and returns the status without `since`. */
+  const step = async (count = 1) => {
+    for (let index = 0; index < count; index++) await controller.reconcile("r");
+    const { since: _, ...status } = (await api.get(restores, "r")).status!;
+    return status;
+  };
+  return { controller, step, kubelet, faults, choices, store, uid, unique: uid.slice(0, 8) };
+}
+
+const ofData = { volumes: [{ source: "data", volumeName: "data" }] };
+const dataLocation = async () => locationOf(await api.get(volumes, "data"));
+
+describe("a restore", () => {
+  test.each([
+    ["there is no backup typo", { ...ofData, backupName: "typo" }],
+    ["there is no backup discarded", { ...ofData, backupName: "discarded" }],
+    ["the backup does not contain the volume data", { ...ofData, backupName: "empty" }],
+    ["the backup does not contain x", { backupName: "empty", hostPath: { source: "x", path: "/srv" } }],
+    ["the backup does not contain the objects", { namespace: { source: "a", name: "a" } }],
+    ["the volume data does not exist, and 0 claims reference it", ofData],
+  ])("fails at once, and is kept, if %s", async (error, spec) => {
+    await addBackup(api, "discarded", { spec: { discard: true } });
+    await addBackup(api, "empty");
+    const { controller, step } = await start(spec);
+    expect(await step(2)).toEqual({ phase: "Failed", error });
+    await controller.world.advance(2 * hourMs);
+    expect(await controller.reconcile("r")).toBeUndefined();
+    expect([controller.writes, controller.events]).toEqual([[], [`Warning RestoreFailed r: ${error}`]]);
+  });
+
+  test("waits for a cluster restore, and fails without a backup engine", async () => {
+    const { controller } = await start(ofData, { isRestorePending: () => true });
+    expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 500 });
+    await new Stepper(api, restoreController, { chooseNodeForVolumes: async () => ({ nodeName: "m1" }) }).settle();
+    expect((await api.get(restores, "r")).status).toMatchObject({
+      phase: "Failed",
+      error: "this cluster has no backups",
+    });
+  });
+
+  test("waits for its backup, and records when each phase began", async () => {
+    await api.patch(backups, "b", { status: { phase: "Running" } });
+    const { controller, step } = await start({ images: true });
+    expect(await step()).toEqual({ phase: "Pending", message: "waiting for the backup to finish" });
+    await controller.world.advance(hourMs);
+    expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 1_000 });
+    expect(controller.writes).toEqual([]);
+    await api.patch(backups, "b", { status: { phase: "Completed" } });
+    await step();
+    expect((await api.get(restores, "r")).status).toEqual({ phase: "Restoring", since: hoursAgo(-1) });
+  });
+
+  test.each([
+    [undefined, "Failed"],
+    ["Missing", "Restoring"],
+  ] as const)("with when=%s backs off, and is %s after a minute of errors", async (when, phase) => {
+    const { controller, step } = await start({ images: true, when });
+    const error = "the leader cannot load images because it does not use the embedded runtime";
+    await controller.world.advance(hourMs);
+    await step(2);
+    expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 2_000 });
+    await controller.world.advance(48_000);
+    expect(await step()).toEqual({ phase: "Restoring", error });
+    expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 12_000 });
+    await controller.world.advance(12_000);
+    expect(await step()).toEqual({ phase, error });
+    expect(controller.events).toHaveLength(1);
+  });
+
+  test("passes neither its status nor its backoff to a successor with the same name", async () => {
+    const { controller, step } = await start(ofData);
+    const successor = { metadata: { name: "r" }, spec: { backupName: "b", images: true } };
+    controller.intercept = (line) =>
+      line === "GET backups/b" && api.remove(restores, "r").then(() => api.add(restores, successor));
+    await controller.reconcile("r");
+    expect(controller.writes).toEqual([]);
+
+    controller.intercept = () => undefined;
+    await api.remove(restores, "r");
+    await controller.settle();
+    await api.add(restores, successor);
+    expect(await step()).toEqual({ phase: "Restoring" });
+  });
+
+  test("records no failure when it is deleted, or when the leader changes", async () => {
+    const { controller } = await start(ofData);
+    await api.add(restores, { metadata: { name: "next" }, spec: { backupName: "typo", images: true } });
+    controller.intercept = (line) =>
+      line === "GET backups/b" && api.remove(restores, "r").then(() => controller.sync());
+    await expect(controller.reconcile("r")).rejects.toThrow("the operation was canceled");
+    controller.parts.stop!();
+    await expect(controller.reconcile("next")).rejects.toThrow("the server is no longer the leader");
+  });
+
+  test("is deleted an hour after it succeeded, unless it has unseen warnings or owns a Restore", async () => {
+    const status = { phase: "Succeeded", since: hoursAgo(0), warnings: ["incomplete"] } as const;
+    const spec = { backupName: "b", images: true };
+    await api.add(restores, { metadata: { name: "done" }, spec, status });
+    const { metadata } = await api.add(restores, { metadata: { name: "parent" }, spec, status });
+    const ownerReferences = ["other", metadata.uid!].map((uid) => ({
+      apiVersion: "v1",
+      kind: "Restore",
+      name: "x",
+      uid,
+    }));
+    await api.add(restores, {
+      metadata: { name: "unseen", ownerReferences },
+      spec: { ...spec, when: "Missing" },
+      status,
+    });
+    const controller = new Stepper(api, restoreController);
+    await controller.world.advance(hourMs - 1);
+    expect(await controller.reconcile("done")).toEqual({ requeueAfterMs: 1 });
+    await controller.world.advance(1);
+    expect(await controller.reconcile("parent")).toEqual({ requeueAfterMs: hourMs });
+    for (const name of ["done", "unseen"]) await controller.reconcile(name);
+    expect(await api.names(restores)).toEqual(["parent", "unseen"]);
+  });
+
+  test.each([
+    ["1 image was loaded", ["a"]],
+    ["2 images were loaded", ["a", "b"]],
+  ])("reports that %s, and limits its warnings", async (message, names) => {
+    const skipped = Array.from({ length: 51 }, () => ({ reference: "c", reason: "x".repeat(1_000) }));
+    const images = { architecture: "amd64", async *archive() {}, load: async () => ({ names, skipped }) };
+    const { step, store } = await start({ images: true }, { images });
+    store(`${bucket} _cluster`, { id: "images" });
+    await api.patch(backups, "b", { status: { images: [{ place: bucket, snapshotId: "images" }] } });
+    const warnings = Array.from({ length: 50 }, () => "the image c was not loaded: ".padEnd(1_000, "x"));
+    expect(await step(2)).toEqual({ phase: "Succeeded", message, warnings });
+  });
+});
+
+describe("a volume restore", () => {
+  beforeEach(async () => {
+    await api.add(volumes, volumeOf("data"));
+    await api.add(claims, claimOf("data", { spec: { volumeName: "data" } }));
+    await api.add(pods, podOf("db", ["data"]));
+    await api.add(pods, podOf("web", ["other"]));
+  });
+
+  test("fills a new directory, switches to it, and then restarts the pods that have the old files", async () => {
+    await api.add(pods, podOf("waiting", ["data"], { status: { phase: "Pending" } }));
+    const { controller, step, kubelet, unique, uid } = await start(ofData);
+    const folder = `data.${unique}`;
+    expect(await step()).toEqual({ phase: "Restoring", node: "m1", folders: [folder] });
+    expect(await step()).toEqual({ phase: "Succeeded", node: "m1", folders: [folder], message: "the files are on m1" });
+    expect(controller.writes).toEqual([
+      "POST nodes/m1/proxy/backups/restore",
+      "PATCH persistentvolumes/data",
+      "PATCH persistentvolumeclaims/data",
+      "DELETE pods/db",
+      "PUT restores/r/status",
+    ]);
+    expect(kubelet.jobs).toMatchObject([
+      { repository: { url: `${bucket}/m1` }, snapshotId: "data", folder, capacityBytes: 1024, sizeBytes: 7 },
+    ]);
+    expect(await dataLocation()).toBe(`m1/${folder}`);
+    expect((await api.get(claims, "data")).metadata.annotations).toContainValues(["m1", uid]);
+    expect(await api.names(pods)).toEqual(["db (terminating)", "waiting", "web"]);
+    expect(controller.events).toEqual([]);
+  });
+
+  test("leaves a node that is down, and force-deletes the pods there", async () => {
+    await setReady("m1", false);
+    const { step, choices, unique } = await start(ofData);
+    await step(2);
+    expect(choices).toMatchObject([{ volumeNames: ["data"], from: "m1", pods: [podWith("data")] }]);
+    expect([await dataLocation(), await api.names(pods)]).toEqual([`m2/data.${unique}`, ["web"]]);
+  });
+
+  test("changes nothing if no copy can be read", async () => {
+    const copies = ["s3:lost", bucket].map((place) => ({ place, snapshotId: "data" }));
+    await setSaved(savedVolume("data", { copies }));
+    const { step, kubelet } = await start(ofData);
+    kubelet.answer = () => ({ error: "the disk is full", reason: "Other" });
+    expect(await step(2)).toMatchObject({
+      phase: "Restoring",
+      error: "the repository m1 in s3:lost does not exist; on m1, the disk is full",
+    });
+    expect([await dataLocation(), await api.names(pods)]).toEqual(["m1/data", ["db", "web"]]);
+  });
+
+  test("grants the node only read access to a repository on another node", async () => {
+    await setSaved(savedVolume("data", { copies: [{ place: "node:m2", snapshotId: "data" }] }));
+    const { step, kubelet, store } = await start(ofData);
+    store("node:m2 m1", { id: "data" });
+    await step(2);
+    expect(kubelet.jobs).toMatchObject([{ access: "read" }, { access: "read" }, { snapshotId: "data" }]);
+  });
+
+  test.each([
+    ["x is not a local volume", "Failed", { spec: foreignDriver }],
+    ["the volume x is being moved", "Pending", { metadata: { annotations: { [localAnnotations.moving]: "move" } } }],
+    ["the node full cannot take the volume: no space", "Pending", { metadata: { annotations: undefined } }],
+  ] as const)("does not start if %s", async (error, phase, changes) => {
+    await api.add(volumes, volumeOf("x", changes));
+    const { step } = await start({ volumes: [{ source: "data", volumeName: "x" }], node: "full" });
+    expect(await step()).toEqual({ phase, error });
+  });
+
+  test("plans again if its node goes down before the switch", async () => {
+    const { step } = await start({ ...ofData, node: "m2" });
+    await step();
+    await setReady("m2", false);
+    expect(await step()).toEqual({ phase: "Pending", message: "the node m2 is not ready" });
+  });
+
+  test.each([
+    ["a released volume", { status: { phase: "Released" } }],
+    ["a volume without a claim", { spec: { claimRef: null } }],
+  ])("of %s touches no claim or pod", async (_, patch) => {
+    await api.patch(volumes, "data", patch);
+    const { controller, step } = await start(ofData);
+    expect((await step(2)).phase).toBe("Succeeded");
+    expect(controller.writes.slice(1, -1)).toEqual(["PATCH persistentvolumes/data"]);
+  });
+
+  test("of missing files waits for the node, and keeps the directory and the pods", async () => {
+    const { controller, step } = await start({ ...ofData, when: "Missing" });
+    expect(await step()).toEqual({ phase: "Restoring", node: "m1", folders: ["data"] });
+    await setReady("m1", false);
+    expect(await step(2)).toEqual({ phase: "Pending", message: "waiting for the node m1" });
+    await setReady("m1", true);
+    expect((await step(2)).phase).toBe("Succeeded");
+    expect(controller.writes.slice(1, -1)).toEqual(["PATCH persistentvolumeclaims/data"]);
+  });
+
+  test.each([
+    ["Missing", "data", true, "leader"],
+    ["Missing", "data", false, "m2"],
+    ["Missing", "other", true, "m2"],
+    ["Always", "data", true, "m2"],
+  ] as const)(
+    "from a deleted node, when=%s, with a host path in group %s, movable=%p, goes to %s",
+    async (when, group, isMovable, node) => {
+      await api.remove(nodes, "m1");
+      await setSaved(savedVolume("data"), savedVolume("m1:/srv", { group, hostPath: { path: "/srv", isMovable } }));
+      expect((await (await start({ ...ofData, when })).step()).node).toBe(node);
+    },
+  );
+
+  test.each([
+    ["scratch", "Delete"],
+    ["unknown", "Retain"],
+    ["", "Retain"],
+  ])("creates the volume for a claim of class %p with the policy %s", async (storageClassName, policy) => {
+    await api.add(storageClasses, { metadata: { name: "scratch" }, provisioner: "example.com/disks" });
+    const claim = await api.add(claims, claimOf("copy", { spec: { volumeName: "new", storageClassName } }));
+    await api.add(pods, podOf("user", ["copy"]));
+    const { controller, step, choices, unique } = await start({ volumes: [{ source: "data", volumeName: "new" }] });
+    await step(2);
+    expect(choices).toMatchObject([{ volumeNames: [], from: "", pods: [podWith()] }]);
+    expect(controller.writes.slice(1, -1)).toEqual(["POST persistentvolumes"]);
+    const volume = await api.get(volumes, "new");
+    expect(locationOf(volume)).toBe(`m2/new.${unique}`);
+    expect(volume).toMatchObject({
+      metadata: { annotations: { [localAnnotations.used]: hoursAgo(0) } },
+      spec: { claimRef: { uid: claim.metadata.uid }, persistentVolumeReclaimPolicy: policy },
+    });
+  });
+
+  test("creates no volume that another tenant's claim references too", async () => {
+    await api.remove(volumes, "data");
+    await api.add(claims, claimOf("thief", { metadata: { namespace: "kube-public" }, spec: { volumeName: "data" } }));
+    const error = "the volume data does not exist, and 2 claims reference it";
+    expect(await (await start(ofData)).step()).toEqual({ phase: "Failed", error });
+  });
+
+  describe("for a lost node", () => {
+    const unneeded = { phase: "Succeeded", message: "nothing was restored, because the node m1 is ready" } as const;
+
+    test("starts neither while a pod may be running, nor after the node has returned", async () => {
+      await setReady("m1", false);
+      const { controller, step } = await start({ ...ofData, when: "NodeLost" });
+      expect(await step()).toEqual({ phase: "Pending", error: "the pod default/db may still be running on m1" });
+      await setReady("m1", true);
+      await controller.world.advance(2_000);
+      expect(await step()).toEqual(unneeded);
+      expect(controller.events).toHaveLength(1);
+    });
+
+    test("deletes its own copy if the node returns before the switch", async () => {
+      await setReady("m1", false);
+      await api.remove(pods, "db");
+      await api.add(pods, podOf("replacement", ["data"], { spec: { nodeName: "" } }));
+      const { controller, step, unique } = await start({ ...ofData, when: "NodeLost" });
+      await step();
+      await setReady("m1", true);
+      expect(await step()).toEqual(unneeded);
+      expect(controller.writes.slice(1, -1)).toEqual([`DELETE nodes/m2/proxy/localVolumes/data.${unique}`]);
+    });
+
+    test.each([true, false])("completes once any volume has switched (new node ready: %p)", async (isReady) => {
+      await setReady("m1", false);
+      for (const name of ["db", "web"]) await api.remove(pods, name);
+      await api.add(volumes, volumeOf("other"));
+      const both = ["other", "data"].map((name) => ({ source: name, volumeName: name }));
+      const { controller, step, faults, unique } = await start({ volumes: both, when: "NodeLost" });
+      faults.set("PATCH persistentvolumes/data", failure(409, "Conflict"));
+      expect((await step(2)).error).toBe("Conflict");
+      faults.clear();
+      await setReady("m1", true);
+      await setReady("m2", isReady);
+      await api.add(pods, podOf("db", ["data"]));
+      await controller.world.advance(2_000);
+      expect((await step()).message).toBe("the files are on m2");
+      expect([await dataLocation(), await api.names(pods)]).toEqual([`m2/data.${unique}`, ["db (terminating)"]]);
+    });
+  });
+});
+
+/** Matches a pod with these claims and the token that admission adds. */
+const podWith = (...names: string[]) => ({
+  spec: { volumes: [...names.map((name) => ({ name })), { projected: {} }] },
+});
+
+describe("a host path restore", () => {
+  const hostPath = { source: "m1:/srv", path: "/srv" };
+  const pinned = { nodeName: "", nodeSelector: { "kubernetes.io/hostname": "m1" } };
+  const mounting = (...paths: string[]) => ({
+    volumes: paths.map((path, index) => ({ name: `v${index}`, hostPath: { path } })),
+    containers: [
+      { name: "c", image: "app", volumeMounts: paths.map((mountPath, index) => ({ name: `v${index}`, mountPath })) },
+    ],
+  });
+  const addPod = (name: string, spec: object = {}, phase = "Running", metadata: object = {}) =>
+    api.add(
+      pods,
+      podOf(name, [], { metadata, spec: { ...mounting("/opt", "/srv/site"), ...spec }, status: { phase } }),
+    );
+  const addDeployment = (namespace: string, name: string, spec: ReturnType<typeof mounting>) => {
+    const template = { metadata: { labels: { app: name } }, spec: { ...pinned, ...spec } };
+    return api.add(deployments, { ...newDeployment(name, 1, { template }), metadata: { namespace, name } });
+  };
+  const savePath = (more: object = {}) =>
+    setSaved(savedVolume("other"), savedVolume("m1:/srv", { claim: "", hostPath: { path: "/srv", ...more } }));
+  const ruleSources = async () => (await api.client.list(backupRules, {})).items.map(({ spec }) => spec.source).sort();
+  const sources = ["default/data", "m1:/opt", "m1:/srv", "m1:/srv/disk", "m3:/srv/other"];
+
+  beforeEach(async () => {
+    await savePath();
+    for (const source of sources)
+      await api.add(backupRules, newBackupRule({ source, action: "Include", project: "default" }));
+    await addPod("web");
+  });
+
+  test("sets the old files aside, and restarts only the node's running pods that mount them", async () => {
+    await addPod("elsewhere", { nodeName: "m2" });
+    await addPod("failed", {}, "Failed");
+    await addPod("succeeded", {}, "Succeeded");
+    await addPod("unrelated", mounting("/srv2"));
+    await addPod("unscheduled", pinned);
+    const { controller, step, kubelet, uid, unique } = await start({ hostPath });
+    kubelet.answer = ({ snapshot }) => ({ result: snapshot ? { setAside: true } : { needsSnapshot: true } });
+    const asideSuffix = `.before-restore-${unique}`;
+    const message = `the files are in m1:/srv; the previous files are in /srv${asideSuffix}`;
+    expect(await step(2)).toEqual({ phase: "Succeeded", node: "m1", message, warnings: [] });
+    const job = { path: "/srv", isFile: false, sizeBytes: 7, restoreId: uid, asideSuffix, mountPoints: ["disk"] };
+    const snapshot = { repository: expect.objectContaining({ url: `${bucket}/m1` }), snapshotId: "m1:/srv" };
+    expect(kubelet.jobs).toEqual([job, { ...job, snapshot }]);
+    expect(controller.writes.slice(1, -1)).toEqual([
+      "POST nodes/m1/proxy/backups/restore-host-path",
+      "DELETE pods/web",
+    ]);
+    expect(await api.names(pods)).toContain("web (terminating)");
+  });
+
+  test("that nobody requested waits for the node, and replaces neither files nor pods", async () => {
+    await savePath({ isFile: true });
+    const { step, kubelet, uid } = await start({ hostPath, when: "Missing" });
+    kubelet.answer = () => ({ result: { isKept: true } });
+    await step();
+    await setReady("m1", false);
+    expect(await step()).toEqual({ phase: "Pending", node: "m1", message: "the node m1 is not ready" });
+    expect(await step()).toEqual({ phase: "Pending", node: "m1", message: "waiting for the node m1" });
+    await setReady("m1", true);
+    expect(await step(2)).toEqual({
+      phase: "Succeeded",
+      node: "m1",
+      message: "m1:/srv exists and was left unchanged",
+      warnings: [],
+    });
+    expect(kubelet.jobs).toEqual([{ path: "/srv", isFile: true, sizeBytes: 7, restoreId: uid, mountPoints: ["disk"] }]);
+    expect(await api.names(pods)).toEqual(["web"]);
+  });
+
+  const gone = (subject: string) =>
+    `/srv was backed up from the worker m1, which is gone. To restore it on another node, run "agent volume restore ${subject} --backup b --node NODE"`;
+  test.each([
+    ["m1:/srv", "Always", "the node m1 is not ready; choose another with --node"],
+    ["m1:/srv", "Missing", gone("m1:/srv")],
+    ["other", "Missing", gone("other -n default")],
+  ] as const)("of %s with when=%s does not choose another node for a worker's files", async (source, when, error) => {
+    await api.remove(nodes, "m1");
+    expect(await (await start({ hostPath: { source, path: "/srv" }, when })).step()).toEqual({
+      phase: "Failed",
+      error,
+    });
+  });
+
+  test("moves a server's path to the leader, and warns if other files are there", async () => {
+    await savePath({ isMovable: true });
+    await api.remove(nodes, "m1");
+    const { step, kubelet } = await start({ hostPath, when: "Missing" });
+    kubelet.answer = () => ({ result: { isKept: true } });
+    expect((await step(2)).warnings).toEqual([
+      'leader:/srv exists and was not overwritten. To replace it, run "agent volume restore m1:/srv --backup b --node leader"',
+    ]);
+    expect(await api.names(pods)).toEqual([]);
+  });
+
+  test("on another node moves the workloads, then the rules, and replaces the pods that are stuck", async () => {
+    await addDeployment("default", "companion", mounting());
+    await addDeployment("default", "other-path", mounting("/opt"));
+    await addDeployment("kube-public", "foreign", mounting());
+    await addDeployment("kube-public", "site", mounting("/srv"));
+    await api.add(deployments, newDeployment("unpinned", 1));
+    await addPod("bare", pinned, "Pending", { ownerReferences: [] });
+    await addPod("elsewhere", { ...pinned, nodeName: "leader" });
+    await addPod("free", { nodeName: "" });
+    await addPod("stuck", pinned);
+    const { controller, step, faults } = await start({ hostPath, node: "m2" });
+    faults.set("PUT deployments/companion", failure(403, "Forbidden"));
+    expect((await step(2)).error).toBe("failed to move default/companion to m2: Forbidden");
+    expect(await ruleSources()).toEqual(sources);
+
+    faults.clear();
+    await controller.world.advance(2_000);
+    expect(await step()).toEqual({ phase: "Succeeded", node: "m2", message: "the files are in m2:/srv", warnings: [] });
+    const { items } = await api.client.list(deployments, {});
+    const moved = items.filter(({ spec }) => spec!.template.spec!.nodeSelector?.["kubernetes.io/hostname"] === "m2");
+    expect(moved.map(({ metadata }) => metadata.name)).toEqual(["companion", "site"]);
+    expect(await ruleSources()).toEqual(["default/data", "m1:/opt", "m2:/srv", "m2:/srv/disk", "m3:/srv/other"]);
+    expect(await api.names(pods)).toEqual(["bare", "elsewhere", "free", "web (terminating)"]);
+  });
+
+  test.each([
+    ["data", "m2", "/srv", true],
+    ["data", "m2", "/copy", false],
+    ["data", "m1", "/copy", false],
+    ["other", "m2", "/copy", false],
+  ])("of the volume %s to %s:%s moves the volume and its pods: %p", async (source, node, path, isMoved) => {
+    await setSaved(savedVolume("data", { hostPath: { path: "/srv" } }), savedVolume("other"));
+    await api.add(volumes, volumeOf("data", { spec: { csi: undefined, local: { path: "/srv" } } }));
+    await api.add(pods, podOf("db", ["data"]));
+    await api.add(pods, podOf("unrelated", []));
+    const { step, uid } = await start({ hostPath: { source, path }, node });
+    expect((await step(2)).phase).toBe("Succeeded");
+    const volume = await api.get(volumes, "data");
+    expect([localNodeOf(volume), volume.metadata.annotations![restoredByAnnotation]]).toEqual(
+      isMoved ? ["m2", uid] : ["m1", undefined],
+    );
+    expect(await api.names(pods)).toContainValues([isMoved ? "db (terminating)" : "db", "unrelated"]);
+  });
+});
+
+describe("a namespace restore", () => {
+  const saved = (kind: string, { metadata, ...rest }: KubeObject & { data?: object }) => ({
+    apiVersion: "v1",
+    kind,
+    ...rest,
+    metadata: { namespace: "shop", uid: `old-${metadata.name}`, ...metadata },
+  });
+  const shop = saved("Namespace", { metadata: { name: "shop", namespace: undefined } });
+  const owner = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", name, uid: `old-${name}` });
+
+  async function startWith(name: string, objects: readonly object[], changes?: Partial<BackupEngine>) {
+    const started = await start({ namespace: { source: "shop", name } }, changes);
+    started.store(`${bucket} _cluster`, {
+      id: "all",
+      content: objects.map((each) => `${JSON.stringify(each)}\n`).join(""),
+    });
+    await api.patch(backups, "b", { status: { objects: [{ place: bucket, snapshotId: "all" }] } });
+    return started;
+  }
+
+  test("creates the missing objects with their new owners, and changes no existing object", async () => {
+    const existing = await api.add(configMaps, { metadata: { name: "existing" }, data: { version: "new" } });
+    const { step } = await startWith("default", [
+      shop,
+      saved("ConfigMap", { metadata: { name: "child", ownerReferences: [owner("existing"), owner("gone")] } }),
+      saved("ConfigMap", {
+        metadata: { name: "existing", ownerReferences: [owner("child")] },
+        data: { version: "old" },
+      }),
+      saved("ConfigMap", { metadata: { name: "foreign", namespace: "bank" } }),
+      saved("ConfigMap", { apiVersion: "example.com/v1", metadata: { name: "custom" } }),
+    ]);
+    expect(await step(2)).toEqual({
+      phase: "Succeeded",
+      message: "1 objects were created, and 2 already existed",
+      warnings: ["ConfigMap custom was not restored: the cluster does not serve example.com/v1"],
+    });
+    expect(await api.get(configMaps, "existing")).toMatchObject(existing);
+    expect((await api.get(configMaps, "child")).metadata.ownerReferences).toEqual([
+      { ...owner("existing"), uid: existing.metadata.uid! },
+    ]);
+  });
+
+  test("restores the files of new claims by group, and keeps the files of existing claims", async () => {
+    await setSaved(
+      savedVolume("data"),
+      savedVolume("wal", { group: "data" }),
+      savedVolume("logs"),
+      savedVolume("kept"),
+    );
+    for (const name of ["kept", "kept-nfs"]) await api.add(claims, claimOf(name));
+    const all = ["data", "logs", "wal", "kept", "nfs", "kept-nfs"].map((name) =>
+      saved("PersistentVolumeClaim", claimOf(name, { spec: { volumeName: name } })),
+    );
+    const { step, uid, unique } = await startWith("default", all);
+    expect((await step(2)).warnings).toEqual([
+      'the claim kept exists and keeps its files; use "agent volume restore" to replace them',
+      "the backup has no files for the claim nfs, which is waiting for its volume nfs; to get an empty volume, delete and recreate the claim",
+    ]);
+    const child = (name: string, ...names: string[]) => ({
+      metadata: { name, ownerReferences: [{ kind: "Restore", name: "r", uid }] },
+      spec: { backupName: "b", volumes: names.map((source) => ({ source, volumeName: `${source}-${unique}` })) },
+    });
+    expect((await api.client.list(restores, {})).items.slice(1)).toMatchObject([
+      child("r-1", "data", "wal"),
+      child("r-2", "logs"),
+    ]);
+  });
+
+  test.each([
+    ["the backup has no namespace shop", "default", [], "Failed"],
+    ["the namespace leaving is still being deleted", "leaving", [shop], "Restoring"],
+    ['Namespace "UPPER" is invalid', "UPPER", [shop], "Restoring"],
+  ])("stops if %s", async (error, name, objects, phase) => {
+    await api.add(namespaces, { metadata: { name: "leaving", ...terminating } });
+    expect(await (await startWith(name, objects)).step(2)).toMatchObject({
+      phase,
+      error: expect.stringContaining(error),
+    });
+  });
+
+  test.each(["ServiceUnavailable", "Timeout"])("retries an object after %s instead of skipping it", async (reason) => {
+    const { create } = createClient({ transport: async () => failure(503, reason), userAgent: "test" });
+    const administrator = { ...api.client, create };
+    const { step } = await startWith("default", [saved("ConfigMap", { metadata: { name: "a" } })], { administrator });
+    expect(await step(2)).toEqual({ phase: "Restoring", error: reason });
+  });
+});
