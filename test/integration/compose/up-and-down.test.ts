@@ -1,0 +1,329 @@
+/** What `up` and `down` delete, keep and refuse, on a simulated node. Each test has its own namespace. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { createClient, resourceReferences } from "#api/client/index.ts";
+import { anonymousClaimName } from "#features/compose/api/convert/anonymous-volumes.ts";
+import { composeLabels, down, type ProjectHandle, stop, surveyCluster, up } from "#features/compose/api/index.ts";
+import type { DownOptions } from "#features/compose/api/run/down.ts";
+import { deleteObject, listObjects } from "#features/compose/api/run/objects.ts";
+import type { UpOptions } from "#features/compose/api/run/up.ts";
+import { convert } from "#features/compose/api/test-project.ts";
+import { type Cluster, startCluster } from "#lab/library/platforms/node.ts";
+import { newPod } from "../controllers/cluster.ts";
+import { claimOf, failure } from "../controllers/storage-objects.ts";
+
+const { configMaps, deployments, namespaces, persistentVolumeClaims: claims, pods } = resourceReferences;
+let cluster: Cluster;
+let projectCount = 0;
+
+beforeAll(async () => {
+  cluster = await startCluster({
+    paused: true,
+    seed: 1,
+    images: { failing: () => 3, typo: "missing" },
+    onLog: () => undefined,
+  });
+});
+afterAll(() => cluster.stop());
+
+class Project {
+  readonly namespace = `shop-${++projectCount}`;
+  /** The steps, warnings and writes of the last command. Writes omit dry runs and pods. */
+  steps: string[] = [];
+  warnings: string[] = [];
+  writes: string[] = [];
+  intercept: (line: string) => Response | false = () => false;
+
+  /** Returns the handle for a new command. Each of its polls advances the clock by a second. */
+  begin(): ProjectHandle {
+    this.steps = [];
+    this.warnings = [];
+    this.writes = [];
+    let polls = 0;
+    const transport = async (request: Request) => {
+      const line = `${request.method} ${new URL(request.url).pathname.split("/").slice(-2).join("/")}`;
+      if (request.method !== "GET" && !/dryRun|\/pods/.test(request.url)) this.writes.push(line);
+      const response = this.intercept(line) || (await cluster.fetch(request));
+      // Admission would wait on the paused clock for the new namespace's ServiceAccount.
+      if (line === "POST v1/namespaces") await cluster.clock.advance("1s");
+      return response;
+    };
+    return {
+      client: createClient({ transport, userAgent: "test" }),
+      clock: {
+        now: () => cluster.clock.now().getTime(),
+        after: (_, callback) => {
+          if (++polls > 120) throw new Error("the command did not finish within two simulated minutes");
+          void cluster.clock.advance("1s").then(callback);
+          return () => undefined;
+        },
+      },
+      project: "shop",
+      namespace: this.namespace,
+      signal: new AbortController().signal,
+      report: (subject, text) => void this.steps.push(`${subject} ${text}`),
+      warn: (text) => void this.warnings.push(text),
+    };
+  }
+
+  async up(given: Record<string, object>, options: Partial<UpOptions> = {}): Promise<void> {
+    const handle = this.begin();
+    const file = {
+      services: Object.fromEntries(Object.entries(given).map(([name, each]) => [name, { image: "app", ...each }])),
+      volumes: { data: {}, shared: {}, outside: { external: true } },
+      networks: { back: {} },
+      configs: { site: { content: "text" } },
+      secrets: { key: { file: "key" } },
+    };
+    const conversion = convert(JSON.stringify(file), await surveyCluster(handle, (image) => image), { key: "sesame" });
+    await up(handle, conversion, { services: [...conversion.services.keys()], ...options });
+  }
+
+  down(options: Partial<DownOptions> = {}): Promise<readonly string[]> {
+    return down(this.begin(), { isDeleted: () => false, ...options });
+  }
+
+  /** Returns `KIND/NAME` for each of the project's objects that is not terminating, sorted. */
+  async objects(pattern = /./): Promise<string[]> {
+    const all = (await listObjects(this.begin())).filter(({ metadata }) => !metadata.deletionTimestamp);
+    return all
+      .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
+      .filter((key) => pattern.test(key))
+      .sort();
+  }
+
+  async claims(): Promise<string[]> {
+    return (await this.objects(/^PersistentVolumeClaim/)).map((key) => key.split("/")[1]!);
+  }
+
+  async pods(): Promise<string[]> {
+    const { items } = await cluster.client.list(pods, { namespace: this.namespace });
+    return items.filter(({ metadata }) => !metadata.deletionTimestamp).map(({ metadata }) => metadata.name!);
+  }
+}
+
+async function deploy(services: Record<string, object>): Promise<Project> {
+  const project = new Project();
+  await project.up(services);
+  return project;
+}
+
+const dbCache = anonymousClaimName("db", "/cache");
+const webCache = anonymousClaimName("web", "/cache");
+const db = { volumes: ["data:/data", "shared:/shared", "/cache"] };
+const web = { volumes: ["shared:/shared", "/cache"], depends_on: ["db"] };
+const withFiles = { environment: { MODE: "old" }, configs: ["site"], secrets: ["key"], networks: ["back"] };
+
+describe("down", () => {
+  test("removes dependents first, and deletes no volume unless it is asked to", async () => {
+    const project = await deploy({ db, web: { ...web, ...withFiles } });
+    const all = ["data", dbCache, "shared", webCache];
+    expect(await project.down()).toEqual(all);
+    expect(project.steps).toEqual([
+      "web Removed",
+      "db Removed",
+      `anonymous volume ${dbCache} Detached`,
+      `anonymous volume ${webCache} Detached`,
+    ]);
+    expect(await project.objects()).toEqual(all.map((name) => `PersistentVolumeClaim/${name}`));
+
+    expect(await project.down({ isDeleted: (name) => name === "data", deletesAnonymous: false })).toEqual(all.slice(1));
+    expect(project.steps).toEqual(["volume data Removed"]);
+    await project.down({ services: ["db"], deletesAnonymous: true });
+    expect(await project.claims()).toEqual(["shared", webCache]);
+    await project.down({ deletesAnonymous: true });
+    expect(await project.claims()).toEqual(["shared"]);
+  });
+
+  test("keeps what a remaining service uses, even if that service is stopped", async () => {
+    const project = await deploy({ db, web });
+    const ofOthers = (await project.objects()).filter((key) => !key.includes("/web"));
+    await stop(project.begin(), []);
+    expect(project.steps).toEqual(["web Stopped", "db Stopped"]);
+    expect(await project.pods()).toEqual([]);
+    expect(await project.down({ services: ["web"], isDeleted: () => true, deletesAnonymous: true })).toEqual([]);
+    expect(await project.objects()).toEqual(ofOthers);
+  });
+
+  test("deletes the one-off pods of the chosen services, and nothing outside the project", async () => {
+    const project = await deploy({ db });
+    const { namespace } = project;
+    await cluster.client.create(claims, claimOf("foreign", { metadata: { namespace } }));
+    const labels = { [composeLabels.project]: "shop", [composeLabels.oneOff]: "task" };
+    await cluster.client.create(pods, {
+      ...newPod("task", { volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] }),
+      metadata: { namespace, name: "task", labels, annotations: { [composeLabels.service]: "task" } },
+    });
+    await project.down({ services: ["db"], isDeleted: () => true });
+    expect([await project.pods(), await project.claims()]).toEqual([["task"], ["data"]]);
+    await project.down({ isDeleted: () => true });
+    expect(project.writes).not.toContain("DELETE persistentvolumeclaims/foreign");
+    expect([await project.pods(), await project.objects()]).toEqual([[], []]);
+  });
+
+  test("never deletes a newer object with the same name", async () => {
+    const project = await deploy({ app: {} });
+    const metadata = { namespace: project.namespace, name: "site" };
+    await cluster.client.create(configMaps, { metadata });
+    const older = { kind: "ConfigMap", metadata: { ...metadata, uid: "older" } };
+    await expect(deleteObject(project.begin(), older)).rejects.toMatchObject({ reason: "Conflict" });
+  });
+});
+
+describe("up", () => {
+  test.each([
+    ["Deployment", {}],
+    ["DaemonSet", { deploy: { mode: "global" } }],
+  ])("replaces the pod of a %s only if it changed, was stopped or is recreated", async (_, app) => {
+    const project = await deploy({ app });
+    const outcomeOf = async (service: object, options?: Partial<UpOptions>) => {
+      const [before] = await project.pods();
+      await project.up({ app: service }, options);
+      return [...project.steps, ...(await project.pods()).map((name) => (name === before ? "same pod" : "new pod"))];
+    };
+    const changed = { ...app, command: "other" };
+    expect(await outcomeOf(app, { waits: true })).toEqual(["app Running", "app Healthy", "same pod"]);
+    expect(await outcomeOf(changed, { unchanged: ["app"] })).toEqual(["app Running", "same pod"]);
+    expect(await outcomeOf(app, { recreated: ["app"] })).toEqual(["app Started", "new pod"]);
+    expect(await outcomeOf(changed)).toEqual(["app Updated", "new pod"]);
+    expect(project.warnings).toEqual([]);
+    await stop(project.begin(), ["app"], { timeoutSeconds: 0 });
+    expect(project.steps).toEqual(["app Killed"]);
+    expect(await outcomeOf(changed)).toEqual(["app Started", "new pod"]);
+  });
+
+  test("removes orphans only on request, and never their volumes or the services of other profiles", async () => {
+    const project = await deploy({ app: {}, debug: {}, db: { volumes: ["data:/data"] } });
+    const file = { app: {}, debug: { profiles: ["debug"] } };
+    const before = await project.objects();
+    await project.up(file);
+    expect(project.warnings).toEqual([
+      "the project shop has orphan services, which these files do not define: db. They were left as they are; to remove them, pass --remove-orphans",
+    ]);
+    await project.up(file, { orphans: "ignore" });
+    expect(project.warnings).toEqual([]);
+    expect(await project.objects()).toEqual(before);
+
+    await project.up(file, { orphans: "remove" });
+    expect(project.steps).toEqual(["db Removed", "app Running"]);
+    expect(project.warnings).toEqual([
+      "no service uses the volume data any more; it keeps its data, but a renamed volume starts empty",
+    ]);
+    expect(await project.objects()).toEqual(before.filter((key) => !key.includes("/db")));
+  });
+
+  test("renews anonymous volumes only on request and for replaced containers, and keeps the old volumes", async () => {
+    const project = await deploy({ db, web });
+    await project.up({ db, web }, { recreated: ["db"] });
+    expect(await project.claims()).toEqual(["data", dbCache, "shared", webCache]);
+    await project.up({ db, web }, { recreated: ["db"], renewsVolumes: true });
+    expect(project.steps).toEqual(["db Updated", "web Running", `anonymous volume ${dbCache} Detached`]);
+    await project.up({ db, web: { ...web, command: "other" } }, { renewsVolumes: true });
+    expect(project.warnings).toEqual([]);
+    expect(await project.claims()).toEqual(["data", dbCache, `${dbCache}-2`, "shared", webCache, `${webCache}-2`]);
+    // Applying an existing claim would undo an expansion.
+    await project.up({ db, web });
+    expect(project.writes.filter((line) => line.includes("persistentvolumeclaims"))).toEqual([]);
+  });
+
+  test("deletes old Secrets, ConfigMaps and networks only when no pod needs them", async () => {
+    const project = await deploy({ app: withFiles });
+    const old = await project.objects(/^(Secret|ConfigMap|NetworkPolicy.*back)/);
+    expect(new Set(old.map((key) => key.split("/")[0])).size).toBe(3);
+    await expect(project.up({ app: { image: "failing" } })).rejects.toThrow("app: it exited with code 3");
+    expect(await project.objects()).toEqual(expect.arrayContaining(old));
+    await project.up({ app: {} });
+    expect(await project.objects()).not.toContainAnyValues(old);
+  });
+
+  test("applies a protected route before an open route, and deletes it afterwards", async () => {
+    const open = { expose: [80], "x-kubun": { host: "shop.localhost" } };
+    const labels = {
+      "traefik.enable": "true",
+      "traefik.http.routers.admin.rule": "Host(`shop.localhost`) && PathPrefix(`/admin`)",
+      "traefik.http.routers.admin.middlewares": "office",
+      "traefik.http.middlewares.office.ipallowlist.sourcerange": "10.0.0.0/8",
+    };
+    const project = await deploy({ app: { ...open, labels } });
+    const routeWrites = () =>
+      project.writes
+        .filter((line) => /ingresses|app-http/.test(line))
+        .map((line) => line.replace(/ingresses\/app-.*/, "protected"));
+    expect(routeWrites()).toEqual(["PATCH services/app-http", "PATCH protected", "PATCH ingresses/app"]);
+    await project.up({ app: { ...open, command: "other" } });
+    expect(routeWrites()).toEqual(["PATCH services/app-http", "PATCH ingresses/app", "DELETE protected"]);
+    expect(project.warnings).toContain(
+      "app has no healthcheck, so its new container got requests without proof that it works; add one",
+    );
+    await project.up({ app: {} });
+    expect(routeWrites().sort()).toEqual(["DELETE ingresses/app", "DELETE services/app-http"]);
+  });
+
+  test("reruns a finished task, and starts no service whose required task failed", async () => {
+    const after = (required: boolean) => ({
+      depends_on: { task: { condition: "service_completed_successfully", required } },
+    });
+    const project = await deploy({ task: {}, app: after(true) });
+    expect(project.steps).toEqual(["task Started", "task Exited", "app Started"]);
+    await project.up({ task: {}, app: after(true) });
+    expect(project.writes).toContain("DELETE jobs/task");
+    const file = { task: { image: "failing" }, app: after(false), strict: after(true) };
+    await expect(project.up(file)).rejects.toThrow(/^task: it exited with code 3$/);
+    expect(project.warnings).toEqual(["app starts without its optional dependency task: it exited with code 3"]);
+    expect(await project.objects(/^Deployment/)).toEqual(["Deployment/app"]);
+  });
+
+  test("restarts only the dependents that ask for it", async () => {
+    const follower = { depends_on: { db: { condition: "service_started", restart: true } } };
+    const file = { db: {}, follower, other: { depends_on: ["db"] } };
+    const project = await deploy(file);
+    const replacedBy = async (options: Partial<UpOptions>) => {
+      const before = await project.pods();
+      await project.up(file, options);
+      return (await project.pods()).filter((name) => !before.includes(name)).map((name) => name.split("-")[0]);
+    };
+    expect(await replacedBy({})).toEqual([]);
+    expect(await replacedBy({ services: ["db"] })).toEqual([]);
+    expect(await replacedBy({ recreated: ["db"] })).toEqual(["db", "follower"]);
+    expect(await replacedBy({ recreated: ["db"], services: ["db"] })).toEqual(["db", "follower"]);
+  });
+
+  test("prepares a service without a pod or a name", async () => {
+    const project = new Project();
+    await project.up({ db }, { services: [], prepared: ["db"] });
+    expect(await project.claims()).toEqual(["data", dbCache, "shared"]);
+    expect(await project.objects(/^(Deployment|Service)/)).toEqual([]);
+  });
+
+  test("lists every obstacle, and changes nothing", async () => {
+    const project = await deploy({ db: { volumes: ["data:/data"] }, orphan: {} });
+    const { namespace } = project;
+    await cluster.client.delete(claims, { namespace, name: "data" });
+    await cluster.client.create(claims, claimOf("shared", { metadata: { namespace } }));
+    project.intercept = (line) => line === "PATCH deployments/app" && failure(403, "Forbidden");
+    await expect(project.up({ db, app: { volumes: ["outside:/data"] } }, { orphans: "remove" })).rejects.toThrow(
+      [
+        "the PersistentVolumeClaim/data is still being deleted; try again when it is gone",
+        `the namespace ${namespace} has a PersistentVolumeClaim/shared that is not part of this project; choose another name with -p`,
+        "app: Forbidden",
+        `the external PersistentVolumeClaim/outside does not exist in the namespace ${namespace}; create it first`,
+        "No service was changed.",
+      ].join("\n"),
+    );
+    expect(project.writes).toEqual([]);
+    await expect(project.up({ orphan: { image: "typo" } })).rejects.toThrow("No service was changed.");
+    expect(project.writes).toEqual([]);
+  });
+
+  test("overrides manual changes, without permission to read the namespace", async () => {
+    const project = await deploy({ app: {} });
+    const key = { namespace: project.namespace, name: "app" };
+    await cluster.client.patch(deployments, key, { spec: { replicas: 0 } }, { type: "merge" });
+    project.intercept = (line) => line.includes(namespaces.plural) && failure(403, "Forbidden");
+    await project.up({ app: {} });
+    expect((await cluster.client.get(deployments, key)).spec!.replicas).toBe(1);
+    for (const { plural } of [namespaces, deployments]) {
+      project.intercept = (line) => line.includes(` ${plural}/`) && failure(500, "InternalError");
+      await expect(project.up({ app: {} })).rejects.toMatchObject({ reason: "InternalError" });
+    }
+  });
+});
