@@ -1,9 +1,13 @@
 import { expect, test } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { createFileDisk } from "#store/member/index.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-import { resetNode } from "./reset.ts";
-import { findUserData } from "./user-data.ts";
+import { writeNodeFile } from "../config/data-directory/node-file.ts";
+import { surveyDataDirectory } from "../config/data-directory/ownership.ts";
+import { sampleNodeFile } from "../config/node-file.fixture.ts";
+import { resetNode, undoFirstStart } from "./reset.ts";
+import { findUserData, sizeOf } from "./user-data.ts";
 
 const userFiles = [
   "backups/kubun-20261201T150000Z.db",
@@ -88,6 +92,103 @@ test("a reset deletes no file that kubun did not create, follows no link, and li
 test("without a node, directories named like kubun's are treated as foreign", async () => {
   const files = ["pki/ca.key", "upgrade/plan.txt"];
   const dataDirectory = dataDirectoryWith(files);
-  await resetNode({ dataDirectory, keepData: false, deleteVolumes: true });
+  expect(await resetNode({ dataDirectory, keepData: false, deleteVolumes: true })).toEqual({
+    hadNode: false,
+    isChanged: false,
+    left: ["pki", "upgrade"].map((name) => ({ type: "foreign", path: join(dataDirectory, name) })),
+  });
   expect(filesIn(dataDirectory)).toEqual(files);
+});
+
+test("without a node, a reset changes something only if it deletes volumes", async () => {
+  const reset = (dataDirectory: string) => resetNode({ dataDirectory, keepData: false, deleteVolumes: true });
+  const empty = testFolder();
+  expect([(await reset(empty)).isChanged, existsSync(empty)]).toEqual([false, true]);
+  expect(await reset(dataDirectoryWith(userFiles))).toEqual({ hadNode: false, isChanged: true, left: [] });
+});
+
+/**
+ * Adds a node without containers or network, whose pod `uid` has a log. Returns the log directory. The data directory
+ * must not contain `providers/local`, or a reset would remove network devices from the host.
+ */
+function addNode(dataDirectory: string): string {
+  const podLogs = dataDirectoryWith(["shop_db_uid/db/0.log", "shop_db_foreign/db/0.log"]);
+  mkdirSync(join(dataDirectory, "kubelet/pods/uid"), { recursive: true });
+  writeNodeFile(join(dataDirectory, "node.json"), { ...sampleNodeFile, podLogs });
+  return podLogs;
+}
+
+test.each([
+  [true, ["containers"], ["data/kubelet/volumes/pvc-1/table", "data/node.json", "data/pki/ca.key"]],
+  [false, ["containers", "data"], []],
+])(
+  "a reset with keepData=%p takes the steps %j, and removes only its own pods' logs",
+  async (keepData, expected, files) => {
+    const dataDirectory = dataDirectoryWith(["pki/ca.key", "kubelet/volumes/pvc-1/table"]);
+    const podLogs = addNode(dataDirectory);
+    symlinkSync("missing", join(dataDirectory, "runtime"));
+    const steps: string[] = [];
+    const outcome = await resetNode({
+      dataDirectory,
+      keepData,
+      deleteVolumes: true,
+      onStep: (step) => void steps.push(step),
+    });
+    expect(outcome).toEqual({ hadNode: true, isChanged: true, left: [] });
+    expect([steps, filesIn(dirname(dataDirectory)), readdirSync(podLogs)]).toEqual([
+      expected,
+      files,
+      ["shop_db_foreign"],
+    ]);
+  },
+);
+
+test("a reset removes the empty socket directories of drivers", async () => {
+  const dataDirectory = testFolder();
+  const driverDir = dataDirectoryWith(["plugins/driver/state"]);
+  mkdirSync(join(driverDir, "device-plugins"));
+  writeNodeFile(join(dataDirectory, "node.json"), { ...sampleNodeFile, driverDir });
+  await resetNode({ dataDirectory, keepData: false });
+  expect(readdirSync(driverDir)).toEqual(["plugins"]);
+});
+
+test("a reset deletes nothing while an agent is running", async () => {
+  const dataDirectory = dataDirectoryWith(nodeFiles);
+  const lock = await createFileDisk().lock(join(dataDirectory, "member/lock"));
+  await expect(resetNode({ dataDirectory, keepData: false }).finally(() => lock.release())).rejects.toThrow(
+    "stop it first",
+  );
+  expect(filesIn(dataDirectory)).toEqual(nodeFiles.toSorted());
+});
+
+test.each<[string, string[], string[], string[]]>([
+  [
+    "retired and current keys",
+    userFiles.slice(0, 1),
+    ["encryption.keys", "encryption.keys.retired"],
+    ["encryption.keys.retired\nencryption.keys\n"],
+  ],
+  ["no keys without backups", [], ["encryption.keys"], []],
+  ["no keys of a node that has none", userFiles.slice(0, 1), [], []],
+])("a reset keeps %s", async (_, files, keyFiles, expected) => {
+  const dataDirectory = dataDirectoryWith(files);
+  addNode(dataDirectory);
+  mkdirSync(join(dataDirectory, "backups"), { recursive: true });
+  for (const name of keyFiles) writeFileSync(join(dataDirectory, name), `${name}\n`);
+  await resetNode({ dataDirectory, keepData: false });
+  const kept = findUserData(dataDirectory).filter(({ type }) => type === "keys");
+  expect(kept.map(({ path }) => readFileSync(path, "utf8"))).toEqual(expected);
+  for (const { path } of kept) expect(path).toMatch(/kept-\d{8}T\d{6}Z$/);
+});
+
+test("a first start that fails before it has joined leaves nothing", async () => {
+  const root = testFolder();
+  const found = surveyDataDirectory(root);
+  const podLogs = addNode(root);
+  await undoFirstStart(root, { found, made: undefined });
+  expect([readdirSync(root), readdirSync(podLogs)]).toEqual([[], ["shop_db_foreign"]]);
+});
+
+test("the size of user data is measured", async () => {
+  expect(await sizeOf({ type: "volume", path: dataDirectoryWith(["table"]) })).toBeGreaterThan(0);
 });

@@ -1,14 +1,16 @@
 import { describe, expect, test } from "bun:test";
-import { existsSync, readdirSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, statSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { readMachineId, readNodeFile } from "../config/data-directory/node-file.ts";
 import { surveyDataDirectory } from "../config/data-directory/ownership.ts";
 import { sampleNodeFile } from "../config/node-file.fixture.ts";
 import type { NodeChoice } from "./new-cluster.ts";
 import { undoFirstStart } from "./reset.ts";
-import { planRestore, restoreNode } from "./restore.ts";
+import { planRestore, restoredNodeFile, restoreNode } from "./restore.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -99,5 +101,56 @@ describe("the other nodes in a snapshot", () => {
     await expect(restore({})).rejects.toThrow("also has the nodes b; pass --missing-nodes");
     await expect(restore({ exclude: ["x"] })).rejects.toThrow("x cannot be excluded");
     expect(existsSync(dataDirectory)).toBe(false);
+  });
+});
+
+describe("a restored data directory", () => {
+  test("gets only the snapshot's keys, gets node.json last, and is never overwritten", async () => {
+    const dataDirectory = testFolder();
+    const genuine = snapshotOf(["a"]);
+    const snapshot = { ...genuine, files: new Map([...genuine.files, ["agent.previous", bytes("planted")]]) };
+    const early: string[] = [];
+    const outcome = await restoreNode(snapshot, {
+      dataDirectory,
+      writeMore: ({ root }) => void early.push(...listing(root)),
+    });
+    expect(early.filter((path) => !path.startsWith("member/"))).toEqual(["member", "pki", "pki/ca.key"]);
+    const { clusterId } = readNodeFile(join(dataDirectory, "node.json"))!.cluster;
+    expect(outcome).toMatchObject({ dataDirectory, clusterId, nodeName: hostname().toLowerCase() });
+
+    await expect(restoreNode(snapshot, { dataDirectory })).rejects.toThrow(
+      /is not empty .* remove the node with "agent reset"/,
+    );
+    expect(readNodeFile(join(dataDirectory, "node.json"))!.cluster.clusterId).toBe(clusterId);
+  });
+
+  test.each([
+    ["becomes private", [], 0o700],
+    ["keeps its mode if it has the user's files", ["report.pdf"], 0o755],
+  ])("%s", async (_, files, mode) => {
+    const dataDirectory = testFolder();
+    chmodSync(dataDirectory, 0o755);
+    for (const name of files) replaceFileSync(join(dataDirectory, name), "");
+    await restoreNode(snapshotOf(["a"]), { dataDirectory });
+    expect(statSync(dataDirectory).mode & 0o777).toBe(mode);
+  });
+
+  test("needs the node's settings", async () => {
+    const restore = restoreNode({ ...snapshotOf(["a"]), files: new Map() }, { dataDirectory: testFolder() });
+    await expect(restore).rejects.toThrow("the backup contains no node settings (node.json)");
+  });
+
+  test.each([
+    ["n1", "10.42.7.0/24"],
+    ["renamed", undefined],
+  ])("founds a new cluster as %s, with the pod CIDR %p", (nodeName, nodePodCidr) => {
+    const cluster = { ...sampleNodeFile.cluster, isFounder: false, machineId: "old" };
+    const identity = { clusterId: "new", memberId: 9 };
+    expect(restoredNodeFile({ ...sampleNodeFile, cluster, nodePodCidr: "10.42.7.0/24" }, identity, nodeName)).toEqual({
+      ...sampleNodeFile,
+      nodeName,
+      nodePodCidr,
+      cluster: { ...cluster, ...identity, isFounder: true, isRestored: true, machineId: readMachineId() },
+    });
   });
 });

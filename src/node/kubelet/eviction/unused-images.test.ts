@@ -30,6 +30,15 @@ describe("unused images", () => {
   test("the least recently used are removed first, and no more than needed", () => {
     expect(remove(1, 20 * minute)).toEqual(["older"]);
     expect(remove(11, 20 * minute)).toEqual(["older", "old"]);
+    expect(remove(10, 20 * minute)).toEqual(["older"]);
+  });
+
+  test("of two images that were last used together, the one seen first is removed first", () => {
+    const both = [image("late"), image("early")];
+    let records = recordImages(undefined, both.slice(1), new Set(), 0);
+    records = recordImages(records, both, new Set(["late:1", "early:1"]), 1);
+    records = recordImages(records, both, new Set(), 2);
+    expect(imagesToRemove(records, { bytes: 1, minimumAgeMs: 0, nowMs: 2 })).toEqual([image("early")]);
   });
 
   test("images in use, images that cannot be pulled again and new images are kept", () => {

@@ -1,11 +1,11 @@
-import { expect, test } from "bun:test";
+import { describe, expect, mock, spyOn, test } from "bun:test";
 import { affinityToNode, localAnnotations, localVolumeDriver } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { KubeletEvents } from "../events.ts";
 import { createMemoryHost } from "../memory-host.ts";
 import { Freezes } from "./freezes.ts";
-import { LocalVolumes } from "./local-volumes.ts";
+import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
 import type { PathUser } from "./pod-storage.ts";
 import { InconsistentCopyError, type Writers } from "./storage-host.ts";
 
@@ -17,7 +17,7 @@ interface RunningCopy extends PromiseWithResolvers<void> {
   readonly onFreeze: (isFrozen: boolean) => void;
 }
 
-function start(users: readonly PathUser[] = []) {
+function start(users: readonly PathUser[] = [], options: Partial<LocalVolumesOptions> = {}) {
   const world = createFakeWorld({ startMs: 0 });
   const host = createMemoryHost();
   const running = new Map<string, RunningCopy>();
@@ -29,9 +29,10 @@ function start(users: readonly PathUser[] = []) {
   };
   const reported: string[] = [];
   const events = {
-    pod: (_pod, _type, reason, message) => void reported.push(`${reason}: ${message}`),
+    pod: (_pod, type, reason, message) => void reported.push(`${type} ${reason}: ${message}`),
   } as KubeletEvents;
   const freezes = new Freezes(world.clock);
+  const inventory = { publish: mock(async () => {}), refresh: async () => {} };
   const volumes = new LocalVolumes({
     world,
     host,
@@ -39,18 +40,19 @@ function start(users: readonly PathUser[] = []) {
     freezes,
     nodeName: "n1",
     directory: "/kubelet",
-    inventory: { publish: async () => {}, refresh: async () => {} },
+    inventory,
     usersOf: (path) => (path === "/kubelet/volumes/data" ? users : []),
     reachPeer: undefined,
+    ...options,
   });
   const ask = async (handle: string) => {
     const answer = volumes.copy("localSnapshots", handle, source);
     await Promise.allSettled([answer, world.advance(5_000)]);
     return answer;
   };
-  const setUp = (annotations: Record<string, string>, nodeName = "n1") => {
+  const setUp = (annotations: Record<string, string>, nodeName = "n1", more: object = {}) => {
     const csi = { driver: localVolumeDriver, volumeHandle: "data" };
-    const spec = { csi, claimRef: { name: "files" }, nodeAffinity: affinityToNode(nodeName) };
+    const spec = { csi, claimRef: { name: "files" }, nodeAffinity: affinityToNode(nodeName), ...more };
     const persistent = { metadata: { name: "data", annotations }, spec };
     return volumes.setUp({
       pod,
@@ -60,7 +62,7 @@ function start(users: readonly PathUser[] = []) {
       signal: new AbortController().signal,
     })!;
   };
-  return { world, host, volumes, running, reported, freezes, ask, setUp };
+  return { world, host, volumes, running, reported, freezes, inventory, ask, setUp };
 }
 
 const userWith = (annotations: Record<string, string> = {}): PathUser => ({
@@ -124,7 +126,7 @@ test("a freeze is reported, is known to probes, and ends when the copy dies", as
   await world.advance(250);
   copy.reject(new Error("killed"));
   await expect(ask("a")).rejects.toThrow("killed");
-  expect(reported).toEqual(["Frozen: The pod was frozen for 250 ms, for a copy of the claim files"]);
+  expect(reported).toEqual(["Normal Frozen: The pod was frozen for 250 ms, for a copy of the claim files"]);
   const answers = [freezes.wasFrozen("uid-of-db", beforeMs), freezes.wasFrozen("uid-of-db", world.clock.monotonicMs())];
   expect([...answers, freezes.wasFrozen("other", beforeMs)]).toEqual([true, false, false]);
 });
@@ -154,4 +156,158 @@ test("only the node to which a volume moves may read it, and only for a minute",
 
 test.each(["..", "../pods", "a/b", ".a.partial", ""])("%p is not a valid handle", async (handle) => {
   await expect(start().volumes.remove("localVolumes", handle)).rejects.toThrow("is not a valid local volume name");
+});
+
+const { signal } = new AbortController();
+
+test("a permission to read lasts a whole minute, whatever other volumes move", async () => {
+  const { world, volumes } = start();
+  expect(volumes.allowReader("data", "n2")).toEqual({ isInUse: false });
+  await world.advance(60_000);
+  volumes.allowReader("other", "n3");
+  expect(volumes.mayRead("data", "n2")).toBe(true);
+});
+
+test("a deletion removes one directory, and publishes the inventory", async () => {
+  const { host, volumes, inventory } = start();
+  const kept = ["/kubelet/snapshots/data/file", "/kubelet/volumes/data.2/file"];
+  for (const path of [...kept, "/kubelet/volumes/data/file"]) host.put(path, "");
+  await volumes.remove("localVolumes", "data");
+  expect([...host.files.keys()]).toEqual(kept);
+  expect(inventory.publish).toHaveBeenCalledTimes(1);
+});
+
+test("recovery removes only views and incomplete copies, and thaws pods only if there are any", async () => {
+  const { world, host, volumes } = start();
+  const removeLeftovers = spyOn(host.storage, "removeLeftovers");
+  const unmount = spyOn(host.storage, "removeMountPoint");
+  const kept = ["/kubelet/pods/uid/file", "/kubelet/volumes/data/file", "/kubelet/volumes/.data.label"];
+  const leftovers = ["/kubelet/volumes/.a.partial", "/kubelet/snapshots/.b.removed"];
+  for (const path of [...kept, ...leftovers, "/kubelet/backup-views/data"]) host.put(path, "");
+  for (let round = 0; round < 2; round++) {
+    volumes.recover();
+    await world.settle();
+  }
+  expect([...host.files.keys()]).toEqual(kept);
+  expect(removeLeftovers.mock.calls).toEqual([[leftovers, ["uid"]]]);
+  expect(unmount).toHaveBeenCalledTimes(1);
+});
+
+describe("setting up a volume", () => {
+  test("ignores other drivers, rejects block devices, and creates no directory in offline mode", async () => {
+    const { setUp } = start([], { isOffline: () => true });
+    expect(setUp({}, "n1", { csi: { driver: "other" } })).toBeUndefined();
+    await expect(setUp({}, "n1", { volumeMode: "Block" })).rejects.toThrow("cannot have volumeMode Block");
+    await expect(setUp({})).rejects.toThrow("are missing on this node");
+  });
+
+  test("needs no node affinity, and rewrites the label only after an expansion", async () => {
+    const { host, setUp, reported } = start();
+    const write = spyOn(host, "writeFile");
+    await setUp({}, "");
+    const ready = await setUp({});
+    expect(ready).toMatchObject({ readOnly: false, appliesFsGroup: true, isInDataDirectory: true });
+    const spec = { claimRef: { name: "files" }, capacity: { storage: "2Ki" } };
+    await ready.expand!({ metadata: {}, spec }, { isWithdrawn: false });
+    expect(write.mock.calls.map(([, text]) => text)).toEqual(
+      [0, 2048].map((bytes) => `{"claim":"shop/files","capacityBytes":${bytes}}`),
+    );
+    expect(reported).toEqual([]);
+  });
+
+  test("reports once that its size is not enforced, and succeeds without a label", async () => {
+    const { host, setUp, reported } = start();
+    host.writeFile = () => Promise.reject(new Error("no space"));
+    for (const isNew of [true, false]) {
+      host.storage.prepareLocal = async () => ({ isNew, unlimited: "no quotas" });
+      await setUp({});
+    }
+    expect(reported).toEqual(['Normal VolumeSizeNotEnforced: The size of volume "data" is not enforced: no quotas']);
+  });
+});
+
+test("a restore leaves nothing behind if it fails, and never overwrites a directory", async () => {
+  const { host, volumes, inventory } = start();
+  const fill = (write: (path: string) => Promise<void>) =>
+    volumes.fill("data", { write, capacityBytes: 2, sizeBytes: 1 }, signal);
+  const failing = async (path: string) => {
+    host.put(`${path}/file`, "");
+    throw new Error(`cannot fill ${path}`);
+  };
+  await expect(fill(failing)).rejects.toThrow("cannot fill /kubelet/volumes/data.partial/volume");
+  expect([...host.files, ...host.directories]).toEqual([]);
+  await fill(async () => {});
+  expect(inventory.publish).toHaveBeenCalledTimes(1);
+  await fill(failing);
+  expect([...host.files, ...host.directories]).toEqual(["/kubelet/volumes/data"]);
+});
+
+test("a transferred volume appears with the last pass", async () => {
+  const transfer = { from: { nodeName: "n2", address: "192.0.2.2", port: 1, folder: "old" }, sizeBytes: 1, pass: 1 };
+  await expect(start().volumes.receive("data", transfer)).rejects.toThrow("cannot fetch volumes from other nodes");
+  const { host, volumes, inventory } = start([], {
+    reachPeer: async (from) => ({ from, tls: { ca: "", cert: "", key: "" } }),
+  });
+  expect([await volumes.receive("data", transfer), [...host.directories]]).toEqual([true, []]);
+  await volumes.receive("data", { ...transfer, pass: "last" });
+  expect([...host.directories]).toEqual(["/kubelet/volumes/data"]);
+  expect(inventory.publish).toHaveBeenCalledTimes(2);
+
+  const send = spyOn(host.storage, "sendLocal");
+  volumes.send("data", new Uint8Array(), signal);
+  expect(send).toHaveBeenCalledWith("/kubelet/volumes/data", new Uint8Array(), signal);
+});
+
+describe("a backup", () => {
+  const origins = [{ folder: "data" }, { folder: "site", path: "/srv" }];
+  const sources = ["/kubelet/volumes/data", "/srv"];
+
+  test("reads idle directories in place, and always removes its mounts", async () => {
+    const { host, volumes } = start();
+    const unmount = spyOn(host.storage, "removeMountPoint");
+    expect(await volumes.view(origins, signal)).toBeUndefined();
+    const mount = spyOn(host.storage, "viewResting").mockResolvedValue("same");
+    expect(await volumes.view([...origins, { folder: "file", isFile: true }], signal)).toBeUndefined();
+    {
+      await using view = (await volumes.view(origins, signal))!;
+      expect(view.paths).toEqual(["/kubelet/backup-views/data/volume", "/kubelet/backup-views/site/volume"]);
+      const folders = sources.map((from, index) => ({ from, to: view.paths[index] }));
+      expect(mount).toHaveBeenCalledWith({ folders, changedBeforeMs: -10_000 }, signal);
+      spyOn(host.storage, "fingerprintOf").mockResolvedValueOnce("same").mockResolvedValueOnce("changed");
+      expect([await view.isUnchanged(), await view.isUnchanged()]).toEqual([true, false]);
+      expect(unmount).toHaveBeenCalledTimes(1);
+    }
+    expect(unmount).toHaveBeenCalledTimes(2);
+  });
+
+  test("replaces a leftover copy, and afterwards removes only its own copies", async () => {
+    const { host, volumes } = start();
+    const paths = ["data", "site"].map((name) => `/kubelet/snapshots/.backup-${name}.partial/volume`);
+    for (const path of [...sources, `${paths[0]}/stale`]) host.put(path, "");
+    const copy = spyOn(host.storage, "copyLocal").mockImplementation(async () => host.put(paths[1]!, ""));
+    {
+      await using staged = await volumes.stage(origins, [], signal);
+      expect([staged.paths, [...host.files.keys()]]).toEqual([paths, [...sources, paths[1]!]]);
+    }
+    expect([...host.files.keys()]).toEqual(sources);
+    expect(copy.mock.calls[0]![0]).toEqual({
+      folders: sources.map((from, index) => ({ from, to: paths[index]!, sizeBytes: 0, mayBeMissing: false })),
+      writers: { podUids: [], freezeMsMax: 10_000 },
+    });
+  });
+
+  test("freezes the writers of a host path, but not pods that only read", async () => {
+    const reader = { ...userWith(), readOnly: true };
+    const { world, volumes, running, reported } = start([reader, { ...reader, pod: { metadata: { uid: "other" } } }]);
+    const writer = { metadata: { uid: "writer", annotations: { [localAnnotations.freezeTimeout]: "10m" } } };
+    const staged = volumes.stage(origins, [pod, writer], signal);
+    await world.settle();
+    const copy = running.get("volume")!;
+    copy.onFreeze(true);
+    copy.onFreeze(false);
+    copy.resolve();
+    await staged;
+    expect(copy.writers).toEqual({ podUids: ["writer"], freezeMsMax: 600_000 });
+    expect(reported).toEqual(["Normal Frozen: The pod was frozen for 0 ms, for a copy of a volume"]);
+  });
 });
