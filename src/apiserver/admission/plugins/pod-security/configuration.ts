@@ -56,7 +56,8 @@ const fileKind = configurationKind<File>({
 });
 
 function problemsOf(mode: Mode, defaults: File["defaults"]): readonly FieldError[] {
-  const { [mode]: level = "", [`${mode}-version`]: version = "" } = defaults;
+  const level = defaults[mode]!;
+  const version = defaults[`${mode}-version`]!;
   const path = `defaults.${mode}`;
   return [
     ...(levels.includes(level) ? [] : [invalidValue(path, level, `must be one of ${levels.join(", ")}`)]),
