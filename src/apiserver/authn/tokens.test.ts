@@ -150,6 +150,7 @@ describe("a bootstrap token", () => {
   });
   test.each<object>([
     { type: "Opaque" },
+    { data: { "token-id": "!" } },
     { data: undefined },
     { metadata: { deletionTimestamp: "2026-01-01T00:00:00Z" } },
   ])("is rejected if its Secret has %j", (changes) => {

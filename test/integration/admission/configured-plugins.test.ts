@@ -37,6 +37,12 @@ describe("EventRateLimit", () => {
     expect((await review(event)).verdict).toBe(admitted);
   });
 
+  test("tracks only cacheSize keys", async () => {
+    const { review } = await withLimits([limit("Namespace", { cacheSize: 1 })]);
+    for (const namespace of ["a", "b", "c", "a"])
+      expect((await review({ ...event, namespace })).verdict).toBe(admitted);
+  });
+
   test("counts a rejected event against every limit", async () => {
     const { review } = await withLimits([limit("User"), limit("Namespace", { burst: 2 })]);
     await review(event);

@@ -51,6 +51,7 @@ describe("a kubelet's pod requests", () => {
     ["a mirror pod with harmless volumes", mirror(projecting({ downwardAPI: {} }))],
     ["deleting its pod", { old: on("n1") }],
     ["evicting its pod", eviction(on("n1"))],
+    ["an empty list of claims", status({ status: { resourceClaimStatuses: [] } })],
     ["a new phase", status({ status: { phase: "Running" } })],
     ["unchanged labels, annotations and claims", status(described, described)],
   ])("allow %s", async (_, write) => {

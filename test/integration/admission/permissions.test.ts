@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { clusterImages, kinds, pushedIndexesAnnotation, serviceTraffic } from "#api/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
+import { createAuthorizer } from "#apiserver/authz/authorizer.ts";
 import { newRequest } from "../../support/certificate-request.ts";
 import {
   admitted,
@@ -80,9 +81,12 @@ describe("RBACEscalation", () => {
         definition: kinds.clusterRoles,
         object: {},
         [field]: { aggregationRule: { clusterRoleSelectors: [{ matchLabels: { a: "b" } }] } },
+        // RBAC would grant `escalate` to the holder of every permission, but a webhook can deny it.
+        context: { authorizer: createAuthorizer(() => []) },
         stored: granting("cluster", ...rules),
       });
     const paths = { verbs: ["*"], nonResourceURLs: ["*"] };
+    expect(await holding(rule("*", "*", "*"))).toStartWith("403");
     expect(await holding(rule("*", "*", "*"), paths)).toBe(admitted);
     expect(await holding(rule("*", "", "*"), rule("get", "*", "*"), paths)).toEndWith(
       "must have cluster-admin privileges to use the aggregationRule",

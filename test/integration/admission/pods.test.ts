@@ -288,6 +288,10 @@ describe("AlwaysPullImages", () => {
       expect(await mutatedBy("AlwaysPullImages", { object: pod("Never"), old: pod() })).toEqual(named(pod("Never")));
     },
   );
+  test("ignores an update that only removes images", async () => {
+    const object = { spec: { containers: [{ image: "b" }] } };
+    expect(await mutatedBy("AlwaysPullImages", { object, old: pod() })).toEqual(named(object));
+  });
   test("denies a policy that a webhook changed", async () => {
     const { chain } = await startPlugin("AlwaysPullImages");
     await expect(chain.validate(requestOf({ object: pod("Never") }))).rejects.toThrow(

@@ -108,6 +108,18 @@ describe.each(["Mutating", "Validating"])("a %s webhook", (phase) => {
     );
   });
 
+  test.each([
+    ["true", "Fail", "400"],
+    ["false", "Fail", admitted],
+    ["object.missing == 1", "Fail", "403"],
+    ["object.missing == 1", "Ignore", admitted],
+  ])("that denies, with the condition %s and failurePolicy %s: %s", async (expression, failurePolicy, verdict) => {
+    const { review } = await start(phase, {
+      a: { matchConditions: [{ name: "c", expression }], failurePolicy, response: { allowed: false } },
+    });
+    expect((await review({ object })).verdict).toStartWith(verdict);
+  });
+
   test("cannot be bypassed by disconnecting", async () => {
     const { review } = await start(phase, { a: { response: { uid: "other" }, failurePolicy: "Ignore" } });
     expect(

@@ -80,3 +80,9 @@ test("every validation rule must hold", () => {
   expect(() => read({}, { ...valid, c: 2 }, rules)).toThrow(/'claims.c == 1' failed: $/);
   expect(() => read({}, { ...valid, sub: "root" }, rules)).toThrow("failed: reserved");
 });
+
+test("all of a token's expressions share one budget", () => {
+  const claimValidationRules = Array.from({ length: 50 }, () => ({ expression: "claims.x.all(each, each == 1)" }));
+  const claims = { x: Array<number>(30_000).fill(1) };
+  expect(() => read({}, claims, { claimValidationRules })).toThrow("take too long");
+});
