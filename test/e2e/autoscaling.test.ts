@@ -71,6 +71,11 @@ describe.skipIf(cannotRun(skipReason))("autoscaling", () => {
     "a request waits for a new node, which leaves nothing behind when it is idle",
     async () => {
       await becomeIdle();
+      const changePool = (spec: object) =>
+        cluster.must(["patch", "nodepool/local", "--type=merge", "-p", JSON.stringify({ spec })]);
+      // If the first node misses a heartbeat, the pod may start on a second node. The first one is then idle, and the
+      // example's pool would remove it after five seconds.
+      await changePool({ scaleDown: { idleSeconds: 3600 } });
       const patch = { spec: { template: { spec: { nodeSelector: { "kubun.dev/node-pool": "local" } } } } };
       await cluster.must(["patch", "deployment/busy", "-p", JSON.stringify(patch)]);
       const answer = ask("127.0.0.1");
@@ -82,13 +87,11 @@ describe.skipIf(cannotRun(skipReason))("autoscaling", () => {
       expect(await answer).toBe(200);
 
       // With a second node, the first one stops sending packets for unknown pods to its router, which is the server here.
-      const keepNodes = (minNodes: number) =>
-        cluster.must(["patch", "nodepool/local", "--type=merge", "-p", JSON.stringify({ spec: { minNodes } })]);
-      await keepNodes(2);
+      await changePool({ minNodes: 2 });
       const paths = () => get(`node/${name}`, ".metadata.annotations.kubun\\.dev/pod-paths");
       await eventually("a path between the nodes", async () => (await paths()).includes("local-"), 60_000, 200);
       expect(await ask("127.0.0.1")).toBe(200);
-      await keepNodes(0);
+      await changePool({ minNodes: 0, scaleDown: { idleSeconds: 5 } });
       await becomeIdle();
       await eventually(
         "no machine",
