@@ -57,7 +57,12 @@ export class Person {
   }
 
   async sees(text: string | RegExp): Promise<void> {
-    await this.page.getByRole("main").getByText(text).first().waitFor();
+    const main = this.page.getByRole("main");
+    try {
+      await main.getByText(text).first().waitFor();
+    } catch (cause) {
+      throw new Error(`${this.page.url()} does not show ${text}, but:\n${await main.innerText()}`, { cause });
+    }
   }
 
   /** Waits until kubectl shows the value in an object of the namespace `shop`. */
