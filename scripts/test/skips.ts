@@ -33,10 +33,10 @@ export const acceptedReasons: readonly string[] = [
   "systemd is not installed",
   "traefik is not installed",
 
-  // These tests belong to commands that are run by hand.
+  // These tests belong to other commands.
   "only npm run upstream downloads the API samples of upstream",
   "only bun scripts/sample-apiserver.ts builds the sample API server, which takes minutes",
-  "etcdctl check perf needs a quiet machine, and KUBUN_LONG_TESTS=1",
+  "only npm run test:long runs resource budgets and soak tests",
 ];
 
 /** Returns one failure per file that skipped tests without an accepted reason. */

@@ -1,9 +1,15 @@
 /** Simulates another tenant who sends requests during attacks. */
 import { expect } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 
-/** The longest that other requests may delay one of the tenant's requests. */
-const waitMsMax = 250;
+/**
+ * The longest that other requests may delay one of the tenant's requests, in CPU time. The budget is 250 ms, which a
+ * slow CPU nearly uses up. The lower tiers only look for attacks that block the server for seconds.
+ */
+const waitMsMax = isLongRun ? 250 : 750;
+/** Without a pause between its requests, the tenant would occupy a core for as long as an attack lasts. */
+const pauseMs = 20;
 
 export interface TenantAccess {
   /** Sends a request as this tenant, and returns the status code and body. */
@@ -35,10 +41,13 @@ export class OtherTenant {
     this.#attacks++;
     let isOver = false;
     let longestMs = 0;
+    // Measure from the previous response, so that the server cannot be blocked unnoticed during a pause.
+    let answeredMs = this.#access.threadMs();
     const send = async (method: "GET" | "PATCH", body?: object): Promise<number> => {
-      const startMs = this.#access.threadMs();
       const { code, text } = await this.#access.send(method, this.#counter, body);
-      longestMs = Math.max(longestMs, this.#access.threadMs() - startMs);
+      const nowMs = this.#access.threadMs();
+      longestMs = Math.max(longestMs, nowMs - answeredMs);
+      answeredMs = nowMs;
       expect([code, code === 200 ? "" : text]).toEqual([200, ""]);
       this.#answers++;
       return Number((JSON.parse(text) as { data: { count: string } }).data.count);
@@ -48,8 +57,7 @@ export class OtherTenant {
       do {
         count += 1;
         await send("PATCH", { data: { count: String(count) } });
-        // An in-memory store responds immediately, which would starve the event loop.
-        await new Promise((resolve) => setImmediate(resolve));
+        if (!isOver) await Bun.sleep(pauseMs);
       } while (!isOver);
       expect(await send("GET")).toBe(count);
     };

@@ -1,6 +1,6 @@
 /**
  * Runs nginx in front of an application and PostgreSQL on three nodes, under steady requests. nginx resolves the
- * application's name only at startup. `KUBUN_POWER_CUTS` sets the number of power cuts.
+ * application's name only at startup.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -9,10 +9,11 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { type Agent, startAll } from "#lab/chaos/index.ts";
 import { Machines, skipReason, waitMs } from "../e2e/power/machines.ts";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { writeImages } from "./images.ts";
 
-const powerCuts = Number(process.env["KUBUN_POWER_CUTS"] ?? 2);
+const powerCuts = isLongRun ? 10 : 1;
 const port = 8080;
 const requestGapMs = 50;
 

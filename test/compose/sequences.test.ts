@@ -2,7 +2,7 @@
  * Runs generated sequences of edits, commands, crashes and reboots under both Docker Compose and kubun. After each step,
  * the exit codes, states, answers and surviving data must be the same, apart from the documented differences.
  *
- *     KUBUN_SEED=7 KUBUN_SEQUENCES=40 npm test -- test/compose/sequences.test.ts
+ *     KUBUN_SEED=7 npm run test:long -- test/compose/sequences.test.ts
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -12,6 +12,7 @@ import { cachedTool } from "#scripts/tools.ts";
 import { agentPath, Cluster, skipReason } from "../e2e/harness.ts";
 import { type DockerDaemon, startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { firstSeed } from "../support/seed.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
@@ -27,7 +28,7 @@ import { writeBusyboxImages } from "./images.ts";
 import { describeStep, generateSteps, servers, type Step } from "./steps.ts";
 import { Subject } from "./subject.ts";
 
-const seeds = Array.from({ length: Number(process.env["KUBUN_SEQUENCES"] ?? 3) }, (_, index) => firstSeed + index);
+const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, index) => firstSeed + index);
 const stepsPerSequence = 10;
 /** Longer than the kubelet's backoff after several crashes. */
 const settleMsMax = 60_000;

@@ -4,11 +4,12 @@
  */
 import { describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
 import { buildSelf, selfImage } from "./images.ts";
 
-const crashes = 20;
+const crashes = isLongRun ? 40 : 4;
 
 describe.skipIf(cannotRun(skipReason))("crash", () => {
   test(`${crashes} times kill -9 during a create loop`, async () => {

@@ -5,14 +5,15 @@ import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { Containerd } from "../support/containerd.ts";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { Cluster, kubectlPath, skipReason } from "./harness.ts";
 import { busyboxImage as image, busyboxTar } from "./images.ts";
 
 const program = cachedTool("containerd");
 
-/** Run more rounds to look for races: KUBUN_CRI_ROUNDS=20. */
-const rounds = Number(process.env.KUBUN_CRI_ROUNDS ?? 1);
+/** More rounds look for races. */
+const rounds = isLongRun ? 10 : 1;
 
 describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () => {
   let containerd: Containerd;

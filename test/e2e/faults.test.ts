@@ -1,7 +1,6 @@
 /**
  * Kills, disconnects and starves a node's components under load. Acknowledged writes must survive, nothing may run
- * twice, and deleted pods must leave nothing behind. Example: `FAULT_ROUNDS=40 FAULT_SEED=7 bun scripts/e2e.ts
- * test/e2e/faults.test.ts`.
+ * twice, and deleted pods must leave nothing behind.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -9,6 +8,7 @@ import { join } from "node:path";
 import { mulberry32 } from "#lib/base/fake-world.ts";
 import { NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
@@ -16,8 +16,8 @@ import * as node from "./node-facts.ts";
 import type { Loose } from "./node-facts.ts";
 import { firstSeed } from "../support/seed.ts";
 
-const rounds = Number(process.env["FAULT_ROUNDS"] ?? 8);
-const seed = Number(process.env["FAULT_SEED"] ?? firstSeed);
+const rounds = isLongRun ? 40 : 4;
+const seed = firstSeed;
 
 describe.skipIf(cannotRun(skipReason))("kill -9", () => {
   test(`${rounds} times at random moments of rollouts, churn and imports (seed ${seed})`, async () => {
@@ -117,8 +117,13 @@ describe.skipIf(cannotRun(skipReason))("a part that fails", () => {
     return JSON.parse(readFileSync(join(cluster.dataDirectory, "runtime/sandboxes", own!, "pause.json"), "utf8")).pid;
   };
   const containerOf = (current: Loose) => current.status.containerStatuses[0];
-  const monitorOf = (current: Loose) =>
-    node.monitors(cluster).find(({ command }) => command.endsWith(containerIdOf(current).split("/").at(-1)!))!;
+  const monitorOf = (current: Loose) => {
+    const id = containerIdOf(current).split("/").at(-1)!;
+    const monitor = node.monitors(cluster).find(({ command }) => command.endsWith(id));
+    if (!monitor)
+      throw new Error(`no monitor for ${JSON.stringify(containerOf(current))}:\n${cluster.output.slice(-2_000)}`);
+    return monitor;
+  };
   const killShim = () => process.kill(node.shims(cluster)[0]!.pid, "SIGKILL");
   const again = async () => (await node.ask(cluster, "GET", `${node.pods}/${pod.metadata.name}`)).body;
   const restarted = (before: Loose) =>
@@ -182,6 +187,11 @@ describe.skipIf(cannotRun(skipReason))("a part that fails", () => {
     await runWithPort("second");
     await cluster.must(["delete", "pods", "first", "second"]);
     await once();
+    // If another pod was restarted too, the difference shows why its container exited.
+    expect(containerOf(await again())).toMatchObject({
+      containerID: containerIdOf(pod),
+      lastState: containerOf(pod).lastState,
+    });
   });
 
   test("the shim is killed, alone and together with the agent: no container ends", async () => {
@@ -246,7 +256,7 @@ describe.skipIf(cannotRun(skipReason))("a part that fails", () => {
   test("the agent is stopped with SIGSTOP and continues: nothing restarts", async () => {
     const before = (await node.settled(cluster)).map((each) => containerOf(each).containerID).sort();
     process.kill(cluster.agent!.pid, "SIGSTOP");
-    await Bun.sleep(Number(process.env["FAULT_STOP_MS"] ?? 8_000));
+    await Bun.sleep(8_000);
     process.kill(cluster.agent!.pid, "SIGCONT");
     await eventually("the node is ready", async () => {
       const { body } = await node.ask(cluster, "GET", "/api/v1/nodes");

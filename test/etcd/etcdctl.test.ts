@@ -5,6 +5,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
 import type { EtcdServer } from "#store/etcd/index.ts";
 import { bytes, contents, createTestWorld, put, write } from "../conformance/storage/harness.ts";
+import { noLongRun } from "../support/long-run.ts";
 import { createTestCertificates } from "./certificates.ts";
 import type { TestCertificates } from "./certificates.ts";
 import { cachedTool } from "#scripts/tools.ts";
@@ -17,9 +18,6 @@ import { cannotRun, noTool } from "../support/skip.ts";
 setDefaultTimeout(60_000);
 const etcdctl = cachedTool("etcdctl");
 const etcd = cachedTool("etcd");
-
-/** `check perf` takes a minute regardless of the load. */
-const runsLong = process.env["KUBUN_LONG_TESTS"] === "1";
 
 const world = { ...createSystemWorld({ level: "error" }), log: createTestWorld().log };
 let certificates: TestCertificates;
@@ -244,7 +242,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["user", "list"])).toBe("exit 1: Error: etcdserver: authentication is not enabled");
   });
 
-  test.skipIf(cannotRun(!runsLong && "etcdctl check perf needs a quiet machine, and KUBUN_LONG_TESTS=1"))(
+  test.skipIf(cannotRun(noLongRun))(
     "check perf",
     async () => {
       await serve();

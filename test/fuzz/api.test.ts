@@ -14,6 +14,7 @@ import { systemClock, systemRandom } from "#lib/base/io.ts";
 import type { LogFields, Logger, World } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { admin, readWatch, startServer, type TestServer, type WatchReader } from "../integration/apiserver/harness.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { samples, type Loose } from "./objects.ts";
 import { nextRequest, type FuzzRequest } from "./requests.ts";
 import { firstSeed } from "../support/seed.ts";
@@ -21,7 +22,7 @@ import { firstSeed } from "../support/seed.ts";
 const single = process.env["FUZZ_SEED"];
 const seeds = single
   ? [Number(single)]
-  : Array.from({ length: Number(process.env["FUZZ_SEEDS"] ?? 20) }, (_, i) => firstSeed + i);
+  : Array.from({ length: Number(process.env["FUZZ_SEEDS"] ?? (isLongRun ? 40 : 5)) }, (_, i) => firstSeed + i);
 const requestsPerSeed = 400;
 const answerMsMax = 20_000;
 /** Existing objects are sent immediately. */

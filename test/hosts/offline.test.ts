@@ -1,6 +1,5 @@
 /**
  * Restarts and reboots a node while it is disconnected, and prints the time from each start to the first response.
- * KUBUN_OFFLINE_SECONDS extends the offline period.
  */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
@@ -15,13 +14,14 @@ import { mustRun } from "#scripts/run.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { importBusybox } from "../e2e/images.ts";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { coverSettings, problemOf, waitMs } from "./expectations.ts";
 import { Host } from "./host.ts";
 import { offlineApplication, secretText, virtualIp } from "./offline-application.ts";
 
-const offlineMs = Number(process.env.KUBUN_OFFLINE_SECONDS ?? 0) * 1000;
+const offlineMs = isLongRun ? 300_000 : 0;
 const testMs = 600_000 + offlineMs;
 
 describe.skipIf(cannotRun(skipReason))("a node without its servers", () => {

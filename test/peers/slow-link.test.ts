@@ -1,6 +1,6 @@
 /**
  * Real clients upload through the HTTP proxy over a rate-limited link with a 1,500-byte MTU, where a read can end at
- * any byte. `KUBUN_UPLOADS` sets the number of uploads per client.
+ * any byte.
  */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
@@ -12,11 +12,12 @@ import { cachedTool } from "#scripts/tools.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { address, startTestProxy } from "../integration/ingress/test-proxy.ts";
 import { freePort } from "../support/free-ports.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { serve } from "./nginx.ts";
 
-const uploads = Number(process.env.KUBUN_UPLOADS ?? 20);
+const uploads = isLongRun ? 200 : 5;
 /** A client that is not done after this time has stalled. */
 const stallMs = 30_000;
 const timeoutMs = 60_000 + uploads * 2_000;

@@ -1,10 +1,11 @@
 /** The engine must decide like the reference implementation. `bun scripts/differential.ts` tests many more clusters. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { isLongRun } from "../support/long-run.ts";
 import { compare } from "./compare.ts";
 import { randomCase } from "./random-cluster.ts";
 
-const clusters = 400;
+const clusters = isLongRun ? 1_000 : 150;
 const turnsMax = 30;
 /** The test takes a few seconds, but longer on a busy machine. */
 const timeoutMs = 120_000;

@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
+import { isLongRun } from "../support/long-run.ts";
 import { clusterMutations } from "./cluster-mutations.ts";
 import { findFailingSeed } from "./failing-seed.ts";
 
 /** Any source change alters every seed's run, so the limit is far above what is usually needed. */
 const seedsMax = 100;
 
-test.each([...clusterMutations])(
+test.each(clusterMutations.slice(0, isLongRun ? undefined : 1))(
   "the simulation of a cluster finds: $name",
   async (mutation) => {
     expect((await findFailingSeed(mutation, seedsMax, ["--cluster"]))?.error).toMatch(mutation.finding);

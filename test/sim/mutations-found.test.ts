@@ -1,16 +1,18 @@
 /** The simulator must find deliberately injected bugs. */
 import { expect, test } from "bun:test";
+import { isLongRun } from "../support/long-run.ts";
 import { findFailingSeed } from "./failing-seed.ts";
 import { mutations } from "./mutations.ts";
 
 /** Any source change alters every seed's run, so the limit is far above what is usually needed. */
 const seedsMax = 300;
+const planted = mutations.filter(({ isFoundEarly }) => isFoundEarly).slice(0, isLongRun ? undefined : 2);
 
 test("the unchanged copy passes, so that a failure below is that of the mutation", async () => {
   expect(await findFailingSeed(undefined, 2)).toBeUndefined();
 });
 
-test.each(mutations.filter(({ isFoundEarly }) => isFoundEarly))("the simulator finds: $name", async (mutation) => {
+test.each(planted)("the simulator finds: $name", async (mutation) => {
   const failure = await findFailingSeed(mutation, seedsMax);
   expect(failure).toBeDefined();
   expect(failure!.error).not.toMatch(/SyntaxError|ReferenceError|Cannot find/);

@@ -2,10 +2,11 @@
 import { expect, test } from "bun:test";
 import { runSimulations, simulate } from "#lab/sim/index.ts";
 import { systemClock } from "#lib/base/io.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { firstSeed } from "../support/seed.ts";
 
 const { SEEDS, FROM } = process.env;
-const seeds = Number(SEEDS ?? 100);
+const seeds = Number(SEEDS ?? (isLongRun ? 500 : 30));
 
 test("the same seed gives exactly the same run", () => {
   const runs = [1, 2].map(() => {
@@ -63,7 +64,7 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
   };
   // The default seeds reach these counts. Other seeds vary, and can miss a rare event by chance.
   const leastOf = (perSeed: number): number => {
-    if (firstSeed === 1) return perSeed * seeds;
+    if (firstSeed === 1) return Math.floor(perSeed * seeds);
     return perSeed < 0.3 ? 0 : (perSeed * seeds) / 4;
   };
   const tooFew = Object.entries(leastPerSeed).filter(([name, least]) => count(name) < leastOf(least));

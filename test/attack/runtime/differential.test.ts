@@ -24,6 +24,7 @@ import {
 } from "../../conformance/runtime/embedded-harness.ts";
 import { containersSkipReason } from "../../conformance/runtime/packages.ts";
 import { Containerd } from "../../support/containerd.ts";
+import { isLongRun } from "../../support/long-run.ts";
 import { judge } from "../../support/seccomp.ts";
 import { firstSeed } from "../../support/seed.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
@@ -39,7 +40,11 @@ import {
 
 const imageCount = 30;
 const batchSize = 10;
-const containers = fc.sample(generatedContainer(imageCount), { seed: firstSeed, numRuns: 500, unbiased: true });
+const containers = fc.sample(generatedContainer(imageCount), {
+  seed: firstSeed,
+  numRuns: isLongRun ? 500 : 100,
+  unbiased: true,
+});
 const images = fc.sample(generatedImage, { seed: firstSeed, numRuns: imageCount, unbiased: true });
 const imageName = (index: number) => `kubun.test/generated:${index}`;
 

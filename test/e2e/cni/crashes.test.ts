@@ -1,9 +1,10 @@
-/** Kills the agent in the middle of ADD and DEL while pods come and go. `KUBUN_CNI_PODS` sets their number. */
+/** Kills the agent in the middle of ADD and DEL while pods come and go. */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../../support/eventually.ts";
+import { isLongRun } from "../../support/long-run.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { Cluster, skipReason } from "../harness.ts";
@@ -20,8 +21,8 @@ import {
 } from "./cni-host.ts";
 
 /** Per kind of network. */
-const podCount = Number(process.env["KUBUN_CNI_PODS"] ?? 250);
-const killsPerCommand = 5;
+const podCount = isLongRun ? 250 : 50;
+const killsPerCommand = isLongRun ? 5 : 1;
 const waitMs = 900_000;
 
 /**

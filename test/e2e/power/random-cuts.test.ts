@@ -10,14 +10,15 @@ import type { Backup } from "#features/backup/api/index.ts";
 import type { Agent } from "#lab/chaos/index.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
 import { eventually } from "../../support/eventually.ts";
+import { isLongRun } from "../../support/long-run.ts";
 import { firstSeed } from "../../support/seed.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { hasRow, Machines, skipReason, waitMs } from "./machines.ts";
 
-const cuts = Number(process.env["KUBUN_POWER_CUTS"] ?? 6);
+const cuts = isLongRun ? 40 : 3;
 /** A cut follows a random number of acknowledgements and a random delay, so a slow machine also gets work done between cuts. */
 const between = { acknowledgementsMax: 40, delayMsMax: 1_000 };
-const backupEveryCuts = 5;
+const backupEveryCuts = 3;
 const secretsPath = "/api/v1/namespaces/default/secrets";
 const backupsPath = "/apis/kubun.dev/v1alpha1/backups";
 /** The imports reuse this many names on each machine, so that most of them replace an earlier version. */

@@ -1,6 +1,7 @@
 /** Tests CA rotation with all nodes online, and with some offline. */
 import { expect, test } from "bun:test";
 import { authorities, readCaRecords } from "#store/cluster/index.ts";
+import { isLongRun } from "../../support/long-run.ts";
 import { CertificateCluster } from "./cluster.ts";
 
 async function startCluster(seed: number): Promise<CertificateCluster> {
@@ -26,7 +27,7 @@ async function untilReplaced(cluster: CertificateCluster, actionsMax = 1_000): P
   throw new Error("the replacement has not ended");
 }
 
-test.each([1, 2])("no connection fails while all CAs are rotated (seed %d)", async (seed) => {
+test.each(isLongRun ? [1, 2, 3, 4] : [1])("no connection fails while all CAs are rotated (seed %d)", async (seed) => {
   const cluster = await startCluster(seed);
   const before = cluster.servers[0]!.pki;
   await cluster.replace(...authorities);

@@ -1,9 +1,11 @@
-/** Simulates ten years in which all certificates expire many times, while node clocks are skewed and corrected. */
+/** Simulates up to ten years in which all certificates expire many times, while node clocks are skewed and corrected. */
 import { expect, test } from "bun:test";
+import { isLongRun } from "../../support/long-run.ts";
 import { CertificateCluster } from "./cluster.ts";
 
 const dayMs = 86_400_000;
 const yearMs = 365 * dayMs;
+const years = isLongRun ? 10 : 3;
 const stepMs = 20 * dayMs;
 
 /** The first server's clock is wrong when it creates the cluster, because of a board without a battery or a typo. */
@@ -17,7 +19,7 @@ test.each([-56 * yearMs, 30 * yearMs])(
     await first.check();
     await cluster.addServer();
     await cluster.addWorker();
-    const endMs = clock.now() + 10 * yearMs;
+    const endMs = clock.now() + years * yearMs;
     let wrongClocks = 0;
     while (clock.now() < endMs) {
       await cluster.world.advance(stepMs);
@@ -33,6 +35,6 @@ test.each([-56 * yearMs, 30 * yearMs])(
       const at = new Date(clock.now()).toISOString();
       expect({ at, failures: cluster.failures() }).toEqual({ at, failures: [] });
     }
-    expect(wrongClocks).toBeGreaterThan(20);
+    expect(wrongClocks).toBeGreaterThan(2 * years);
   },
 );
