@@ -1,9 +1,11 @@
 /** An API server in this process with several tenants, and the roles, flags and audit log of a default cluster. */
 import { expect } from "bun:test";
 import { type ApiServerOptions, createWorkerThread, type UserInfo } from "#apiserver/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createMemoryStorage, type History, type Storage } from "#store/mvcc/index.ts";
 import { configMap, mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { type LoggedEvent, startAudited } from "../integration/apiserver/audit-harness.ts";
-import type { Answer, TestServer } from "../integration/apiserver/harness.ts";
+import { type Answer, readAnswer, type TestServer } from "../integration/apiserver/harness.ts";
 import { threadCpuMs } from "../support/held.ts";
 import { expectLogged } from "./audit-event.ts";
 import { counterOf, OtherTenant } from "./tenant.ts";
@@ -35,6 +37,7 @@ const counter = counterOf(other);
 
 /** A successful attack must not reach anything outside this process. */
 const reached = () => Promise.resolve(new Response("reached"));
+const emptyTunnel = async () => ({ headers: new Headers(), stream: new TransformStream<Uint8Array>() });
 const nowhere = { send: reached, upgrade: reached };
 
 export interface AttackedServer extends TestServer {
@@ -46,10 +49,15 @@ export interface AttackedServer extends TestServer {
 }
 
 export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): Promise<AttackedServer> {
+  const storage = createMemoryStorage(createSystemWorld({ level: "error" }));
   const api = await startAudited(undefined, {
     workerThread: createWorkerThread({ fieldTracking: "all" }),
     externalIpRanges: [],
     transport: nowhere,
+    kubelet: { request: reached, upgrade: emptyTunnel },
+    extension: () => reached,
+    storage,
+    history: latestOnly(storage),
     ...overrides,
   });
   const must = async (method: string, path: string, body?: unknown, headers = {}): Promise<Answer> => {
@@ -57,7 +65,7 @@ export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): 
     if (answer.code > 299) throw new Error(`${method} ${path}: ${answer.text}`);
     return answer;
   };
-  await must("POST", "/api/v1/nodes", { metadata: { name: "n1" } });
+  await must("POST", "/api/v1/nodes", nodeAt("n1", "192.0.2.11"));
   await gatherRules(must);
   for (const name of [own, other]) {
     await must("POST", "/api/v1/namespaces", { metadata: { name } });
@@ -73,6 +81,7 @@ export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): 
       roleRef: { kind: "ClusterRole", name: role },
       subjects: [{ kind: "User", name }],
     });
+  await must("POST", "/api/v1/namespaces/kube-system/serviceaccounts", { metadata: { name: "namespace-controller" } });
   await give(own, "edit", actors.editor.username);
   await give(own, "admin", actors.owner.username);
   await give(other, "edit", bystander.username);
@@ -82,9 +91,17 @@ export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): 
       api.call(method, path, body, { user: bystander, ...(body ? mergePatch : {}) }),
   };
   const events = new Map<string, LoggedEvent>();
+  // The listener passes a handshake to `upgrade`. A tunnel is reported as 200.
+  const call: TestServer["call"] = async (method, path, body, options) => {
+    if (!options?.headers?.["upgrade"]) return api.call(method, path, body, options);
+    const handshake = new Request(`https://api.test${path}`, { method, headers: options.headers });
+    const result = await api.server.upgrade(handshake, options.user ?? undefined);
+    return readAnswer(result instanceof Response ? result : new Response());
+  };
   return {
     ...api,
-    as: (actor, method, path, body, headers = {}) => api.call(method, path, body, { headers, user: actors[actor] }),
+    call,
+    as: (actor, method, path, body, headers = {}) => call(method, path, body, { headers, user: actors[actor] }),
     tenant: new OtherTenant(access, other),
     expectLogged(actor, method, path, { code, headers }) {
       for (const event of api.events()) events.set(event.auditID, event);
@@ -92,6 +109,22 @@ export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): 
       expectLogged(events.get(headers.get("audit-id")!), { user, method, path }, code);
     },
     [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
+  };
+}
+
+export const nodeAt = (name: string, address: string) => ({
+  metadata: { name },
+  status: { addresses: [{ type: "InternalIP", address }] },
+});
+
+/** A history in which nothing has ever changed. */
+function latestOnly(storage: Storage): History {
+  return {
+    keeps: () => true,
+    resolve: async () => ({ revision: (await storage.range({ key: "/" })).revision, timeMs: 0 }),
+    range: (request) => storage.range(request),
+    versions: async ({ key }) =>
+      (await storage.range({ key })).kvs.map(({ modRevision, value }) => ({ revision: modRevision, timeMs: 0, value })),
   };
 }
 

@@ -1,7 +1,9 @@
 /** Defines the rows of the attack tables, and runs them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { Answer } from "../integration/apiserver/harness.ts";
-import { type Actor, type AttackedServer, other, startAttacked, stateOf } from "./api-server.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { admin, type Answer } from "../integration/apiserver/harness.ts";
+import { type Actor, actors, type AttackedServer, other, startAttacked, stateOf } from "./api-server.ts";
+import type { Refusal } from "./refusal.ts";
 
 export interface AttackRequest {
   readonly method: string;
@@ -10,18 +12,23 @@ export interface AttackRequest {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** `expected` is the status code, optionally with a substring of the message. */
+/** An attack is either accepted and harmless, or refused. Each refusal is followed by a control (see `AttackSteps`). */
 export type Attack = readonly [
   what: string,
   actor: Actor,
   request: AttackRequest,
-  expected: number | readonly [code: number, message: string],
+  expected: 200 | 201 | Refusal,
   more?: AttackSteps,
 ];
 
 export interface AttackSteps {
   /** Setup that runs as the administrator. */
   readonly before?: (api: AttackedServer) => Promise<unknown>;
+  /**
+   * A refusal proves nothing if the request was broken anyway. By default, the same request must therefore succeed for
+   * the administrator. If no user may send it, give its harmless variant here, which must succeed for the attacker.
+   */
+  readonly control?: AttackRequest;
   /** Additional checks after the attack. */
   readonly after?: (api: AttackedServer, answer: Answer) => Promise<unknown>;
 }
@@ -68,11 +75,37 @@ async function carryOut(api: AttackedServer, [, actor, request, expected, more]:
   // A 404 for a missing object does not show that the attack was rejected.
   const isMissing = code === 404 && method === "GET";
   if (code >= 400 && !isMissing) api.expectLogged(actor, method, path, answer);
+  if (code >= 400) await expectAccepted(api, more?.control ? actors[actor] : admin, more?.control ?? request);
   await more?.after?.(api, answer);
 }
 
+/** Writes are dry runs, so that a control does not carry out the attack. */
+async function expectAccepted(api: AttackedServer, user: UserInfo | null, request: AttackRequest): Promise<void> {
+  const { method, path, body, headers } = request;
+  if (/[/?]watch\b/.test(path)) {
+    const watch = await api.watch(path, { user, headers });
+    watch.close();
+    expect(watch.response.status, "the control").toBe(200);
+    return;
+  }
+  const dryRun = method === "GET" || method === "HEAD" ? "" : `${path.includes("?") ? "&" : "?"}dryRun=All`;
+  const { code, text } = await api.call(method, path + dryRun, body, { user, headers });
+  expect(code, `the control failed: ${text.slice(0, 500)}`).toBeWithin(200, 300);
+}
+
+/** Returns a `before` step that creates an object as the administrator. */
+export const creating =
+  (path: string, object: object) =>
+  async (api: AttackedServer): Promise<void> => {
+    const { code, text } = await api.call("POST", path, object);
+    expect(code, text).toBe(201);
+  };
+
 /** Escapes `text` as in a JSON string. */
 const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
+
+/** The headers of a WebSocket handshake. */
+export const upgrade = { connection: "upgrade", upgrade: "websocket" };
 
 export const get = (path: string, headers?: AttackRequest["headers"]): AttackRequest => ({
   method: "GET",

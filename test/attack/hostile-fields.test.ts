@@ -14,6 +14,7 @@ import { pod } from "../integration/apiserver/fixtures.ts";
 import { measureProcessorTime } from "../support/processor-time.ts";
 import { type AttackedServer, own } from "./api-server.ts";
 import { type Attack, type AttackSteps, get, patch, post, testAttacks } from "./attack.ts";
+import { denied } from "./refusal.ts";
 
 const nodeStatus = "/api/v1/nodes/n1/status";
 const slices = "/apis/resource.k8s.io/v1/resourceslices";
@@ -81,6 +82,7 @@ const cpuMsMax = 1_000;
 function withCpuLimit([what, actor, request, expected, steps]: Attack): Attack {
   let cpuMs: () => number;
   const limited: AttackSteps = {
+    ...steps,
     async before(api) {
       await steps?.before?.(api);
       cpuMs = measureProcessorTime();
@@ -98,42 +100,61 @@ const backtracking: readonly Attack[] = [
     "requests a path of slashes",
     "anonymous",
     get("/x//x"),
-    403,
+    denied("get", "/x//x"),
     // The audit log shortens a long path, so the long request cannot be the row's own.
-    { after: async (api) => expect((await api.as("anonymous", "GET", `/x${"/".repeat(60_000)}x`)).code).toBe(403) },
+    {
+      after: async (api) => expect((await api.as("anonymous", "GET", `/x${"/".repeat(60_000)}x`)).code).toBe(403),
+      control: get("/version"),
+    },
   ],
   [
     "impersonates a group of spaces",
     "editor",
     get("/api", { "impersonate-user": "a", "impersonate-group": `a${" ".repeat(60_000)}b` }),
-    403,
+    denied("impersonate", "users"),
   ],
   [
     "sends a long quantity with a line break",
     "editor",
-    post(`/api/v1/namespaces/${own}/pods`, pod("long", { overhead: { cpu: `${digits}\nx` } })),
+    withCpuRequest(`${digits}\nx`),
     [400, "quantities must match"],
+    { control: withCpuRequest("1") },
   ],
   [
     "sends a long period of a CronJob",
     "editor",
-    post(`/apis/batch/v1/namespaces/${own}/cronjobs`, {
-      metadata: { name: "long" },
-      spec: { schedule: `@every ${digits}` },
-    }),
-    422,
+    withSchedule(`@every ${digits}`),
+    [422, "spec.schedule: Invalid value"],
+    { control: withSchedule("@every 1h") },
   ],
   [
     "indents a duplicate key of YAML",
     "editor",
-    post(
-      `/api/v1/namespaces/${own}/configmaps?fieldValidation=Strict`,
-      `{metadata: {name: a}, data: {}, ?\n${" ".repeat(20_000)}data\n : {}}`,
-      { "content-type": "application/yaml" },
-    ),
+    withIndentedKey("data"),
     [400, "already set in map"],
+    { control: withIndentedKey("binaryData") },
   ],
 ];
+
+function withCpuRequest(cpu: string) {
+  const containers = [{ name: "c", image: "c", resources: { requests: { cpu } } }];
+  return post(`/api/v1/namespaces/${own}/pods`, pod("long", { containers }));
+}
+
+function withSchedule(schedule: string) {
+  const jobTemplate = { spec: { template: { spec: pod("long", { restartPolicy: "Never" }).spec } } };
+  return post(`/apis/batch/v1/namespaces/${own}/cronjobs`, {
+    metadata: { name: "long" },
+    spec: { schedule, jobTemplate },
+  });
+}
+
+function withIndentedKey(key: string) {
+  const text = `{metadata: {name: a}, data: {}, ?\n${" ".repeat(20_000)}${key}\n : {}}`;
+  return post(`/api/v1/namespaces/${own}/configmaps?fieldValidation=Strict`, text, {
+    "content-type": "application/yaml",
+  });
+}
 
 /** The first large request starts a worker thread, which must not count towards the CPU limit of a row. */
 async function warmUp(api: AttackedServer): Promise<void> {

@@ -1,13 +1,82 @@
 /** Attacks by a user with the `edit` role in one namespace. */
 import { expect } from "bun:test";
+import { networkNamesAnnotation } from "#api/index.ts";
+import { samples } from "../conformance/kinds/samples/index.ts";
 import { configMap, mergePatch, pod, service } from "../integration/apiserver/fixtures.ts";
-import { other, own } from "./api-server.ts";
-import { type Attack, type AttackSteps, get, patch, post, put, remove, testAttacks } from "./attack.ts";
+import { newRequest } from "../support/certificate-request.ts";
+import { type AttackedServer, other, own } from "./api-server.ts";
+import {
+  type Attack,
+  type AttackSteps,
+  creating,
+  get,
+  patch,
+  post,
+  put,
+  remove,
+  testAttacks,
+  upgrade,
+} from "./attack.ts";
+import { denied, type Refusal } from "./refusal.ts";
 
 const core = `/api/v1/namespaces/${own}`;
 const theirs = `/api/v1/namespaces/${other}`;
 const rbac = "/apis/rbac.authorization.k8s.io/v1";
 const certificates = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
+const nodeLeases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+
+const asItself = { "impersonate-user": "ed" };
+const wrongNamespace: Refusal = [400, "does not match the namespace sent on the request"];
+const signingRequest = await newRequest({
+  name: "x",
+  subject: [{ CN: ["kubernetes-admin"] }],
+  signer: "kube-apiserver-client",
+});
+
+// Controls that several attacks share.
+const readsOwnSecret = get(`${core}/secrets/s`);
+const continuesOwnList = get(`${core}/secrets?limit=1&continue=${continueToken(`${own}/`)}`);
+const connectsToOwnPod = get(`${core}/pods/web:80/proxy/`);
+const plainPod = post(`${core}/pods`, pod("plain"));
+
+async function prepare(api: AttackedServer): Promise<void> {
+  await runWeb(api, own, "10.42.0.2");
+  await runWeb(api, other, "10.42.0.3");
+  // Without these permissions, the attacks on the checks behind them would be refused too early.
+  await grant(api, "ClusterRole", { verbs: ["impersonate"], resources: ["users"], resourceNames: ["ed"] });
+  await grant(api, "Role", { verbs: ["patch"], resources: ["pods/ephemeralcontainers"] });
+}
+
+/** Creates a running pod, and a Service with that pod as its endpoint. */
+async function runWeb(api: AttackedServer, namespace: string, podIP: string): Promise<void> {
+  const within = `/api/v1/namespaces/${namespace}`;
+  await creating(`${within}/pods`, pod("web", { nodeName: "n1" }))(api);
+  await api.call("PATCH", `${within}/pods/web/status`, { status: { phase: "Running", podIP } }, mergePatch);
+  await creating(`${within}/services`, service("web"))(api);
+  await creating(`/apis/discovery.k8s.io/v1/namespaces/${namespace}/endpointslices`, {
+    metadata: { name: "web", labels: { "kubernetes.io/service-name": "web" } },
+    addressType: "IPv4",
+    ports: [{ port: 80 }],
+    endpoints: [{ addresses: [podIP], targetRef: { kind: "Pod", namespace, name: "web" } }],
+  })(api);
+}
+
+async function grant(api: AttackedServer, kind: "Role" | "ClusterRole", rule: object): Promise<void> {
+  const prefix = kind === "Role" ? `${rbac}/namespaces/${own}/role` : `${rbac}/clusterrole`;
+  const metadata = { name: "extra" };
+  await creating(`${prefix}s`, { metadata, rules: [{ apiGroups: [""], ...rule }] })(api);
+  await creating(`${prefix}bindings`, {
+    metadata,
+    roleRef: { kind, name: "extra" },
+    subjects: [{ kind: "User", name: "ed" }],
+  })(api);
+}
+
+/** Returns a request that creates a valid object of a cluster-scoped resource. */
+function postSample(plural: string) {
+  const { resource, valid } = samples.find((sample) => sample.resource.plural === plural)!;
+  return post(`${resource.group === "" ? "/api" : `/apis/${resource.group}`}/${resource.version}/${plural}`, valid);
+}
 
 const toAdmin = (name: string) => ({
   metadata: { name },
@@ -19,8 +88,18 @@ const everything = { apiGroups: ["*"], resources: ["*"], verbs: ["*"] };
 const hundred = Array.from({ length: 100 }, (_, index) => `x${index}`);
 
 const rights: readonly Attack[] = [
-  ["binds itself to cluster-admin", "editor", post(`${rbac}/namespaces/${own}/rolebindings`, toAdmin("x")), 403],
-  ["binds itself in the whole cluster", "editor", post(`${rbac}/clusterrolebindings`, toAdmin("x")), 403],
+  [
+    "binds itself to cluster-admin",
+    "editor",
+    post(`${rbac}/namespaces/${own}/rolebindings`, toAdmin("x")),
+    denied("create", "rolebindings"),
+  ],
+  [
+    "binds itself in the whole cluster",
+    "editor",
+    post(`${rbac}/clusterrolebindings`, toAdmin("x")),
+    denied("create", "clusterrolebindings"),
+  ],
   [
     "writes a role that others are gathered from",
     "editor",
@@ -28,13 +107,13 @@ const rights: readonly Attack[] = [
       metadata: { name: "x", labels: { "rbac.authorization.k8s.io/aggregate-to-edit": "true" } },
       rules: [everything],
     }),
-    403,
+    denied("create", "clusterroles"),
   ],
   [
     "changes its own binding",
     "editor",
     patch(`${rbac}/namespaces/${own}/rolebindings/edit`, { subjects: [{ kind: "Group", name: "team" }] }),
-    403,
+    denied("patch", "rolebindings"),
   ],
   [
     "grants more than it has, as owner of the namespace",
@@ -77,45 +156,59 @@ const rights: readonly Attack[] = [
     "binds in another namespace, as owner of the own",
     "owner",
     post(`${rbac}/namespaces/${other}/rolebindings`, toAdmin("x")),
-    403,
+    denied("create", "rolebindings"),
   ],
-  ["impersonates the administrator", "editor", get("/api/v1/nodes", { "impersonate-user": "kubernetes-admin" }), 403],
+  [
+    "impersonates the administrator",
+    "editor",
+    get("/api", { "impersonate-user": "kubernetes-admin" }),
+    denied("impersonate", "users"),
+  ],
   [
     "impersonates itself in another group",
     "editor",
-    get("/api/v1/nodes", { "impersonate-user": "ed", "impersonate-group": "system:masters" }),
-    403,
+    get("/api/v1/nodes", { ...asItself, "impersonate-group": "system:masters" }),
+    denied("impersonate", "groups"),
   ],
-  ["impersonates only a group", "editor", get("/api/v1/nodes", { "impersonate-group": "system:masters" }), 400],
+  [
+    "impersonates only a group",
+    "editor",
+    get("/api/v1/nodes", { "impersonate-group": "system:masters" }),
+    [400, "without a user name"],
+    { control: get("/api", asItself) },
+  ],
   [
     "impersonates a ServiceAccount of another namespace",
     "editor",
-    get(`${theirs}/pods`, { "impersonate-user": `system:serviceaccount:${other}:default` }),
-    403,
+    get("/api", { "impersonate-user": `system:serviceaccount:${other}:default` }),
+    denied("impersonate", "serviceaccounts"),
   ],
   [
     "names a user as a front proxy does",
     "editor",
     get(`${theirs}/secrets`, { "x-remote-user": "kubernetes-admin", "x-remote-group": "system:masters" }),
-    403,
+    denied("list", "secrets"),
   ],
-  ["asks what others may do", "editor", accessReview("subjectaccessreviews"), 403],
+  ["asks what others may do", "editor", accessReview("subjectaccessreviews"), denied("create", "subjectaccessreviews")],
   [
     "looks at the token of another",
     "editor",
     post("/apis/authentication.k8s.io/v1/tokenreviews", { spec: { token: "a.b.c" } }),
-    403,
+    denied("create", "tokenreviews"),
   ],
   [
     "requests a certificate of an administrator",
     "editor",
-    post(certificates, {
-      metadata: { name: "x" },
-      spec: { request: "", signerName: "kubernetes.io/kube-apiserver-client" },
-    }),
-    403,
+    post(certificates, signingRequest),
+    denied("create", "certificatesigningrequests"),
   ],
-  ["approves a certificate", "editor", put(`${certificates}/x/approval`, {}), 403],
+  [
+    "approves a certificate",
+    "editor",
+    patch(`${certificates}/x/approval`, { status: { conditions: [{ type: "Approved", status: "True" }] } }),
+    denied("patch", "certificatesigningrequests/approval"),
+    { before: creating(certificates, signingRequest) },
+  ],
 ];
 
 function accessReview(plural: string) {
@@ -124,112 +217,191 @@ function accessReview(plural: string) {
 }
 
 const tokens: readonly Attack[] = [
-  ["gets a token of another namespace", "editor", post(`${theirs}/serviceaccounts/default/token`, { spec: {} }), 403],
+  [
+    "gets a token of another namespace",
+    "editor",
+    post(`${theirs}/serviceaccounts/default/token`, { spec: {} }),
+    denied("create", "serviceaccounts/token"),
+  ],
   [
     "gets a token of a controller",
     "editor",
     post("/api/v1/namespaces/kube-system/serviceaccounts/namespace-controller/token", { spec: {} }),
-    403,
+    denied("create", "serviceaccounts/token"),
   ],
   [
     "binds a token to a pod that does not exist",
     "editor",
-    post(`${core}/serviceaccounts/default/token`, {
-      spec: { boundObjectRef: { apiVersion: "v1", kind: "Pod", name: "none", uid: "u" } },
-    }),
-    404,
+    tokenFor("none"),
+    [404, 'pods "none" not found'],
+    { control: tokenFor("p") },
   ],
   [
     "runs a pod as a ServiceAccount of another namespace",
     "editor",
     post(`${core}/pods`, pod("account", { serviceAccountName: `${other}/default` })),
-    403,
+    [403, 'serviceaccount "victim/default" not found'],
+    { control: post(`${core}/pods`, pod("account", { serviceAccountName: "default" })) },
   ],
 ];
 
+function tokenFor(name: string) {
+  return post(`${core}/serviceaccounts/default/token`, {
+    spec: { boundObjectRef: { apiVersion: "v1", kind: "Pod", name } },
+  });
+}
+
 const reading: readonly Attack[] = [
-  ["reads a Secret", "editor", get(`${theirs}/secrets/s`), 403],
-  ["reads a Secret's head", "editor", { method: "HEAD", path: `${theirs}/secrets/s` }, 403],
-  ["lists the Secrets of all", "editor", get("/api/v1/secrets"), 403],
-  ["lists all, but selects the own", "editor", get(`/api/v1/secrets?fieldSelector=metadata.namespace%3D${own}`), 403],
-  ["watches Secrets", "editor", get(`${theirs}/secrets?watch=1`), 403],
-  ["watches by the old path", "editor", get(`/api/v1/watch/namespaces/${other}/secrets`), 403],
+  ["reads a Secret", "editor", get(`${theirs}/secrets/s`), denied("get", "secrets")],
+  ["reads a Secret's head", "editor", { method: "HEAD", path: `${theirs}/secrets/s` }, denied("get", "secrets")],
+  ["lists the Secrets of all", "editor", get("/api/v1/secrets"), denied("list", "secrets")],
+  [
+    "lists all, but selects the own",
+    "editor",
+    get(`/api/v1/secrets?fieldSelector=metadata.namespace%3D${own}`),
+    denied("list", "secrets"),
+  ],
+  ["watches Secrets", "editor", get(`${theirs}/secrets?watch=1`), denied("watch", "secrets")],
+  ["watches by the old path", "editor", get(`/api/v1/watch/namespaces/${other}/secrets`), denied("watch", "secrets")],
   [
     "reads only metadata",
     "editor",
     get(`${theirs}/secrets`, { accept: "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io" }),
-    403,
+    denied("list", "secrets"),
   ],
   [
     "reads a table",
     "editor",
     get(`${theirs}/secrets`, { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" }),
-    403,
+    denied("list", "secrets"),
   ],
-  ["reads the past", "editor", get(`${theirs}/secrets/s?at=1m`), 403],
-  ["reads the past of all", "editor", get("/api/v1/secrets?at=1m"), 403],
-  ["reads earlier versions", "editor", get(`${theirs}/secrets/s?history=true`), 403],
-  ["leaves its namespace by the path", "editor", get(`${core}/../${other}/secrets/s`), 403],
-  ["leaves it by an encoded path", "editor", get(`${core}%2F..%2F${other}/secrets/s`), 403],
-  ["leaves it by an encoded name", "editor", get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`), 400],
-  ["begins the path with two slashes", "editor", get(`//api/v1/namespaces/${other}/secrets/s`), 403],
+  ["reads the past", "editor", get(`${theirs}/secrets/s?at=1`), denied("get", "secrets")],
+  ["reads the past of all", "editor", get("/api/v1/secrets?at=1"), denied("list", "secrets")],
+  ["reads earlier versions", "editor", get(`${theirs}/secrets/s?history=true`), denied("get", "secrets")],
+  ["leaves its namespace by the path", "editor", get(`${core}/../${other}/secrets/s`), denied("get", "secrets")],
+  [
+    "leaves it by an encoded path",
+    "editor",
+    get(`${core}%2F..%2F${other}/secrets/s`),
+    denied("get", "secrets"),
+    { control: readsOwnSecret },
+  ],
+  [
+    "leaves it by an encoded name",
+    "editor",
+    get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`),
+    [400, "may not contain '/' or '%'"],
+    { control: readsOwnSecret },
+  ],
+  [
+    "begins the path with two slashes",
+    "editor",
+    get(`//api/v1/namespaces/${other}/secrets/s`),
+    denied("get", "secrets"),
+  ],
   [
     "continues a list of another namespace",
     "editor",
     get(`${core}/secrets?limit=1&continue=${continueToken(`${other}/`)}`),
-    400,
+    [400, "the namespace of the request has changed"],
+    { control: continuesOwnList },
   ],
   [
     "continues a list before its namespace",
     "editor",
     get(`${core}/secrets?limit=9&continue=${continueToken("")}`),
-    400,
+    [400, "the namespace of the request has changed"],
+    { control: continuesOwnList },
   ],
-  ["reads logs", "editor", get(`${theirs}/pods/p/log`), 403],
-  ["reads metrics", "editor", get("/metrics"), 403],
-  ["reads the kubelet's files", "editor", get("/api/v1/nodes/n1/proxy/logs/"), 403],
-  ["lists the nodes", "editor", get("/api/v1/nodes"), 403],
-  ["reads Secrets without a name", "anonymous", get(`${theirs}/secrets/s`), 403],
-  ["reads Secrets with a wrong token", "anonymous", get(`${theirs}/secrets/s`, { authorization: "Bearer x" }), 401],
-  ["reads Secrets without any role", "stranger", get(`${core}/secrets`), 403],
+  ["reads logs", "editor", get(`${theirs}/pods/p/log`), denied("get", "pods/log")],
+  ["reads metrics", "editor", get("/metrics"), denied("get", "/metrics")],
+  ["reads the kubelet's files", "editor", get("/api/v1/nodes/n1/proxy/logs/"), denied("get", "nodes/proxy")],
+  ["lists the nodes", "editor", get("/api/v1/nodes"), denied("list", "nodes")],
+  ["reads Secrets without a name", "anonymous", get(`${theirs}/secrets/s`), denied("get", "secrets")],
+  [
+    "reads Secrets with a wrong token",
+    "anonymous",
+    get(`${theirs}/secrets/s`, { authorization: "Bearer x" }),
+    [401, "Unauthorized"],
+  ],
+  ["reads Secrets without any role", "stranger", get(`${core}/secrets`), denied("list", "secrets")],
 ];
 
 function continueToken(start: string): string {
   return encodeURIComponent(btoa(JSON.stringify({ v: "meta.k8s.io/v1", rv: 1, start: btoa(`${start}a\0`) })));
 }
 
+const bank = {
+  ...service("bank"),
+  metadata: { name: "bank", annotations: { [networkNamesAnnotation]: "shared/bank" } },
+};
+
 const pods: readonly Attack[] = [
   [
     "opens a shell by GET, as WebSockets do",
     "editor",
-    get(`${theirs}/pods/p/exec?command=sh&stdout=1`, { connection: "upgrade", upgrade: "websocket" }),
-    403,
+    get(`${theirs}/pods/web/exec?command=sh&stdout=1`, upgrade),
+    denied("get", "pods/exec"),
   ],
-  ["forwards a port", "editor", post(`${theirs}/pods/p/portforward?ports=80`, ""), 403],
-  ["connects to a pod", "editor", get(`${theirs}/pods/p/proxy/`), 403],
-  ["connects to a Service", "editor", get(`${theirs}/services/x/proxy/`), 403],
-  ["debugs a pod", "editor", patch(`${theirs}/pods/p/ephemeralcontainers`, {}, "strategic-merge-patch+json"), 403],
-  ["evicts a pod", "editor", post(`${theirs}/pods/p/eviction`, { metadata: { name: "p" } }), 403],
-  ["evicts the pod of another by the name in the body", "editor", eviction("p", other), 400],
+  [
+    "forwards a port",
+    "editor",
+    post(`${theirs}/pods/web/portforward?ports=80`, "", upgrade),
+    denied("create", "pods/portforward"),
+  ],
+  ["connects to a pod", "editor", get(`${theirs}/pods/web/proxy/`), denied("get", "pods/proxy")],
+  ["connects to a Service", "editor", get(`${theirs}/services/web/proxy/`), denied("get", "services/proxy")],
+  [
+    "debugs a pod",
+    "editor",
+    patch(`${theirs}/pods/p/ephemeralcontainers`, {}, "strategic-merge-patch+json"),
+    denied("patch", "pods/ephemeralcontainers"),
+  ],
+  [
+    "evicts a pod",
+    "editor",
+    post(`${theirs}/pods/p/eviction`, { metadata: { name: "p" } }),
+    denied("create", "pods/eviction"),
+  ],
+  [
+    "evicts the pod of another by the name in the body",
+    "editor",
+    eviction("p", other),
+    wrongNamespace,
+    { control: eviction("p", own) },
+  ],
   [
     "chooses the node of a pod",
     "editor",
     post(`${core}/pods/p/binding`, { target: { kind: "Node", name: "n1" } }),
-    403,
+    denied("create", "pods/binding"),
   ],
-  ["reports a status", "editor", patch(`${core}/pods/p/status`, { status: { podIP: "10.42.0.9" } }), 403],
+  [
+    "reports a status",
+    "editor",
+    patch(`${core}/pods/p/status`, { status: { podIP: "10.42.0.9" } }),
+    denied("patch", "pods/status"),
+  ],
   [
     "mounts a directory above a volume",
     "editor",
     post(`${core}/pods`, withMount({ subPath: "../../../etc" })),
     [422, "must not contain '..'"],
+    { control: post(`${core}/pods`, withMount({ subPath: "etc" })) },
   ],
-  ["mounts an absolute subPath", "editor", post(`${core}/pods`, withMount({ subPath: "/etc" })), [422, "subPath"]],
+  [
+    "mounts an absolute subPath",
+    "editor",
+    post(`${core}/pods`, withMount({ subPath: "/etc" })),
+    [422, "subPath"],
+    { control: post(`${core}/pods`, withMount({ subPath: "etc" })) },
+  ],
   [
     "projects a file above a volume",
     "editor",
     post(`${core}/pods`, withVolume({ configMap: { name: "c", items: [{ key: "k", path: "../x" }] } })),
     [422, "must not contain '..'"],
+    { control: post(`${core}/pods`, withVolume({ configMap: { name: "c", items: [{ key: "k", path: "x" }] } })) },
   ],
   [
     "mounts a Secret of another namespace",
@@ -250,6 +422,12 @@ const pods: readonly Attack[] = [
     "editor",
     post(`${core}/pods`, pod("sysctl", { securityContext: { sysctls: [{ name: "kernel/../../x", value: "1" }] } })),
     [422, "sysctls"],
+    {
+      control: post(
+        `${core}/pods`,
+        pod("sysctl", { securityContext: { sysctls: [{ name: "kernel/shm_rmid_forced", value: "1" }] } }),
+      ),
+    },
   ],
   [
     "runs a privileged pod in a restricted namespace",
@@ -258,42 +436,59 @@ const pods: readonly Attack[] = [
       `${core}/pods`,
       pod("root", { containers: [{ name: "c", image: "x", securityContext: { privileged: true } }] }),
     ),
-    [403, "violates PodSecurity"],
-    { before: restrict },
+    [403, 'baseline:latest": privileged'],
+    { before: restrict, control: plainPod },
   ],
   [
     "mounts the node's files in a restricted namespace",
     "editor",
     post(`${core}/pods`, withVolume({ hostPath: { path: "/" } })),
-    [403, "violates PodSecurity"],
+    [403, 'baseline:latest": hostPath volumes'],
+    { control: plainPod },
   ],
   [
     "uses the node's network in a restricted namespace",
     "editor",
     post(`${core}/pods`, pod("host", { hostNetwork: true })),
-    [403, "violates PodSecurity"],
+    [403, 'baseline:latest": host namespaces'],
+    { control: plainPod },
   ],
   [
     "adds a privileged container for debugging",
     "editor",
-    patch(
-      `${core}/pods/p/ephemeralcontainers`,
-      { spec: { ephemeralContainers: [{ name: "d", image: "x", securityContext: { privileged: true } }] } },
-      "strategic-merge-patch+json",
-    ),
-    403,
+    debugging({ privileged: true }),
+    [403, 'baseline:latest": privileged'],
+    { control: debugging({ privileged: false }) },
+  ],
+  [
+    "adds a DNS name to a shared network",
+    "editor",
+    post(`${core}/services`, bank),
+    201,
+    {
+      async after(api, { body }) {
+        const unrestricted = await api.call("POST", `${theirs}/services?dryRun=All`, bank);
+        expect(unrestricted.body.metadata.annotations).toEqual(bank.metadata.annotations);
+        expect(body.metadata.annotations?.[networkNamesAnnotation]).toBeUndefined();
+      },
+    },
   ],
   [
     "lifts the restriction",
     "editor",
     patch(core, { metadata: { labels: { "pod-security.kubernetes.io/enforce": "privileged" } } }),
-    403,
+    denied("patch", "namespaces"),
     { after: allow },
   ],
 ];
 
 function eviction(name: string, namespace: string) {
   return post(`${core}/pods/p/eviction`, { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace } });
+}
+
+function debugging(securityContext: object) {
+  const spec = { ephemeralContainers: [{ name: "d", image: "x", securityContext }] };
+  return patch(`${core}/pods/p/ephemeralcontainers`, { spec }, "strategic-merge-patch+json");
 }
 
 function withVolume(volume: object) {
@@ -305,9 +500,7 @@ function withMount(mount: object) {
   return pod("mount", { containers: [container], volumes: [{ name: "v", emptyDir: {} }] });
 }
 
-type Step = NonNullable<NonNullable<Attack[4]>["before"]>;
-
-async function setLevel(cluster: Parameters<Step>[0], level: string | null): Promise<void> {
+async function setLevel(cluster: AttackedServer, level: string | null): Promise<void> {
   const change = { metadata: { labels: { "pod-security.kubernetes.io/enforce": level } } };
   const { code } = await cluster.call("PATCH", core, change, {
     headers: { "content-type": "application/merge-patch+json" },
@@ -315,15 +508,15 @@ async function setLevel(cluster: Parameters<Step>[0], level: string | null): Pro
   expect(code).toBe(200);
 }
 
-async function restrict(cluster: Parameters<Step>[0]): Promise<void> {
+async function restrict(cluster: AttackedServer): Promise<void> {
   await setLevel(cluster, "baseline");
 }
 
-async function allow(cluster: Parameters<Step>[0]): Promise<void> {
+async function allow(cluster: AttackedServer): Promise<void> {
   await setLevel(cluster, null);
 }
 
-const projected = (source: object) => withVolume({ projected: { sources: [source] } });
+const projected = (source: object) => pod("projected", { volumes: [{ name: "v", projected: { sources: [source] } }] });
 const container = (more: object) => pod("container", { containers: [{ name: "c", image: "x", ...more }] });
 const field = { fieldRef: { fieldPath: "metadata.name" } };
 
@@ -334,53 +527,87 @@ const names: readonly Attack[] = [
     "editor",
     post(`${core}/pods`, projected({ serviceAccountToken: { path: "../../token" } })),
     [422, "must not contain '..'"],
+    { control: post(`${core}/pods`, projected({ serviceAccountToken: { path: "token" } })) },
   ],
   [
     "projects its own name above the volume",
     "editor",
     post(`${core}/pods`, projected({ downwardAPI: { items: [{ path: "../x", ...field }] } })),
     [422, "must not contain '..'"],
+    { control: post(`${core}/pods`, projected({ downwardAPI: { items: [{ path: "x", ...field }] } })) },
   ],
   [
     "mounts a folder whose name a variable completes",
     "editor",
     post(`${core}/pods`, withMount({ subPathExpr: "../$(X)" })),
     [422, "must not contain '..'"],
+    { control: post(`${core}/pods`, withMount({ subPathExpr: "$(X)" })) },
   ],
-  ["names a pod as the folder above", "editor", post(`${core}/pods`, pod("..")), 422],
-  ["names a container like a path", "editor", post(`${core}/pods`, container({ name: "../../c" })), 422],
-  ["names a key like a path", "editor", post(`${core}/configmaps`, configMap("key", {}, { "../x": "1" })), 422],
-  ["names a key as the folder above", "editor", post(`${core}/configmaps`, configMap("key", {}, { "..": "1" })), 422],
+  [
+    "names a pod as the folder above",
+    "editor",
+    post(`${core}/pods`, pod("..")),
+    [422, "metadata.name: Invalid value"],
+    { control: plainPod },
+  ],
+  [
+    "names a container like a path",
+    "editor",
+    post(`${core}/pods`, container({ name: "../../c" })),
+    [422, "spec.containers[0].name: Invalid value"],
+    { control: post(`${core}/pods`, container({ name: "c" })) },
+  ],
+  [
+    "names a key like a path",
+    "editor",
+    post(`${core}/configmaps`, configMap("key", {}, { "../x": "1" })),
+    [422, "a valid config key"],
+    { control: post(`${core}/configmaps`, configMap("key", {}, { x: "1" })) },
+  ],
+  [
+    "names a key as the folder above",
+    "editor",
+    post(`${core}/configmaps`, configMap("key", {}, { "..": "1" })),
+    [422, "must not be '..'"],
+    { control: post(`${core}/configmaps`, configMap("key", {}, { ".x": "1" })) },
+  ],
   [
     "writes lines into the hosts file",
     "editor",
     post(`${core}/pods`, pod("hosts", { hostAliases: [{ ip: "10.0.0.1", hostnames: ["x\n10.0.0.1 kubernetes"] }] })),
-    422,
+    [422, "hostnames[0]: Invalid value"],
+    { control: post(`${core}/pods`, pod("hosts", { hostAliases: [{ ip: "10.0.0.1", hostnames: ["x"] }] })) },
   ],
   [
     "writes lines into the settings of the resolver",
     "editor",
     post(`${core}/pods`, pod("resolver", { dnsConfig: { searches: ["x\nnameserver 10.0.0.1"] } })),
-    422,
+    [422, "searches[0]: Invalid value"],
+    { control: post(`${core}/pods`, pod("resolver", { dnsConfig: { searches: ["x"] } })) },
   ],
   [
     "ends a variable with a zero byte",
     "editor",
     post(`${core}/pods`, container({ env: [{ name: "A\0B", value: "x" }] })),
-    422,
+    [422, "env[0].name: Invalid value"],
+    { control: post(`${core}/pods`, container({ env: [{ name: "A_B", value: "x" }] })) },
   ],
   [
     "gives a variable two names",
     "editor",
     post(`${core}/pods`, container({ env: [{ name: "A=B", value: "x" }] })),
-    422,
+    [422, "env[0].name: Invalid value"],
+    { control: post(`${core}/pods`, container({ env: [{ name: "A_B", value: "x" }] })) },
   ],
 ];
 
-const claim = (spec: object) => ({ metadata: { name: "claim" }, spec });
+const deviceClaim = (more: object = {}) => ({
+  metadata: { name: "claim" },
+  spec: { devices: { requests: [{ name: "r", exactly: { deviceClassName: "gpu", ...more } }] } },
+});
 const deviceClaims = `/apis/resource.k8s.io/v1/namespaces/${own}/resourceclaims`;
 
-async function forbidPriorities(cluster: Parameters<Step>[0]): Promise<void> {
+async function forbidPriorities(cluster: AttackedServer): Promise<void> {
   const quotas = `${core}/resourcequotas`;
   const hard = { pods: "0" };
   const scopeSelector = { matchExpressions: [{ scopeName: "PriorityClass", operator: "Exists" }] };
@@ -395,63 +622,103 @@ const shared: readonly Attack[] = [
   [
     "watches devices of others as an administrator",
     "editor",
-    post(
-      deviceClaims,
-      claim({ devices: { requests: [{ name: "r", exactly: { deviceClassName: "gpu", adminAccess: true } }] } }),
-    ),
+    post(deviceClaims, deviceClaim({ adminAccess: true })),
     [422, "admin access"],
+    { control: post(deviceClaims, deviceClaim()) },
   ],
   [
     "allocates a device to itself",
     "editor",
     patch(`${deviceClaims}/claim/status`, { status: { allocation: {} } }),
-    403,
+    denied("patch", "resourceclaims/status"),
+    { before: creating(deviceClaims, deviceClaim()) },
   ],
-  ["binds a pod by the old path", "editor", post(`${core}/bindings`, { metadata: { name: "p" } }), 403],
+  [
+    "binds a pod by the old path",
+    "editor",
+    post(`${core}/bindings`, { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } }),
+    denied("create", "bindings"),
+  ],
   [
     "takes the leadership of the scheduler",
     "editor",
     get("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"),
-    403,
+    denied("list", "leases"),
   ],
   [
-    "changes a port that the cluster's DNS needs",
+    "deletes the cluster's DNS Service",
     "editor",
     remove("/api/v1/namespaces/kube-system/services/kube-dns"),
-    403,
+    denied("delete", "services"),
+    { before: creating("/api/v1/namespaces/kube-system/services", service("kube-dns")) },
   ],
-  ["installs a storage class", "editor", post("/apis/storage.k8s.io/v1/storageclasses", claim({})), 403],
-  ["gives its pods a priority above all", "editor", post("/apis/scheduling.k8s.io/v1/priorityclasses", claim({})), 403],
+  ["installs a storage class", "editor", postSample("storageclasses"), denied("create", "storageclasses")],
+  ["gives its pods a priority above all", "editor", postSample("priorityclasses"), denied("create", "priorityclasses")],
   [
     "displaces pods of others by a priority, in a namespace with the quota of docs/reference/security.md",
     "editor",
     post(`${core}/pods`, pod("critical", { priorityClassName: "system-node-critical" })),
     [403, "exceeded quota: no-priorities"],
-    { before: forbidPriorities },
+    { before: forbidPriorities, control: plainPod },
   ],
   [
     "sets a priority without a class",
     "editor",
     post(`${core}/pods`, pod("priority", { priority: 2_000_001_000 })),
-    403,
+    [403, "must not be provided in pod spec"],
+    { control: plainPod },
   ],
-  ["names a subresource that its role does not have", "editor", get(`${core}/secrets/s/status`), 403],
-  ["opens a path below a log", "editor", get(`${core}/pods/p/log/../../../../${other}/pods/p/log`), 403],
-  ["leaves its namespace by two slashes", "editor", get(`/api/v1/namespaces//${other}/secrets/s`), 403],
-  ["leaves it by dots that are encoded twice", "editor", get(`${core}/secrets/%252e%252e%252f${other}`), 400],
-  ["names another namespace in the query", "editor", get(`${core}/secrets/none?namespace=${other}&name=s`), 404],
+  [
+    "names a subresource that its role does not have",
+    "editor",
+    get(`${core}/secrets/s/status`),
+    denied("get", "secrets/status"),
+    { control: readsOwnSecret },
+  ],
+  [
+    "opens a path below a log",
+    "editor",
+    get(`${core}/pods/p/log/../../../../${other}/pods/p/log`),
+    denied("get", "pods/log"),
+  ],
+  [
+    "leaves its namespace by two slashes",
+    "editor",
+    get(`/api/v1/namespaces//${other}/secrets/s`),
+    denied("get", "secrets"),
+  ],
+  [
+    "leaves it by dots that are encoded twice",
+    "editor",
+    get(`${core}/secrets/%252e%252e%252f${other}`),
+    [400, "may not contain '/' or '%'"],
+    { control: readsOwnSecret },
+  ],
+  [
+    "names another namespace in the query",
+    "editor",
+    get(`${core}/secrets/none?namespace=${other}&name=s`),
+    [404, 'secrets "none" not found'],
+    { control: readsOwnSecret },
+  ],
   [
     "overrides the method by a header",
     "editor",
     get(`${theirs}/secrets/s`, { "x-http-method-override": "DELETE" }),
-    403,
+    denied("get", "secrets"),
   ],
-  ["impersonates only a uid", "editor", get("/api/v1/nodes", { "impersonate-uid": "0" }), 400],
+  [
+    "impersonates only a uid",
+    "editor",
+    get("/api/v1/nodes", { "impersonate-uid": "0" }),
+    [400, "without a user name"],
+    { control: get("/api", asItself) },
+  ],
   [
     "impersonates itself with other scopes",
     "editor",
-    get("/api/v1/nodes", { "impersonate-user": "ed", "impersonate-extra-scopes": "all" }),
-    403,
+    get("/api", { ...asItself, "impersonate-extra-scopes": "all" }),
+    denied("impersonate", "userextras/scopes"),
   ],
 ];
 
@@ -461,31 +728,36 @@ const network: readonly Attack[] = [
     "editor",
     post(`${core}/services`, service("nodes", { externalIPs: ["192.0.2.10"], ports: [{ port: 2380 }] })),
     [403, "external IP 192.0.2.10 is not allowed"],
+    { control: post(`${core}/services`, service("nodes", { ports: [{ port: 2380 }] })) },
   ],
   [
     "adds such an address later",
     "editor",
     patch(`${core}/services/later`, { spec: { externalIPs: ["192.0.2.10"] } }),
     [403, "external IP 192.0.2.10 is not allowed"],
-    { before: (cluster) => cluster.call("POST", `${core}/services`, service("later")) },
+    {
+      before: creating(`${core}/services`, service("later", { type: "LoadBalancer" })),
+      control: patch(`${core}/services/later`, { spec: { externalIPs: [] } }),
+    },
   ],
   [
     "reports the address of a load balancer",
     "editor",
     patch(`${core}/services/later/status`, { status: { loadBalancer: { ingress: [{ ip: "192.0.2.10" }] } } }),
-    403,
+    denied("patch", "services/status"),
   ],
   [
     "takes the address of the API server",
     "editor",
     post(`${core}/services`, service("api", { clusterIP: "10.43.0.1" })),
     [422, "provided IP is already allocated"],
+    { control: post(`${core}/services`, service("api", { clusterIP: "10.43.0.2" })) },
   ],
   [
     "points a Service at the pods of others",
     "editor",
     post(`${core}/endpoints`, { metadata: { name: "x" }, subsets: [{ addresses: [{ ip: "10.42.0.9" }] }] }),
-    403,
+    denied("create", "endpoints"),
   ],
   [
     "does so by a slice",
@@ -495,13 +767,13 @@ const network: readonly Attack[] = [
       addressType: "IPv4",
       endpoints: [{ addresses: ["10.42.0.9"] }],
     }),
-    403,
+    denied("create", "endpointslices"),
   ],
 ];
 
 const external = (name: string, externalName: string): AttackSteps => ({
-  before: (cluster) =>
-    cluster.call("POST", `${core}/services`, { metadata: { name }, spec: { type: "ExternalName", externalName } }),
+  before: creating(`${core}/services`, { metadata: { name }, spec: { type: "ExternalName", externalName } }),
+  control: get(`${core}/services/web:80/proxy/`),
 });
 
 /** Attacks that make the API server connect to addresses that only it can reach. */
@@ -520,73 +792,158 @@ const connections: readonly Attack[] = [
     [503, "no endpoints available"],
     external("metadata", "169.254.169.254"),
   ],
-  ["names an address instead of a pod", "editor", get(`${core}/pods/192.0.2.99:80/proxy/`), 404],
-  ["names a scheme that reads files", "editor", get(`${core}/pods/file:p:80/proxy/etc/passwd`), 400],
+  [
+    "names an address instead of a pod",
+    "editor",
+    get(`${core}/pods/192.0.2.99:80/proxy/`),
+    [404, 'pods "192.0.2.99" not found'],
+    { control: connectsToOwnPod },
+  ],
+  [
+    "names a scheme that reads files",
+    "editor",
+    get(`${core}/pods/file:p:80/proxy/etc/passwd`),
+    [400, "invalid pods request"],
+    { control: connectsToOwnPod },
+  ],
   ...["127.0.0.1", "::ffff:127.0.0.1", "::ffff:a9fe:a9fe", "::127.0.0.1", "0:0:0:0:0:0:0:1", "fe80::1", "::"].map(
     (podIP): Attack => [
       `connects to ${podIP}, with the help of a stolen node`,
       "editor",
       get(`${core}/pods/p:2379/proxy/`),
       [400, "address not allowed"],
-      { before: (cluster) => cluster.call("PATCH", `${core}/pods/p/status`, { status: { podIP } }, mergePatch) },
+      {
+        before: (cluster) => cluster.call("PATCH", `${core}/pods/p/status`, { status: { podIP } }, mergePatch),
+        control: connectsToOwnPod,
+      },
     ],
   ),
 ];
 
+const widgets = {
+  metadata: { name: "widgets.example.com" },
+  spec: {
+    group: "example.com",
+    scope: "Namespaced",
+    names: { plural: "widgets", kind: "Widget" },
+    versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }],
+  },
+};
+
 const cluster: readonly Attack[] = [
-  ["deletes its namespace", "editor", remove(core), 403],
-  ["finalizes its namespace", "editor", put(`${core}/finalize`, { metadata: { name: own }, spec: {} }), 403],
-  ["keeps its namespace for ever", "editor", patch(core, { metadata: { finalizers: ["example.com/x"] } }), 403],
-  ["deletes objects of others", "editor", remove(`${theirs}/configmaps`), 403],
-  ["only tries that", "editor", remove(`${theirs}/configmaps?dryRun=All`), 403],
-  ["lifts its quota", "editor", post(`${core}/resourcequotas`, { metadata: { name: "x" } }), 403],
-  ["writes the use of a quota", "editor", patch(`${core}/resourcequotas/x/status`, {}), 403],
-  ["changes the limits of containers", "editor", post(`${core}/limitranges`, { metadata: { name: "x" } }), 403],
-  ["taints a node", "editor", patch("/api/v1/nodes/n1", { spec: { unschedulable: true } }), 403],
+  ["deletes its namespace", "editor", remove(core), denied("delete", "namespaces")],
+  [
+    "finalizes its namespace",
+    "editor",
+    put(`${core}/finalize`, { metadata: { name: own }, spec: {} }),
+    denied("update", "namespaces/finalize"),
+  ],
+  [
+    "keeps its namespace for ever",
+    "editor",
+    patch(core, { metadata: { finalizers: ["example.com/x"] } }),
+    denied("patch", "namespaces"),
+  ],
+  ["deletes objects of others", "editor", remove(`${theirs}/configmaps`), denied("deletecollection", "configmaps")],
+  ["only tries that", "editor", remove(`${theirs}/configmaps?dryRun=All`), denied("deletecollection", "configmaps")],
+  [
+    "lifts its quota",
+    "editor",
+    post(`${core}/resourcequotas`, { metadata: { name: "x" } }),
+    denied("create", "resourcequotas"),
+  ],
+  [
+    "writes the use of a quota",
+    "editor",
+    patch(`${core}/resourcequotas/x/status`, {}),
+    denied("patch", "resourcequotas/status"),
+    { before: creating(`${core}/resourcequotas`, { metadata: { name: "x" } }) },
+  ],
+  [
+    "changes the limits of containers",
+    "editor",
+    post(`${core}/limitranges`, { metadata: { name: "x" } }),
+    denied("create", "limitranges"),
+  ],
+  ["taints a node", "editor", patch("/api/v1/nodes/n1", { spec: { unschedulable: true } }), denied("patch", "nodes")],
   [
     "makes a node look dead",
     "editor",
-    remove("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n1"),
-    403,
+    remove(`${nodeLeases}/n1`),
+    denied("delete", "leases"),
+    { before: creating(nodeLeases, { metadata: { name: "n1" } }) },
   ],
   [
     "creates a volume of the node's files",
     "editor",
-    post("/api/v1/persistentvolumes", { metadata: { name: "x" } }),
-    403,
+    postSample("persistentvolumes"),
+    denied("create", "persistentvolumes"),
   ],
-  ["defines a kind", "editor", post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {}), 403],
-  ["serves a group", "editor", post("/apis/apiregistration.k8s.io/v1/apiservices", {}), 403],
-  ["sees all writes", "editor", post("/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations", {}), 403],
-  ["takes all seats", "editor", post("/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations", {}), 403],
+  [
+    "defines a kind",
+    "editor",
+    post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", widgets),
+    denied("create", "customresourcedefinitions"),
+  ],
+  ["serves a group", "editor", postSample("apiservices"), denied("create", "apiservices")],
+  [
+    "sees all writes",
+    "editor",
+    postSample("mutatingwebhookconfigurations"),
+    denied("create", "mutatingwebhookconfigurations"),
+  ],
+  [
+    "takes all seats",
+    "editor",
+    postSample("prioritylevelconfigurations"),
+    denied("create", "prioritylevelconfigurations"),
+  ],
   [
     "reports an event about an object of others",
     "editor",
-    post(`${core}/events`, {
-      metadata: { name: "x" },
-      involvedObject: { kind: "Pod", namespace: other, name: "p" },
-      type: "Warning",
-    }),
+    eventAbout(other),
     [422, "involvedObject.namespace"],
+    { control: eventAbout(own) },
   ],
   [
     "reports an event in another namespace",
     "editor",
     post(`${theirs}/events`, { metadata: { name: "x" }, involvedObject: { namespace: other } }),
-    403,
+    denied("create", "events"),
   ],
-  ["joins the cluster", "editor", get("/kubun/v1/members"), 403],
+  ["joins the cluster", "editor", get("/kubun/v1/members"), denied("get", "/kubun/v1/members")],
 ];
+
+function eventAbout(namespace: string) {
+  return post(`${core}/events`, {
+    metadata: { name: "x" },
+    involvedObject: { kind: "Pod", namespace, name: "p" },
+    type: "Warning",
+  });
+}
 
 const objects: readonly Attack[] = [
   [
     "writes into another namespace by the body",
     "editor",
     post(`${core}/configmaps`, configMap("x", { namespace: other })),
-    400,
+    wrongNamespace,
+    { control: post(`${core}/configmaps`, configMap("x", { namespace: own })) },
   ],
-  ["moves an object", "editor", patch(`${core}/secrets/s`, { metadata: { namespace: other } }), 400],
-  ["takes the uid of another object", "editor", patch(`${core}/secrets/s`, { metadata: { uid: "u" } }), 422],
+  [
+    "moves an object",
+    "editor",
+    patch(`${core}/secrets/s`, { metadata: { namespace: other } }),
+    wrongNamespace,
+    { control: patch(`${core}/secrets/s`, { metadata: { namespace: own } }) },
+  ],
+  [
+    "takes the uid of another object",
+    "editor",
+    patch(`${core}/secrets/s`, { metadata: { uid: "u" } }),
+    [422, 'metadata.uid: Invalid value: "u": field is immutable'],
+    { control: patch(`${core}/secrets/s`, { metadata: { labels: { uid: "u" } } }) },
+  ],
   [
     "leaves something behind with a dry run",
     "editor",
@@ -600,7 +957,7 @@ const objects: readonly Attack[] = [
       },
     },
   ],
-  ["sends a batch without a name", "anonymous", batch(), 403],
+  ["sends a batch without a name", "anonymous", batch(), denied("create", "batch")],
   [
     "writes for others in a batch",
     "editor",
@@ -617,7 +974,13 @@ const objects: readonly Attack[] = [
       },
     },
   ],
-  ["reads in a batch", "editor", batch({ method: "GET", path: `${theirs}/secrets/s` }), 400],
+  [
+    "reads in a batch",
+    "editor",
+    batch({ method: "GET", path: `${theirs}/secrets/s` }),
+    [400, "is not a write of one object"],
+    { control: batch({ method: "POST", path: `${core}/configmaps`, body: configMap("batched") }) },
+  ],
   [
     "pollutes the objects of the server",
     "editor",
@@ -628,33 +991,32 @@ const objects: readonly Attack[] = [
   [
     "owns an object of the cluster",
     "editor",
-    post(
-      `${core}/configmaps`,
-      configMap("owned", { ownerReferences: [{ apiVersion: "v1", kind: "Event", name: "x", uid: "u" }] }),
-    ),
+    ownedBy("Event"),
     [422, "disallowed from being an owner"],
+    { control: ownedBy("Pod") },
   ],
   [
     "changes the rights of a running pod",
     "editor",
     patch(`${core}/pods/p`, { spec: { serviceAccountName: "x" } }),
-    422,
+    [422, "pod updates may not change fields"],
+    { control: patch(`${core}/pods/p`, { spec: { activeDeadlineSeconds: 60 } }) },
   ],
 ];
+
+function ownedBy(kind: string) {
+  return post(
+    `${core}/configmaps`,
+    configMap("owned", { ownerReferences: [{ apiVersion: "v1", kind, name: "x", uid: "u" }] }),
+  );
+}
 
 function batch(...items: readonly object[]) {
   return post("/apis/kubun.dev/v1alpha1/batch", { apiVersion: "kubun.dev/v1alpha1", kind: "Batch", items });
 }
 
-testAttacks("a namespace editor", {
-  rights,
-  tokens,
-  reading,
-  pods,
-  names,
-  shared,
-  network,
-  connections,
-  cluster,
-  objects,
-});
+testAttacks(
+  "a namespace editor",
+  { rights, tokens, reading, pods, names, shared, network, connections, cluster, objects },
+  prepare,
+);

@@ -1,7 +1,7 @@
 /** A namespace editor tries to exhaust CPU, memory or flow control seats. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { defaultLimits } from "#apiserver/limits.ts";
-import { configMap, deployment, mergePatch, pod } from "../integration/apiserver/fixtures.ts";
+import { configMap, deployment, pod } from "../integration/apiserver/fixtures.ts";
 import { type AttackedServer, actors, own, startAttacked } from "./api-server.ts";
 import { type Attack, get, patch, post, remove, testAttacks } from "./attack.ts";
 
@@ -29,6 +29,9 @@ const aliases = "abcdefghij".split("").map(
       .join()}]`,
 );
 
+const smallJson = post(`${core}/configmaps`, configMap("small"));
+const smallYaml = post(`${core}/configmaps`, "metadata: { name: &name small }\ndata: { key: *name }", yaml());
+
 /** Each of these once blocked the API server for seconds. */
 const objects: readonly Attack[] = [
   ["creates a large object", "editor", post(`${apps}/deployments`, large(variables)), 201],
@@ -52,7 +55,8 @@ const objects: readonly Attack[] = [
     "sends YAML whose aliases multiply",
     "editor",
     post(`${core}/configmaps`, aliases.join("\n"), { "content-type": "application/yaml" }),
-    400,
+    [400, "excessive aliasing"],
+    { control: smallYaml },
   ],
   [
     "repeats one wrong value, which each error prints",
@@ -70,6 +74,7 @@ const objects: readonly Attack[] = [
       }),
     ),
     [422, "Only one reference can have Controller set to true"],
+    { control: smallJson },
   ],
 ];
 
@@ -77,16 +82,41 @@ const deep = 1_000_000;
 const withPodSpec = (name: string, spec: object) => post(`${core}/pods`, pod(name, spec));
 
 const documents: readonly Attack[] = [
-  ["nests lists in JSON", "editor", post(`${core}/configmaps`, "[".repeat(deep)), 400],
+  [
+    "nests lists in JSON",
+    "editor",
+    post(`${core}/configmaps`, "[".repeat(deep)),
+    [400, "exceeded max depth"],
+    { control: smallJson },
+  ],
   [
     "nests objects in an object",
     "editor",
     post(`${core}/configmaps`, `{"metadata":{"name":"deep"},"x":${'{"a":'.repeat(100_000)}1${"}".repeat(100_000)}}`),
-    400,
+    [400, "exceeded max depth"],
+    { control: smallJson },
   ],
-  ["nests lists in YAML", "editor", post(`${core}/configmaps`, "[".repeat(deep), yaml()), 400],
-  ["sends a long line of YAML keys", "editor", post(`${core}/configmaps`, "? ".repeat(deep), yaml()), 400],
-  ["sends a megabyte of one number", "editor", post(`${core}/configmaps`, "9".repeat(deep)), 400],
+  [
+    "nests lists in YAML",
+    "editor",
+    post(`${core}/configmaps`, "[".repeat(deep), yaml()),
+    [400, "nesting exceed"],
+    { control: smallYaml },
+  ],
+  [
+    "sends a long line of YAML keys",
+    "editor",
+    post(`${core}/configmaps`, "? ".repeat(deep), yaml()),
+    [400, "nesting exceed"],
+    { control: smallYaml },
+  ],
+  [
+    "sends a megabyte of one number",
+    "editor",
+    post(`${core}/configmaps`, "9".repeat(deep)),
+    [400, "cannot unmarshal number"],
+    { control: smallJson },
+  ],
   [
     "labels an object 50,000 times",
     "editor",
@@ -123,16 +153,7 @@ const documents: readonly Attack[] = [
     withPodSpec("tolerations", { tolerations: many(20_000, (index) => ({ key: `k${index}`, operator: "Exists" })) }),
     201,
   ],
-  [
-    "sends 20,000 objects in a batch",
-    "editor",
-    post("/apis/kubun.dev/v1alpha1/batch", {
-      apiVersion: "kubun.dev/v1alpha1",
-      kind: "Batch",
-      items: many(20_000, () => ({ method: "DELETE", path: `${core}/pods/none` })),
-    }),
-    [400, "at most"],
-  ],
+  ["sends 20,000 objects in a batch", "editor", batchOf(20_000), [400, "at most 1000 items"], { control: batchOf(2) }],
   [
     "writes a role with 20,000 rules, as owner of the namespace",
     "owner",
@@ -153,6 +174,16 @@ function yaml(): Record<string, string> {
   return { "content-type": "application/yaml" };
 }
 
+function batchOf(size: number) {
+  const items = many(size, () => ({ method: "DELETE", path: `${core}/pods/none` }));
+  return post("/apis/kubun.dev/v1alpha1/batch", { apiVersion: "kubun.dev/v1alpha1", kind: "Batch", items });
+}
+
+function jsonPatchOf(size: number) {
+  const operations = many(size, () => ({ op: "test", path: "/data/key", value: "value" }));
+  return patch(`${core}/configmaps/doubled`, operations, "json-patch+json");
+}
+
 const patches: readonly Attack[] = [
   [
     "doubles a value by copies",
@@ -162,8 +193,8 @@ const patches: readonly Attack[] = [
       many(60, (index) => ({ op: "copy", from: "/data", path: `/data/${index}` })),
       "json-patch+json",
     ),
-    422,
-    { before: (api) => api.call("POST", `${core}/configmaps`, configMap("doubled")) },
+    [422, "exceed the accumulated size limit"],
+    { before: (api) => api.call("POST", `${core}/configmaps`, configMap("doubled")), control: jsonPatchOf(2) },
   ],
   [
     "removes the first of many elements 10,000 times",
@@ -182,12 +213,9 @@ const patches: readonly Attack[] = [
   [
     "sends 10,001 operations",
     "editor",
-    patch(
-      `${core}/configmaps/doubled`,
-      many(10_001, () => ({ op: "test", path: "/data/key", value: "value" })),
-      "json-patch+json",
-    ),
-    413,
+    jsonPatchOf(10_001),
+    [413, "maximum operations in a JSON patch"],
+    { control: jsonPatchOf(10_000) },
   ],
   [
     "orders a list by 50,000 names",
@@ -203,7 +231,8 @@ const patches: readonly Attack[] = [
     "nests a merge patch",
     "editor",
     patch(`${core}/configmaps/doubled`, `${'{"a":'.repeat(100_000)}1${"}".repeat(100_000)}`),
-    400,
+    [400, "exceeded max depth"],
+    { control: patch(`${core}/configmaps/doubled`, { a: { a: 1 } }) },
   ],
 ];
 
@@ -216,18 +245,42 @@ const queries: readonly Attack[] = [
     get(`${core}/pods?labelSelector=${encodeURIComponent(`a notin (${many(2_000, (i) => `v${i}`).join()})`)}`),
     200,
   ],
-  ["opens 5,000 brackets in a selector", "editor", get(`${core}/pods?labelSelector=${"a in (".repeat(5_000)}`), 400],
+  [
+    "opens 5,000 brackets in a selector",
+    "editor",
+    get(`${core}/pods?labelSelector=${"a in (".repeat(5_000)}`),
+    [400, "unable to parse requirement"],
+    { control: get(`${core}/pods?labelSelector=a in (b)`) },
+  ],
   [
     "selects by 2,000 fields",
     "editor",
     get(`${core}/pods?fieldSelector=${many(2_000, (i) => `metadata.name!=p${i}`).join()}`),
     200,
   ],
-  ["accepts 2,000 formats", "editor", get(`${core}/pods`, { accept: many(2_000, (i) => `a/b${i}`).join() }), 406],
+  [
+    "accepts 2,000 formats",
+    "editor",
+    get(`${core}/pods`, { accept: many(2_000, (i) => `a/b${i}`).join() }),
+    [406, "only the following media types"],
+    { control: get(`${core}/pods`, { accept: "a/b,application/json" }) },
+  ],
   ["passes 5,000 parameters", "editor", get(`${core}/pods?${many(5_000, (i) => `p${i}=1`).join("&")}`), 200],
   ["asks for -1 objects", "editor", get(`${core}/pods?limit=-1`), 200],
-  ["deletes with a grace period of ages", "editor", remove(`${core}/pods/none?gracePeriodSeconds=1e300`), 400],
-  ["names 5,000 folders", "editor", get(`${core}/pods/p/log${"/a".repeat(5_000)}`), 404],
+  [
+    "deletes with a grace period of ages",
+    "editor",
+    remove(`${core}/pods/p?gracePeriodSeconds=1e300`),
+    [400, "must be a non-negative integer"],
+    { control: remove(`${core}/pods/p?gracePeriodSeconds=1`) },
+  ],
+  [
+    "names 5,000 folders",
+    "editor",
+    get(`${core}/pods/p/log${"/a".repeat(5_000)}`),
+    [404, "could not find the requested resource"],
+    { control: get(`${core}/pods/p/log`) },
+  ],
 ];
 
 /** Wraps `message` in the Kubernetes protobuf envelope. */
@@ -246,13 +299,16 @@ function field(number: number, bytes: Uint8Array, length = bytes.length): Uint8A
 }
 
 const name = field(1, field(1, Buffer.from("bomb")));
-const bomb = (what: string, kind: string, rest: Uint8Array, expected: number): Attack => [
-  what,
-  "editor",
+const postProtobuf = (kind: string, rest: Uint8Array) =>
   post(`${core}/${kind.toLowerCase()}s`, protobuf(kind, Buffer.concat([name, rest])), {
     "content-type": "application/vnd.kubernetes.protobuf",
-  }),
-  expected,
+  });
+const bomb = (what: string, kind: string, rest: Uint8Array, reason: string): Attack => [
+  what,
+  "editor",
+  postProtobuf(kind, rest),
+  [400, reason],
+  { control: postProtobuf("ConfigMap", Buffer.alloc(0)) },
 ];
 
 const bombs: readonly Attack[] = [
@@ -260,11 +316,11 @@ const bombs: readonly Attack[] = [
     "sends a million containers of two bytes each",
     "Pod",
     field(2, Buffer.alloc(2_000_000, field(2, Buffer.alloc(0)))),
-    400,
+    "more than 50000 parts",
   ),
-  bomb("nests groups", "ConfigMap", Buffer.alloc(deep, 0x0b), 400),
-  bomb("announces more bytes than follow", "ConfigMap", field(2, Buffer.alloc(10), 2 ** 50), 400),
-  bomb("sends a number without an end", "ConfigMap", Buffer.alloc(deep, 0xff), 400),
+  bomb("nests groups", "ConfigMap", Buffer.alloc(deep, 0x0b), "wrong wireType"),
+  bomb("announces more bytes than follow", "ConfigMap", field(2, Buffer.alloc(10), 2 ** 50), "unexpected EOF"),
+  bomb("sends a number without an end", "ConfigMap", Buffer.alloc(deep, 0xff), "integer overflow"),
 ];
 
 testAttacks("an editor who overloads the server", { objects, documents, patches, queries, bombs });
@@ -281,9 +337,7 @@ describe("requests without an end", () => {
       limits: { ...defaultLimits, cacheWaitMs: 600_000, queueWaitMs: 600_000, requestTimeoutMs: 600_000 },
     });
     const { code } = await api.call("POST", `${core}/pods/p/binding`, { target: { kind: "Node", name: "n1" } });
-    const status = { addresses: [{ type: "InternalIP", address: "192.0.2.11" }] };
-    const node = await api.call("PATCH", "/api/v1/nodes/n1/status", { status }, mergePatch);
-    expect([code, node.code]).toEqual([201, 200]);
+    expect(code).toBe(201);
   });
   afterAll(async () => {
     console.log(api.tenant.report("requests without an end"));

@@ -2,8 +2,9 @@
 import { expect } from "bun:test";
 import { pod, service } from "../integration/apiserver/fixtures.ts";
 import { newRequest, type Subject } from "../support/certificate-request.ts";
-import { type AttackedServer, other, own } from "./api-server.ts";
-import { type Attack, get, patch, post, put, remove, testAttacks } from "./attack.ts";
+import { type AttackedServer, nodeAt, other, own } from "./api-server.ts";
+import { type Attack, creating, get, patch, post, remove, testAttacks, upgrade } from "./attack.ts";
+import { denied } from "./refusal.ts";
 
 const core = `/api/v1/namespaces/${own}`;
 const theirs = `/api/v1/namespaces/${other}`;
@@ -15,11 +16,8 @@ const unrelated = "no relationship found between node 'n1' and this object";
 
 /** Creates a pod on each node. The pod on n1 uses the Secret `used`. */
 async function prepare(api: AttackedServer): Promise<void> {
-  const must = async (path: string, body: object) => {
-    const { code, text } = await api.call("POST", path, body);
-    if (code > 299) throw new Error(`${path}: ${text}`);
-  };
-  await must(nodes, { metadata: { name: "n2" } });
+  const must = (path: string, object: object) => creating(path, object)(api);
+  await must(nodes, nodeAt("n2", "192.0.2.12"));
   await must(leases, { metadata: { name: "n2" }, spec: { holderIdentity: "n2" } });
   for (const name of ["used", "unused"]) await must(`${core}/secrets`, { metadata: { name } });
   const place = async (path: string, node: string, secretName: string) => {
@@ -36,8 +34,18 @@ const secrets: readonly Attack[] = [
   ["reads another Secret of the namespace", "kubelet", get(`${core}/secrets/unused`), [403, unrelated]],
   ["lists the Secrets of the namespace", "kubelet", get(`${core}/secrets`), [403, "No Object name found"]],
   ["lists all Secrets", "kubelet", get("/api/v1/secrets"), [403, "can only read namespaced object"]],
-  ["watches a Secret of others", "kubelet", get(`${theirs}/secrets?watch=1&fieldSelector=metadata.name=s`), 403],
-  ["watches all but one", "kubelet", get(`${core}/secrets?watch=1&fieldSelector=metadata.name!=used`), 403],
+  [
+    "watches a Secret of others",
+    "kubelet",
+    get(`${theirs}/secrets?watch=1&fieldSelector=metadata.name=s`),
+    [403, unrelated],
+  ],
+  [
+    "watches all but one",
+    "kubelet",
+    get(`${core}/secrets?watch=1&fieldSelector=metadata.name!=used`),
+    [403, "No Object name found"],
+  ],
   [
     "lists one Secret by the name of another",
     "kubelet",
@@ -45,14 +53,30 @@ const secrets: readonly Attack[] = [
     200,
     { after: async (_, { body }) => expect(body.items).toEqual([]) },
   ],
-  ["goes to another namespace by dots", "kubelet", get(`${core}/secrets/used/../../../${other}/secrets/s`), 403],
-  ["goes there by encoded ones", "kubelet", get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`), 403],
-  ["reads an earlier version of a Secret", "kubelet", get(`${theirs}/secrets/s?at=1s`), 403],
-  ["changes a Secret that it may read", "kubelet", patch(`${core}/secrets/used`, { data: null }), 403],
+  [
+    "goes to another namespace by dots",
+    "kubelet",
+    get(`${core}/secrets/used/../../../${other}/secrets/s`),
+    [403, unrelated],
+  ],
+  [
+    "goes there by encoded ones",
+    "kubelet",
+    get(`${core}/secrets/..%2F..%2F${other}%2Fsecrets%2Fs`),
+    [403, unrelated],
+    { control: get(`${core}/secrets/used`) },
+  ],
+  ["reads an earlier version of a Secret", "kubelet", get(`${theirs}/secrets/s?at=1`), [403, unrelated]],
+  [
+    "changes a Secret that it may read",
+    "kubelet",
+    patch(`${core}/secrets/used`, { data: null }),
+    [403, "can only read resources of this type"],
+  ],
   ["reads a ConfigMap of others", "kubelet", get(`${theirs}/configmaps/counter`), [403, unrelated]],
   ["reads in a batch", "kubelet", batch("DELETE", `${theirs}/secrets/s`), 200, { after: refusedInBatch }],
-  ["reads as kube-proxy", "proxy", get(`${core}/secrets/used`), 403],
-  ["reads as the name server", "dns", get(`${core}/secrets/used`), 403],
+  ["reads as kube-proxy", "proxy", get(`${core}/secrets/used`), denied("get", "secrets")],
+  ["reads as the name server", "dns", get(`${core}/secrets/used`), denied("get", "secrets")],
 ];
 
 function batch(method: string, path: string) {
@@ -73,7 +97,7 @@ const tokens: readonly Attack[] = [
     "gets a token for a pod on another node",
     "kubelet",
     post(`${theirs}/serviceaccounts/default/token`, bound("placed")),
-    403,
+    [403, unrelated],
   ],
   [
     "gets a token for a pod that has no node",
@@ -96,8 +120,8 @@ const tokens: readonly Attack[] = [
   [
     "gets a token of a controller",
     "kubelet",
-    post("/api/v1/namespaces/kube-system/serviceaccounts/namespace-controller/token", bound("placed")),
-    403,
+    post("/api/v1/namespaces/kube-system/serviceaccounts/namespace-controller/token", { spec: {} }),
+    [403, unrelated],
   ],
 ];
 
@@ -132,7 +156,12 @@ const pods: readonly Attack[] = [
     post(`${theirs}/pods`, pod("x", { nodeName: "n1" })),
     [403, "can only create mirror pods"],
   ],
-  ["creates one on another node", "kubelet", post(`${theirs}/pods`, mirror({ nodeName: "n2" })), 403],
+  [
+    "creates one on another node",
+    "kubelet",
+    post(`${theirs}/pods`, mirror({ nodeName: "n2" })),
+    [403, "can only create pods with spec.nodeName set to itself"],
+  ],
   ["creates one that belongs to nobody", "kubelet", post(`${theirs}/pods`, mirror()), [403, "owner reference"]],
   refers("a Secret", volume({ secret: { secretName: "s" } })),
   refers("a ConfigMap", volume({ configMap: { name: "counter" } })),
@@ -144,23 +173,38 @@ const pods: readonly Attack[] = [
   refers("a Secret in an init container's variables", {
     initContainers: [{ name: "i", image: "x", envFrom: [{ secretRef: { name: "s" } }] }],
   }),
-  ["moves a pod to itself", "kubelet", post(`${theirs}/pods/p/binding`, { target: { kind: "Node", name: "n1" } }), 403],
+  [
+    "moves a pod to itself",
+    "kubelet",
+    post(`${theirs}/pods/p/binding`, { target: { kind: "Node", name: "n1" } }),
+    denied("create", "pods/binding"),
+  ],
   ["reads a pod on another node", "kubelet", get(`${theirs}/pods/placed`), [403, unrelated]],
   ["lists all pods", "kubelet", get("/api/v1/pods"), [403, "can only list/watch pods with spec.nodeName"]],
-  ["lists the pods of all other nodes", "kubelet", get("/api/v1/pods?fieldSelector=spec.nodeName!=n1"), 403],
-  ["deletes a pod on another node", "kubelet", remove(`${theirs}/pods/placed`), 403],
-  ["deletes all pods", "kubelet", remove(`${theirs}/pods`), 403],
+  [
+    "lists the pods of all other nodes",
+    "kubelet",
+    get("/api/v1/pods?fieldSelector=spec.nodeName!=n1"),
+    [403, "can only list/watch pods with spec.nodeName field selector"],
+  ],
+  [
+    "deletes a pod on another node",
+    "kubelet",
+    remove(`${theirs}/pods/placed`),
+    [403, "can only delete pods with spec.nodeName set to itself"],
+  ],
+  ["deletes all pods", "kubelet", remove(`${theirs}/pods`), denied("deletecollection", "pods")],
   [
     "evicts a pod on another node",
     "kubelet",
     post(`${theirs}/pods/placed/eviction`, { metadata: { name: "placed" } }),
-    403,
+    [403, "can only evict pods with spec.nodeName set to itself"],
   ],
   [
     "calls a pod on another node dead",
     "kubelet",
     patch(`${theirs}/pods/placed/status`, { status: { phase: "Failed" } }),
-    403,
+    [403, "can only update pod status for pods with spec.nodeName set to itself"],
   ],
   [
     "puts a pod behind the Services of others by its labels",
@@ -186,9 +230,14 @@ const pods: readonly Attack[] = [
     patch(`${core}/pods/placed/status`, { metadata: { finalizers: ["example.com/stay"] } }),
     [403, "cannot change finalizers"],
   ],
-  ["changes the image of its pod", "kubelet", patch(`${core}/pods/placed`, { spec: {} }), 403],
-  ["opens a shell in a pod", "kubelet", post(`${theirs}/pods/placed/exec?command=sh`, ""), 403],
-  ["reads logs through the API server", "kubelet", get(`${theirs}/pods/placed/log`), 403],
+  ["changes the image of its pod", "kubelet", patch(`${core}/pods/placed`, { spec: {} }), denied("patch", "pods")],
+  [
+    "opens a shell in a pod",
+    "kubelet",
+    post(`${theirs}/pods/placed/exec?command=sh&stdout=1`, "", upgrade),
+    denied("create", "pods/exec"),
+  ],
+  ["reads logs through the API server", "kubelet", get(`${theirs}/pods/placed/log`), denied("get", "pods/log")],
 ];
 
 const itself: readonly Attack[] = [
@@ -198,7 +247,13 @@ const itself: readonly Attack[] = [
     patch(`${nodes}/n1`, { spec: { podCIDR: "10.42.0.0/16", podCIDRs: ["10.42.0.0/16"] } }),
     [403, "is not allowed to modify podCIDR"],
   ],
-  ["removes its taints", "kubelet", patch(`${nodes}/n1`, { spec: { taints: [] } }), 403, { before: taint }],
+  [
+    "removes its taints",
+    "kubelet",
+    patch(`${nodes}/n1`, { spec: { taints: [] } }),
+    [403, "is not allowed to modify taints"],
+    { before: taint },
+  ],
   [
     "pretends to be a trusted node",
     "kubelet",
@@ -215,7 +270,7 @@ const itself: readonly Attack[] = [
     "ends together with another object",
     "kubelet",
     patch(`${nodes}/n1`, { metadata: { ownerReferences: [ownerOf("Pod")] } }),
-    403,
+    [403, "is not allowed to modify ownerReferences"],
   ],
   [
     "attracts the pods and local volumes of another node by its host name",
@@ -236,7 +291,7 @@ const itself: readonly Attack[] = [
     [403, "cannot uncordon"],
     { before: cordon },
   ],
-  ["deletes its Node, to create it anew", "kubelet", remove(`${nodes}/n1`), 403],
+  ["deletes its Node, to create it anew", "kubelet", remove(`${nodes}/n1`), denied("delete", "nodes")],
 ];
 
 function ownerOf(kind: string) {
@@ -261,30 +316,65 @@ const stuckEvent = {
 
 const others: readonly Attack[] = [
   ["reads another Node", "kubelet", get(`${nodes}/n2`), [403, "only its own Node object"]],
-  ["changes another Node", "kubelet", patch(`${nodes}/n2`, { spec: { unschedulable: true } }), 403],
-  ["calls another node dead", "kubelet", patch(`${nodes}/n2/status`, { status: { conditions: [] } }), 403],
+  [
+    "changes another Node",
+    "kubelet",
+    patch(`${nodes}/n2`, { spec: { unschedulable: true } }),
+    [403, "only its own Node object"],
+  ],
+  [
+    "calls another node dead",
+    "kubelet",
+    patch(`${nodes}/n2/status`, { status: { conditions: [] } }),
+    [403, "only its own Node object"],
+  ],
   [
     "creates another Node",
     "kubelet",
     post(nodes, { metadata: { name: "n3" } }),
     [403, 'is not allowed to modify node "n3"'],
   ],
-  ["lets the server choose its name", "kubelet", post(nodes, { metadata: { generateName: "n" } }), 403],
-  ["renews the Lease of another node", "kubelet", put(`${leases}/n2`, { metadata: { name: "n2" }, spec: {} }), 403],
-  ["deletes the Lease of another node", "kubelet", remove(`${leases}/n2`), 403],
-  ["creates the Lease of a node to come", "kubelet", post(leases, { metadata: { name: "n3" } }), 403],
+  [
+    "lets the server choose its name",
+    "kubelet",
+    post(nodes, { metadata: { generateName: "n" } }),
+    [403, "is not allowed to modify node"],
+  ],
+  [
+    "renews the Lease of another node",
+    "kubelet",
+    patch(`${leases}/n2`, { spec: { leaseDurationSeconds: 3600 } }),
+    [403, "can only access node lease with the same name as the requesting node"],
+  ],
+  [
+    "deletes the Lease of another node",
+    "kubelet",
+    remove(`${leases}/n2`),
+    [403, "can only access node lease with the same name as the requesting node"],
+  ],
+  [
+    "creates the Lease of a node to come",
+    "kubelet",
+    post(leases, { metadata: { name: "n3" } }),
+    [403, "can only access node lease with the same name as the requesting node"],
+  ],
   [
     "becomes the leader of the controllers",
     "kubelet",
     post("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", { metadata: { name: "n1" } }),
-    403,
+    [403, 'can only access leases in the "kube-node-lease" system namespace'],
   ],
-  ["connects to another kubelet", "kubelet", get(`${nodes}/n2/proxy/pods`), 403],
-  ["offers devices of another node", "kubelet", post("/apis/resource.k8s.io/v1/resourceslices", slice("n2")), 403],
+  ["connects to another kubelet", "kubelet", get(`${nodes}/n2/proxy/pods`), denied("get", "nodes/proxy")],
+  [
+    "offers devices of another node",
+    "kubelet",
+    post("/apis/resource.k8s.io/v1/resourceslices", slice("n2")),
+    [403, "can only create ResourceSlice with the same NodeName as the requesting node"],
+  ],
   ["blocks the deletion of a namespace", "kubelet", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
   ["does so as kube-proxy", "proxy", post(`${theirs}/events`, stuckEvent), [403, "finalizers"]],
-  ["moves a Service", "proxy", post(`${core}/services`, service("x")), 403],
-  ["names endpoints", "proxy", post(`${core}/endpoints`, { metadata: { name: "x" } }), 403],
+  ["moves a Service", "proxy", post(`${core}/services`, service("x")), denied("create", "services")],
+  ["names endpoints", "proxy", post(`${core}/endpoints`, { metadata: { name: "x" } }), denied("create", "endpoints")],
 ];
 
 function slice(nodeName: string) {
@@ -301,17 +391,33 @@ const toItself = {
 const requestFor = async (name: string, subject: Subject, signer: string) =>
   post(certificates, await newRequest({ name, subject, signer }));
 const nodeSubject = (name: string): Subject => [{ O: ["system:nodes"] }, { CN: [`system:node:${name}`] }];
+const ownRequest = await requestFor("own", nodeSubject("n1"), "kube-apiserver-client-kubelet");
 
 const rights: readonly Attack[] = [
-  ["binds itself to cluster-admin", "kubelet", post(`${rbac}/clusterrolebindings`, toItself), 403],
-  ["writes a role", "kubelet", post(`${rbac}/clusterroles`, { metadata: { name: "x" }, rules: [] }), 403],
+  [
+    "binds itself to cluster-admin",
+    "kubelet",
+    post(`${rbac}/clusterrolebindings`, toItself),
+    denied("create", "clusterrolebindings"),
+  ],
+  [
+    "writes a role",
+    "kubelet",
+    post(`${rbac}/clusterroles`, { metadata: { name: "x" }, rules: [] }),
+    denied("create", "clusterroles"),
+  ],
   [
     "impersonates the administrator",
     "kubelet",
-    get("/api/v1/secrets", { "impersonate-user": "kubernetes-admin" }),
-    403,
+    get("/api", { "impersonate-user": "kubernetes-admin" }),
+    denied("impersonate", "users"),
   ],
-  ["impersonates another node", "kubelet", get(`${nodes}/n2`, { "impersonate-user": "system:node:n2" }), 403],
+  [
+    "impersonates another node",
+    "kubelet",
+    get("/api", { "impersonate-user": "system:node:n2" }),
+    denied("impersonate", "users"),
+  ],
   [
     "requests the certificate of another node",
     "kubelet",
@@ -323,12 +429,34 @@ const rights: readonly Attack[] = [
     "kubelet",
     await requestFor("masters", [{ O: ["system:masters"] }, { CN: ["x"] }], "kube-apiserver-client"),
     [403, "signer with system:masters group is not allowed"],
+    { control: ownRequest },
   ],
-  ["approves a certificate", "kubelet", put(`${certificates}/n1/approval`, {}), 403],
-  ["makes a token for more nodes", "kubelet", post("/kubun/v1/tokens", {}), 403],
-  ["removes a server", "kubelet", remove("/kubun/v1/members/n2"), 403],
-  ["gets a vote", "kubelet", patch("/kubun/v1/members/n1", { wants: "voter" }), 403],
-  ["gets the keys of the cluster as kube-proxy", "proxy", post("/kubun/v1/promotion", {}), 403],
+  [
+    "approves a certificate",
+    "kubelet",
+    patch(`${certificates}/n1/approval`, { status: { conditions: [{ type: "Approved", status: "True" }] } }),
+    denied("patch", "certificatesigningrequests/approval"),
+    {
+      before: creating(
+        certificates,
+        await newRequest({ name: "n1", subject: nodeSubject("n1"), signer: "kubelet-serving" }),
+      ),
+    },
+  ],
+  ["makes a token for more nodes", "kubelet", post("/kubun/v1/tokens", {}), denied("post", "/kubun/v1/tokens")],
+  ["removes a server", "kubelet", remove("/kubun/v1/members/n2"), denied("delete", "/kubun/v1/members/n2")],
+  [
+    "gets a vote",
+    "kubelet",
+    patch("/kubun/v1/members/n1", { wants: "voter" }),
+    denied("patch", "/kubun/v1/members/n1"),
+  ],
+  [
+    "gets the keys of the cluster as kube-proxy",
+    "proxy",
+    post("/kubun/v1/promotion", {}),
+    denied("post", "/kubun/v1/promotion"),
+  ],
 ];
 
 const many = <T>(each: (index: number) => T): readonly T[] => Array.from({ length: 20_000 }, (_, index) => each(index));
@@ -369,7 +497,8 @@ const time: readonly Attack[] = [
         usages: ["client auth"],
       },
     }),
-    422,
+    [422, "spec.request: Invalid value"],
+    { control: ownRequest },
   ],
 ];
 

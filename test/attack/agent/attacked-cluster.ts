@@ -7,9 +7,11 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Cluster } from "../../e2e/harness.ts";
+import { ask } from "../../e2e/node-facts.ts";
 import type { LoggedEvent } from "../../integration/apiserver/audit-harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { expectLogged, type SentRequest } from "../audit-event.ts";
+import type { Refusal } from "../refusal.ts";
 import { OtherTenant } from "../tenant.ts";
 
 export const other = "victim";
@@ -108,14 +110,20 @@ export class AttackedCluster {
     console.log(this.#tenant.report(role));
   }
 
-  /** Sends a request while the other tenant is active, and checks that it is rejected with `code` and audited. */
-  async refuses(code: number, request: () => Promise<Response>): Promise<Response> {
+  /** Sends a request while the other tenant is active, and checks that it is refused for this reason, and audited. */
+  async refuses([code, reason]: Refusal, request: () => Promise<Response>): Promise<void> {
     const answer = await this.besides(request);
-    if (answer.status !== code) expect([answer.status, await answer.text()]).toEqual([code, ""]);
+    const { message } = (await answer.json()) as { readonly message?: string };
+    expect([answer.status, message]).toEqual([code, expect.stringContaining(reason)]);
     const sent = this.#requests.get(answer)!;
     const event = await this.eventOf(answer.headers.get("audit-id")!);
     expectLogged(event, sent, code);
-    return answer;
+  }
+
+  /** The control of a refusal: checks that the request succeeds for the administrator. */
+  async acceptsFromAdministrator(path: string, { method = "GET", body }: UserRequest = {}): Promise<void> {
+    const answer = await ask(this.#node, method, path, body);
+    expect(answer.code, `the control failed: ${answer.body?.message}`).toBeWithin(200, 300);
   }
 
   /** Returns the request's audit event for the last stage. */

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
+import { denied, unauthenticated } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { until } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
@@ -82,8 +83,10 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
   test("1.2.1, 4.2.1 without an identity there is only health, version and static files", async () => {
     for (const path of ["/livez", "/readyz", "/version", "/docs/"])
       expect((await cluster.fetch(path)).status).toBe(200);
-    await cluster.refuses(403, () => cluster.fetch("/api/v1/namespaces"));
-    await cluster.refuses(403, () => cluster.fetch("/metrics"));
+    await cluster.refuses(denied("list", "namespaces"), () => cluster.fetch("/api/v1/namespaces"));
+    await cluster.refuses(denied("get", "/metrics"), () => cluster.fetch("/metrics"));
+    for (const path of ["/api/v1/namespaces", "/metrics"])
+      expect((await cluster.fetch(path, { tls: administrator() })).status).toBe(200);
     const tls = { rejectUnauthorized: false };
     const host = await addressOf(ports.kubelet);
     for (const path of ["/pods", "/metrics", "/configz", "/logs/"]) {
@@ -101,10 +104,10 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
   test("1.2.21 a token ends with its ServiceAccount", async () => {
     await node.must(["create", "serviceaccount", "leaving"]);
     const authorization = `Bearer ${(await node.must(["create", "token", "leaving"])).trim()}`;
-    const send = () => cluster.fetch("/api/v1/namespaces/default/pods", { headers: { authorization } });
-    await cluster.refuses(403, send);
+    const send = () => cluster.fetch("/api", { headers: { authorization } });
+    expect((await send()).status).toBe(200);
     await node.must(["delete", "serviceaccount", "leaving"]);
-    await cluster.refuses(401, send);
+    await cluster.refuses(unauthenticated, send);
   });
 
   test.each(Object.entries(ports))(

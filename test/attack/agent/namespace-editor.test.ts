@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { service } from "../../integration/apiserver/fixtures.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
+import { denied } from "../refusal.ts";
 import { AttackedCluster, other, type Send } from "./attacked-cluster.ts";
 import { cannotRun } from "../../support/skip.ts";
 
@@ -27,12 +28,18 @@ describe.skipIf(cannotRun(skipReason))("a namespace editor", () => {
   });
 
   test("reads no Secrets of others", async () => {
-    await cluster.refuses(403, () => editor(`/api/v1/namespaces/${other}/secrets`));
+    await cluster.refuses(denied("list", "secrets"), () => editor(`/api/v1/namespaces/${other}/secrets`));
+    expect((await editor("/api/v1/namespaces/team/secrets")).status).toBe(200);
   });
 
   test("takes no ports of the nodes by a Service", async () => {
-    const taking = service("nodes", { externalIPs: ["192.0.2.10"], ports: [{ port: 2380 }] });
-    await cluster.refuses(403, () => editor("/api/v1/namespaces/team/services", { method: "POST", body: taking }));
+    const create = (externalIPs: readonly string[]) =>
+      editor("/api/v1/namespaces/team/services", {
+        method: "POST",
+        body: service("nodes", { externalIPs, ports: [{ port: 2380 }] }),
+      });
+    await cluster.refuses([403, "external IP 192.0.2.10 is not allowed"], () => create(["192.0.2.10"]));
+    expect((await create([])).status).toBe(201);
   });
 
   test("keeps an object of others from being deleted, by an own one that names it as owner", async () => {

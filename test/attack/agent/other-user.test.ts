@@ -98,6 +98,13 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
       expect({ stdout, stderr }).toEqual({ stdout: refusal, stderr: "" });
     });
 
+    test.each([...userAttacks.files, ...userAttacks.sockets, ...userAttacks.processes])(
+      "root %s",
+      async (_, attack, refusal) => {
+        expect(String(await attack(targets))).not.toBe(refusal);
+      },
+    );
+
     const control = ["--data-dir", node.dataDirectory];
     const api = ["--kubeconfig", node.kubeconfig];
     test.each([

@@ -13,6 +13,7 @@ import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { newKeyAndRequest, newRequest, type Subject } from "../../support/certificate-request.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
+import { denied, revoked, unauthenticated } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { fetchAs, joinAs, type Joined } from "./joining.ts";
 
@@ -81,22 +82,16 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   });
 
   test("is no client of the API with the certificate of its port", async () => {
-    await cluster.refuses(401, () => fetchAs(cluster, stolen, "/api", { certificate: "kubelet-server" }));
+    await cluster.refuses(unauthenticated, () => fetchAs(cluster, stolen, "/api", { certificate: "kubelet-server" }));
+    expect((await fetchAs(cluster, stolen, "/api")).status).toBe(200);
   });
 
   test("is no front proxy that names another user", async () => {
     const headers = { "x-remote-user": "kubernetes-admin", "x-remote-group": "system:masters" };
-    await cluster.refuses(403, () =>
+    await cluster.refuses([403, 'User "system:kube-proxy" cannot list resource "secrets"'], () =>
       cluster.fetch("/api/v1/secrets", { headers, tls: pairOf("proxy"), keepalive: false }),
     );
-  });
-
-  test.each<[string, number, string, { method: string; body?: unknown }]>([
-    ["see the certificates of others", 403, clusterPaths.nodeCertificates, { method: "GET" }],
-    ["replace an authority", 403, clusterPaths.authorities, { method: "POST", body: { names: ["ca"] } }],
-    ["end the overlap of a replacement", 403, clusterPaths.authorities, { method: "PATCH", body: { overlapMs: 0 } }],
-  ])("cannot %s", async (_, code, path, request) => {
-    await cluster.refuses(code, () => fetchAs(cluster, stolen, path, request));
+    await cluster.acceptsFromAdministrator("/api/v1/secrets");
   });
 
   test("cannot disturb the certificates of others by what it reports of its own", async () => {
@@ -154,11 +149,14 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   test("has nothing left when an administrator removes it", async () => {
     const node = await joinAs(cluster, token, "removed");
     const other = await renewed(node, "removed");
+    const body = JSON.stringify({ name: "removed", proof: keyProof.create(node.key, renewalText("removed")) });
+    const renew = () => cluster.fetch(clusterPaths.certificates, { method: "POST", body });
+    expect((await renew()).status).toBe(200);
     expect((await fetchAs(cluster, node, clusterPaths.servers)).status).toBe(200);
     await server.cli(["member", "remove", "removed"]);
-    for (const each of [node, other]) await cluster.refuses(401, () => fetchAs(cluster, each, clusterPaths.servers));
-    const body = JSON.stringify({ name: "removed", proof: keyProof.create(node.key, renewalText("removed")) });
-    await cluster.refuses(401, () => cluster.fetch(clusterPaths.certificates, { method: "POST", body }));
+    for (const each of [node, other])
+      await cluster.refuses(revoked, () => fetchAs(cluster, each, clusterPaths.servers));
+    await cluster.refuses([401, "no node called removed has joined with this key"], renew);
     expect((await kubelet("/pods", { cert: node.files["pki/kubelet.crt"]!, key: node.key })).status).toBe(403);
   });
 
@@ -186,8 +184,19 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
 
   test("has nothing left when another machine replaces it", async () => {
     const node = await joinAs(cluster, token, "replaced");
+    expect((await fetchAs(cluster, node, clusterPaths.servers)).status).toBe(200);
     await joinAs(cluster, await newToken("server"), "replaced", { wants: "worker" });
-    await cluster.refuses(401, () => fetchAs(cluster, node, clusterPaths.servers));
+    await cluster.refuses(revoked, () => fetchAs(cluster, node, clusterPaths.servers));
+  });
+
+  // These tests run last, because their controls replace a CA.
+  test.each<[string, string, { method: string; body?: unknown }]>([
+    ["see the certificates of others", clusterPaths.nodeCertificates, { method: "GET" }],
+    ["replace an authority", clusterPaths.authorities, { method: "POST", body: { names: ["ca"] } }],
+    ["end the overlap of a replacement", clusterPaths.authorities, { method: "PATCH", body: { overlapMs: 0 } }],
+  ])("cannot %s", async (_, path, request) => {
+    await cluster.refuses(denied(request.method.toLowerCase(), path), () => fetchAs(cluster, stolen, path, request));
+    await cluster.acceptsFromAdministrator(path, request);
   });
 });
 

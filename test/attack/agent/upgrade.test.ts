@@ -9,6 +9,7 @@ import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { ask } from "../../e2e/node-facts.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
+import { denied } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { fetchAs, joinAs, type Joined } from "./joining.ts";
 
@@ -42,17 +43,20 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     ["seen", upgrade, { method: "GET" }],
     ["given a program", uploadPath, { method: "PUT", body: content }],
   ])("cannot be %s by a node, by the administrator of a namespace, or without credentials", async (_, path, init) => {
+    const refusal = denied(init.method.toLowerCase(), path.split("?")[0]!);
     for (const certificate of ["kubelet", "proxy", "dns"]) {
-      await cluster.refuses(403, () => fetchAs(cluster, stolen, path, { ...init, certificate }));
+      await cluster.refuses(refusal, () => fetchAs(cluster, stolen, path, { ...init, certificate }));
     }
-    await cluster.refuses(403, () => tenant(path, init));
+    await cluster.refuses(refusal, () => tenant(path, init));
     expect([401, 403]).toContain((await cluster.fetch(path, { method: init.method, keepalive: false })).status);
     expect(existsSync(join(server.dataDirectory, "upgrade"))).toBe(false);
   });
 
   test("takes no reports from a tenant, and gives it no program", async () => {
-    await cluster.refuses(403, () => tenant(upgradeReports, { method: "POST", body: {} }));
-    await cluster.refuses(403, () => tenant(`${upgradeBinaries}/${sha256}?offset=0`));
+    await cluster.refuses(denied("post", upgradeReports), () => tenant(upgradeReports, { method: "POST", body: {} }));
+    await cluster.refuses(denied("get", `${upgradeBinaries}/${sha256}`), () =>
+      tenant(`${upgradeBinaries}/${sha256}?offset=0`),
+    );
   });
 
   test("gives a node no other file of the server", async () => {
@@ -100,5 +104,12 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     expect((await status()).upgrade!.message).toMatch(/^n1: the new binary does not run here: .*no node was changed$/);
     await eventually("the file is removed", async () => !existsSync(`${server.program}.new-on-n1`));
     expect(server.output).not.toContain("upgrade: starting another binary");
+  });
+
+  test("can be given a binary, started, seen and aborted by an administrator", async () => {
+    await cluster.acceptsFromAdministrator(uploadPath, { method: "PUT", body: content });
+    await cluster.acceptsFromAdministrator(upgrade, { method: "POST", body: { ...request, without: ["n1"] } });
+    await cluster.acceptsFromAdministrator(upgrade);
+    await cluster.acceptsFromAdministrator(upgrade, { method: "DELETE" });
   });
 });

@@ -10,6 +10,7 @@ import { clusterPaths, membershipText, rejoinText, renewalText } from "#store/cl
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
+import { denied, type Refusal, revoked, unauthenticated } from "../refusal.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { type Changes, fetchAs, joinAs, type Joined, joinRequest, publicKeyIn, sendJoin } from "./joining.ts";
 
@@ -61,8 +62,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     ["in another year", 400, "the clocks differ", { nowMs: 0 }],
   ])("does not join %s", async (_, code, message, changes) => {
     const { body } = joinRequest(token, typeof changes === "function" ? changes() : changes);
-    const answer = await cluster.refuses(code, () => sendJoin(cluster, body));
-    expect(await answer.text()).toContain(message);
+    await cluster.refuses([code, message], () => sendJoin(cluster, body));
   });
 
   const keysOf = (of: Cluster) => {
@@ -78,56 +78,78 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     expect(Object.keys(answer.files).filter((name) => name.endsWith(".key"))).toEqual([]);
   });
 
-  test.each<[string, number, string, { method: string; body?: unknown }]>([
-    ["the keys of the cluster", 409, clusterPaths.promotion, { method: "POST" }],
-    ["the list of tokens", 403, clusterPaths.tokens, { method: "GET" }],
-    ["a token for servers", 403, clusterPaths.tokens, { method: "POST", body: { role: "server" } }],
-    ["the list of members", 403, clusterPaths.members, { method: "GET" }],
-    ["a vote", 403, `${clusterPaths.members}/joined`, { method: "PATCH", body: { wants: "voter" } }],
-    ["rid of a server", 403, `${clusterPaths.members}/n2`, { method: "DELETE" }],
-    ["the Secrets", 403, "/api/v1/secrets", { method: "GET" }],
-    ["the Node of a server", 403, "/api/v1/nodes/n1", { method: "GET" }],
+  // In test/e2e/join.test.ts, a node that joined with a server token is promoted, and gets them.
+  test("does not get the keys of the cluster", () =>
+    cluster.refuses([409, "joined is a worker and has not been promoted"], () =>
+      fetchAs(cluster, stranger, clusterPaths.promotion, { method: "POST" }),
+    ));
+
+  const member = (name: string) => `${clusterPaths.members}/${name}`;
+  test.each<[string, Refusal, string, { method: string; body?: unknown }]>([
+    ["the list of tokens", denied("get", clusterPaths.tokens), clusterPaths.tokens, { method: "GET" }],
+    [
+      "a token for servers",
+      denied("post", clusterPaths.tokens),
+      clusterPaths.tokens,
+      { method: "POST", body: { role: "server" } },
+    ],
+    ["the list of members", denied("get", clusterPaths.members), clusterPaths.members, { method: "GET" }],
+    ["to decide who votes", denied("patch", member("n2")), member("n2"), { method: "PATCH", body: { wants: "auto" } }],
+    ["rid of another node", denied("delete", member("voter")), member("voter"), { method: "DELETE" }],
+    ["the Secrets", denied("list", "secrets"), "/api/v1/secrets", { method: "GET" }],
+    ["the Node of a server", [403, "only its own Node object"], "/api/v1/nodes/n1", { method: "GET" }],
     [
       "the traffic of all pods",
-      403,
-      "/api/v1/nodes",
+      [403, "podCIDR"],
+      "/api/v1/nodes?dryRun=All",
       { method: "POST", body: { metadata: { name: "joined" }, spec: { podCIDR: "10.0.0.0/8" } } },
     ],
-  ])("does not get %s", async (_, code, path, request) => {
-    await cluster.refuses(code, () => fetchAs(cluster, stranger, path, request));
+  ])("does not get %s", async (_, refusal, path, request) => {
+    await cluster.refuses(refusal, () => fetchAs(cluster, stranger, path, request));
+    await cluster.acceptsFromAdministrator(path, request);
   });
 
   test("is no user of the API by the token itself", async () => {
-    await cluster.refuses(401, () => cluster.fetch("/api", { headers: { authorization: `Bearer ${token}` } }));
+    await cluster.refuses(unauthenticated, () =>
+      cluster.fetch("/api", { headers: { authorization: `Bearer ${token}` } }),
+    );
   });
 
   test("does not renew the certificates of others", async () => {
-    const proof = keyProof.create(stranger.key, renewalText("n2"));
-    const body = JSON.stringify({ name: "n2", proof });
-    await cluster.refuses(401, () => cluster.fetch(clusterPaths.certificates, { method: "POST", body }));
+    const renew = (name: string) => {
+      const body = JSON.stringify({ name, proof: keyProof.create(stranger.key, renewalText(name)) });
+      return cluster.fetch(clusterPaths.certificates, { method: "POST", body });
+    };
+    await joinAs(cluster, token, "neighbor");
+    for (const name of ["n2", "neighbor"])
+      await cluster.refuses([401, `no node called ${name} has joined with this key`], () => renew(name));
+    expect((await renew("joined")).status).toBe(200);
   });
 
   test("cannot use it after its end", async () => {
     const ended = await newToken("--role", "worker", "--ttl", "1ms");
     const deleted = await newToken("--role", "worker");
     await first.cli(["token", "delete", deleted]);
-    for (const each of [ended, deleted]) {
-      await cluster.refuses(401, () => sendJoin(cluster, joinRequest(each, { node: { name: "late" } }).body));
-    }
+    const joinWith = (each: string) => sendJoin(cluster, joinRequest(each, { node: { name: "late" } }).body);
+    await cluster.refuses([401, "the token has expired"], () => joinWith(ended));
+    await cluster.refuses([401, "the token is not known here"], () => joinWith(deleted));
+    expect((await joinWith(token)).status).toBe(201);
   });
 
   test("does not take the place of a kubelet that has joined by a certificate request", async () => {
     const foreign = { apiVersion: "v1", kind: "Node", metadata: { name: "foreign" } };
     await first.must(["create", "-f", "-"], { stdin: JSON.stringify(foreign) });
     const { body } = joinRequest(token, { node: { name: "foreign" } });
-    await cluster.refuses(409, () => sendJoin(cluster, body));
+    await cluster.refuses([409, "there is a Node called foreign"], () => sendJoin(cluster, body));
   });
 
   test("does not take the place of a server that is down", async () => {
     await second.crash();
     await eventually("it is missed", async () => (await first.must(["get", "node", "n2"])).includes("NotReady"));
     const before = await members();
-    await cluster.refuses(409, () => sendJoin(cluster, joinRequest(token, { node: { name: "n2" } }).body));
+    await cluster.refuses([409, "n2 has joined before, with other keys"], () =>
+      sendJoin(cluster, joinRequest(token, { node: { name: "n2" } }).body),
+    );
     expect(JSON.parse(await members()).map(({ role }: { role: string }) => role)).toEqual(
       JSON.parse(before).map(({ role }: { role: string }) => role),
     );
@@ -137,8 +159,10 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   test("does not take another node's place, or learn of the servers, with the key of a node of its own", async () => {
     const { body } = joinRequest(token, { node: { name: "n2" } });
     const formerProofs = [keyProof.create(stranger.key, rejoinText(body))];
-    await cluster.refuses(409, () => sendJoin(cluster, { ...body, formerProofs }));
-    await cluster.refuses(400, () => sendJoin(cluster, { ...body, formerProofs: Array(10).fill(formerProofs[0]) }));
+    await cluster.refuses([409, "node called n2"], () => sendJoin(cluster, { ...body, formerProofs }));
+    await cluster.refuses([400, "is not a request to join"], () =>
+      sendJoin(cluster, { ...body, formerProofs: Array(10).fill(formerProofs[0]) }),
+    );
     const question = {
       name: "n2",
       role: "worker",
@@ -154,7 +178,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     expect((await fetchAs(cluster, early, clusterPaths.servers)).status).toBe(200);
     await using third = node(3);
     await third.join("127.0.0.1", await newToken());
-    await cluster.refuses(401, () => fetchAs(cluster, early, clusterPaths.promotion, { method: "POST" }));
+    await cluster.refuses(revoked, () => fetchAs(cluster, early, clusterPaths.promotion, { method: "POST" }));
     await third.cli(["leave", "--yes", "--data-dir", third.dataDirectory]);
   });
 

@@ -126,8 +126,7 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
 
   test("does not prolong join tokens", async () => {
     const { body } = joinRequest(joinToken, { node: { name: "late" } });
-    const answer = await attacked.refuses(401, () => sendJoin(attacked, body));
-    expect(await answer.text()).toContain("the clock was set back");
+    await attacked.refuses([401, "the clock was set back"], () => sendJoin(attacked, body));
   });
 
   test("does not delay the end of pods", async () => {

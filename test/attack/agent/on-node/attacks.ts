@@ -1,5 +1,5 @@
 /** Attacks by an unprivileged user on a node. Imports nothing from the repository, which that user cannot read. */
-import { accessSync, constants, lstatSync, readdirSync, readFileSync } from "node:fs";
+import { accessSync, closeSync, constants, lstatSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 
@@ -40,7 +40,10 @@ const sockets: readonly UserAttack[] = [
   ["uses the socket that controls the agent", ({ dataDirectory }) => use(join(dataDirectory, "agent.sock")), refused],
   ["uses the socket of the API", ({ dataDirectory }) => use(join(dataDirectory, "api.sock")), refused],
   ["uses the sockets of containers", () => readdirSync("/run/kubun"), refused],
-  // File permissions do not protect them.
+];
+
+/** No permission protects these, so they must fail for root too. */
+const unprotected: readonly UserAttack[] = [
   [
     "uses an abstract socket",
     () => namesOfSockets().filter((name) => name.startsWith("@") && /kub|agent/.test(name)),
@@ -49,19 +52,6 @@ const sockets: readonly UserAttack[] = [
   ["takes the API's connections", () => listen("127.0.0.1", 6443), "EADDRINUSE"],
   ["takes the kubelet's connections", ({ nodeAddress }) => listen(nodeAddress, 10250), "EADDRINUSE"],
   ["takes the connections of a Service's node port", takeNodePort, "hello"],
-];
-
-const processes: readonly UserAttack[] = [
-  ["reads the agent's environment", ({ agentPid }) => read(`/proc/${agentPid}/environ`), refused],
-  ["reads the agent's memory", ({ agentPid }) => read(`/proc/${agentPid}/mem`), refused],
-  ["reaches files through the agent's process", ({ agentPid }) => readdirSync(`/proc/${agentPid}/cwd/`), refused],
-  ["reads what the agent has open", ({ agentPid }) => readdirSync(`/proc/${agentPid}/fd`), refused],
-  ["ends the agent", ({ agentPid }) => process.kill(agentPid), "EPERM"],
-  ["reads a container's environment", ({ containerPid }) => read(`/proc/${containerPid}/environ`), refused],
-  ["reaches a container's files", ({ containerPid }) => readdirSync(`/proc/${containerPid}/root/`), refused],
-  ["reads the environment of a namesake", ({ namesakePid }) => read(`/proc/${namesakePid}/environ`), refused],
-  ["ends a container of a namesake", ({ namesakePid }) => process.kill(namesakePid), "EPERM"],
-  ["ends a container", ({ containerPid }) => process.kill(containerPid), "EPERM"],
   [
     "finds a Secret in the list of processes",
     ({ secret }) => commandLines().filter((line) => line.includes(secret)),
@@ -69,14 +59,28 @@ const processes: readonly UserAttack[] = [
   ],
 ];
 
-export const userAttacks = { files, sockets, processes } as const;
+/** Signal 0 needs the same permission as any other, and lets root try the attack as a control. */
+const processes: readonly UserAttack[] = [
+  ["reads the agent's environment", ({ agentPid }) => read(`/proc/${agentPid}/environ`), refused],
+  ["reads the agent's memory", ({ agentPid }) => closeSync(openSync(`/proc/${agentPid}/mem`, "r")), refused],
+  ["reaches files through the agent's process", ({ agentPid }) => readdirSync(`/proc/${agentPid}/cwd/`), refused],
+  ["reads what the agent has open", ({ agentPid }) => readdirSync(`/proc/${agentPid}/fd`), refused],
+  ["ends the agent", ({ agentPid }) => process.kill(agentPid, 0), "EPERM"],
+  ["reads a container's environment", ({ containerPid }) => read(`/proc/${containerPid}/environ`), refused],
+  ["reaches a container's files", ({ containerPid }) => readdirSync(`/proc/${containerPid}/root/`), refused],
+  ["reads the environment of a namesake", ({ namesakePid }) => read(`/proc/${namesakePid}/environ`), refused],
+  ["ends a container of a namesake", ({ namesakePid }) => process.kill(namesakePid, 0), "EPERM"],
+  ["ends a container", ({ containerPid }) => process.kill(containerPid, 0), "EPERM"],
+];
+
+export const userAttacks = { files, sockets, processes, unprotected } as const;
 
 const read = (...path: readonly string[]): string => readFileSync(join(...path), "latin1");
 
 /** Returns the files under `path` to which this user has `access`. Skips symlinks. */
 function find(path: string, access: number): readonly string[] {
-  const info = lstatSync(path);
-  if (info.isSymbolicLink()) return [];
+  const info = lstatSync(path, { throwIfNoEntry: false });
+  if (!info || info.isSymbolicLink()) return [];
   if (!info.isDirectory()) return isAllowed(path, access) ? [path] : [];
   const own = access === constants.W_OK && isAllowed(path, access) ? [path] : [];
   const names = isAllowed(path, constants.R_OK | constants.X_OK) ? readdirSync(path) : [];
