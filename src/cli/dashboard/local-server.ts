@@ -21,6 +21,8 @@ export interface LocalServerOptions {
   readonly port: number;
   /** Called when a link is used a second time. */
   readonly onReuse: () => void;
+  /** Serves static files in place of the API server, for `npm run dev`. Returns undefined to forward a request. */
+  readonly serveAssets?: (request: Request, url: URL) => Promise<Response | undefined>;
 }
 
 export interface LocalServer extends AsyncDisposable {
@@ -59,12 +61,14 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
 
   async function respond(request: Request, server: Server<Relay>): Promise<Response | undefined> {
     if (!ownHosts.test(request.headers.get("host") ?? "")) return refusal(badRequest("use the address 127.0.0.1"));
-    const { pathname, search } = new URL(request.url);
+    const url = new URL(request.url);
+    const { pathname, search } = url;
     const target = base + pathname + search;
     if (pathname === "/") return Response.redirect("/ui/");
     if (pathname === "/session" && request.method === "POST")
       return redeem(await request.text(), server.requestIP(request)?.port ?? 0);
-    if (publicPaths.test(pathname) && request.method === "GET") return forward(asNobody, target, request);
+    if (publicPaths.test(pathname) && request.method === "GET")
+      return (await options.serveAssets?.(request, url)) ?? forward(asNobody, target, request);
 
     const { token, protocols } = offeredProtocols(request.headers.get("sec-websocket-protocol"));
     const secret = token ?? /^Bearer (\S+)$/.exec(request.headers.get("authorization") ?? "")?.[1] ?? "";
