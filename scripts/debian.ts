@@ -90,6 +90,8 @@ async function updateLists({ suite, architecture }: DebianRequest): Promise<read
     `Dir::Etc::sourcelist=${folder}/list.sources`,
     "Dir::Etc::sourceparts=-",
     `Dir::Cache=${folder}/cache`,
+    // Container images disable this cache, and every command would then parse the lists again.
+    "Dir::Cache::pkgcache=pkgcache.bin",
     "Debug::NoLocking=true",
     "APT::Get::List-Cleanup=0",
     "APT::Sandbox::User=root",

@@ -119,8 +119,8 @@ async function planRelease(work: string, publicKey: string): Promise<ReleasePlan
 
 async function runTests(): Promise<void> {
   if ((await mustRun(["git", "status", "--porcelain"])) !== "") throw new Error("commit your changes first");
-  for (const words of [["test:full", "--", "--no-conformance"], ["conformance"]]) {
-    const child = Bun.spawn(["npm", "run", ...words], { stdio: ["ignore", "inherit", "inherit"], env: process.env });
-    if ((await child.exited) !== 0) throw new Error(`"npm run ${words[0]}" has failed, so no release is made`);
+  for (const script of ["test:full", "test:long", "conformance"]) {
+    const child = Bun.spawn(["npm", "run", script], { stdio: ["ignore", "inherit", "inherit"], env: process.env });
+    if ((await child.exited) !== 0) throw new Error(`"npm run ${script}" has failed, so no release is made`);
   }
 }

@@ -1,71 +1,65 @@
 /** Entry point of the test runner. See scripts/test/README.md. */
 import { randomInt } from "node:crypto";
-import { availableParallelism } from "node:os";
-import { relative } from "node:path";
-import { Command, Option } from "commander";
+import { Command, Option } from "@commander-js/extra-typings";
 import { checkSteps } from "./check.ts";
+import { openJournal } from "./test/journal.ts";
 import { planJobs } from "./test/plan.ts";
-import { runJobs } from "./test/runner.ts";
-import { findTestFiles, isInTier, placementOf, type Tier, tiers, usesBinary } from "./test/tiers.ts";
+import { defaultWidth, runJobs } from "./test/runner.ts";
+import { filesOfShard, parseShard } from "./test/shard.ts";
+import { filesAt } from "./test/source-tree.ts";
+import { findTestFiles, isInTier, placementOf, tiers, usesBinary } from "./test/tiers.ts";
 
 const program = new Command("npm test --")
   .description("Runs the checks and the tests of a tier, or only the given test files and directories.")
   .argument("[paths...]", "test files and directories, of any tier")
-  .addOption(new Option("--tier <name>", "see scripts/test/tiers.ts").choices(tiers).default("default"))
+  .addOption(new Option("--tier <name>", "see scripts/test/tiers.ts").choices(tiers).default("default" as const))
   .option("-t, --test-name-pattern <regexp>", "run only tests whose name matches")
-  .option("--width <number>", "number of parallel jobs of each kind", Number, Math.min(availableParallelism() + 1, 8))
+  .option("--shard <I/N>", "run only part I of N; the first part includes the checks", parseShard)
+  .option("--resume", "skip the files that have already passed on the same source tree")
+  .option("--width <number>", "number of parallel jobs of each kind", Number, defaultWidth)
   .option("--no-build", "use dist/agent as it is")
-  .option("--no-conformance", "skip the conformance specs in the full tier")
   .parse();
-const { tier, testNamePattern, width, build, conformance } = program.opts<{
-  tier: Tier;
-  testNamePattern?: string;
-  width: number;
-  build: boolean;
-  conformance: boolean;
-}>();
+const { tier, testNamePattern, shard = { index: 1, count: 1 }, resume, width, build } = program.opts();
 if (!(width >= 1)) program.error("--width must be at least 1");
+
+if (tier === "long") process.env.KUBUN_LONG_TESTS = "1";
+// A file has not passed if only some of its tests ran, or if they ran against a binary from other sources.
+const settings = Object.entries(process.env).filter(([name]) => /^(KUBUN|FUZZ)_/.test(name));
+const journal = build && testNamePattern === undefined ? openJournal(settings.map(String).toSorted()) : undefined;
+if (resume && !journal) program.error("--resume needs a Git repository, and cannot be combined with -t or --no-build");
 
 const allFiles = findTestFiles();
 const isWholeTier = program.args.length === 0;
-const files = isWholeTier
+const selected = isWholeTier
   ? allFiles.filter((file) => isInTier(file, tier))
-  : [...new Set(program.args.flatMap(filesAt))];
+  : filesAt(program.args, allFiles, (path) => program.error(`${path} is neither a test file nor a directory of them`));
+const inShard = filesOfShard(selected, shard);
+const passedFiles = resume ? journal?.passedFiles() : undefined;
+const files = inShard.filter((file) => !passedFiles?.has(file));
+
 const notes: string[] = [];
-if (isWholeTier && files.length < allFiles.length) {
-  notes.push(`This tier has ${files.length} of the ${allFiles.length} test files. "npm run test:full" runs all.`);
-}
-if (tier === "full") {
+if (isWholeTier) notes.push(`The ${tier} tier has ${selected.length} of the ${allFiles.length} test files.`);
+if (shard.count > 1) notes.push(`Shard ${shard.index} of ${shard.count} has ${inShard.length} files.`);
+if (resume) notes.push(`${inShard.length - files.length} files passed in an earlier run, and are not counted.`);
+if (tier === "long") {
   const seed = (process.env.KUBUN_SEED ??= String(randomInt(2, 1_000_000_000)));
-  notes.push(`The seed is ${seed}. "KUBUN_SEED=${seed} npm test -- FILE" repeats the random cases of a file.`);
+  notes.push(`The seed is ${seed}. "KUBUN_SEED=${seed} npm run test:long -- FILE" repeats a file's random cases.`);
 }
 for (const note of notes) console.log(note);
 
+const withChecks = isWholeTier && shard.index === 1 && (tier === "default" || tier === "full");
 const jobs = planJobs({
   files,
   // The step "layers" is a test file, and runs with the other files.
-  checks: isWholeTier && tier !== "unit" ? checkSteps.filter(({ name }) => name !== "layers") : [],
-  withBuild: build && files.some((file) => usesBinary(placementOf(file).environment)),
-  withConformance: isWholeTier && tier === "full" && conformance,
+  checks: withChecks ? checkSteps.filter(({ name }) => name !== "layers") : [],
+  withBuild: build && files.length > 0 && selected.some((file) => usesBinary(placementOf(file).environment)),
   isRoot: process.getuid?.() === 0,
 });
-// Ctrl-C reaches the jobs directly. A signal sent only to this process would leave their clusters running.
-const termination = new AbortController();
-process.on("SIGTERM", () => {
-  termination.abort();
-  process.exit(143);
-});
 const hasPassed = await runJobs(jobs, {
-  signal: termination.signal,
   width,
   notes,
+  journal,
   testArguments: testNamePattern === undefined ? [] : ["--test-name-pattern", testNamePattern, "--pass-with-no-tests"],
   isVerbose: files.length === 1,
 });
 process.exitCode = hasPassed ? 0 : 1;
-
-function filesAt(path: string): readonly string[] {
-  const prefix = relative(".", path);
-  const found = allFiles.filter((file) => file === prefix || file.startsWith(`${prefix}/`));
-  return found.length > 0 ? found : program.error(`${path} is neither a test file nor a directory with test files`);
-}

@@ -34,6 +34,7 @@ const tools = {
   etcd: { packages: ["etcd-server"], suite: "sid", binary: "usr/bin/etcd" },
   registry: { packages: ["docker-registry"], binary: "usr/bin/docker-registry" },
   busybox: { packages: ["busybox-static"], binary: "bin/busybox" },
+  bubblewrap: { packages: ["bubblewrap"], binary: "usr/bin/bwrap" },
   go: { packages: ["golang-1.26-go", "golang-1.26-src"], suite: "sid", binary: "usr/lib/go-1.26/bin/go" },
   resolved: { packages: ["systemd-resolved", "libsystemd-shared"], binary: "lib/systemd/systemd-resolved" },
   alertmanager: { packages: ["prometheus-alertmanager"], binary: "usr/bin/prometheus-alertmanager" },
@@ -123,15 +124,25 @@ const runtimes = {
 } as const;
 
 /** Returns a runtime's path, installing it with npm unless it is cached. Rejects if the installation fails. */
-export async function ensureRuntime(name: keyof typeof runtimes): Promise<string> {
-  const runtime = runtimes[name];
-  const folder = join(cache, runtime.package);
-  const path = join(folder, runtime.binary);
+export const ensureRuntime = (name: keyof typeof runtimes): Promise<string> =>
+  ensureNpmPackage(runtimes[name].package, runtimes[name].binary);
+
+/** Installs `NAME@VERSION` into its own directory unless it is cached, and returns the path of `file` in there. */
+export async function ensureNpmPackage(specifier: string, file: string): Promise<string> {
+  const directory = join(cache, specifier);
+  const path = join(directory, file);
   if (existsSync(path)) return path;
-  mkdirSync(folder, { recursive: true });
-  const command = ["npm", "install", "--prefix", folder, "--no-save", "--no-package-lock", runtime.package];
-  const { code, stderr } = await run(command);
-  if (code !== 0) throw new Error(`npm install ${runtime.package}: ${lastLine(stderr)}`);
+  mkdirSync(directory, { recursive: true });
+  const { code, stderr } = await run([
+    "npm",
+    "install",
+    "--prefix",
+    directory,
+    "--no-save",
+    "--no-package-lock",
+    specifier,
+  ]);
+  if (code !== 0) throw new Error(`npm install ${specifier}: ${lastLine(stderr)}`);
   return path;
 }
 

@@ -1,4 +1,5 @@
-# `npm test` on each change, and `npm run test:full` each night. A release also needs all of conformance.
+# `npm test` on each change, `test:full` and quick conformance each night, and `test:long` each week.
+# A release needs both tiers, and all of conformance.
 name: test
 
 on:
@@ -7,6 +8,7 @@ on:
   pull_request:
   schedule:
     - cron: "17 2 * * *"
+    - cron: "17 4 * * 6"
   workflow_dispatch:
   workflow_call:
     inputs:
@@ -17,48 +19,70 @@ permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.event.schedule }}-${{ github.ref }}
   cancel-in-progress: true
-
-env:
-  IS_FULL: ${{ inputs.is-release || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
 
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ !inputs.is-release && (github.event_name == 'push' || github.event_name == 'pull_request') && 20 || 300 }}
-    # The tests take their tools from Debian's archive, and run as root with namespaces and control groups.
-    # Containers have overlay mounts, which cannot lie on the overlay of this container, so they get volumes.
-    container:
+    timeout-minutes: 30
+    # The tests take their tools from Debian's archive, and run as root with namespaces and cgroups.
+    # Containers have overlay mounts, which cannot be on this container's own overlay file system, so they get volumes.
+    container: &container
       image: node:24-bookworm
       options: --privileged --cgroupns=host
       volumes:
         - /tmp
         - /var/tmp
     steps:
-      - uses: actions/checkout@v5
+      - &checkout
+        uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: env.IS_FULL == 'false'
-        run: npm test
-      - if: env.IS_FULL == 'true'
-        run: npm run test:full
-      - if: inputs.is-release
-        run: npm run conformance
+      - &trust-checkout
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm test
+
+  full:
+    if: &nightly inputs.is-release || github.event_name == 'workflow_dispatch' || github.event.schedule == '17 2 * * *'
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container: *container
+    strategy: &shards
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    steps:
+      - *checkout
+      - *trust-checkout
+      - run: npm run test:full -- --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+
+  conformance:
+    if: *nightly
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container: *container
+    steps:
+      - *checkout
+      - *trust-checkout
+      - run: npm run conformance -- ${{ !inputs.is-release && '--quick' || '' }}
+
+  long:
+    if: inputs.is-release || github.event_name == 'workflow_dispatch' || github.event.schedule == '17 4 * * 6'
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    container: *container
+    strategy: *shards
+    steps:
+      - *checkout
+      - *trust-checkout
+      - run: npm run test:long -- --shard ${{ matrix.shard }}/${{ strategy.job-total }}
 
   # Checks the ahead-of-time compiler on arm64, with real containers.
   demo-on-arm64:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 20
-    container:
-      image: node:24-bookworm
-      options: --privileged --cgroupns=host
-      volumes:
-        - /tmp
-        - /var/tmp
+    container: *container
     steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
+      - *checkout
       - run: npm run demo

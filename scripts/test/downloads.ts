@@ -57,6 +57,7 @@ const programsOfHosts: Source = {
 export const downloads = {
   kubectl: fromDebian("kubectl"),
   busybox: fromDebian("busybox"),
+  bubblewrap: fromDebian("bubblewrap"),
   registry: fromDebian("registry"),
   etcd: fromDebian("etcd"),
   etcdctl: fromDebian("etcdctl"),

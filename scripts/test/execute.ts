@@ -1,7 +1,7 @@
 /** Executes one job. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
 import { cachedTool } from "../tools.ts";
 import { type Download, downloads } from "./downloads.ts";
@@ -14,6 +14,8 @@ export interface ExecuteOptions {
   readonly testArguments: readonly string[];
   /** Shows the output while the job runs. */
   readonly isVerbose: boolean;
+  /** Each job writes an `lcov.info` into its own subdirectory of this directory. */
+  readonly coverageDirectory?: string;
   /** Aborting kills the job's process. */
   readonly signal?: AbortSignal;
 }
@@ -28,10 +30,19 @@ export interface Execution {
 const testMsMax = 900_000;
 const jobMsMax = 3_600_000;
 
+/**
+ * Most code in a test process runs too briefly to repay JavaScriptCore's optimizing compilers. Starting them later saves
+ * a fifth of the CPU time.
+ */
+export const lateOptimization = {
+  BUN_JSC_thresholdForOptimizeSoon: "15000",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "15000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "15000",
+  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "2000000",
+};
+
 export async function execute({ name, work }: Job, options: ExecuteOptions): Promise<Execution> {
   switch (work.type) {
-    case "skip":
-      return withoutProcess(skipped(name, work.reason));
     case "download":
       return withoutProcess(await download(name, work.download));
     case "command": {
@@ -61,7 +72,7 @@ async function runTests(
   { files, environment }: { readonly files: readonly string[]; readonly environment: Environment },
   options: ExecuteOptions,
 ): Promise<Execution> {
-  const { testArguments, isVerbose } = options;
+  const { testArguments, isVerbose, coverageDirectory } = options;
   const folder = mkdtempSync(join(tmpdir(), "kubun-report-"));
   try {
     const reportFile = Bun.file(join(folder, "junit.xml"));
@@ -73,12 +84,15 @@ async function runTests(
       "--reporter=junit",
       `--reporter-outfile=${reportFile.name}`,
       ...(isVerbose ? [] : ["--only-failures"]),
+      ...(coverageDirectory
+        ? ["--coverage-reporter=lcov", `--coverage-dir=${join(coverageDirectory, basename(folder))}`]
+        : []),
       ...testArguments,
       ...files.map((file) => `./${file}`),
     ];
     const env: Record<string, string> = usesBinary(environment)
       ? { KUBUN_E2E: "1", KUBUN_KUBECTL: cachedTool("kubectl") ?? "" }
-      : {};
+      : lateOptimization;
     const { exitCode, output, processorSeconds } = await spawn(command, env, options);
     const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
     return { outcome: readTestRun({ name, files, exitCode, output, report }), output, processorSeconds };

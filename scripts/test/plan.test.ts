@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { planJobs, type Selection } from "./plan.ts";
 
 const plan = (selection: Partial<Selection>) =>
-  planJobs({ files: [], checks: [], withBuild: false, withConformance: false, isRoot: true, ...selection });
+  planJobs({ files: [], checks: [], withBuild: false, isRoot: true, ...selection });
 
 test("files in a directory share a process, and each end-to-end file has its own", () => {
   const files = [
@@ -27,10 +27,9 @@ test("an end-to-end file waits for the build and for its tools", () => {
   expect(jobs.at(-1)!.needs.toSorted()).toEqual(before.toSorted());
 });
 
-test("without root, a file is loaded without namespaces and downloads, and conformance is skipped", () => {
-  const jobs = plan({ files: ["test/e2e/cri.test.ts"], withConformance: true, isRoot: false });
+test("without root, a file is loaded without namespaces and downloads", () => {
+  const jobs = plan({ files: ["test/e2e/cri.test.ts"], isRoot: false });
   expect(jobs.map(({ work }) => work)).toEqual([
     { type: "tests", files: ["test/e2e/cri.test.ts"], environment: "shared" },
-    { type: "skip", reason: "the tests need root" },
   ]);
 });

@@ -3,13 +3,12 @@ import type { Download } from "./downloads.ts";
 import { type Environment, placementOf, rowOf, usesBinary } from "./tiers.ts";
 
 /** The summary shows the time of each stage. Stages overlap. */
-export type Stage = "downloads" | "build" | "checks" | "in process" | "as root" | "end to end" | "conformance";
+export type Stage = "downloads" | "build" | "checks" | "in process" | "as root" | "end to end";
 
 export type Work =
   | { readonly type: "download"; readonly download: Download }
   | { readonly type: "command"; readonly command: readonly string[] }
-  | { readonly type: "tests"; readonly files: readonly string[]; readonly environment: Environment }
-  | { readonly type: "skip"; readonly reason: string };
+  | { readonly type: "tests"; readonly files: readonly string[]; readonly environment: Environment };
 
 export interface Job {
   readonly name: string;
@@ -25,13 +24,12 @@ export interface Selection {
   readonly files: readonly string[];
   readonly checks: readonly { readonly name: string; readonly command: readonly string[] }[];
   readonly withBuild: boolean;
-  readonly withConformance: boolean;
   readonly isRoot: boolean;
 }
 
 /** Returns the jobs in start order. */
 export function planJobs(selection: Selection): readonly Job[] {
-  const { files, checks, withBuild, withConformance, isRoot } = selection;
+  const { files, checks, withBuild, isRoot } = selection;
   // The build also generates files that in-process tests read: the web assets and type descriptions.
   const built = withBuild ? ["build"] : [];
   const tests = groupFiles(files).map((group) => testJob(group, built, isRoot));
@@ -42,7 +40,6 @@ export function planJobs(selection: Selection): readonly Job[] {
     ...(withBuild ? [commandJob("build", "build", ["bun", "scripts/build.ts"])] : []),
     ...checks.map(({ name, command }) => commandJob(`check ${name}`, "checks", command)),
     ...tests,
-    ...(withConformance ? [conformanceJob(built, isRoot)] : []),
   ];
 }
 
@@ -52,7 +49,7 @@ interface Group {
 }
 
 /** Groups files that share a process: those in the same directory and the same row of the tier table. */
-function groupFiles(files: readonly string[]): readonly Group[] {
+export function groupFiles(files: readonly string[]): readonly Group[] {
   const groups = Map.groupBy(
     files.toSorted((a, b) => rowOf(a) - rowOf(b)),
     (file) => `${rowOf(file)} ${placementOf(file).environment === "shared" ? folderOf(file) : file}`,
@@ -87,11 +84,4 @@ function downloadJob(download: Download): Job {
 
 function commandJob(name: string, stage: Stage, command: readonly string[]): Job {
   return { name, stage, needs: [], isExclusive: false, work: { type: "command", command } };
-}
-
-function conformanceJob(built: readonly string[], isRoot: boolean): Job {
-  const work: Work = isRoot
-    ? { type: "command", command: ["bun", "scripts/conformance.ts", "--quick"] }
-    : { type: "skip", reason: "the tests need root" };
-  return { name: "conformance --quick", stage: "conformance", needs: built, isExclusive: true, work };
 }

@@ -1,17 +1,22 @@
 /** Runs jobs in parallel, and prints their progress and the summary. */
+import { availableParallelism } from "node:os";
 import { styleText } from "node:util";
 import { execute, type ExecuteOptions, withoutProcess } from "./execute.ts";
+import type { Journal } from "./journal.ts";
 import { failed } from "./outcome.ts";
 import type { Job } from "./plan.ts";
 import { nextJob } from "./schedule.ts";
 import { type Paint, progressLine, type Result, summarize } from "./summary.ts";
 
-export interface RunOptions extends ExecuteOptions {
+export interface RunOptions extends Omit<ExecuteOptions, "signal"> {
   /** Maximum number of concurrent jobs per lane (see schedule.ts). */
   readonly width: number;
   /** Lines for the summary. */
   readonly notes: readonly string[];
+  readonly journal?: Journal;
 }
+
+export const defaultWidth = Math.min(availableParallelism() + 1, 8);
 
 const paint: Paint = (colour, text) => (process.stdout.isTTY && !process.env.NO_COLOR ? styleText(colour, text) : text);
 
@@ -22,15 +27,22 @@ export async function runJobs(jobs: readonly Job[], options: RunOptions): Promis
   const waiting = new Set(jobs);
   const running = new Map<Job, Promise<void>>();
   const results: Result[] = [];
+  // Ctrl-C reaches the jobs directly. A signal sent only to this process would leave their clusters running.
+  const termination = new AbortController();
+  process.on("SIGTERM", () => {
+    termination.abort();
+    process.exit(143);
+  });
 
   async function run(job: Job): Promise<void> {
     const start = now();
     const broken = results.find((other) => job.needs.includes(other.job.name) && other.outcome.failures.length > 0);
     const { outcome, output, processorSeconds } = broken
       ? withoutProcess(failed(job.name, `the job did not run, because "${broken.job.name}" has failed`))
-      : await execute(job, options);
+      : await execute(job, { ...options, signal: termination.signal });
     const result = { job, outcome, start, end: now(), processorSeconds };
     results.push(result);
+    if (job.work.type === "tests") options.journal?.record(job.work.files, outcome);
     if (outcome.failures.length > 0 && !options.isVerbose) console.log(output.trimEnd());
     console.log(progressLine(result, { done: results.length, total: jobs.length }, paint));
   }

@@ -3,7 +3,7 @@ import type { Job, Stage } from "./plan.ts";
 import { nextJob } from "./schedule.ts";
 
 function job(name: string, stage: Stage, more: Partial<Job> = {}): Job {
-  return { name, stage, needs: [], isExclusive: false, work: { type: "skip", reason: "" }, ...more };
+  return { name, stage, needs: [], isExclusive: false, work: { type: "command", command: [] }, ...more };
 }
 
 const ended = new Set<string>();

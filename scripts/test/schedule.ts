@@ -12,7 +12,6 @@ const lanes = {
   "in process": "computing",
   "as root": "namespaces",
   "end to end": "namespaces",
-  conformance: "namespaces",
 } as const satisfies Record<Stage, string>;
 
 export interface Progress {

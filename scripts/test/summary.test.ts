@@ -4,7 +4,7 @@ import type { Stage } from "./plan.ts";
 import { type Result, summarize } from "./summary.ts";
 
 function result(stage: Stage, start: number, end: number, outcome: Outcome): Result {
-  const job = { name: stage, stage, needs: [], isExclusive: false, work: { type: "skip", reason: "" } } as const;
+  const job = { name: stage, stage, needs: [], isExclusive: false, work: { type: "command", command: [] } } as const;
   return { job, outcome, start, end, processorSeconds: 1 };
 }
 

@@ -79,6 +79,7 @@ function slowestFiles(outcomes: readonly Outcome[]): readonly string[] {
 }
 
 function stageLines(results: readonly Result[]): readonly string[] {
+  if (results.length === 0) return [];
   const stages = [...Map.groupBy(results, ({ job }) => job.stage), ["all", results] as const];
   return stages.map(([stage, own]) => {
     const elapsed = Math.max(...own.map(({ end }) => end)) - Math.min(...own.map(({ start }) => start));

@@ -8,15 +8,21 @@ test.each([
   ["src/new/new.test.ts", "unit", "shared"],
   ["test/integration/new/new.test.ts", "default", "shared"],
   ["test/e2e/new.test.ts", "full", "binary"],
-  ["test/attack/agent/new.test.ts", "full", "binary"],
+  ["test/attack/agent/new.test.ts", "default", "binary"],
 ])("the new file %s is in the tier %s", (file, tier, environment) => {
   expect(placementOf(file)).toMatchObject({ tier, environment });
 });
 
-test("each tier contains the tiers before it", () => {
-  expect(tiers.map((tier) => isInTier("src/new.test.ts", tier))).toEqual([true, true, true]);
-  expect(tiers.map((tier) => isInTier("test/e2e/nodes.test.ts", tier))).toEqual([false, true, true]);
-  expect(files.filter((file) => !isInTier(file, "full"))).toEqual([]);
+test.each([
+  ["scripts/test/tiers.test.ts", ["unit", "default", "full"]],
+  ["src/api/meta/quantity.test.ts", ["unit", "default", "full", "long"]],
+  ["test/e2e/nodes.test.ts", ["default", "full"]],
+  ["test/e2e/crash.test.ts", ["default", "full", "long"]],
+  ["test/attack/overload.test.ts", ["default", "full", "long"]],
+  ["test/e2e/docs.test.ts", ["full"]],
+  ["test/vm/node.test.ts", ["long"]],
+])("%s runs in the tiers %p", (file, expected) => {
+  expect<readonly string[]>(tiers.filter((tier) => isInTier(file, tier))).toEqual(expected);
 });
 
 test("every name in the table matches a file, so that a moved file does not silently lose its row", () => {

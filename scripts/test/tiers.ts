@@ -1,8 +1,17 @@
 /** Assigns each test file a tier, an environment, and the tools that it needs. */
 import type { Download } from "./downloads.ts";
+import { importsAny } from "./imports.ts";
 
-/** `npm run test:unit`, `npm test` and `npm run test:full`. Each tier contains the tiers before it. */
-export const tiers = ["unit", "default", "full"] as const;
+/**
+ * A file's tier follows from the risk that it guards, never from its cost (decision 0194).
+ *
+ * - `unit`: tests beside the code that need neither root nor tools.
+ * - `default`: `unit`, and a test for each way to lose data or gain access, and for each promise of the README.
+ * - `full`: `default`, and every other regression test.
+ * - `long`: emulated VMs, soak tests and resource budgets. It also reruns each file that has random cases or a long
+ *   version, with a new seed.
+ */
+export const tiers = ["unit", "default", "full", "long"] as const;
 export type Tier = (typeof tiers)[number];
 
 /**
@@ -25,15 +34,27 @@ type Row = readonly [glob: string, tier: Tier, environment: Environment, ...down
 
 /** The first row that matches a file applies. The last row matches every file. Files start in the order of the rows. */
 export const table: readonly Row[] = [
-  // End-to-end tests.
-  ["test/e2e/slow-nodes", "full", "alone"],
+  // Emulated VMs, soak tests and resource budgets.
+  ["test/vm/local", "long", "binary", "virtual machine", "guest-docker"],
+  ["test/vm/wireguard", "long", "binary", "virtual machine", "guest-network", "programs of hosts"],
+  ["test/vm/node", "long", "binary", "virtual machine", "guest-apparmor"],
+  ["test/vm/nfs", "long", "binary", "virtual machine", "guest-nfs"],
+  ["test/vm/small-machine", "long", "binary", "virtual machine", "restic"],
+  ["test/e2e/slow-nodes", "long", "alone"],
+  ["test/e2e/soak", "long", "binary"],
+  ["test/{sim/churn,fuzz/time/time}", "long", "shared"],
+
+  // End-to-end tests of the promises in the README and the threat model.
+  ["test/e2e/{backup/{hostile,one-node},power/commands}", "default", "binary", "restic"],
+  ["test/e2e/join", "default", "binary", "etcdctl"],
+  ["test/e2e/{upgrade,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "default", "binary"],
+  ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
+  ["test/attack/agent/careless-administrator", "full", "binary"],
+  ["test/attack/agent/*", "default", "binary"],
+
+  // Other end-to-end tests.
   ["test/e2e/chaos", "full", "alone", "programs of hosts"],
-  ["test/vm/local", "full", "binary", "virtual machine", "guest-docker"],
-  ["test/vm/wireguard", "full", "binary", "virtual machine", "guest-network", "programs of hosts"],
   ["test/hosts/pod-network", "full", "binary", "programs of hosts"],
-  ["test/vm/node", "full", "binary", "virtual machine", "guest-apparmor"],
-  ["test/vm/nfs", "full", "binary", "virtual machine", "guest-nfs"],
-  ["test/vm/small-machine", "full", "binary", "virtual machine", "restic"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/cni", "full", "binary", "cni-plugins", "programs of hosts"],
   ["test/hosts/{nft-listing,mesh/*}", "full", "root", "programs of hosts"],
@@ -41,16 +62,14 @@ export const table: readonly Row[] = [
   ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/disaster", "full", "binary", "restic", "faketime"],
   ["test/e2e/{backup,power}/*", "full", "binary", "restic"],
-  ["test/e2e/{faults,local-volumes,node-loss,upgrade,soak,install}", "full", "binary"],
+  ["test/e2e/{faults,local-volumes,node-loss,install}", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future releases"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
   ["test/e2e/acme", "full", "binary", "pebble", "knot"],
   ["test/e2e/h2spec", "full", "binary", "h2spec"],
   ["test/peers/slow-link", "full", "binary", "go", "python", "registry", "skopeo", "iproute2"],
-  ["test/e2e/join", "full", "binary", "etcdctl"],
-  ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
   ["test/e2e/dashboard/applications", "full", "shared", "chromium"],
-  ["test/e2e/dashboard/*", "full", "binary", "chromium"],
+  ["test/e2e/{dashboard/*,dev}", "full", "binary", "chromium"],
   ["test/e2e/clients", "full", "binary", "client-go", "python"],
   ["test/e2e/devices", "full", "binary", "device-driver"],
   ["test/e2e/cni/*", "full", "binary", "cni-plugins", "containerd", "docker", "iproute2", "iptables"],
@@ -64,8 +83,7 @@ export const table: readonly Row[] = [
   ["test/compose/*", "full", "binary", "applications"],
   ["test/e2e/local", "full", "binary", "docker"],
   ["test/e2e/push", "full", "binary", "docker", "skopeo"],
-  ["test/e2e/{nodes,pods,ingress,compose}", "default", "binary"],
-  ["test/{e2e,attack/agent}/**/*", "full", "binary"],
+  ["test/e2e/**/*", "full", "binary"],
 
   // Tests that use the kernel as root.
   ["test/{conformance/runtime/cri,attack/runtime/differential}", "full", "root", "busybox", "containerd"],
@@ -92,42 +110,34 @@ export const table: readonly Row[] = [
     "root",
   ],
   ["src/node/kubelet/linux/storage/broken-mounts", "full", "root"],
-  ["test/integration/images/image-copies", "full", "root"],
+  ["scripts/mutation/sandbox", "full", "root", "bubblewrap"],
   ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "default", "root"],
 
   // Comparisons with third-party software.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
   ["test/peers/slow-grpc", "full", "shared", "slow-server"],
   ["test/peers/proxy-labels", "full", "shared", "caddy", "curl"],
-  ["test/integration/kubelet/broken-mounts", "full", "shared"],
   ["test/peers/*", "full", "shared", "nginx", "go", "python"],
-  ["src/features/backup/restic/restic", "full", "shared", "restic"],
+  ["src/features/backup/restic/restic", "default", "shared", "restic"],
   ["test/{docs,playground,support}/browser", "full", "shared", "chromium"],
   ["test/release/*", "full", "shared", "nfpm", "skopeo", "rpm"],
   ["test/library/package", "full", "shared", "deno", "node", "chromium", "kubectl"],
   ["test/portable/*", "full", "shared", "deno", "node"],
   ["test/integration/apiserver/sample-apiserver", "full", "shared", "kubectl", "etcd"],
 
-  // Long computations.
+  // In-process tests that guard neither data nor access, or that repeat a test of the default tier in more depth.
   ["test/sim/mutations-found", "full", "shared"],
   ["test/sim/cluster-mutations-found", "full", "shared"],
-  ["test/sim/churn", "full", "shared"],
-  ["test/{sim/scenarios,integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
-  ["test/{attack/overload,fuzz/time/time,fuzz/api}", "full", "shared"],
-  ["test/attack/{matrix/matrix,omitted-fields}", "full", "shared"],
-  ["test/{sim/{cluster-life,simulation,whole-cluster},playground/{basics,lessons,session}}", "full", "shared"],
-  ["test/{conformance/storage/crash,integration/{controllers/slow-nodes,certificates/rotation}}", "full", "shared"],
-  [
-    "test/{conformance/storage/kill,scheduler/differential,integration/{hollow/*,controllers/node-pools}}",
-    "full",
-    "shared",
-  ],
-  ["test/{conformance/kinds/lifecycle,autoscaler/day,attack/cache-flood,fuzz/front,library/*}", "full", "shared"],
-  ["test/integration/controllers/{attachments,cluster-objects,convergence,resource-claims,rollouts}", "full", "shared"],
-  ["test/integration/kubelet/{certificates,configuration,containers,csi}", "full", "shared"],
-  ["test/integration/{member/cluster,custom-resources/missed-events}", "full", "shared"],
-  ["test/integration/{contributing,apiserver/{oidc,kubectl,built-in-kubectl}}", "full", "shared", "kubectl"],
+  ["test/{sim/{scenarios,cluster-life},integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
+  ["test/{fuzz/{api,front},attack/cache-flood,conformance/kinds/lifecycle}", "full", "shared"],
+  ["test/{playground/{basics,lessons,session},library/*}", "full", "shared"],
+  ["test/{scheduler/differential,autoscaler/day,integration/hollow/*}", "full", "shared"],
+  ["test/integration/controllers/{convergence,node-pools,resource-claims,slow-nodes}", "full", "shared"],
+  ["test/integration/{kubelet/broken-mounts,custom-resources/missed-events}", "full", "shared"],
+  ["test/integration/{contributing,apiserver/{kubectl,built-in-kubectl}}", "full", "shared", "kubectl"],
 
+  // This file fills the heap, which would slow down other files in its process.
+  ["test/attack/overload", "default", "shared"],
   ["test/integration/install-script", "default", "shared", "curl"],
   ["test/integration/apiserver/*", "default", "shared", "kubectl"],
   ["test/*/**/*", "default", "shared"],
@@ -151,8 +161,11 @@ export function placementOf(file: string): Placement {
 
 export const usesBinary = (environment: Environment): boolean => environment === "binary" || environment === "alone";
 
-export const isInTier = (file: string, tier: Tier): boolean =>
-  tiers.indexOf(placementOf(file).tier) <= tiers.indexOf(tier);
+export function isInTier(file: string, tier: Tier): boolean {
+  const own = placementOf(file).tier;
+  if (tier !== "long") return tiers.indexOf(own) <= tiers.indexOf(tier);
+  return own === "long" || importsAny(file, ["fast-check", "test/support/seed.ts", "test/support/long-run.ts"]);
+}
 
 /** Returns all test files. The current directory must be the repository root. */
 export const findTestFiles = (): readonly string[] =>

@@ -1,0 +1,117 @@
+/** Implements `npm run test:mutation`. See scripts/mutation/README.md. */
+import { randomInt } from "node:crypto";
+import { availableParallelism } from "node:os";
+import { Command, InvalidArgumentError } from "@commander-js/extra-typings";
+import { errorMessage, Semaphore } from "#lib/base/index.ts";
+import { criticalGlobs } from "./mutation/areas.ts";
+import { runBaseline } from "./mutation/baseline.ts";
+import { instrument, type Mutant } from "./mutation/instrument.ts";
+import { sampleMutants, type TestFile, testsFor } from "./mutation/plan.ts";
+import { createSandbox } from "./mutation/sandbox.ts";
+import { isDetected, mutantMsMax, testMutant, type Verdict } from "./mutation/verdict.ts";
+import { importsAny } from "./test/imports.ts";
+import { groupFiles } from "./test/plan.ts";
+import { filesAt, findModules, listSourceTree } from "./test/source-tree.ts";
+import { findTestFiles, isInTier, placementOf } from "./test/tiers.ts";
+
+const reportPath = "dist/mutation.json";
+const minutesMax = 90;
+
+const program = new Command("npm run test:mutation --")
+  .description('Plants small bugs, one at a time, and reports those that the in-process tests of "npm test" miss.')
+  .argument("[paths...]", "modules and directories in src (default: those in scripts/mutation/areas.ts)")
+  .option("--sample <number>", "maximum number of mutants", positiveInteger, 100)
+  .option("--seed <number>", "selects the sample (default: a new seed)", positiveInteger)
+  .option("--tests <paths...>", "use only these test files and directories, which shortens the baseline")
+  .parse();
+const { sample: size, seed = randomInt(1, 1_000_000_000), tests: testPaths } = program.opts();
+
+const modules =
+  program.args.length === 0
+    ? findModules().filter((file) => criticalGlobs.some((glob) => new Bun.Glob(glob).match(file)))
+    : filesAt(program.args, findModules(), (path) =>
+        program.error(`${path} is neither a module nor a directory in src`),
+      );
+const inProcess = findTestFiles().filter(
+  (file) => isInTier(file, "default") && placementOf(file).environment === "shared",
+);
+const testFiles = testPaths
+  ? filesAt(testPaths, inProcess, (path) => program.error(`${path} has no in-process test of the default tier`))
+  : inProcess.filter((file) => importsAny(file, modules));
+
+const deadlineMs = performance.now() + minutesMax * 60_000;
+const remainingMs = (): number => Math.max(1, Math.floor(deadlineMs - performance.now()));
+const cpus = new Semaphore(availableParallelism());
+
+const sources = listSourceTree() ?? program.error("Mutation tests need a Git repository.");
+const sandbox = await createSandbox(sources).catch((error: unknown) => program.error(errorMessage(error)));
+process.on("exit", () => sandbox[Symbol.dispose]());
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+
+console.log(`Instrumenting ${modules.length} modules …`);
+const mutants = await instrument(sandbox.directory, modules);
+const sample = sampleMutants(mutants, { size, seed });
+console.log(`The seed ${seed} selects ${sample.length} of ${mutants.length} mutants.`);
+
+const tests = await findPassingTests();
+const results = await testSample();
+const uncovered = mutants.filter(({ id }) => !tests.some(({ reached, loaded }) => reached.has(id) || loaded.has(id)));
+await Bun.write(reportPath, JSON.stringify({ seed, results, uncovered }, undefined, 2));
+
+const missed = results.filter((result) => !isDetected(result));
+for (const result of missed) {
+  console.log(
+    `\n${result.status}: ${locationOf(result)}\n  - ${oneLine(result.original)}\n  + ${oneLine(result.replacement)}`,
+  );
+}
+console.log(`\nNo test executes ${uncovered.length} of all ${mutants.length} mutants. ${reportPath} has the details.`);
+if (results.length < sample.length) {
+  console.log(`${sample.length - results.length} mutants did not run within ${minutesMax} minutes.`);
+  process.exitCode = 1;
+}
+console.log(`The tests detected ${results.length - missed.length} of ${results.length} mutants (seed ${seed}).`);
+
+async function findPassingTests(): Promise<readonly TestFile[]> {
+  console.log(`Running ${testFiles.length} test files without a mutant …`);
+  const groups = groupFiles(testFiles);
+  let done = 0;
+  const runs = groups.map(({ name, files }) =>
+    cpus.run(async () => {
+      const baseline = await runBaseline(sandbox, files, remainingMs());
+      console.log(`${`${++done}/${groups.length}`.padStart(7)} ${name}`);
+      for (const { subject, reason } of baseline.failures)
+        console.log(`        excluded, because it fails without a mutant: ${subject}: ${oneLine(reason)}`);
+      return baseline.tests;
+    }),
+  );
+  return (await Promise.all(runs)).flat();
+}
+
+async function testSample(): Promise<readonly (Mutant & Verdict)[]> {
+  const byModule = Map.groupBy(mutants, ({ file }) => file);
+  const tested: (Mutant & Verdict)[] = [];
+  const runs = sample.map((mutant) =>
+    cpus.run(async () => {
+      if (remainingMs() < mutantMsMax) return;
+      const verdict = await testMutant(sandbox, mutant, testsFor(mutant, byModule.get(mutant.file)!, tests));
+      tested.push({ ...mutant, ...verdict });
+      const change = `${locationOf(mutant)}  ${oneLine(mutant.replacement)}`;
+      console.log(`${`${tested.length}/${sample.length}`.padStart(7)} ${verdict.status.padEnd(11)} ${change}`);
+    }),
+  );
+  await Promise.all(runs);
+  return tested.toSorted((a, b) => a.file.localeCompare(b.file) || a.line - b.line);
+}
+
+function locationOf({ file, line, column }: Mutant): string {
+  return `${file}:${line}:${column}`;
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/\s+/g, " ").slice(0, 120);
+}
+
+function positiveInteger(text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError("It must be a positive integer.");
+  return Number(text);
+}

@@ -1,0 +1,42 @@
+/** Runs the tests against one mutant. */
+import { testCommand } from "./baseline.ts";
+import type { Mutant } from "./instrument.ts";
+import type { TestFile } from "./plan.ts";
+import type { Sandbox } from "./sandbox.ts";
+
+export interface Verdict {
+  /** Stryker's mutant states. `killed` and `timeout` count as detected. */
+  readonly status: "killed" | "timeout" | "survived" | "no coverage";
+  /** The test files that ran. If the mutant was detected, the last file detected it. */
+  readonly tests: readonly string[];
+}
+
+export const mutantMsMax = 60_000;
+/** Hundreds of files execute code such as authentication, but only the first few assert anything about it. */
+const filesMax = 5;
+/** 128 + SIGKILL. */
+const exitCodeKilled = 137;
+
+/** Runs one file at a time until one fails. Whatever is left untried lowers the score, and never raises it. */
+export async function testMutant(
+  sandbox: Pick<Sandbox, "run">,
+  { id }: Mutant,
+  candidates: readonly TestFile[],
+): Promise<Verdict> {
+  const deadlineMs = performance.now() + mutantMsMax;
+  const tests: string[] = [];
+  for (const { file, seconds } of candidates.slice(0, filesMax)) {
+    const timeoutMs = Math.floor(deadlineMs - performance.now());
+    if (timeoutMs <= seconds * 1000) continue;
+    tests.push(file);
+    const env = { __STRYKER_ACTIVE_MUTANT__: id };
+    const { code } = await sandbox.run([...testCommand([file]), "--bail"], { timeoutMs, env });
+    if (code === 0) continue;
+    if (code !== exitCodeKilled) return { status: "killed", tests };
+    // A file has only hung if it had much more time than it needs to load and to run.
+    return { status: timeoutMs > 20_000 + 3 * seconds * 1000 ? "timeout" : "survived", tests };
+  }
+  return { status: candidates.length === 0 ? "no coverage" : "survived", tests };
+}
+
+export const isDetected = ({ status }: Verdict): boolean => status === "killed" || status === "timeout";

@@ -1,0 +1,46 @@
+import { describe, expect, test } from "bun:test";
+import { renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { cannotRun } from "#test/support/skip.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { openJournal } from "./journal.ts";
+import { failed, skipped, succeeded } from "./outcome.ts";
+
+/** Creates a repository in which a.test.ts has passed. */
+function repository(): string {
+  const root = testFolder();
+  Bun.spawnSync(["git", "init", root]);
+  writeFileSync(join(root, ".gitignore"), ".cache/\n");
+  writeFileSync(join(root, "a.ts"), "1");
+  openJournal({ seed: 1 }, root)!.record(["a.test.ts"], succeeded);
+  return root;
+}
+
+const passedIn = (root: string, seed = 1) => [...openJournal({ seed }, root)!.passedFiles()];
+
+describe.skipIf(cannotRun(!Bun.which("git") && "git is not installed"))("a resumed run", () => {
+  test("skips a file that passed with the same sources and settings", () => {
+    const root = repository();
+    expect(passedIn(root)).toEqual(["a.test.ts"]);
+    expect(passedIn(root, 2)).toEqual([]);
+  });
+
+  test.each([
+    ["edited", (root: string) => writeFileSync(join(root, "a.ts"), "2")],
+    ["added", (root: string) => writeFileSync(join(root, "b.ts"), "")],
+    ["renamed", (root: string) => renameSync(join(root, "a.ts"), join(root, "b.ts"))],
+  ])("skips nothing after a source file was %s", (_, change) => {
+    const root = repository();
+    change(root);
+    expect(passedIn(root)).toEqual([]);
+  });
+
+  test.each([
+    ["failed", failed("a.test.ts", "wrong")],
+    ["lacked root", skipped("a.test.ts", "the tests need root")],
+  ])("repeats a file whose latest run %s", (_, outcome) => {
+    const root = repository();
+    openJournal({ seed: 1 }, root)!.record(["a.test.ts"], outcome);
+    expect(passedIn(root)).toEqual([]);
+  });
+});
