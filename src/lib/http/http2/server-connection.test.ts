@@ -1,8 +1,9 @@
 /** Messages that HTTP/2 can carry but that HTTP/1.1 would interpret differently. */
 import { expect, test } from "bun:test";
-import type { Header } from "../message.ts";
+import type { Header, OnRequest } from "../message.ts";
 import { Http2ClientConnection } from "./client-connection.ts";
 import { Http2Connection, type Http2Events } from "./connection.ts";
+import { errorCodes } from "./http2-error.ts";
 import { Http2ServerConnection } from "./server-connection.ts";
 
 const nothing = (): void => undefined;
@@ -54,6 +55,39 @@ test("a body must match its Content-Length", () => {
   expect(send(length(4), "abc")).toEqual(["request", "aborted"]);
   expect(send(length(2), "abc")).toEqual(["request", "aborted"]);
   expect(send(length(4), "abc", [["sum", "1"]])).toEqual(["request", "data", "aborted"]);
+});
+
+test("an upload does not hang if it has filled its window before it is refused", () => {
+  let response: Parameters<OnRequest>[1] | undefined;
+  const server = new Http2ServerConnection({
+    onChange: nothing,
+    onRequest(_, stream) {
+      response = stream;
+      return { onData: nothing, onEnd: nothing, onAborted: nothing, onDrained: nothing };
+    },
+  });
+  const resets: number[] = [];
+  const client = new Http2Connection("client", { ...ignored, onReset: (_, code) => void resets.push(code) });
+  const exchangeFrames = (): void => {
+    while (client.output.length + server.output.length > 0) {
+      for (const [from, to] of [
+        [client, server],
+        [server, client],
+      ] as const) {
+        const bytes = new Uint8Array(from.output);
+        from.sent(bytes.length);
+        to.receive(bytes);
+      }
+    }
+  };
+  const stream = client.open(pseudo);
+  client.data(stream, new Uint8Array(1_000_000), true);
+  exchangeFrames();
+  expect(client.queuedBytes(stream)).toBeGreaterThan(0);
+
+  response!.respond({ status: 403, headers: [], hasBody: false });
+  exchangeFrames();
+  expect(resets).toEqual([errorCodes.noError]);
 });
 
 test("line breaks in request headers and trailers are rejected", () => {

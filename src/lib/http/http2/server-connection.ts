@@ -57,6 +57,8 @@ interface ServerExchange {
   events: BodyEvents | undefined;
   /** Remaining body bytes, or undefined without a Content-Length. */
   bytesLeft: number | undefined;
+  /** Body bytes that the handler has received, but not consumed. */
+  unconsumedBytes: number;
   hasReceived: boolean;
   hasResponse: boolean;
 }
@@ -168,6 +170,7 @@ export class Http2ServerConnection implements ServerConnection {
       method: head.method,
       events: starting,
       bytesLeft: lengthOf(head.headers),
+      unconsumedBytes: 0,
       hasReceived: !head.hasBody,
       hasResponse: false,
     };
@@ -217,8 +220,10 @@ export class Http2ServerConnection implements ServerConnection {
     this.#options.onChange();
   }
 
-  consume({ stream }: ServerExchange, count: number): void {
-    this.#http2.consume(stream, count);
+  consume(exchange: ServerExchange, count: number): void {
+    if (exchange.events === undefined) return;
+    exchange.unconsumedBytes -= count;
+    this.#http2.consume(exchange.stream, count);
     this.#options.onChange();
   }
 
@@ -231,11 +236,14 @@ export class Http2ServerConnection implements ServerConnection {
     if (exchange.hasReceived) this.#exchanges.delete(stream);
     if (trailers.length > 0) this.#http2.trailers(stream, trailers);
     else this.#http2.data(stream, nothing, true);
+    // Otherwise a client that has filled the stream's window could neither end its request nor get the stream reset.
+    this.#http2.consume(stream, exchange.unconsumedBytes);
   }
 
   #onData(stream: number, bytes: Uint8Array, isEnd: boolean): void {
     const exchange = this.#exchanges.get(stream);
     if (exchange?.events === undefined) this.#http2.consume(stream, bytes.length);
+    else exchange.unconsumedBytes += bytes.length;
     if (exchange === undefined) return;
     if (exchange.bytesLeft !== undefined) {
       exchange.bytesLeft -= bytes.length;
