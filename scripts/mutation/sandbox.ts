@@ -1,7 +1,7 @@
 /** Runs mutated code, which may delete or kill anything, in a disposable copy of the repository under bubblewrap. */
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { lastLine, run, type RunResult } from "../run.ts";
 import { lateOptimization } from "../test/execute.ts";
 import { ensureTool } from "../tools.ts";
@@ -30,6 +30,8 @@ export const sandboxRoot = "/kubun";
 const systemDirectories = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc", "/sys"];
 const sharedDirectories = ["node_modules", ".cache/tools"];
 const temporaryBytesMax = 2 * 1024 ** 3;
+const tmpfs = (path: string) => ["--size", String(temporaryBytesMax), "--tmpfs", path];
+const copySnapshots = ["sh", "-c", 'cp -r /snapshots/. . && exec "$@"', "sh"];
 
 /** Copies `paths` from the current directory. Rejects if this machine cannot isolate a process. */
 export async function createSandbox(paths: readonly string[]): Promise<Sandbox> {
@@ -44,9 +46,17 @@ export async function createSandbox(paths: readonly string[]): Promise<Sandbox> 
     ["--uid", "1000", "--gid", "1000", "--cap-drop", "ALL"],
     ...systemDirectories.map((path) => ["--ro-bind-try", path, path]),
     ["--dev", "/dev", "--proc", "/proc", "--remount-ro", "/proc"],
-    ...["/tmp", "/var/tmp"].map((path) => ["--size", String(temporaryBytesMax), "--tmpfs", path]),
+    ...["/tmp", "/var/tmp"].map(tmpfs),
     ["--ro-bind", directory, sandboxRoot, "--chdir", sandboxRoot],
     ...sharedDirectories.map((path) => ["--ro-bind", realpathSync(path), join(sandboxRoot, path)]),
+    // Bun opens a snapshot file for writing even if it only compares, so each command gets its own copies.
+    ["--dir", "/snapshots"],
+    ...paths
+      .filter((path) => path.endsWith(".snap"))
+      .flatMap((path) => [
+        ["--ro-bind", join(directory, path), join("/snapshots", path)],
+        tmpfs(join(sandboxRoot, dirname(path))),
+      ]),
     ["--setenv", "HOME", "/tmp", "--setenv", "PATH", `${sandboxRoot}/node_modules/.bin:/usr/bin:/bin`],
   ].flat();
   const sandbox: Sandbox = {
@@ -58,10 +68,9 @@ export async function createSandbox(paths: readonly string[]): Promise<Sandbox> 
         value,
       ]);
       const mounts = [...(writable ? ["--bind", writable, writable] : []), "--remount-ro", "/"];
+      const isolated = [bubblewrap, ...isolation, ...variables, ...mounts, ...copySnapshots, ...command];
       // If a mutant exhausts the memory, the kernel must kill that mutant rather than another process.
-      return run(["choom", "-n", "1000", "--", bubblewrap, ...isolation, ...variables, ...mounts, ...command], {
-        timeoutMs,
-      });
+      return run(["choom", "-n", "1000", "--", ...isolated], { timeoutMs });
     },
     [Symbol.dispose]: () => rmSync(directory, { recursive: true, force: true }),
   };

@@ -68,7 +68,8 @@ export class OtherTenant {
       isOver = true;
       await working;
       this.#longestMs = Math.max(this.#longestMs, longestMs);
-      expect(longestMs).toBeLessThan(waitMsMax);
+      // Mutation tests instrument the server, which makes it many times slower.
+      if (!("__stryker__" in globalThis)) expect(longestMs).toBeLessThan(waitMsMax);
     }
   }
 
