@@ -17,6 +17,13 @@ test("a full lane does not block the other lanes", () => {
   expect(nextJob({ waiting: [unit, cluster], running, ended }, 2)).toBe(unit);
 });
 
+test("more clusters run at once after the last CPU-bound job", () => {
+  const other = job("other", "end to end");
+  expect(nextJob({ waiting: [cluster], running: [other, unit], ended }, 1)).toBeUndefined();
+  expect(nextJob({ waiting: [cluster], running: [other], ended }, 1)).toBe(cluster);
+  expect(nextJob({ waiting: [cluster], running: [other, other], ended }, 1)).toBeUndefined();
+});
+
 test("a job waits for its dependencies", () => {
   const waiting = [job("pods", "end to end", { needs: ["build"] }), unit];
   expect(nextJob({ waiting, running: [], ended }, 1)).toBe(unit);

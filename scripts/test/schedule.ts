@@ -22,13 +22,18 @@ export interface Progress {
   readonly ended: ReadonlySet<string>;
 }
 
-/** Returns the next job that may start, or undefined. Exclusive jobs run last. `width` is the per-lane limit. */
+/**
+ * Returns the next job that may start, or undefined. Exclusive jobs run last. `width` is the per-lane limit. When no
+ * CPU-bound job is left, more tests in namespaces run at once, because the CPUs would otherwise be idle.
+ */
 export function nextJob({ waiting, running, ended }: Progress, width: number): Job | undefined {
   const ordinary = waiting.filter((job) => !job.isExclusive);
   if (ordinary.length === 0) return running.length === 0 ? waiting[0] : undefined;
+  const isComputing = [...ordinary, ...running].some(({ stage }) => lanes[stage] === "computing");
+  const limit = isComputing ? width : 2 * width;
   return ordinary.find(
     ({ stage, needs }) =>
       needs.every((name) => ended.has(name)) &&
-      running.filter((other) => lanes[other.stage] === lanes[stage]).length < width,
+      running.filter((other) => lanes[other.stage] === lanes[stage]).length < limit,
   );
 }
