@@ -46,8 +46,9 @@ export const table: readonly Row[] = [
 
   // End-to-end tests of the promises in the README and the threat model.
   ["test/e2e/{backup/{hostile,one-node},power/commands}", "default", "binary", "restic"],
+  ["test/e2e/backup/new-machine", "default", "binary", "restic", "faketime"],
   ["test/e2e/join", "default", "binary", "etcdctl"],
-  ["test/e2e/{upgrade,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "default", "binary"],
+  ["test/e2e/{upgrade-one-node,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "default", "binary"],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
   ["test/attack/agent/careless-administrator", "full", "binary"],
   ["test/attack/agent/*", "default", "binary"],
@@ -62,7 +63,7 @@ export const table: readonly Row[] = [
   ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/disaster", "full", "binary", "restic", "faketime"],
   ["test/e2e/{backup,power}/*", "full", "binary", "restic"],
-  ["test/e2e/{faults,local-volumes,node-loss,install}", "full", "binary"],
+  ["test/e2e/{faults,local-volumes,node-loss,upgrade,install}", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future releases"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
   ["test/e2e/acme", "full", "binary", "pebble", "knot"],

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
+import { isLongRun } from "../support/long-run.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 
@@ -129,7 +130,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster of several nodes", () => {
     await first.must(["create", "deployment", "web", "--image=example.com/web", "--replicas=3"]);
     await first.must(["wait", "deployment/web", "--for=condition=Available", "--timeout=60s"]);
     const acknowledged: string[] = [];
-    for (let round = 0; round < 4; round++) {
+    for (let round = 0; round < (isLongRun ? 8 : 2); round++) {
       const asked = living()[0]!;
       const leader = (await members(asked)).find(({ role }) => role === "leader")!;
       const victim = nodes[Number(leader.name.slice(1)) - 1]!;

@@ -203,8 +203,8 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
         const name = `write-${count}`;
         const { code } = await ask(server(count % 3), "POST", configMaps, { metadata: { name } });
         if (code === 201) written.push(name);
-        // About 20 writes per second leave CPU time for the nodes.
-        await Bun.sleep(50);
+        // About five writes per second leave CPU time for the nodes.
+        await Bun.sleep(200);
       }
     })();
     const stop = () => {

@@ -6,11 +6,12 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect as connectTls } from "node:tls";
 import { clusterPaths } from "#store/cluster/index.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
+import { isLongRun } from "../../support/long-run.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 
 const connections = 30;
-const requestsEach = 10;
+const requestsEach = isLongRun ? 10 : 2;
 const growthBytesMax = 50e6;
 /** Nested arrays take the most memory when they are parsed. */
 const nested = Buffer.from("[".repeat(1_500_000) + "]".repeat(1_500_000));
