@@ -457,6 +457,15 @@ describe("LimitRanger", () => {
     const claim = (spec?: object) =>
       verdictOf("LimitRanger", { stored, definition: kinds.persistentVolumeClaims, object: { spec } });
     expect(await claim({ resources: { requests: { storage: "2" } } })).toBe(admitted);
+    expect(
+      await verdictOf("LimitRanger", {
+        stored,
+        definition: kinds.persistentVolumeClaims,
+        subresource: "status",
+        object: {},
+        old: {},
+      }),
+    ).toBe(admitted);
     for (const spec of [undefined, {}]) expect(await claim(spec)).toEndWith("No request is specified");
   });
 });

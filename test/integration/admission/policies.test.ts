@@ -305,6 +305,10 @@ describe("a mutating policy", () => {
       expect(await mutate(specs, { operation })).toMatchObject({ verdict: admitted, object: { data: { log } } });
   });
 
+  test("ignores a connection without an object", async () => {
+    expect((await mutate([appending("a")], { operation: "CONNECT", object: undefined })).verdict).toBe(admitted);
+  });
+
   test("reports every failure", async () => {
     const result = await mutate(
       [{ paramKind: { apiVersion: "v1", kind: "X" } }, when("object.missing == 1"), setting("object.missing")],

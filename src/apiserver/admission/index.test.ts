@@ -1,10 +1,10 @@
 /** Which requests each admission plugin sees, and which plugins can be disabled or cached. */
 import { expect, test } from "bun:test";
 import { kinds, resources } from "#api/index.ts";
-import { AdmissionChain } from "#apiserver/admission/chain.ts";
-import { enabledPlugins } from "#apiserver/admission/enabled-plugins.ts";
-import { reuseDependencies } from "#apiserver/admission/index.ts";
-import { requestOf, startPlugin, startPlugins } from "./harness.ts";
+import { AdmissionChain } from "./chain.ts";
+import { enabledPlugins } from "./enabled-plugins.ts";
+import { reuseDependencies } from "./index.ts";
+import { requestOf, startPlugin, startPlugins } from "#test/integration/admission/harness.ts";
 
 const { plugins } = await startPlugins({
   context: { clusterDns: { domain: "cluster.local", address: "", isSubjectToPolicies: true } },
