@@ -50,6 +50,11 @@ test.each([
 ] as const)("if %s, a mutant's status is %s", async (_, status, exitCodes, seconds) => {
   const codes: number[] = [...exitCodes];
   const tests = codes.map((code) => testFile(`exits-with-${code}`, ["0"], { seconds }));
-  const sandbox = { run: async () => ({ code: codes.shift()!, stdout: "", stderr: "" }) };
+  const sandbox = { run: async () => ({ code: codes.shift() ?? 0, stdout: "", stderr: "" }) };
   expect(await testMutant(sandbox, mutants[0]!, tests)).toEqual({ status, tests: tests.map(({ file }) => file) });
+});
+
+test("a file that also fails without the mutant does not kill it", async () => {
+  const sandbox = { run: async () => ({ code: 1, stdout: "", stderr: "" }) };
+  expect((await testMutant(sandbox, mutants[0]!, [testFile("broken", ["0"])])).status).toBe("survived");
 });

@@ -25,18 +25,29 @@ export async function testMutant(
 ): Promise<Verdict> {
   const deadlineMs = performance.now() + mutantMsMax;
   const tests: string[] = [];
-  for (const { file, seconds } of candidates.slice(0, filesMax)) {
+  for (const candidate of candidates.slice(0, filesMax)) {
+    const { file, seconds } = candidate;
     const timeoutMs = Math.floor(deadlineMs - performance.now());
     if (timeoutMs <= seconds * 1000) continue;
     tests.push(file);
     const env = { __STRYKER_ACTIVE_MUTANT__: id };
     const { code } = await sandbox.run([...testCommand([file]), "--bail"], { timeoutMs, env });
-    if (code === 0) continue;
+    if (code === 0 || !(await passesAlone(sandbox, candidate))) continue;
     if (code !== exitCodeKilled) return { status: "killed", tests };
     // A file has only hung if it had much more time than it needs to load and to run.
     return { status: timeoutMs > 20_000 + 3 * seconds * 1000 ? "timeout" : "survived", tests };
   }
   return { status: candidates.length === 0 ? "no coverage" : "survived", tests };
+}
+
+const controls = new WeakMap<TestFile, Promise<boolean>>();
+
+/** The baseline ran the file together with others. If it fails on its own, it would seem to kill every mutant. */
+function passesAlone(sandbox: Pick<Sandbox, "run">, test: TestFile): Promise<boolean> {
+  return controls.getOrInsertComputed(
+    test,
+    async () => (await sandbox.run(testCommand([test.file]), { timeoutMs: mutantMsMax })).code === 0,
+  );
 }
 
 export const isDetected = ({ status }: Verdict): boolean => status === "killed" || status === "timeout";
