@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { createHash, generateKeyPairSync, type KeyObject } from "node:crypto";
 import { compactVerify, decodeJwt } from "jose";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { ServiceAccountTokens, type TokenClaims } from "./service-account-tokens.ts";
 import { createTokenSignature as createBrowserSignature } from "./token-signature.browser.ts";
 import { createTokenSignature } from "./token-signature.ts";
@@ -149,6 +150,7 @@ test("replacing the key revokes cached tokens", () => {
   const { keys, issue, review } = start();
   const { token } = issue();
   expect(review(token)).toBeDefined();
+  expect(formatCacheMetrics()).toContain('name="service-account-tokens"');
   Object.assign(keys, keysOf(newPair()));
   expect(() => review(token)).toThrow(rejection("signature"));
 });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { mapValues } from "#lib/base/index.ts";
 import type { RequestContext } from "../context.ts";
 import { bootstrapTokens } from "./bootstrap-tokens.ts";
@@ -203,6 +204,7 @@ describe("a token webhook", () => {
     ]);
     await expect(webhook.authenticate("t", ["vault"])).rejects.toThrow("for other audiences");
     await webhook.authenticate("u", ["api"]);
+    expect(formatCacheMetrics()).toContain('name="webhook-tokens"');
     await world.advance(1_001);
     await webhook.authenticate("t", ["api"]);
     expect(sent).toHaveLength(4);

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { formatCacheMetrics } from "#lib/cache/index.ts";
 import type { AccessWebhook } from "../access-settings.ts";
 import { reviewSpec } from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";
@@ -125,6 +126,7 @@ test.each([
 ])("allowed: %p is cached for %d ms, for the same user", async (allowed, ttlMs) => {
   const { world, sent, mode } = start({ status: { allowed } });
   await mode.authorize(jane, pods);
+  expect(formatCacheMetrics()).toContain('name="webhook-decisions"');
   await world.advance(ttlMs - 1);
   expect(mode.authorize(jane, pods)).toEqual({ allowed, reason: "" });
   await mode.authorize({ ...jane, groups: [] }, pods);

@@ -175,3 +175,8 @@ test.each<
       expect<unknown>((await check({ ...write, ...trusted })).object!.metadata.annotations).toEqual(annotations);
   },
 );
+
+test("other subresources, and custom resources named pods, are not checked", async () => {
+  expect(await outcomeOf({ subresource: "status" })).toEqual(silent);
+  expect(await outcomeOf({ definition: { ...kinds.pods, group: "example.com" } })).toEqual(silent);
+});

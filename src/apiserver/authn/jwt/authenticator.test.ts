@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { CompactSign, exportJWK, generateKeyPair } from "jose";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { until } from "#test/support/eventually.ts";
 import type { OutboundRequest, Transport } from "../../outbound/http-transport.ts";
 import { allAlgorithms } from "./algorithms.ts";
@@ -98,6 +99,7 @@ test("a cached token still expires", async () => {
   const { world, review } = start();
   const token = await sign({ exp: now + 5 });
   expect(await review(token)).toEqual(ada);
+  expect(formatCacheMetrics()).toContain('name="jwt-tokens"');
   await world.advance(5_000);
   expect(await review(token)).toBe("token is expired");
 });
