@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, mock, test } from "bun:test";
 import { createClient } from "#api/client/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { stubMember } from "#test/support/node-records.ts";
@@ -56,4 +56,12 @@ test("no wait lasts longer than 15 seconds", async () => {
   const { world, stepsWithin } = leave({ followers: [{ member: 2, match: 1, isActive: true }] });
   await stepsWithin(30_000);
   expect(world.pendingTimers).toBe(0);
+});
+
+test("a malformed response to the drain ends the attempt before the kubelet stops", async () => {
+  const client = createClient({ transport: async () => Response.json({}), userAgent: "test" });
+  const stopKubelet = mock(async () => {});
+  const leaving = leaveCluster({ world: createFakeWorld(), client, stopKubelet }, { drainTimeoutMs: 0 });
+  await expect(leaving).rejects.toThrow(/the server.*left/s);
+  expect(stopKubelet).not.toHaveBeenCalled();
 });

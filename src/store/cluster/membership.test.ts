@@ -235,6 +235,19 @@ describe("promotion", () => {
     expect([await membersAfter(5_000), await readNodes(storage), world.logs]).toEqual(["1|", servers(1), []]);
   });
 
+  test("picks no second worker while the watch lags", async () => {
+    const records = [...servers(2, 3), eligible("w1"), eligible("w2")];
+    const { reconciler, world, storage, faults, stateOfWorker } = await setUpLeader(records, [[1, 2, 3]]);
+    const watch = storage.watch.bind(storage);
+    faults.watch = (request, sink) => watch(request, { ...sink, onEvents: () => undefined });
+    await reconciler.start();
+    await world.settle();
+    // w1 is not ready while it restarts as a server.
+    stateOfWorker.mockImplementation(async (name) => ({ isReady: name !== "w1", peers: ["m1", "m2", "m3"] }));
+    await world.advance(5_000);
+    expect((await readNodes(storage)).filter(({ role }) => role === "worker")).toEqual([eligible("w2")]);
+  });
+
   test("fails on a deposed leader", async () => {
     const { reconciler, world, storage } = await setUpLeader([eligible("w1")]);
     await electLeader(storage);
