@@ -270,6 +270,18 @@ describe("a volume restore", () => {
     expect(await step()).toEqual({ phase, error });
   });
 
+  test("reports why no node can take the volume", async () => {
+    await setReady("m1", false);
+    await api.add(restores, { metadata: { name: "r" }, spec: { backupName: "b", ...ofData } });
+    const { engine } = await createEngine(api);
+    const controller = new Stepper(api, restoreController, {
+      backups: engine,
+      chooseNodeForVolumes: async () => ({ reason: "no space" }),
+    });
+    await controller.reconcile("r");
+    expect(controller.events).toEqual(["Warning RestoreFailed r: no node can take the volume: no space"]);
+  });
+
   test("plans again if its node goes down before the switch", async () => {
     const { step } = await start({ ...ofData, node: "m2" });
     await step();

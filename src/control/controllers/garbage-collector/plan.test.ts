@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 import { OwnerGraph, type GraphNode } from "./graph.ts";
 import { planCollection, type OwnerState } from "./plan.ts";
 
@@ -109,6 +110,22 @@ describe("OwnerGraph", () => {
     expect(graph.dependentsOf("o").map((each) => each.metadata.uid)).toEqual(["a", "b"]);
     expect(graph.delete("o")).toEqual(["a", "b"]);
     expect([graph.isAbsent("o"), graph.isAbsent("a")]).toEqual([true, false]);
+  });
+
+  test("an object may name the same owner twice", () => {
+    const graph = new OwnerGraph();
+    graph.put(node("a", ["o", "o!"]));
+    expect([graph.delete("a"), graph.dependentsOf("o")]).toEqual([[], []]);
+  });
+
+  test.each([
+    [9, true],
+    [11, false],
+  ])("an absent owner is remembered after %d minutes: %p", (minutes, isRemembered) => {
+    const graph = new OwnerGraph();
+    graph.noteAbsent("o");
+    for (let ms = 0; ms < minutes * 60_000; ms += expiryIntervalMs) expireCaches();
+    expect(graph.isAbsent("o")).toBe(isRemembered);
   });
 
   test("an update without a change of owners or finalizers affects no object", () => {

@@ -190,6 +190,13 @@ describe("a schedule", () => {
     expect(discarded(all, { keep: none }, { volumeNames: new Set(["v"]) })).toEqual(["4h"]);
   });
 
+  test("deletes the failed and incomplete backups that precede a complete one", () => {
+    expect(discarded([backup(1), backup(2, { phase: "Failed" }), backup(3, { phase: "PartiallyFailed" })])).toEqual([
+      "2h",
+      "3h",
+    ]);
+  });
+
   test("keeps an incomplete and a failed backup if none is complete", () => {
     expect(
       discarded([backup(1, { phase: "Failed" }), backup(2, { phase: "PartiallyFailed" })], { keep: none }),

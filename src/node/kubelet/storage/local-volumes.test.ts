@@ -193,6 +193,18 @@ test("recovery removes only views and incomplete copies, and thaws pods only if 
   expect(unmount).toHaveBeenCalledTimes(1);
 });
 
+test("a failed recovery is logged, and does not block copies", async () => {
+  const { world, host, volumes, running, ask } = start();
+  const error = new Error("I/O error");
+  host.list = () => Promise.reject(error);
+  volumes.recover();
+  await ask("a");
+  expect([...running.keys()]).toEqual(["a"]);
+  expect(world.logs).toEqual([
+    { level: "warn", message: "failed to remove incomplete volume copies", fields: { error } },
+  ]);
+});
+
 describe("setting up a volume", () => {
   test("ignores other drivers, rejects block devices, and creates no directory in offline mode", async () => {
     const { setUp } = start([], { isOffline: () => true });
