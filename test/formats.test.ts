@@ -73,7 +73,7 @@ test("a data directory from before release 0.1.0 is refused, and left untouched"
   expect(await child.stderr.text()).toContain(`${path} was written by an older version of kubun (format 1;`);
   expect(await child.exited).toBe(1);
   expect([readdirSync(dataDir), readFileSync(path, "utf8")]).toEqual([["node.json"], text]);
-}, 60_000);
+});
 
 describe("a program can take over", () => {
   const same = { kubun: "9", commit: "", kubernetes: kubernetesVersion, formats };

@@ -1,10 +1,13 @@
 /** Runs before all tests (`bunfig.toml`). */
-import { afterAll } from "bun:test";
+import { afterAll, setDefaultTimeout } from "bun:test";
 import fc from "fast-check";
 import { freezeShared } from "#lib/base/index.ts";
 import { removeTestFolders } from "./support/test-folder.ts";
 import { firstSeed } from "./support/seed.ts";
+import { testMsMax } from "./support/timeout.ts";
 
+// This applies only to the first file, which suits `bun test FILE`. For more files, the runner passes --timeout.
+setDefaultTimeout(testMsMax);
 freezeShared();
 fc.configureGlobal({ seed: firstSeed });
 afterAll(removeTestFolders);

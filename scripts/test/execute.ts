@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
+import { testMsMax } from "#test/support/timeout.ts";
 import { cachedTool } from "../tools.ts";
 import { type Download, downloads } from "./downloads.ts";
 import { failed, type Outcome, readTestRun, skipped, succeeded, tail } from "./outcome.ts";
@@ -26,8 +27,7 @@ export interface Execution {
   readonly processorSeconds: number;
 }
 
-/** These timeouts only guard against hangs, so they must be generous enough for a slow machine. */
-const testMsMax = 900_000;
+/** Only guards against hangs. */
 const jobMsMax = 3_600_000;
 
 /**

@@ -334,25 +334,21 @@ const samples: readonly Sample[] = [
   ]),
 ];
 
-test.each(samples)(
-  "no accepted variant of the %s makes a component throw",
-  (_, resource, valid, consume) => {
-    expect(stored(resource, valid)).toBeDefined();
-    const failures: string[] = [];
-    let accepted = 0;
-    for (const [change, variant] of variantsOf(valid, typeOf(resource.type))) {
-      try {
-        const object = stored(resource, variant as object);
-        if (object === undefined) continue;
-        accepted += 1;
-        consume(object);
-        new KindCheck(resource, object).row(object);
-      } catch (error) {
-        failures.push(`${change}: ${(error as Error).stack?.split("\n", 2).join("")}`);
-      }
+test.each(samples)("no accepted variant of the %s makes a component throw", (_, resource, valid, consume) => {
+  expect(stored(resource, valid)).toBeDefined();
+  const failures: string[] = [];
+  let accepted = 0;
+  for (const [change, variant] of variantsOf(valid, typeOf(resource.type))) {
+    try {
+      const object = stored(resource, variant as object);
+      if (object === undefined) continue;
+      accepted += 1;
+      consume(object);
+      new KindCheck(resource, object).row(object);
+    } catch (error) {
+      failures.push(`${change}: ${(error as Error).stack?.split("\n", 2).join("")}`);
     }
-    expect(failures).toEqual([]);
-    expect(accepted).toBeGreaterThan(0);
-  },
-  120_000,
-);
+  }
+  expect(failures).toEqual([]);
+  expect(accepted).toBeGreaterThan(0);
+});

@@ -8,4 +8,4 @@ test("through a day with failing providers, nodes follow the load and nothing go
   expect(report.nodesMax).toBeGreaterThan(35);
   expect(report.failed).toBeGreaterThan(10);
   expect(report.evictions).toBeGreaterThan(10);
-}, 300_000);
+});

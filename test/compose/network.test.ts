@@ -94,7 +94,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     await eventually("the problem", isReported, 180_000);
     await compose("down");
     await eventually("the Ingress again", async () => (await get(`http://${nodeAddress}/`)) !== "own");
-  }, 300_000);
+  });
 
   test("agent deploy fails and says why if your own proxy already has port 443", async () => {
     const { compose } = await up("first", nginx("proxy", "return 200 own;", { ports: ["443:80"] }));
@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("may have taken port 443") });
     expect((await cluster.cli(["check"])).stdout).toContain("A pod has the host port 443");
     await compose("down");
-  }, 300_000);
+  });
 
   test("rollout undo refuses a revision whose environment up has deleted", async () => {
     await up("undone", { services: { app: { ...tools, environment: { VERSION: "1" } } } });

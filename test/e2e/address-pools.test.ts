@@ -36,7 +36,7 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
       balancer("web", { externalTrafficPolicy: "Local" }),
     );
     await first.must(["rollout", "status", "daemonset/web", "--timeout=60s"]);
-  }, 300_000);
+  });
 
   afterAll(async () => {
     for (const node of nodes.values()) await node[Symbol.asyncDispose]();
@@ -168,7 +168,6 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
       await eventually("the announcer answers", isSettled);
       for (let count = 0; count < 10; count++) expect(await isSettled()).toBe(true);
     },
-    240_000,
   );
 });
 

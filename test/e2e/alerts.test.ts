@@ -100,5 +100,4 @@ test.skipIf(cannotRun(skipReason))(
     await eventually("no Secret", async () => !(await agent("get", "secrets", "-n", "kube-system")).includes("alert-"));
     expect(nodes.map(({ output }) => output).join()).not.toContain("topic");
   },
-  900_000,
 );

@@ -104,6 +104,5 @@ describe.skipIf(cannotRun(skipReason))("autoscaling", () => {
         [`/run/netns/kubun-${name}`, `${cluster.dataDirectory}/providers/local/${name}`].filter(existsSync),
       ).toEqual([]);
     },
-    300_000,
   );
 });

@@ -112,5 +112,5 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
       "all nodes are ready",
       async () => (await first.must(["get", "nodes"])).match(/ Ready/g)?.length === 4,
     );
-  }, 300_000);
+  });
 });

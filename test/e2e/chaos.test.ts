@@ -44,46 +44,38 @@ describe.skipIf(cannotRun(skipReason))("chaos", () => {
     expect(report.store.acknowledgedWrites).toBeGreaterThan(100);
     expect(report.api.acknowledged).toBeGreaterThan(20);
     expect(report.faults.length).toBeGreaterThan(1);
-  }, 420_000);
+  });
 
-  soakTest(
-    "faults of hosts break the application, and the status says so",
-    async () => {
-      const { faults, requests } = await chaosRun(["refuse pods", "power loss"], ["--for", "1s", "--seed", `${seed}`]);
-      const seen = {
-        node: expect.stringMatching(/^m\d$/),
-        reported: expect.objectContaining({ problem: expect.any(String) }),
-      };
-      expect(faults.toSorted((a, b) => a.name.localeCompare(b.name))).toMatchObject([
-        { name: "power loss", ...seen },
-        { name: "refuse pods", ...seen },
-      ]);
-      expect(faults.find(({ name }) => name === "refuse pods")!.brokenMs).toBeGreaterThan(30_000);
-      expect(Object.keys(requests)).toEqual(["DNS", "Service", "volume", "Ingress", "node port"]);
-      for (const { sent, failed } of Object.values(requests)) expect(sent).toBeGreaterThan(failed);
-    },
-    420_000,
-  );
+  soakTest("faults of hosts break the application, and the status says so", async () => {
+    const { faults, requests } = await chaosRun(["refuse pods", "power loss"], ["--for", "1s", "--seed", `${seed}`]);
+    const seen = {
+      node: expect.stringMatching(/^m\d$/),
+      reported: expect.objectContaining({ problem: expect.any(String) }),
+    };
+    expect(faults.toSorted((a, b) => a.name.localeCompare(b.name))).toMatchObject([
+      { name: "power loss", ...seen },
+      { name: "refuse pods", ...seen },
+    ]);
+    expect(faults.find(({ name }) => name === "refuse pods")!.brokenMs).toBeGreaterThan(30_000);
+    expect(Object.keys(requests)).toEqual(["DNS", "Service", "volume", "Ingress", "node port"]);
+    for (const { sent, failed } of Object.values(requests)) expect(sent).toBeGreaterThan(failed);
+  });
 
   test("the Ingress recovers when another process releases its port", async () => {
     const { faults, requests } = await chaosRun(["take port 80"], ["--for", "1s", "--seed", `${seed}`]);
     expect(faults[0]).toMatchObject({ name: "take port 80" });
     expect(requests["Ingress"]!.failed).toBeGreaterThan(0);
-  }, 420_000);
+  });
 
   test("the saved history can be checked again", async () => {
     const checked = await run([agentPath, "chaos", "check", history]);
     expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining("all checks passed")]);
   });
 
-  soakTest(
-    "parts of a node fail, and clients of the others notice nothing",
-    async () => {
-      const command = [agentPath, "chaos", "parts", "--for", `${seconds}s`, "--every", "5s", "--seed", partsSeed];
-      const { code, stdout, stderr } = await run([...command, "-o", "json"], { timeoutMs: 400_000 });
-      if (stdout === "") throw new Error(stderr);
-      expect({ code, violations: JSON.parse(stdout).violations }).toEqual({ code: 0, violations: [] });
-    },
-    420_000,
-  );
+  soakTest("parts of a node fail, and clients of the others notice nothing", async () => {
+    const command = [agentPath, "chaos", "parts", "--for", `${seconds}s`, "--every", "5s", "--seed", partsSeed];
+    const { code, stdout, stderr } = await run([...command, "-o", "json"], { timeoutMs: 400_000 });
+    if (stdout === "") throw new Error(stderr);
+    expect({ code, violations: JSON.parse(stdout).violations }).toEqual({ code: 0, violations: [] });
+  });
 });

@@ -57,7 +57,7 @@ describe.skipIf(cannotRun(skipReason))("crash", () => {
     expect(acknowledged.length).toBeGreaterThan(crashes * 2);
     await cluster.must(["rollout", "status", "deployment/steady", "--timeout=60s"]);
     expect(await containersOf(cluster)).toEqual(before);
-  }, 600_000);
+  });
 
   /** Returns container IDs and restart counts. If they are unchanged, no pod restarted. */
   async function containersOf(cluster: Cluster): Promise<readonly string[]> {

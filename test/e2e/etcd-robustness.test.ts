@@ -128,37 +128,33 @@ describe.skipIf(cannotRun(skipReason, !checker && "etcd-robustness is not built"
   test.each([
     ["Kubernetes", planted],
     ["EtcdPutDeleteLease", { ...planted, "late revision of a revocation": illegal }],
-  ])(
-    "accepts the traffic %s, and finds planted errors",
-    async (profile, expected) => {
-      await healthyLeader();
-      const endpoints = segment.machines.map(({ address }) => `https://${address}:2379`);
-      await using traffic = Bun.spawn([checker!, profile, join(nodes[0]!.dataDirectory, "pki"), ...endpoints], {
-        stdin: "pipe",
-        stderr: "inherit",
-      });
-      const output = traffic.stdout.pipeThrough(new TextDecoderStream()).values();
-      expect((await output.next()).value).toBe("started\n");
-      for (const fault of [killLeader, isolateLeader, replaceMember, killAll]) {
-        await Bun.sleep(phaseMs);
-        await fault(await healthyLeader());
-      }
+  ])("accepts the traffic %s, and finds planted errors", async (profile, expected) => {
+    await healthyLeader();
+    const endpoints = segment.machines.map(({ address }) => `https://${address}:2379`);
+    await using traffic = Bun.spawn([checker!, profile, join(nodes[0]!.dataDirectory, "pki"), ...endpoints], {
+      stdin: "pipe",
+      stderr: "inherit",
+    });
+    const output = traffic.stdout.pipeThrough(new TextDecoderStream()).values();
+    expect((await output.next()).value).toBe("started\n");
+    for (const fault of [killLeader, isolateLeader, replaceMember, killAll]) {
       await Bun.sleep(phaseMs);
-      await traffic.stdin.end();
+      await fault(await healthyLeader());
+    }
+    await Bun.sleep(phaseMs);
+    await traffic.stdin.end();
 
-      const verdict = JSON.parse((await Array.fromAsync(output)).join(""));
-      console.log(`${profile}: ${verdict.answered} answered, ${verdict.unanswered} not, ${verdict.watchEvents} events`);
-      const success = "Success";
-      expect(verdict.parts).toEqual({
-        assumptions: success,
-        linearization: success,
-        watch: success,
-        serializable: success,
-      });
-      expect(verdict.planted).toEqual(expected);
-      expect(Math.min(verdict.answered, verdict.watchEvents)).toBeGreaterThan(300);
-      expect(verdict.unanswered).toBeGreaterThan(0);
-    },
-    900_000,
-  );
+    const verdict = JSON.parse((await Array.fromAsync(output)).join(""));
+    console.log(`${profile}: ${verdict.answered} answered, ${verdict.unanswered} not, ${verdict.watchEvents} events`);
+    const success = "Success";
+    expect(verdict.parts).toEqual({
+      assumptions: success,
+      linearization: success,
+      watch: success,
+      serializable: success,
+    });
+    expect(verdict.planted).toEqual(expected);
+    expect(Math.min(verdict.answered, verdict.watchEvents)).toBeGreaterThan(300);
+    expect(verdict.unanswered).toBeGreaterThan(0);
+  });
 });

@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason))("kill -9", () => {
       await expectNoMoreThan(cluster, []);
       return true;
     });
-  }, 600_000);
+  });
 });
 
 describe.skipIf(cannotRun(skipReason))("a part that fails", () => {

@@ -21,21 +21,17 @@ describe.skipIf(cannotRun(skipReason, !folder && "h2spec could not be built"))("
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=120s"]);
     await cluster.must(["create", "ingress", "web", "--default-backend=web:80"]);
     await eventually("an answer", async () => (await send(443, { tls: {} })).status === 200);
-  }, 180_000);
+  });
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   test.each([
     ["the Ingress", "443", "/"],
     ["the API server", "6443", "/version"],
-  ])(
-    "passes all cases at %s",
-    async (_, port, path) => {
-      const flags = ["--tls", "--insecure", "--strict", "--timeout", "10", "--port", port, "--path", path];
-      const { stdout } = await run([join(folder!, "h2spec"), ...flags]);
-      const summary = stdout.slice(stdout.search(/^(Failures|Finished)/m));
-      expect(summary).toMatch(/^Finished.*\n(\d+) tests, \1 passed, 0 skipped, 0 failed/);
-    },
-    180_000,
-  );
+  ])("passes all cases at %s", async (_, port, path) => {
+    const flags = ["--tls", "--insecure", "--strict", "--timeout", "10", "--port", port, "--path", path];
+    const { stdout } = await run([join(folder!, "h2spec"), ...flags]);
+    const summary = stdout.slice(stdout.search(/^(Failures|Finished)/m));
+    expect(summary).toMatch(/^Finished.*\n(\d+) tests, \1 passed, 0 skipped, 0 failed/);
+  });
 });

@@ -44,7 +44,7 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
     await first.must(["wait", "--for=condition=Ready", "pod/client", "pod/web", "--timeout=120s"], {
       timeoutMs: 130_000,
     });
-  }, 300_000);
+  });
 
   afterAll(async () => {
     for (const node of nodes) await node[Symbol.asyncDispose]();

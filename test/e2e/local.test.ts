@@ -146,5 +146,5 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     expect(stdout).toMatch(/and 0 failed[^]*docker kill[^]*The next write was accepted/);
     expect(await must("docker ps -a; docker volume ls; docker network ls")).not.toContain("kubun-demo");
     expect(readdirSync(temporary)).toEqual([]);
-  }, 400_000);
+  });
 });

@@ -71,20 +71,20 @@ describe.skipIf(cannotRun(skipReason))(`with a load average of ${load}`, () => {
     await eventually("all pods run", async () => (await running()).size === replicas, slowMs);
     const missing = load - loadavg()[0]!;
     for (let i = 0; i < missing; i++) busy.push(Bun.spawn(["sh", "-c", "while :; do :; done"]));
-  }, 600_000);
+  });
 
   afterAll(async () => {
     for (const process of busy) process.kill("SIGKILL");
     for (const agent of agents.values()) await agent[Symbol.asyncDispose]();
     segment?.[Symbol.dispose]();
-  }, 300_000);
+  });
 
   test("an agent that is paused keeps its pods", async () => {
     const { pid } = agents.get("m2")!.agent!;
     const pids = [pid, ...descendants(pid).map((each) => each.pid)];
     const signal = (how: "SIGSTOP" | "SIGCONT") => () => pids.forEach((each) => process.kill(each, how));
     await keepsItsPods("m2", signal("SIGSTOP"), signal("SIGCONT"));
-  }, 600_000);
+  });
 
   test("a node that is cut off from the leader only keeps its pods", async () => {
     const { stdout } = await first().cli(["member", "list", "-o", "json"]);
@@ -97,7 +97,7 @@ describe.skipIf(cannotRun(skipReason))(`with a load average of ${load}`, () => {
     };
     const connect = (): void => [victim, leader].forEach((name) => machine(name).setDeaf([]));
     await keepsItsPods(victim, cut, connect);
-  }, 600_000);
+  });
 
   test("the pods of a dead machine are replaced", async () => {
     expect([...(await running()).values()]).toContain("m3");
@@ -107,5 +107,5 @@ describe.skipIf(cannotRun(skipReason))(`with a load average of ${load}`, () => {
       return nodes.length === replicas && !nodes.includes("m3");
     };
     await eventually("all pods run elsewhere", areReplaced, slowMs);
-  }, 600_000);
+  });
 });

@@ -1,5 +1,5 @@
 /** Runs stock etcdctl 3.5 against kubun's server over mTLS, and restores a real etcd from kubun's snapshot. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
@@ -15,7 +15,6 @@ import { etcdStatus } from "./status.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 
-setDefaultTimeout(60_000);
 const etcdctl = cachedTool("etcdctl");
 const etcd = cachedTool("etcd");
 
@@ -242,17 +241,13 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["user", "list"])).toBe("exit 1: Error: etcdserver: authentication is not enabled");
   });
 
-  test.skipIf(cannotRun(noLongRun))(
-    "check perf",
-    async () => {
-      await serve();
-      const child = start(["check", "perf", "--load", "s"]);
-      const seen = await new Response(child.stdout).text();
-      expect(seen).toContain("PASS: Throughput is");
-      expect(await child.exited).toBe(0);
-    },
-    120_000,
-  );
+  test.skipIf(cannotRun(noLongRun))("check perf", async () => {
+    await serve();
+    const child = start(["check", "perf", "--load", "s"]);
+    const seen = await new Response(child.stdout).text();
+    expect(seen).toContain("PASS: Throughput is");
+    expect(await child.exited).toBe(0);
+  });
 
   test("clients without a certificate from the CA are refused", async () => {
     await serve();

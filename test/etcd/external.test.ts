@@ -1,5 +1,5 @@
 /** Tests an external etcd with TLS, with failures, and with several members. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
 import type { EtcdStorage } from "#store/etcd/index.ts";
@@ -12,7 +12,6 @@ import { EtcdProcess } from "./etcd-process.ts";
 import { etcdStatus } from "./status.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 
-setDefaultTimeout(60_000);
 const binary = cachedTool("etcd");
 const world = { ...createSystemWorld({ level: "error" }), log: createTestWorld().log };
 let certificates: TestCertificates;

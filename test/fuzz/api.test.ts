@@ -40,34 +40,30 @@ const account: UserInfo = {
 
 const rssBefore = process.memoryUsage.rss();
 
-test.each(seeds)(
-  "seed %d",
-  async (seed) => {
-    const errors: string[] = [];
-    // `isOneOfSeveral` leaves background writes, such as APIService updates, to other servers, so only requests cause
-    // writes.
-    const quiet = { isOneOfSeveral: true, limits: { cacheWaitMs: 50 } };
-    await using api = await startServer({ world: strictWorld(errors), ...quiet });
-    await prepare(api);
-    const random = new SeededRandom(seed);
-    const watches = await openWatches(api);
-    for (let count = 0; count < requestsPerSeed;) {
-      const burst = random.chance(0.15) ? 8 : 1;
-      const requests = Array.from({ length: burst }, () => nextRequest(random));
-      const users = requests.map(() => (random.chance(0.06) ? random.pick([jane, account, undefined]) : admin));
-      count += burst;
-      const before = api.storage.revision;
-      const answers = await Promise.all(requests.map((request, index) => send(api, request, users[index])));
-      for (const [index, answer] of answers.entries()) checkResponse(requests[index]!, answer, users[index]);
-      if (burst === 1) checkWrites(requests[0]!, answers[0]!, api.storage.revision - before);
-      expect({ logged: errors, last: requests.map(describeRequest) }).toEqual({ logged: [], last: expect.anything() });
-    }
-    expect(({} as Loose).polluted).toBeUndefined();
-    await checkObjects(api);
-    await compareWatches(api, watches);
-  },
-  60_000,
-);
+test.each(seeds)("seed %d", async (seed) => {
+  const errors: string[] = [];
+  // `isOneOfSeveral` leaves background writes, such as APIService updates, to other servers, so only requests cause
+  // writes.
+  const quiet = { isOneOfSeveral: true, limits: { cacheWaitMs: 50 } };
+  await using api = await startServer({ world: strictWorld(errors), ...quiet });
+  await prepare(api);
+  const random = new SeededRandom(seed);
+  const watches = await openWatches(api);
+  for (let count = 0; count < requestsPerSeed;) {
+    const burst = random.chance(0.15) ? 8 : 1;
+    const requests = Array.from({ length: burst }, () => nextRequest(random));
+    const users = requests.map(() => (random.chance(0.06) ? random.pick([jane, account, undefined]) : admin));
+    count += burst;
+    const before = api.storage.revision;
+    const answers = await Promise.all(requests.map((request, index) => send(api, request, users[index])));
+    for (const [index, answer] of answers.entries()) checkResponse(requests[index]!, answer, users[index]);
+    if (burst === 1) checkWrites(requests[0]!, answers[0]!, api.storage.revision - before);
+    expect({ logged: errors, last: requests.map(describeRequest) }).toEqual({ logged: [], last: expect.anything() });
+  }
+  expect(({} as Loose).polluted).toBeUndefined();
+  await checkObjects(api);
+  await compareWatches(api, watches);
+});
 
 afterAll(() => {
   Bun.gc(true);

@@ -234,7 +234,7 @@ describe("large and many requests", () => {
     expect(await version()).toBe(200);
     for (const socket of sockets) socket.destroy();
     await until(() => descriptors() <= fdsBefore + 4);
-  }, 60_000);
+  });
 
   test("500 connections that end before the TLS handshake", async () => {
     const sockets = await Promise.all(
@@ -271,7 +271,7 @@ describe("large and many requests", () => {
     }
     expect(await version()).toBe(200);
     await until(() => descriptors() <= fdsBefore + 4);
-  }, 30_000);
+  });
 
   test("a client that requests 500 large responses and reads none", async () => {
     const socket = await open({ isAdmin: true });
@@ -282,7 +282,7 @@ describe("large and many requests", () => {
     expect(residentBytes() - before).toBeLessThan(200 * 1024 * 1024);
     socket.destroy();
     await until(() => descriptors() <= fdsBefore + 4);
-  }, 30_000);
+  });
 });
 
 describe("HTTP/2", () => {
@@ -351,15 +351,15 @@ describe("HTTP/2", () => {
       return Buffer.concat([frame(1, 5, stream, headers), frame(3, 0, stream, cancel)]);
     }, 20_000);
     expect(growth).toBeLessThan(bound);
-  }, 60_000);
+  });
 
   test("pings without end", async () => {
     expect(await flood(() => frame(6, 0, 0, Buffer.alloc(8)), 100_000)).toBeLessThan(bound);
-  }, 60_000);
+  });
 
   test("settings without end", async () => {
     expect(await flood(() => settings, 100_000)).toBeLessThan(bound);
-  }, 60_000);
+  });
 
   test("headers that continue without end", async () => {
     const filler = Buffer.concat([
@@ -368,12 +368,12 @@ describe("HTTP/2", () => {
     ]).subarray(0, 1_000);
     const growth = await flood((index) => (index === 0 ? frame(1, 1, 1, headers) : frame(9, 0, 1, filler)), 50_000);
     expect(growth).toBeLessThan(bound);
-  }, 60_000);
+  });
 
   test("thousands of streams whose bodies never come", async () => {
     const post = Buffer.concat([Buffer.from([0x83]), headers.subarray(1)]);
     expect(await flood((index) => frame(1, 4, index * 2 + 1, post), 10_000)).toBeLessThan(bound);
-  }, 60_000);
+  });
 });
 
 test("after all attacks the server uses no more resources than before", async () => {

@@ -32,40 +32,36 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
     await carryOut(host, remedy ?? commandIn(printed));
   }
 
-  test.each(Object.keys(profiles))(
-    "%s",
-    async (name) => {
-      const { before, afterStart, changes = [], rules, closesPorts } = profiles[name]!;
-      await using _settings = await coverSettings();
-      using segment = new Segment(1);
-      await using host = new Host(segment.machines[0]!);
-      await carryOut(host, before);
-      const rulesBefore = rules && (await host.sh(rules));
-      await host.node.start();
-      await carryOut(host, afterStart);
-      await eventually("the deployment", () => host.deploy().then(() => true), waitMs);
+  test.each(Object.keys(profiles))("%s", async (name) => {
+    const { before, afterStart, changes = [], rules, closesPorts } = profiles[name]!;
+    await using _settings = await coverSettings();
+    using segment = new Segment(1);
+    await using host = new Host(segment.machines[0]!);
+    await carryOut(host, before);
+    const rulesBefore = rules && (await host.sh(rules));
+    await host.node.start();
+    await carryOut(host, afterStart);
+    await eventually("the deployment", () => host.deploy().then(() => true), waitMs);
+    await works(host);
+    for (const change of changes) {
+      await (typeof change === "object" ? suffer(host, change) : carryOut(host, change));
       await works(host);
-      for (const change of changes) {
-        await (typeof change === "object" ? suffer(host, change) : carryOut(host, change));
-        await works(host);
-      }
-      if (closesPorts) {
-        // The agent listens on its store port, which pods must not reach.
-        await expect(host.inPod(`nc -w 2 ${host.address} 2380 </dev/null`)).rejects.toThrow();
-        const fromOutside = () => run(["curl", "--noproxy", "*", "--max-time", "2", `http://${host.address}/`]);
-        expect((await fromOutside()).code).not.toBe(0);
-        await host.sh(commandIn((await host.check("--machine")).find(({ check }) => check === "firewall")?.message));
-        await eventually("the Ingress from outside", async () => (await fromOutside()).stdout === "hello\n");
-      }
-      if (rules === undefined) return;
-      await host.node.stop();
-      await host.sh(`${host.node.program} reset --yes --delete-volumes --data-dir ${host.node.dataDirectory}`);
-      // The administrator has opened kubun's ports.
-      const lines = (await host.sh(rules)).split("\n").filter((line) => !/6443|8472|80, ?443/.test(line));
-      expect(lines).toEqual(rulesBefore!.split("\n"));
-    },
-    600_000,
-  );
+    }
+    if (closesPorts) {
+      // The agent listens on its store port, which pods must not reach.
+      await expect(host.inPod(`nc -w 2 ${host.address} 2380 </dev/null`)).rejects.toThrow();
+      const fromOutside = () => run(["curl", "--noproxy", "*", "--max-time", "2", `http://${host.address}/`]);
+      expect((await fromOutside()).code).not.toBe(0);
+      await host.sh(commandIn((await host.check("--machine")).find(({ check }) => check === "firewall")?.message));
+      await eventually("the Ingress from outside", async () => (await fromOutside()).stdout === "hello\n");
+    }
+    if (rules === undefined) return;
+    await host.node.stop();
+    await host.sh(`${host.node.program} reset --yes --delete-volumes --data-dir ${host.node.dataDirectory}`);
+    // The administrator has opened kubun's ports.
+    const lines = (await host.sh(rules)).split("\n").filter((line) => !/6443|8472|80, ?443/.test(line));
+    expect(lines).toEqual(rulesBefore!.split("\n"));
+  });
 
   test("a LAN in the range of the pods is refused before anything changes", async () => {
     using segment = new Segment(1);

@@ -55,7 +55,7 @@ async function run(...command: readonly string[]): Promise<string> {
 test("the examples are formatted and have the right types", async () => {
   expect(await run(bun, "fmt", "--no-script", "--check")).toBe("");
   expect(await run(bun, "check", "--no-script", "--no-follow-imports")).toBe("");
-}, 60_000);
+});
 
 const { addNode, newDeployment, newNode, newPod, startCluster }: typeof import("./controllers/cluster.ts") =
   await import(join(copy, "test/integration/controllers/cluster.ts"));

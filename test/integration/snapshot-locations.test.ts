@@ -77,5 +77,5 @@ describe("an S3 store", () => {
       expect(message).toContain(cause);
       expect(message).not.toContain("unexpected error");
     }
-  }, 60_000);
+  });
 });

@@ -23,4 +23,4 @@ test("all components of servers, workers and the leader start and run without a 
   await cluster.clock.advance("1m");
   expect(logs.filter(({ level }) => level === "warn" || level === "error")).toEqual([]);
   expect(logs).not.toBeEmpty();
-}, 60_000);
+});

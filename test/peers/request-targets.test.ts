@@ -54,36 +54,32 @@ const targets = fc
 const isBelow = (prefix: string, path: string): boolean => `${path}/`.startsWith(`${prefix}/`);
 
 describe.skipIf(cannotRun(noNginx))("the path that a backend understands", () => {
-  test.each(Object.entries(backends))(
-    "is one that its route allows, with %s",
-    async (_, start) => {
-      const port = freePort();
-      await using _backend = await start(port);
-      await using front = await startTestProxy();
-      front.service("app", [port]);
-      // One host exposes only a subpath, one hides a subpath, and one rewrites its subpath.
-      front.route("part", { host: "a.test", path: "/public", service: "app" });
-      front.route("open", { host: "b.test", service: "app" });
-      front.route("hidden", { host: "b.test", path: "/admin", service: "none" });
-      const annotations = { "rewrite-target": "/public/$1" };
-      front.route("moved", { host: "c.test", path: "/public(.*)", service: "app", annotations });
-      const mayBe = {
-        "a.test": (path: string) => isBelow("/public", path),
-        "b.test": (path: string) => !isBelow("/admin", path),
-        "c.test": (path: string) => isBelow("/public", path),
-      };
-      let served = 0;
-      const property = fc.asyncProperty(targets, async (target) => {
-        for (const [host, isAllowed] of Object.entries(mayBe)) {
-          const { status, text } = await send(front.port, { host, target: target.replace("a.test", host) });
-          if (status !== 200) continue;
-          served++;
-          expect([host, text.split("\0").filter((path) => !isAllowed(path))]).toEqual([host, []]);
-        }
-      });
-      await fc.assert(property, { numRuns: 1_000, examples: [["/public//../admin/x"], ["/%2fadmin/x"]] });
-      expect(served).toBeGreaterThan(300);
-    },
-    300_000,
-  );
+  test.each(Object.entries(backends))("is one that its route allows, with %s", async (_, start) => {
+    const port = freePort();
+    await using _backend = await start(port);
+    await using front = await startTestProxy();
+    front.service("app", [port]);
+    // One host exposes only a subpath, one hides a subpath, and one rewrites its subpath.
+    front.route("part", { host: "a.test", path: "/public", service: "app" });
+    front.route("open", { host: "b.test", service: "app" });
+    front.route("hidden", { host: "b.test", path: "/admin", service: "none" });
+    const annotations = { "rewrite-target": "/public/$1" };
+    front.route("moved", { host: "c.test", path: "/public(.*)", service: "app", annotations });
+    const mayBe = {
+      "a.test": (path: string) => isBelow("/public", path),
+      "b.test": (path: string) => !isBelow("/admin", path),
+      "c.test": (path: string) => isBelow("/public", path),
+    };
+    let served = 0;
+    const property = fc.asyncProperty(targets, async (target) => {
+      for (const [host, isAllowed] of Object.entries(mayBe)) {
+        const { status, text } = await send(front.port, { host, target: target.replace("a.test", host) });
+        if (status !== 200) continue;
+        served++;
+        expect([host, text.split("\0").filter((path) => !isAllowed(path))]).toEqual([host, []]);
+      }
+    });
+    await fc.assert(property, { numRuns: 1_000, examples: [["/public//../admin/x"], ["/%2fadmin/x"]] });
+    expect(served).toBeGreaterThan(300);
+  });
 });

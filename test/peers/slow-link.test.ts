@@ -42,7 +42,7 @@ describe.skipIf(cannotRun(skipReason, noTool("registry")))("on a slow link, no u
     await shell(
       "ip link set lo mtu 1500 gso_max_segs 1; tc qdisc add dev lo root tbf rate 50mbit burst 3000 latency 1s",
     );
-  }, 300_000);
+  });
 
   test.each([
     ["curl", (url: string) => `curl --silent --upload-file - ${url}`],

@@ -59,7 +59,7 @@ test("the commands of Kubernetes Basics work in the terminal", async () => {
   await type(`kubectl rollout status deployments/${app}`);
   await awaitOutput(visit, "v=2");
   await type(`kubectl delete deployments/${app} services/${app}`);
-}, 120_000);
+});
 
 test("kubectl run opens a shell or prints a command's output, and --rm deletes the pod", async () => {
   await using learner = await Headless.open({ lesson: "free-play" });
@@ -73,4 +73,4 @@ test("kubectl run opens a shell or prints a command's output, and --rm deletes t
   expect([code, text]).toEqual([3, 'hi\npod "once" deleted from default namespace\n']);
   expect((await learner.run("kubectl run --attach --rm broken --image nginx:9.99")).text).toContain("ImagePull");
   await eventually("the pods are gone", async () => (await learner.type("kubectl get pods -o name")) === "");
-}, 60_000);
+});

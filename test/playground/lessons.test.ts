@@ -13,7 +13,6 @@ test.each(withTask.map((lesson) => [lesson.id, lesson] as const))(
     await solutions[id]!(learner);
     await learner.reach(goals.length);
   },
-  90_000,
 );
 
 describe("texts", () => {

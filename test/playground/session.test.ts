@@ -44,7 +44,7 @@ test("the pods of a tab are limited, and an Event says so", async () => {
   await eventually("the limit is reached", isLimited, 300_000);
   await learner.press("skipMinute");
   expect((await learner.type("kubectl get pods --no-headers")).split("\n").length).toBeLessThan(1.1 * limits.pods);
-}, 600_000);
+});
 
 test("only the newest Events are kept", async () => {
   await using cluster = await startCluster({ paused: true });

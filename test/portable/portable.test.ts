@@ -25,7 +25,7 @@ test("Deno reads the sources as they are", async () => {
   const deno = await ensureRuntime("deno");
   const options = ["--allow-all", "--no-check", "--unstable-raw-imports"];
   expect(await run([deno, "run", ...options, cluster])).toEqual([pod, pod, pod]);
-}, 300_000);
+});
 
 test("Node gets them bundled into one file, since it imports no text", async () => {
   const [node, built] = await Promise.all([
@@ -34,4 +34,4 @@ test("Node gets them bundled into one file, since it imports no text", async () 
   ]);
   expect(built.success).toBe(true);
   expect(await run([node, join(folder, "cluster.mjs")])).toEqual([pod, pod, pod]);
-}, 300_000);
+});

@@ -115,37 +115,33 @@ function unsettled({ cluster }: ClusterLife, replicas: number): readonly string[
 }
 
 describe("a cluster after many faults", () => {
-  test.each(seeds)(
-    "reaches the desired state and then changes nothing (seed %d)",
-    async (seed) => {
-      await using life = await ClusterLife.begin(seed, nodeCount);
-      const { cluster, nodes, nodeNames, random } = life;
-      await life.during(createWorkloads(life));
-      for (let round = 0; round < 20; round++) {
-        await life.pass(random.float() * 8_000);
-        await life.during(disturb(life));
-      }
+  test.each(seeds)("reaches the desired state and then changes nothing (seed %d)", async (seed) => {
+    await using life = await ClusterLife.begin(seed, nodeCount);
+    const { cluster, nodes, nodeNames, random } = life;
+    await life.during(createWorkloads(life));
+    for (let round = 0; round < 20; round++) {
+      await life.pass(random.float() * 8_000);
+      await life.during(disturb(life));
+    }
 
-      nodes.restore(nodeNames);
-      const replicas = 6;
-      const spec = { replicas, template: { spec: { containers: containers(`${goodImage}:last`) } } };
-      for (const name of applications) {
-        const patched = cluster.client.patch(
-          references.deployments,
-          { name, namespace: "default" },
-          { spec },
-          { type: "strategic" },
-        );
-        await life.during(patched);
-      }
-      await life.during(cluster.informers.synced());
-      for (let minute = 0; minute < 15 && unsettled(life, replicas).length > 0; minute++) await life.pass(60_000);
-      expect(unsettled(life, replicas)).toEqual([]);
-      expect(findViolations({ nodes: [...cluster.nodes.list()], pods: [...cluster.pods.list()] })).toEqual([]);
-      expect(nodes.stats.started).toBeGreaterThan(60);
+    nodes.restore(nodeNames);
+    const replicas = 6;
+    const spec = { replicas, template: { spec: { containers: containers(`${goodImage}:last`) } } };
+    for (const name of applications) {
+      const patched = cluster.client.patch(
+        references.deployments,
+        { name, namespace: "default" },
+        { spec },
+        { type: "strategic" },
+      );
+      await life.during(patched);
+    }
+    await life.during(cluster.informers.synced());
+    for (let minute = 0; minute < 15 && unsettled(life, replicas).length > 0; minute++) await life.pass(60_000);
+    expect(unsettled(life, replicas)).toEqual([]);
+    expect(findViolations({ nodes: [...cluster.nodes.list()], pods: [...cluster.pods.list()] })).toEqual([]);
+    expect(nodes.stats.started).toBeGreaterThan(60);
 
-      expect(await life.changesDuring(6 * 60_000, ...workloadResources)).toEqual([]);
-    },
-    120_000,
-  );
+    expect(await life.changesDuring(6 * 60_000, ...workloadResources)).toEqual([]);
+  });
 });

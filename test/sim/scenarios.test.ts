@@ -194,19 +194,15 @@ const scenarios: readonly Scenario[] = [
   },
 ];
 
-test.each(scenarios)(
-  "$name",
-  ({ world, seeds = usualSeeds, met }) => {
-    const counts = new Map<string, number>();
-    for (const seed of seeds) {
-      const report = simulate({ seed, seconds: 15, adjust: (profile) => withOverrides(profile, world) });
-      for (const [name, count] of Object.entries(report.counts)) counts.set(name, (counts.get(name) ?? 0) + count);
-    }
-    const missing = Object.entries(met).filter(([name, least]) => (counts.get(name) ?? 0) < least);
-    expect(missing.map(([name, least]) => `${name}: ${counts.get(name) ?? 0} of ${least}`)).toEqual([]);
-  },
-  120_000,
-);
+test.each(scenarios)("$name", ({ world, seeds = usualSeeds, met }) => {
+  const counts = new Map<string, number>();
+  for (const seed of seeds) {
+    const report = simulate({ seed, seconds: 15, adjust: (profile) => withOverrides(profile, world) });
+    for (const [name, count] of Object.entries(report.counts)) counts.set(name, (counts.get(name) ?? 0) + count);
+  }
+  const missing = Object.entries(met).filter(([name, least]) => (counts.get(name) ?? 0) < least);
+  expect(missing.map(([name, least]) => `${name}: ${counts.get(name) ?? 0} of ${least}`)).toEqual([]);
+});
 
 function withOverrides(profile: Profile, { network, disk, faults, ...rest }: Overrides): Profile {
   return {

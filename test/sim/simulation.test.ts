@@ -17,7 +17,7 @@ test("the same seed gives exactly the same run", () => {
   });
   expect(runs[0]!.lines.length).toBeGreaterThan(500);
   expect(runs[1]).toEqual(runs[0]!);
-}, 60_000);
+});
 
 test(`${seeds} random runs with faults violate no rule`, async () => {
   let output = "";
@@ -69,7 +69,7 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
   };
   const tooFew = Object.entries(leastPerSeed).filter(([name, least]) => count(name) < leastOf(least));
   expect(tooFew.map(([name, least]) => `${name}: ${count(name)} of ${leastOf(least)}`)).toEqual([]);
-}, 600_000);
+});
 
 test("a run continues while its few clients wait for a hanging disk", () => {
   expect(simulate({ seed: 109_815_446, seconds: 6 }).counts["writes"]).toBeGreaterThanOrEqual(3);

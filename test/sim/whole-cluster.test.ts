@@ -11,4 +11,4 @@ test("a whole cluster survives its faults, and one seed gives one trace", async 
   const first = await run();
   expect(first.join()).toMatch(/loses power|is cut off/);
   expect(await run()).toEqual(first);
-}, 180_000);
+});

@@ -114,7 +114,6 @@ test.each<Fault>(["dieBefore", "dieAfter"])(
       expect((await storage.txn(remove("a"))).succeeded).toBe(true);
     }
   },
-  60_000,
 );
 
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));

@@ -9,61 +9,57 @@ import type { PeerHandler, PeerTransport } from "./peers/peer-transport.ts";
 test.each([
   ["half a minute", "entries", 30_000],
   ["two minutes", "a snapshot", 120_000],
-])(
-  "a member that returns %s after a snapshot of a small state gets %s",
-  async (_, expected, awayMs) => {
-    const world = createFakeWorld();
-    const handlers = new Map<number, PeerHandler>();
-    let away: number | undefined;
-    let got = "entries";
-    const peersOf = (id: number): PeerTransport => ({
-      start: (handler) => void handlers.set(id, handler),
-      setPeers() {},
-      send(to, bytes) {
-        const copy = bytes.slice();
-        if (id !== away && to !== away) world.clock.after(1, () => handlers.get(to)?.onMessage(id, copy));
-      },
-      async sendSnapshot(to, chunks) {
-        if (to === away) throw new Error("the member is away");
-        got = "a snapshot";
-        await handlers.get(to)!.onSnapshot(id, chunks);
-      },
-      close: async () => undefined,
+])("a member that returns %s after a snapshot of a small state gets %s", async (_, expected, awayMs) => {
+  const world = createFakeWorld();
+  const handlers = new Map<number, PeerHandler>();
+  let away: number | undefined;
+  let got = "entries";
+  const peersOf = (id: number): PeerTransport => ({
+    start: (handler) => void handlers.set(id, handler),
+    setPeers() {},
+    send(to, bytes) {
+      const copy = bytes.slice();
+      if (id !== away && to !== away) world.clock.after(1, () => handlers.get(to)?.onMessage(id, copy));
+    },
+    async sendSnapshot(to, chunks) {
+      if (to === away) throw new Error("the member is away");
+      got = "a snapshot";
+      await handlers.get(to)!.onSnapshot(id, chunks);
+    },
+    close: async () => undefined,
+  });
+  const passing = async <T>(work: Promise<T>): Promise<T> => {
+    while (Bun.peek.status(work) === "pending") await world.advance(20);
+    return work;
+  };
+  const open = (memberId: number) =>
+    openMember({
+      world,
+      disk: new FaultyDisk({ random: seededRandom(memberId) }),
+      directory: "data",
+      peers: peersOf(memberId),
+      origin: { clusterId: "test", memberId, founders: { voters: [[1, 2, 3]], learners: [] } },
+      onFatal: (error) => expect(error).toBeUndefined(),
     });
-    const passing = async <T>(work: Promise<T>): Promise<T> => {
-      while (Bun.peek.status(work) === "pending") await world.advance(20);
-      return work;
-    };
-    const open = (memberId: number) =>
-      openMember({
-        world,
-        disk: new FaultyDisk({ random: seededRandom(memberId) }),
-        directory: "data",
-        peers: peersOf(memberId),
-        origin: { clusterId: "test", memberId, founders: { voters: [[1, 2, 3]], learners: [] } },
-        onFatal: (error) => expect(error).toBeUndefined(),
-      });
-    const members = await passing(Promise.all([1, 2, 3].map(open)));
-    await world.advance(15_000);
-    const leader = members.find((each) => each.status().role === "leader")!;
-    const follower = members.find((each) => each !== leader)!;
-    away = follower.status().memberId;
+  const members = await passing(Promise.all([1, 2, 3].map(open)));
+  await world.advance(15_000);
+  const leader = members.find((each) => each.status().role === "leader")!;
+  const follower = members.find((each) => each !== leader)!;
+  away = follower.status().memberId;
 
-    const put = { type: "put", key: "k", value: new Uint8Array(1024 * 1024) } as const;
-    for (let count = 0; count < 5; count++)
-      await passing(leader.storage.txn({ compare: [], success: [put], failure: [] }));
-    await passing(leader.storage.compact(leader.status().revision));
-    const write = () =>
-      passing(leader.storage.txn({ compare: [], success: [{ ...put, value: Uint8Array.of(1) }], failure: [] }));
-    await write();
-    await world.advance(awayMs);
-    await write();
-    expect(leader.status()).toMatchObject({ valueBytes: 1, logBytes: expect.closeTo(0, -4) });
+  const put = { type: "put", key: "k", value: new Uint8Array(1024 * 1024) } as const;
+  for (let count = 0; count < 5; count++)
+    await passing(leader.storage.txn({ compare: [], success: [put], failure: [] }));
+  await passing(leader.storage.compact(leader.status().revision));
+  const write = () =>
+    passing(leader.storage.txn({ compare: [], success: [{ ...put, value: Uint8Array.of(1) }], failure: [] }));
+  await write();
+  await world.advance(awayMs);
+  await write();
+  expect(leader.status()).toMatchObject({ valueBytes: 1, logBytes: expect.closeTo(0, -4) });
 
-    away = undefined;
-    await world.advance(10_000);
-    expect([got, follower.status().stateDigest]).toEqual([expected, leader.status().stateDigest]);
-    await passing(Promise.all(members.map((each) => each.close())));
-  },
-  60_000,
-);
+  away = undefined;
+  await world.advance(10_000);
+  expect([got, follower.status().stateDigest]).toEqual([expected, leader.status().stateDigest]);
+  await passing(Promise.all(members.map((each) => each.close())));
+});

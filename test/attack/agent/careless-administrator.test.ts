@@ -59,19 +59,15 @@ describe.skipIf(cannotRun(skipReason))("a careless administrator of one server",
       "does not belong to ca.crt",
     ],
     ["damages a certificate", () => writeFileSync(pki("ca.crt"), "x"), "ca.crt"],
-  ])(
-    "%s before a start",
-    async (_, damage, message) => {
-      await second.stop();
-      cpSync(pki(), copy, { recursive: true });
-      damage();
-      await cluster.besides(async () => {
-        await expect(second.join()).rejects.toThrow(message);
-      });
-      cpSync(copy, pki(), { recursive: true });
-      await second.join();
-      await expectOneCluster();
-    },
-    180_000,
-  );
+  ])("%s before a start", async (_, damage, message) => {
+    await second.stop();
+    cpSync(pki(), copy, { recursive: true });
+    damage();
+    await cluster.besides(async () => {
+      await expect(second.join()).rejects.toThrow(message);
+    });
+    cpSync(copy, pki(), { recursive: true });
+    await second.join();
+    await expectOneCluster();
+  });
 });

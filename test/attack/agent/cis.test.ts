@@ -32,7 +32,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     await importBusybox(node);
     cluster = await AttackedCluster.of(node);
   });
-  afterAll(() => node[Symbol.asyncDispose](), 60_000);
+  afterAll(() => node[Symbol.asyncDispose]());
 
   /** Returns the negotiated cipher suite, or the error. */
   const handshake = async (port: number, options: object): Promise<string> => {

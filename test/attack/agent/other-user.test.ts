@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason))("another user of the machine", () => {
         nodeAddress: await node.must(["get", "nodes", "-o", "jsonpath={.items[0].status.addresses[0].address}"]),
       };
     });
-    afterAll(() => node[Symbol.asyncDispose](), 60_000);
+    afterAll(() => node[Symbol.asyncDispose]());
 
     const attacks = Object.values(userAttacks).flat();
     test.each(attacks.map(([what, , refusal]) => [what, refusal] as const))("%s", async (what, refusal) => {

@@ -33,8 +33,8 @@ describe.skipIf(!canRun).each([
 ])("a first start %s", (_when, days) => {
   const clock = new MovableClock(days);
   const cluster = new Cluster(["--node-name", "m1", ...flags], clock);
-  beforeAll(() => cluster.start(), 60_000);
-  afterAll(() => cluster[Symbol.asyncDispose](), 30_000);
+  beforeAll(() => cluster.start());
+  afterAll(() => cluster[Symbol.asyncDispose]());
 
   test("locks nobody out when the clock is right again", async () => {
     const created = await cluster.cli(["apply", "-f", "-"], {
@@ -88,8 +88,8 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
     clock.setDays(0);
     await eventually("clients with the right time are served", isReady(cluster, "m1"), soonMs);
     attacked = await AttackedCluster.of(cluster);
-  }, 600_000);
-  afterAll(() => cluster[Symbol.asyncDispose](), 60_000);
+  });
+  afterAll(() => cluster[Symbol.asyncDispose]());
 
   test("restarts no container", async () => {
     expect(await containers()).toBe(before);
@@ -164,29 +164,25 @@ describe.skipIf(!canRun)("a worker whose clock is wrong", () => {
   test.each([
     ["400 days ahead", 400],
     ["20 years back", -7_300],
-  ])(
-    "keeps its pods when the clock is set %s for a moment",
-    async (_, days) => {
+  ])("keeps its pods when the clock is set %s for a moment", async (_, days) => {
+    clock.setDays(0);
+    if (worker.agent?.exitCode !== null) await worker.join("127.0.0.1", token);
+    const spec = JSON.stringify({ spec: { nodeName: "w1" } });
+    const name = `on-worker-${Math.abs(days)}`;
+    await server.must(["run", name, "--image=web", `--overrides=${spec}`]);
+    await server.must(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=60s"]);
+    const uid = await server.must(["get", "pod", name, "-o", "jsonpath={.metadata.uid}"]);
+    await cluster.besides(async () => {
+      const restarts = () => worker.output.match(/system clock jumped/g)?.length ?? 0;
+      const before = restarts();
+      clock.setDays(days);
+      await eventually("the worker notices it", async () => restarts() > before, soonMs);
       clock.setDays(0);
-      if (worker.agent?.exitCode !== null) await worker.join("127.0.0.1", token);
-      const spec = JSON.stringify({ spec: { nodeName: "w1" } });
-      const name = `on-worker-${Math.abs(days)}`;
-      await server.must(["run", name, "--image=web", `--overrides=${spec}`]);
-      await server.must(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=60s"]);
-      const uid = await server.must(["get", "pod", name, "-o", "jsonpath={.metadata.uid}"]);
-      await cluster.besides(async () => {
-        const restarts = () => worker.output.match(/system clock jumped/g)?.length ?? 0;
-        const before = restarts();
-        clock.setDays(days);
-        await eventually("the worker notices it", async () => restarts() > before, soonMs);
-        clock.setDays(0);
-        await eventually("the worker notices it again", async () => restarts() > before + 1, soonMs);
-        await eventually("the node is ready", isReady(server, "w1"), soonMs);
-      });
-      await server.must(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=60s"]);
-      expect(await server.must(["get", "pod", name, "-o", "jsonpath={.metadata.uid}"])).toBe(uid);
-      await server.must(["delete", "pod", name, "--timeout=60s"]);
-    },
-    240_000,
-  );
+      await eventually("the worker notices it again", async () => restarts() > before + 1, soonMs);
+      await eventually("the node is ready", isReady(server, "w1"), soonMs);
+    });
+    await server.must(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=60s"]);
+    expect(await server.must(["get", "pod", name, "-o", "jsonpath={.metadata.uid}"])).toBe(uid);
+    await server.must(["delete", "pod", name, "--timeout=60s"]);
+  });
 });

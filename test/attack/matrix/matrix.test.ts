@@ -20,7 +20,7 @@ test("every route is open to exactly the identities in the reviewed table", asyn
   const actual = sections.map(([section, own]) => formatSection(section, own)).join("\n");
   if (process.env["UPDATE"]) writeFileSync(tablePath, actual);
   expect(actual).toBe(readFileSync(tablePath, "utf8"));
-}, 300_000);
+});
 
 async function allowedOn({ send }: Route): Promise<readonly string[]> {
   const allowed: string[] = [];

@@ -91,25 +91,21 @@ describe.each([
   [4, fewSegments],
   [4, manySegments],
 ])("crash at every disk operation, %i writes at a time, %o", (groups, limits) => {
-  test.each<Fault>(["dieBefore", "dieAfter"])(
-    "%s",
-    async (fault) => {
-      const states = await expectations();
-      const operations = await countOperations(groups, limits);
-      expect(operations).toBeGreaterThan(groups === 1 ? 150 : 60);
-      let deaths = 0;
-      for (let at = 1; at <= operations; at++) {
-        const disk = new FaultyDisk({ random: seededRandom(at) });
-        disk.faultAt(at, fault);
-        const acknowledged = await runUntilDeath(disk, groups, limits);
-        if (disk.isDead) deaths++;
-        const where = `${fault} at operation ${at} of ${operations}, ${acknowledged} acknowledged`;
-        await checkAfterCrash(disk.crash(), limits, states, acknowledged, where);
-      }
-      expect(deaths).toBe(operations);
-    },
-    120_000,
-  );
+  test.each<Fault>(["dieBefore", "dieAfter"])("%s", async (fault) => {
+    const states = await expectations();
+    const operations = await countOperations(groups, limits);
+    expect(operations).toBeGreaterThan(groups === 1 ? 150 : 60);
+    let deaths = 0;
+    for (let at = 1; at <= operations; at++) {
+      const disk = new FaultyDisk({ random: seededRandom(at) });
+      disk.faultAt(at, fault);
+      const acknowledged = await runUntilDeath(disk, groups, limits);
+      if (disk.isDead) deaths++;
+      const where = `${fault} at operation ${at} of ${operations}, ${acknowledged} acknowledged`;
+      await checkAfterCrash(disk.crash(), limits, states, acknowledged, where);
+    }
+    expect(deaths).toBe(operations);
+  });
 });
 
 async function checkAfterCrash(
@@ -231,7 +227,7 @@ describe("other disk faults", () => {
     }
     expect(refused).toBeGreaterThan(used * 0.7);
     expect(harmless).toBeGreaterThan(0);
-  }, 120_000);
+  });
 
   test("a damaged snapshot is refused, and so is a log that does not continue it", async () => {
     const disk = new FaultyDisk({ random: seededRandom(1) });

@@ -115,7 +115,7 @@ test(`store and reference agree on ${runs} random histories`, () => {
   );
   // Histories without changes would prove nothing.
   expect(writes).toBeGreaterThan(runs * 3);
-}, 120_000);
+});
 
 test("a command survives its encoding", () => {
   fc.assert(

@@ -2,7 +2,7 @@
  * Runs the storage suite over the etcd API, against kubun's in-process server and against a real etcd. etcd's leases
  * use the real clock, so those tests wait.
  */
-import { setDefaultTimeout, test } from "bun:test";
+import { test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
@@ -13,7 +13,6 @@ import { createTestWorld } from "./harness.ts";
 import { storageSuite } from "./suite.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 
-setDefaultTimeout(60_000);
 /** Tests advance the clock by more than necessary; with a real clock this wait is long enough. */
 const waitMsMax = 10_000;
 /** Tests wait for up to 9 s of a 10 s lease. A real clock also advances during calls, so the waits are shortened. */

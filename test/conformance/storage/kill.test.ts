@@ -54,7 +54,7 @@ test("over ten kills, no acknowledged write is lost and no transaction is applie
     await opened.close();
   }
   expect(acknowledgements).toBeGreaterThan(4_000);
-}, 120_000);
+});
 
 /** Returns each writer's last acknowledged value. */
 async function runAndKill(from: number, after: number): Promise<Map<number, number>> {

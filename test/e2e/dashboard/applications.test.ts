@@ -2,7 +2,7 @@
  * Tests the application pages in Chromium, on a simulated cluster with one server and two workers. Set
  * KUBUN_SCREENSHOTS to a directory to save screenshots.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { manifestsOf } from "#api/application/index.ts";
 import { languages } from "#dashboard/languages/index.ts";
 import { type Cluster, type Image, type KubeObject, resources, startCluster } from "#lab/library/platforms/node.ts";
@@ -12,8 +12,6 @@ import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
 import { goTo, visit, type Visit } from "./sample.ts";
 import { serveDashboard } from "./simulated.ts";
-
-setDefaultTimeout(240_000);
 
 const composeFile = (name: string) => `name: ${name}
 services:

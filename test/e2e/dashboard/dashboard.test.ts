@@ -91,18 +91,14 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     },
   );
 
-  test.each(Object.keys(tasks))(
-    "a person can %s, with the clicks that the documentation names",
-    async (name) => {
-      await person.begin();
-      await tasks[name]!(person);
-      const row = (await Bun.file("docs/guides/dashboard.md").text())
-        .split("\n")
-        .find((line) => line.startsWith(`| ${name} `));
-      expect(Number(row?.split("|")[2])).toBe(person.clicks);
-    },
-    120_000,
-  );
+  test.each(Object.keys(tasks))("a person can %s, with the clicks that the documentation names", async (name) => {
+    await person.begin();
+    await tasks[name]!(person);
+    const row = (await Bun.file("docs/guides/dashboard.md").text())
+      .split("\n")
+      .find((line) => line.startsWith(`| ${name} `));
+    expect(Number(row?.split("|")[2])).toBe(person.clicks);
+  });
 
   test("a pasted Compose file runs, is shown as one application, and keeps its volume when it is removed", async () => {
     const paste = async (keys: string) => {

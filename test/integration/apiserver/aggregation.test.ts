@@ -38,7 +38,7 @@ beforeAll(async () => {
   await api.call("POST", "/api/v1/namespaces/default/services", { metadata: { name: "flunders" }, spec });
   await register("wardle.example.com", "v1alpha1");
   await available("v1alpha1.wardle.example.com", "True");
-}, 60_000);
+});
 
 afterAll(async () => {
   await extension[Symbol.asyncDispose]();
@@ -257,7 +257,6 @@ test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).eac
     // The built-in metrics are back. There are no nodes.
     expect((await api.call("GET", "/apis/metrics.k8s.io/v1beta1/nodes")).body.items).toEqual([]);
   },
-  60_000,
 );
 
 describe("an extension server that is not available", () => {

@@ -368,7 +368,7 @@ describe("upgraded connections", () => {
     await Promise.all([writing, reading]);
     expect(received.digest("hex")).toBe(sent.digest("hex"));
     client.destroy();
-  }, 60_000);
+  });
 
   test.each([
     [`${pods}/absent/exec?command=x&stdout=1`, 404, 'pods "absent" not found'],

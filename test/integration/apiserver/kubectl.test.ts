@@ -55,5 +55,4 @@ test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).eac
       'Error from server (NotFound): configmaps "c" not found',
     );
   },
-  120_000,
 );

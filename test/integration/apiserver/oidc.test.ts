@@ -110,7 +110,7 @@ describe("a token of an OpenID Connect issuer", () => {
       expect([what, await problemOf(api, token)]).toEqual([what, expect.stringContaining(why)]);
     }
     expect(await whoIs(api, good)).toMatchObject({ username: "oidc:ada" });
-  }, 60_000);
+  });
 
   test("with a claim that occurs twice has the value that was signed last, for every check", async () => {
     using issuer = await startIssuer();

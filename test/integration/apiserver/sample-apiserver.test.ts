@@ -93,7 +93,7 @@ describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstrea
     await api.call("POST", "/apis/apiregistration.k8s.io/v1/apiservices", { metadata: { name: apiService }, spec });
     const wait = await run("wait", `apiservice/${apiService}`, "--for=condition=Available", "--timeout=60s");
     if (!wait.includes("condition met")) throw new Error(await Bun.file(join(folder, "sample.log")).text());
-  }, 90_000);
+  });
 
   afterAll(async () => {
     for (const child of children.toReversed()) {
@@ -132,5 +132,5 @@ describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstrea
     const path = "/apis/wardle.example.com/v1alpha1/namespaces/default/flunders?watch=1&timeoutSeconds=1";
     expect(await run("get", "--raw", path)).toContain('"type":"ADDED"');
     expect(await run("delete", "flunder", "one")).toContain('"one" deleted');
-  }, 60_000);
+  });
 });

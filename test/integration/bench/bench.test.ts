@@ -30,7 +30,7 @@ test("agent bench scheduler, with three members", async () => {
   expect(figures).toMatchObject({ workload: workload.name, ...size, violations: [] });
   expect(figures).not.toHaveProperty("upstreamFloorPodsPerSecond");
   expect(figures.podsPerSecond).toBeGreaterThan(0);
-}, 60_000);
+});
 
 test("agent bench million", async () => {
   const figures = await runMillion({
@@ -45,7 +45,7 @@ test("agent bench million", async () => {
   expect(figures.samples.at(-1)?.running).toBe(50);
   expect(figures.furtherPodBoundP99Ms).toBeGreaterThan(0);
   expectWords(reportMillion(figures), "50 pods on 5 nodes");
-}, 60_000);
+});
 
 test("agent bench api", async () => {
   const figures = await runApi({ ...common("api"), objects: 20, concurrency: 4, secondsEach: 0.1 });
@@ -54,7 +54,7 @@ test("agent bench api", async () => {
   expect(rates.every((name) => figures[name]! > 0)).toBe(true);
   expect(reportApi(figures).rows).toHaveLength(15);
   expectWords(reportApi(figures), "pod updates");
-}, 60_000);
+});
 
 test("agent bench reconcile", async () => {
   const sizes = {
@@ -69,4 +69,4 @@ test("agent bench reconcile", async () => {
   expect(figures["change3SettledP99Ms"]).toBeGreaterThanOrEqual(figures["change3ObservedP50Ms"] as number);
   expect(Object.values(figures).filter((each) => typeof each === "number" && !Number.isFinite(each))).toEqual([]);
   expect(figures["largeCallsPerPod"]).toMatchObject({ "replicaset-controller create pods": 1 });
-}, 60_000);
+});

@@ -75,7 +75,7 @@ test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get certi
   validated.resolve();
   await cluster.signed("a.test", "acme");
   await cluster.signed("b.test", "acme");
-}, 30_000);
+});
 
 test("a certificate that cannot be stored holds up no other", async () => {
   await using cluster = await start(() => Promise.reject(new Error("ACME is off")));
@@ -84,7 +84,7 @@ test("a certificate that cannot be stored holds up no other", async () => {
   await cluster.client.create(resources.ingresses, ingress("b", "b.test"));
   await cluster.signed("b.test", "cluster");
   expect((await cluster.event("CertificateFailed")).involvedObject.name).toBe("a");
-}, 30_000);
+});
 
 test("a tenant that changes its Ingress while the CA is busy gets no wildcard for the host of another namespace", async () => {
   const busy = Promise.withResolvers<void>();
@@ -129,4 +129,4 @@ test("a tenant that changes its Ingress while the CA is busy gets no wildcard fo
   await client.create(resources.ingresses, ingress("last", "last.test"));
   await cluster.signed("last.test", "acme");
   expect(signedHosts).toEqual(["shop.example.test", "slow.test", "last.test"]);
-}, 30_000);
+});

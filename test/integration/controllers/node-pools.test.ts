@@ -81,7 +81,7 @@ test("nodes come from the pool that works, survive a new leader, and go with the
   } finally {
     await autoscaler.stop();
   }
-}, 120_000);
+});
 
 test("a halt and a kept machine are conditions, Events and problems, and their remedies work", async () => {
   await using cluster = await startCluster({ controllers: true });
@@ -152,7 +152,7 @@ test("a halt and a kept machine are conditions, Events and problems, and their r
   } finally {
     await autoscaler.stop();
   }
-}, 120_000);
+});
 
 test.each([
   [{ minNodes: 6 }, "minNodes must not exceed maxNodes"],

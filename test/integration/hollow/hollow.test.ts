@@ -78,7 +78,7 @@ test("a Deployment runs on them, is scaled down, and survives the loss of some",
   });
   await cluster.until(() => onLiving().length === 0);
   expect(hollow.stats.errors).toBe(0);
-}, 60_000);
+});
 
 test("pods take as long and end as they are told", async () => {
   const lifeOf = (pod: Pod) => ({
@@ -100,4 +100,4 @@ test("pods take as long and end as they are told", async () => {
   await cluster.until(() => phaseOf("good") === "Succeeded" && phaseOf("bad") === "Failed");
   const state = cluster.pods.get("default/bad")?.status?.containerStatuses?.[0]?.state;
   expect(state?.terminated).toMatchObject({ exitCode: 3, reason: "Error" });
-}, 30_000);
+});

@@ -159,4 +159,4 @@ test("a client that lets too many responses wait loses its connection, and gives
   expect(limits.usage).toEqual({ connections: 0, heldBytes: 0, terminated: 1 });
   client.destroy();
   await limited.close(0);
-}, 60_000);
+});

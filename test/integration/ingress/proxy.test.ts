@@ -419,5 +419,5 @@ describe("what one client does", () => {
     await eventually("the proxy holds a part of each response", async () => isStalled());
     expect(await (await fetch(`${url}/shared/small`)).text()).toBe("small");
     for (const socket of idle) socket.destroy();
-  }, 60_000);
+  });
 });

@@ -1,5 +1,5 @@
 /** Kills, disconnects and restarts three members that run as separate processes with TLS and real files. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage } from "#store/etcd/index.ts";
 import type { EtcdStorage } from "#store/etcd/index.ts";
@@ -10,8 +10,6 @@ import { put, show, write } from "../../conformance/storage/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemberCluster } from "../../members/member-cluster.ts";
 import type { MemberProcess } from "../../members/member-cluster.ts";
-
-setDefaultTimeout(60_000);
 
 const world = createSystemWorld({ level: "warn" });
 

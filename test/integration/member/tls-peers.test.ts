@@ -2,7 +2,7 @@
  * Tests the transport between members over loopback: messages, rejected and broken connections, limits and snapshots.
  */
 import type { Socket } from "bun";
-import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, describe, expect, test } from "bun:test";
 import { type Clock, formats, type LogFields, type Logger } from "#lib/base/index.ts";
 import { systemClock, systemRandom } from "#lib/base/io.ts";
 import { createPeerTransport } from "#store/member/index.ts";
@@ -12,8 +12,6 @@ import { PeerFrameReader } from "#store/member/peers/peer-frame.ts";
 import { peerTls } from "../../members/certificates.ts";
 import type { Named } from "../../members/certificates.ts";
 import { until } from "../../support/eventually.ts";
-
-setDefaultTimeout(60_000);
 
 const clusterId = "c1";
 

@@ -18,10 +18,6 @@ const past: readonly (readonly [seed: number, what: string])[] = [
   [106, "a member did not start when its disk had lost entries that its snapshot contained"],
 ];
 
-test.each(past)(
-  "seed %i: %s",
-  (seed) => {
-    expect(simulate({ seed })).toMatchObject({ seed });
-  },
-  60_000,
-);
+test.each(past)("seed %i: %s", (seed) => {
+  expect(simulate({ seed })).toMatchObject({ seed });
+});

@@ -397,7 +397,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
         if (report.repeatedSyns !== 0) expect(report.slowestMs).toBeLessThan(900);
       }
       await server.end();
-    }, 300_000); // 1,500 commits take 10 s, and six times as long beside other tests.
+    });
 
   test("a UDP flow moves when its endpoint is removed", async () => {
     const a = await pod("a");
@@ -484,7 +484,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     await eventually("a connection from the same port", isServed, 20_000);
     open.write("still there");
     expect(accepted.read()).toBe("still there");
-  }, 30_000);
+  });
 
   test("session affinity pins a client until its endpoint is removed", async () => {
     const servers = [await pod("a"), await pod("b"), await pod("c"), await pod("d")];

@@ -1,14 +1,10 @@
 import { expect, test } from "bun:test";
 
-test.each(["receiveLocal", "sendLocal"])(
-  "the OOM killer chooses %s before any pod",
-  async (name) => {
-    const script = `
+test.each(["receiveLocal", "sendLocal"])("the OOM killer chooses %s before any pod", async (name) => {
+  const script = `
     const { runOperation } = await import(${JSON.stringify(`${import.meta.dir}/operations.ts`)});
     await runOperation([${JSON.stringify(name)}]);
     console.error(require("node:fs").readFileSync("/proc/self/oom_score_adj", "utf8"));`;
-    const child = Bun.spawn([process.execPath, "--eval", script], { stdout: "ignore", stderr: "pipe" });
-    expect((await child.stderr.text()).trim()).toBe("1000");
-  },
-  30_000,
-);
+  const child = Bun.spawn([process.execPath, "--eval", script], { stdout: "ignore", stderr: "pipe" });
+  expect((await child.stderr.text()).trim()).toBe("1000");
+});
