@@ -61,3 +61,15 @@ test("with the missing rules added nothing is missing, and rules cover themselve
     { numRuns: 500 },
   );
 });
+
+test("the budget counts the names in the user's own rules, which each wanted name is compared with", () => {
+  const names = Array.from({ length: 1_000 }, (_, index) => `name-${index}`);
+  const named = { apiGroups: [""], resources: ["pods"], verbs: ["get"], resourceNames: names };
+  const isWithinBudget = (owned: PolicyRule) => {
+    const budget = { steps: 100_000 };
+    missingRules([owned], [named], budget);
+    return budget.steps >= 0;
+  };
+  expect(isWithinBudget({ ...named, resourceNames: [] })).toBe(true);
+  expect(isWithinBudget(named)).toBe(false);
+});
