@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, readFileSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { lastLine, mustRun, run } from "./run.ts";
+import { exitCodeKilled, lastLine, mustRun, run } from "./run.ts";
 import { ensureTool } from "./tools.ts";
 
 export type GoProgram = "client-go" | "device-driver" | "etcd-robustness" | "slow-server";
@@ -14,8 +14,6 @@ const builds = resolve(import.meta.dir, "..", ".cache", "tools");
 const goMinorMin = 26;
 /** Only guards against a hung build. While other tests run, the first build can take many minutes. */
 const buildMsMax = 20 * 60_000;
-/** 128 + SIGKILL. */
-const exitCodeKilled = 137;
 
 /** Returns the binary's path, or undefined until `ensureGoProgram` has built it. */
 export function builtGoProgram(program: GoProgram): string | undefined {

@@ -6,7 +6,7 @@ import { errorMessage, Semaphore } from "#lib/base/index.ts";
 import { criticalGlobs } from "./mutation/areas.ts";
 import { runBaseline } from "./mutation/baseline.ts";
 import { instrument, type Mutant } from "./mutation/instrument.ts";
-import { sampleMutants, type TestFile, testsFor } from "./mutation/plan.ts";
+import { executes, sampleMutants, type TestFile, testsFor } from "./mutation/plan.ts";
 import { createSandbox } from "./mutation/sandbox.ts";
 import { isDetected, mutantMsMax, testMutant, type Verdict } from "./mutation/verdict.ts";
 import { importsAny } from "./test/imports.ts";
@@ -55,7 +55,7 @@ console.log(`The seed ${seed} selects ${sample.length} of ${mutants.length} muta
 
 const tests = await findPassingTests();
 const results = await testSample();
-const uncovered = mutants.filter(({ id }) => !tests.some(({ reached, loaded }) => reached.has(id) || loaded.has(id)));
+const uncovered = mutants.filter((mutant) => !tests.some((test) => executes(test, mutant)));
 await Bun.write(reportPath, JSON.stringify({ seed, results, uncovered }, undefined, 2));
 
 const missed = results.filter((result) => !isDetected(result));

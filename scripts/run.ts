@@ -13,6 +13,9 @@ export interface RunOptions {
   readonly timeoutMs?: number;
 }
 
+/** The exit code of a command that timed out: 128 + SIGKILL. */
+export const exitCodeKilled = 137;
+
 export async function run(command: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const { stdin, cwd, env, timeoutMs } = options;
   const child = Bun.spawn([...command], {

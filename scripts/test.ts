@@ -23,8 +23,8 @@ const { tier, testNamePattern, shard = { index: 1, count: 1 }, resume, width, bu
 if (!(width >= 1)) program.error("--width must be at least 1");
 
 if (tier === "long") process.env.KUBUN_LONG_TESTS = "1";
-// A file has not passed if only some of its tests ran, or if they ran against a binary from other sources.
 const settings = Object.entries(process.env).filter(([name]) => /^(KUBUN|FUZZ)_/.test(name));
+// A file has not passed if only some of its tests ran, or if they ran against a binary from other sources.
 const journal = build && testNamePattern === undefined ? openJournal(settings.map(String).toSorted()) : undefined;
 if (resume && !journal) program.error("--resume needs a Git repository, and cannot be combined with -t or --no-build");
 

@@ -33,7 +33,7 @@ export function sampleMutants(
 export function testsFor(mutant: Mutant, siblings: readonly Mutant[], tests: readonly TestFile[]): readonly TestFile[] {
   const ownTest = mutant.file.replace(/\.tsx?$/, ".test.ts");
   return tests
-    .filter(({ reached, loaded }) => reached.has(mutant.id) || loaded.has(mutant.id))
+    .filter((test) => executes(test, mutant))
     .map((test) => ({
       test,
       share: test.file === ownTest ? Infinity : siblings.filter(({ id }) => test.reached.has(id)).length,
@@ -42,3 +42,5 @@ export function testsFor(mutant: Mutant, siblings: readonly Mutant[], tests: rea
     .toSorted((a, b) => b.share - a.share || a.distance - b.distance || a.test.seconds - b.test.seconds)
     .map(({ test }) => test);
 }
+
+export const executes = ({ reached, loaded }: TestFile, { id }: Mutant): boolean => reached.has(id) || loaded.has(id);

@@ -1,4 +1,5 @@
 /** Runs the tests against one mutant. */
+import { exitCodeKilled } from "../run.ts";
 import { testCommand } from "./baseline.ts";
 import type { Mutant } from "./instrument.ts";
 import type { TestFile } from "./plan.ts";
@@ -14,8 +15,6 @@ export interface Verdict {
 export const mutantMsMax = 60_000;
 /** Hundreds of files execute code such as authentication, but only the first few assert anything about it. */
 const filesMax = 5;
-/** 128 + SIGKILL. */
-const exitCodeKilled = 137;
 
 /** Runs one file at a time until one fails. Whatever is left untried lowers the score, and never raises it. */
 export async function testMutant(

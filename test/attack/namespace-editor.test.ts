@@ -17,7 +17,7 @@ import {
   testAttacks,
   upgrade,
 } from "./attack.ts";
-import { denied, type Refusal } from "./refusal.ts";
+import { denied, type Refusal, unauthenticated } from "./refusal.ts";
 
 const core = `/api/v1/namespaces/${own}`;
 const theirs = `/api/v1/namespaces/${other}`;
@@ -322,7 +322,7 @@ const reading: readonly Attack[] = [
     "reads Secrets with a wrong token",
     "anonymous",
     get(`${theirs}/secrets/s`, { authorization: "Bearer x" }),
-    [401, "Unauthorized"],
+    unauthenticated,
   ],
   ["reads Secrets without any role", "stranger", get(`${core}/secrets`), denied("list", "secrets")],
 ];
