@@ -33,7 +33,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
     symlinkSync(agentPath, join(folder, name));
     writeFileSync(join(folder, "SHA256SUMS"), `${await sha256OfFile(agentPath)}  ${name}\n`);
   });
-  afterAll(() => machine.switchOff(), timeoutMs);
+  afterAll(() => machine[Symbol.asyncDispose](), timeoutMs);
 
   test("a machine that is not fit gets the reason, and nothing is installed", async () => {
     using _taken = Bun.listen({ hostname: "127.0.0.1", port: 6443, socket: { data() {} } });
@@ -90,7 +90,8 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   test(
     "the node and its pods start at boot",
     async () => {
-      await machine.reboot();
+      await machine.cutPower();
+      await machine.boot();
       await eventually("the pod runs again", async () => (await sleepers()).length === 1, 240_000, 250);
     },
     timeoutMs,

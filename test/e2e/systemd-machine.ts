@@ -1,26 +1,59 @@
-/** Runs a real systemd in separate namespaces. It shares the network and temporary directory with the tests. */
-import { existsSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
+/**
+ * Machines that run a real systemd in namespaces. Each has its own ext4 root, host name, machine ID and boot ID, and
+ * cannot change its host's settings. Directories from `testFolder` and this repository have the same paths inside.
+ */
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { SegmentMachine } from "#lab/chaos/segment.ts";
+import { runProgram } from "#lib/base/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { run } from "./harness.ts";
 import { processes } from "./node-facts.ts";
 
-export const noSystemd = !existsSync("/lib/systemd/systemd") && "systemd is not installed";
+export const noSystemd =
+  (!existsSync("/lib/systemd/systemd") && "systemd is not installed") ||
+  (!existsSync("/dev/loop-control") && "this machine has no loop devices");
 
-export class SystemdMachine {
-  readonly #folder = testFolder();
+const droppedCapabilities = "-sys_boot,-sys_time,-sys_module,-sys_rawio,-syslog,-audit_control,-audit_read,-wake_alarm";
+const waitMs = 300_000;
+
+export class SystemdMachine implements AsyncDisposable {
+  readonly name: string;
+  readonly #directory = testFolder();
+  readonly #network: SegmentMachine | undefined;
+  /** The first disk is the root. The kernel detaches a loop device when its descriptor is closed. */
+  readonly #disks: { readonly device: string; readonly fd: number }[] = [];
   #unshare: Bun.Subprocess<"ignore", "ignore", "pipe"> | undefined;
   #init = 0;
 
+  /** @param network a machine of a `Segment`; by default, the machine shares the test's network namespace */
+  constructor(network?: SegmentMachine) {
+    this.#network = network;
+    this.name = network?.name ?? "machine";
+    if (network) writeFileSync(join(this.#directory, "own-network"), "");
+  }
+
+  get address(): string {
+    return this.#network?.address ?? "127.0.0.1";
+  }
+
+  /** Resolves once commands can run. Services may still be starting. */
   async boot(): Promise<void> {
-    const script = join(import.meta.dir, "boot-systemd.sh");
-    const unshare = Bun.spawn(["sh", script, this.#folder], { stdout: "ignore", stderr: "pipe" });
+    if (this.#disks.length === 0) await this.#createDisk(8192);
+    this.#network?.setConnected(true);
+    const devices = this.#disks.map(({ device }) => device);
+    const command = ["sh", join(import.meta.dir, "boot-systemd.sh"), this.#directory, this.name, ...devices];
+    const unshare = Bun.spawn([...(this.#network?.inside(command) ?? command)], {
+      env: { ...process.env, CAPABILITIES: droppedCapabilities },
+      stdout: "ignore",
+      stderr: "pipe",
+    });
     this.#unshare = unshare;
     await eventually(
       "systemd has started the journal",
       async () => {
-        if (unshare.exitCode !== null) return true;
+        if (this.#hasExited) return true;
         const init = processes().find(({ parent, command }) => parent === unshare.pid && command.startsWith("/lib/"));
         this.#init = init?.pid ?? 0;
         return init && (await this.run("systemctl", "is-active", "systemd-journald")).code === 0;
@@ -28,15 +61,16 @@ export class SystemdMachine {
       60_000,
       100,
     );
-    if (unshare.exitCode !== null) throw new Error(`systemd has ended: ${await unshare.stderr.text()}`);
+    if (this.#hasExited) throw new Error(`systemd has exited: ${await unshare.stderr.text()}`);
   }
 
+  /** Throws if the machine is off. */
   run(...command: readonly string[]) {
-    const path = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-    const namespaces = ["--mount", "--pid", "--uts", "--ipc", "--cgroup"];
-    return run(["nsenter", `--target=${this.#init}`, ...namespaces, "env", "-i", path, ...command], {
-      timeoutMs: 300_000,
-    });
+    if (this.#hasExited) throw new Error(`${this.name} is off`);
+    const enter = ["nsenter", `--target=${this.#init}`, "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--net"];
+    const confine = ["setpriv", `--bounding-set=${droppedCapabilities}`];
+    const environment = ["env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"];
+    return run([...enter, ...confine, ...environment, ...command], { timeoutMs: waitMs });
   }
 
   /** Throws with the output if the command fails. */
@@ -46,19 +80,73 @@ export class SystemdMachine {
     return stdout;
   }
 
-  /** Simulates a power cut, with no orderly shutdown. */
+  /** Attaches an empty ext4 disk to the running machine, and returns its device. It stays attached across boots. */
+  async addDisk(sizeMiB = 4096): Promise<string> {
+    const device = await this.#createDisk(sizeMiB);
+    await runProgram(["cp", "-a", device, `/proc/${this.#init}/root${device}`]);
+    await this.must("sh", "-c", 'ln -s "$0" "/dev/disk/by-uuid/$(blkid -p -s UUID -o value "$0")"', device);
+    return device;
+  }
+
+  /** Mounts `what` now and at each boot, and returns the mount unit's name. In a container, systemd ignores disks in fstab. */
+  async mountAtBoot(what: string, where: string, options = "defaults"): Promise<string> {
+    const unit = (await this.must("systemd-escape", "--path", "--suffix=mount", where)).trim();
+    const text = `[Mount]\nWhat=${what}\nWhere=${where}\nOptions=${options}\n[Install]\nWantedBy=local-fs.target\n`;
+    writeFileSync(`/proc/${this.#init}/root/etc/systemd/system/${unit}`, text);
+    await this.must("systemctl", "enable", "--now", unit);
+    return unit;
+  }
+
+  /** Shuts down in order, and waits until the machine is off. */
+  async shutDown(verb: "poweroff" | "reboot" = "poweroff"): Promise<void> {
+    // The shutdown may kill systemctl itself, so its exit code means nothing.
+    await this.run("systemctl", verb);
+    await this.untilOff();
+  }
+
+  /** Waits for the end of a shutdown that has been started. */
+  async untilOff(): Promise<void> {
+    await eventually(`${this.name} has shut down`, async () => this.#hasExited, waitMs, 20);
+    await this.cutPower();
+  }
+
+  /** Runs `systemctl reboot`, and boots again. */
   async reboot(): Promise<void> {
-    await this.switchOff();
+    await this.shutDown("reboot");
     await this.boot();
   }
 
-  async switchOff(): Promise<void> {
-    this.#unshare?.kill("SIGKILL");
-    await this.#unshare?.exited;
-    const list = join(this.#folder, "groups");
-    for (const path of existsSync(list) ? readFileSync(list, "utf8").trim().split("\n") : []) {
+  /** Disconnects the machine and kills all of its processes. Unlike in a real power cut, unsynced writes survive. */
+  async cutPower(): Promise<void> {
+    if (this.#unshare === undefined) return;
+    this.#network?.setConnected(false);
+    this.#unshare.kill("SIGKILL");
+    await this.#unshare.exited;
+    this.#unshare = undefined;
+    for (const path of readFileSync(join(this.#directory, "groups"), "utf8").trim().split("\n")) {
       await eventually(`${path} is empty`, async () => removeGroup(path));
     }
+    this.#network?.reset();
+  }
+
+  /** Call this before disposing of the `Segment`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.cutPower();
+    for (const { fd } of this.#disks.splice(0)) closeSync(fd);
+  }
+
+  get #hasExited(): boolean {
+    return this.#unshare?.exitCode !== null || this.#unshare.signalCode !== null;
+  }
+
+  async #createDisk(sizeMiB: number): Promise<string> {
+    const image = join(this.#directory, `disk-${this.#disks.length}`);
+    await runProgram(["mkfs.ext4", "-q", "-E", "lazy_journal_init=1", image, `${sizeMiB}M`]);
+    const device = (await runProgram(["losetup", "--find", "--show", image])).stdout.trim();
+    this.#disks.push({ device, fd: openSync(device, "r") });
+    // For an open device, this only sets the autoclear flag, so a killed test leaks nothing.
+    await runProgram(["losetup", "--detach", device]);
+    return device;
   }
 }
 
