@@ -282,6 +282,22 @@ describe("a binary on probation", () => {
 });
 
 describe("cleaning up", () => {
+  test.each([{ wants: "old" as const }, undefined])("a failed upgrade keeps the previous binary: %j", async (end) => {
+    const { run, paths } = createNode();
+    writeFileSync(paths.previousProgram, "older binary");
+    await run({});
+    await run(end);
+    expect(read(paths.previousProgram)).toBe("older binary");
+  });
+
+  test("a successful upgrade replaces the previous binary", async () => {
+    const { run, paths, staged } = createNode();
+    writeFileSync(paths.previousProgram, "older binary");
+    await run({});
+    await run(undefined, { paths: { ...paths, runningProgram: staged.new } });
+    expect(read(paths.previousProgram)).toBe(programs.old);
+  });
+
   test("removes only the files of the finished upgrade", async () => {
     const { run, root, paths, staged } = createNode();
     await run({});

@@ -8,7 +8,7 @@ import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import { readJsonAnswer } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import { clusterPaths } from "#store/cluster/index.ts";
-import { syncDirectory } from "#lib/base/io.ts";
+import { renameDurablySync, syncDirectory } from "#lib/base/io.ts";
 import { copyProgram, examineProgram, receivedBytes, receivePiece, sha256OfFile } from "./binaries.ts";
 import { planNode } from "./plan.ts";
 import {
@@ -124,6 +124,7 @@ export class UpgradeAgent {
     }
     // The leader must learn that this node has seen a rollback before the node acts on it.
     if (instruction.wants !== this.#wants) {
+      if (instruction.wants === "old") this.#restorePreviousProgram(this.#state);
       this.#wants = instruction.wants;
       return 0;
     }
@@ -190,7 +191,7 @@ export class UpgradeAgent {
     }
     if (isCurrent) return true;
     await examineProgram(await this.#stage(state, "new"));
-    await this.#keepRunningProgram();
+    await this.#keepRunningProgram(state);
     return true;
   }
 
@@ -234,13 +235,27 @@ export class UpgradeAgent {
   }
 
   /** Saves the running binary for a rollback. A hard link needs no space, but works only within one file system. */
-  async #keepRunningProgram(): Promise<void> {
+  async #keepRunningProgram(state: UpgradeState): Promise<void> {
     const { program, runningProgram, previousProgram } = this.#paths;
     const copy = () => copyProgram(runningProgram, previousProgram);
+    const displaced = this.#displacedPath(state);
+    if (existsSync(previousProgram) && !existsSync(displaced)) renameDurablySync(previousProgram, displaced);
     await rm(previousProgram, { force: true });
     if (statSync(program).ino !== statSync(runningProgram).ino) await copy();
     else await link(program, previousProgram).catch(copy);
     await syncDirectory(dirname(previousProgram));
+  }
+
+  /** Undoes `#keepRunningProgram` once a failed upgrade has left this node with its old binary installed. */
+  #restorePreviousProgram(state: UpgradeState): void {
+    const displaced = this.#displacedPath(state);
+    const isRolledBack = this.#runningSha256 === state.sha256.old && !this.#options.running.isOnProbation;
+    if (isRolledBack && existsSync(displaced)) renameDurablySync(displaced, this.#paths.previousProgram);
+  }
+
+  /** Holds the former `previousProgram` until the upgrade has succeeded. */
+  #displacedPath({ id }: UpgradeState): string {
+    return join(this.#folder, id, "previous");
   }
 
   async #beginProbation({ wants: side, trialMs }: Instruction, state: UpgradeState): Promise<undefined> {
@@ -256,6 +271,7 @@ export class UpgradeAgent {
   /** `names` are entries in the state directory. Only upgrades' directories are removed, not the uploads. */
   #cleanUp(names: readonly string[]): void {
     const state = this.#state;
+    if (state) this.#restorePreviousProgram(state);
     const staged = state ? [this.#stagedPath(state, "old"), this.#stagedPath(state, "new")] : [];
     const own = names.filter(isUpgradeId).map((name) => join(this.#folder, name));
     for (const path of [...staged, ...own, statePath(this.#folder)]) removeTreeDurablySync(path);
