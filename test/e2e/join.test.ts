@@ -391,6 +391,8 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
     const flags = ["--bind", "127.0.0.7", "--data-dir", copied.dataDirectory, ...copied.flags];
     const { code, stderr } = await run([agentPath, "join", ...flags]);
     expect([code, stderr]).toEqual([1, expect.stringContaining("belongs to another machine")]);
+    await run(["sh", "-c", stderr.slice(stderr.indexOf("sed -i"))]);
+    expect(JSON.parse(readFileSync(path, "utf8"))).toEqual(file);
   });
 });
 

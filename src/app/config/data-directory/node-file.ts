@@ -144,7 +144,8 @@ function checkCluster(path: string, { cluster }: NodeFile, { join }: NodeConfig)
   if (cluster.machineId !== undefined && here !== undefined && cluster.machineId !== here) {
     throw new ConfigError(
       `the data in ${root} belongs to another machine, and two copies of one node would damage the cluster. Join this ` +
-        `machine as a separate node or, if the data was moved and the other machine is gone, delete "machineId" in ${path}`,
+        `machine as a separate node or, if the system was reinstalled or the other machine is gone, run: ` +
+        `sed -i '/machineId/s/${cluster.machineId}/${here}/' '${path}'`,
     );
   }
 }
