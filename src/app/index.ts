@@ -3,6 +3,7 @@ import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import type { AdminAnswer, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
 import type { AdminMethods } from "./admin-socket/methods.ts";
+import { withInstalledSettings } from "./config/data-directory/data-disk.ts";
 import type { NewAddresses } from "./config/network/server-addresses.ts";
 import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 import type { RecoveryOptions, RecoveryReport } from "./maintenance/recover.ts";
@@ -16,17 +17,18 @@ export type { AgentStatus, ReplicaStatus, WorkerConnection } from "./admin-socke
 export { type NodeFile, readNodeFile } from "./config/data-directory/node-file.ts";
 export { readLastFailure, recordLastFailure } from "./config/data-directory/last-failure.ts";
 export type { CheckResult } from "./checks/check-result.ts";
-export { explainMissingNode } from "./config/data-directory/data-disk.ts";
+export { defaultDataDirectory, explainMissingNode, startCommandOf } from "./config/data-directory/data-disk.ts";
 export { agentCommand } from "./config/agent-command.ts";
-export { dataPaths, defaultDataDirectory } from "./config/data-directory/paths.ts";
+export { dataPaths, installedUnit, systemDataDirectory } from "./config/data-directory/paths.ts";
 export { architecture, gitCommit, kubernetesVersion, kubunVersion, release, userAgent } from "./config/version.ts";
 export type { LeftPath } from "./maintenance/reset.ts";
 export type { UserData } from "./maintenance/user-data.ts";
 export type { NodeChoice, OtherNode, OtherNodes } from "./maintenance/new-cluster.ts";
 export type { EndReason } from "./common/node.ts";
 
+/** For the installed node, the service's settings apply unless `settings` override them. */
 export async function resolveConfig(settings: NodeSettings, peer?: string): Promise<NodeConfig> {
-  return (await import("./config/config.ts")).resolveConfig(settings, peer);
+  return (await import("./config/config.ts")).resolveConfig(withInstalledSettings(settings), peer);
 }
 
 export async function askAgent<Name extends keyof AdminMethods>(

@@ -132,6 +132,35 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
   );
 
   test(
+    "commands find a stopped node in another directory, and create no second node beside it",
+    async () => {
+      await machine.must("sh", "-c", "mkdir -m 700 /var/lib/ssd && ln -s ssd /var/lib/link");
+      const flags = ["--data-dir", "/var/lib/link", "--bind", "127.0.0.1", "--runtime", "simulated"];
+      expect(await install(...flags)).toMatchObject(installed);
+      await agent("create", "namespace", "kept");
+      expect((await machine.run("agent", "reset", "--yes")).stderr).toContain('"systemctl stop kubun"');
+      await machine.must("systemctl", "stop", "kubun");
+      expect((await machine.run("agent", "status")).stdout).toContain("no agent is running on /var/lib/link");
+      for (const words of [
+        ["get", "pods"],
+        ["image", "list"],
+      ]) {
+        expect((await machine.run("agent", ...words)).stderr).toContain('"systemctl start kubun"');
+      }
+      for (const command of ["up", "install"]) {
+        const { stderr } = await machine.run("timeout", "60", "agent", command, "--data-dir", "/var/lib/kubun");
+        expect(stderr).toContain("would become a second node");
+      }
+      const poll = "timeout 60 sh -c 'until agent get namespace kept; do sleep 0.5; done'";
+      expect(await machine.must("sh", "-c", `agent up & ${poll}; kill $!; wait`)).toMatch(/kept +Active/);
+      await machine.must("sh", "-c", "echo '{' >> /etc/kubun/config.yaml");
+      await agent("uninstall", "--yes");
+      expect((await machine.run("find", "/var/lib/ssd", "/var/lib/kubun", "-type", "f")).stdout).toBe("");
+    },
+    timeoutMs,
+  );
+
+  test(
     "a further node joins; a wrong token is explained, and the right one is kept nowhere",
     async () => {
       const simulated = ["--runtime", "simulated", "--disable", "proxy,dns"];

@@ -1,5 +1,7 @@
 /** Client for the admin socket of the agent that runs on a data directory. */
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
+import { startCommandOf } from "../config/data-directory/data-disk.ts";
+import { dataPaths, installedUnit } from "../config/data-directory/paths.ts";
 import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";
 import type { AdminMethods } from "./methods.ts";
 
@@ -55,5 +57,7 @@ function whyUnreachable(dataDirectory: string): string {
       return `${dataDirectory} belongs to another user; run this with sudo`;
     }
   }
-  return `no agent is running on ${dataDirectory}; start it with "agent up", or pass its --data-dir`;
+  const needsRoot = process.getuid?.() !== 0 && existsSync(installedUnit) && !existsSync(dataPaths(dataDirectory).node);
+  const advice = needsRoot ? "use sudo for the installed node" : `start it with "${startCommandOf(dataDirectory)}"`;
+  return `no agent is running on ${dataDirectory}; ${advice}, or pass its --data-dir`;
 }

@@ -11,7 +11,7 @@ import { askAsNode } from "../common/membership.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { resolveConfig } from "../config/config.ts";
-import { refuseMissingDisk } from "../config/data-directory/data-disk.ts";
+import { refuseMissingDisk, refuseSecondNode } from "../config/data-directory/data-disk.ts";
 import { checkNodeFile, type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import { refuseCollisions } from "../config/data-directory/ownership.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
@@ -70,6 +70,7 @@ export async function planInstallation(request: InstallRequest): Promise<Install
   const node = readNodeFile(paths.node);
   const joining = node === undefined ? joiningOf(request) : await rejoiningOf(request, node, config);
   if (node === undefined && !joining) await refuseMissingDisk(paths.root);
+  if (node === undefined) refuseSecondNode(paths.root);
   refuseCollisions(paths.root);
   if (!(await isServiceActive()) && (await isAnswering(config))) {
     throw new ConfigError(

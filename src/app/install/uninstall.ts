@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { removeDurablySync } from "#lib/base/io.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { installedDataDirectory } from "../config/data-directory/data-disk.ts";
+import { defaultDataDirectory } from "../config/data-directory/data-disk.ts";
 import { readNodeFile } from "../config/data-directory/node-file.ts";
 import { removeIfEmpty } from "../config/data-directory/ownership.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
@@ -26,7 +26,7 @@ export function findInstalled(): Installed {
     throw new ConfigError(
       'kubun is not installed as a service; to remove a node started with "agent up", run "agent reset"',
     );
-  const dataDirectory = installedDataDirectory();
+  const dataDirectory = defaultDataDirectory();
   const node = readNodeFile(dataPaths(dataDirectory).node);
   const servers = node === undefined || node.cluster.hasLeft ? [] : node.cluster.servers.map(({ name }) => name);
   return { program, dataDirectory, membership: servers.length > 0 ? { nodeName: node!.nodeName, servers } : undefined };

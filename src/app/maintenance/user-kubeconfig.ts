@@ -21,8 +21,9 @@ export async function issueKubeconfig(options: {
   const paths = dataPaths(resolve(options.dataDirectory));
   const node = readNodeFile(paths.node);
   const keyFile = join(paths.pki, "ca.key");
+  if (node?.cluster.role === "worker") throw new ConfigError("a worker cannot sign certificates; run this on a server");
   if (!node || !existsSync(keyFile)) {
-    throw new ConfigError(`${paths.root} holds no cluster; start one with "agent up", or pass --data-dir`);
+    throw new ConfigError(`${paths.root} holds no cluster; run this as root on a server, or pass --data-dir`);
   }
   const ca = { key: readFileSync(keyFile, "utf8"), certificate: readFileSync(join(paths.pki, "ca.crt"), "utf8") };
   const client = await issueCertificate(ca, {

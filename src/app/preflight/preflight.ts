@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { makeDirectorySync } from "#lib/base/io.ts";
 import { createFileDisk, DiskError } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { refuseMissingDisk } from "../config/data-directory/data-disk.ts";
+import { isService, refuseMissingDisk, refuseSecondNode } from "../config/data-directory/data-disk.ts";
 import { checkNodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import {
   type Before,
@@ -21,6 +21,7 @@ import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { refuseMissingNodeFile } from "../config/data-directory/store-record.ts";
 import { bindAddress } from "../config/network/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { isServiceActive } from "../install/systemd.ts";
 import { type PortCheck, PreflightError, waitForPort } from "./check-port.ts";
 import { type Claim, claimDataplane } from "./dataplane-claim.ts";
 import { findRangeClashes } from "./range-clashes.ts";
@@ -41,6 +42,7 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
     refuseMissingNodeFile(paths);
     await refuseMissingDisk(paths.root);
   }
+  if (!existsSync(paths.node) && usesDataplane(config)) refuseSecondNode(paths.root);
   refuseCollisions(paths.root);
   const made = prepareDirectory(paths, found);
   let claim: Claim | undefined;
@@ -158,8 +160,9 @@ export async function refuseSecondAgent(paths: DataPaths): Promise<void> {
     if (error instanceof DiskError && error.type === "NotFound") return;
     if (!(error instanceof DiskError) || error.type !== "Locked") throw error;
     const pid = readFileSync(file, "utf8").trim();
+    const stop = isService(paths.root) && (await isServiceActive()) ? "systemctl stop kubun" : `kill ${pid}`;
     throw new ConfigError(
-      `an agent (process ${pid}) is running on ${paths.root}; stop it first with "kill ${pid}", or choose another --data-dir`,
+      `an agent (process ${pid}) is running on ${paths.root}; stop it first with "${stop}", or choose another --data-dir`,
       { cause: error },
     );
   }

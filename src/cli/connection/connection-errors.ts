@@ -1,6 +1,8 @@
 /** Actionable error messages for servers that are unreachable or reject the credentials. */
 import { X509Certificate } from "node:crypto";
+import { defaultDataDirectory, startCommandOf } from "#app/index.ts";
 import type { HttpsTransportOptions } from "#api/client/index.ts";
+import { writerOf } from "./local-node.ts";
 
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
@@ -26,7 +28,7 @@ function unreachableReason(code: string, endpoint: Endpoint): string | undefined
   switch (code) {
     case "ECONNREFUSED":
     case "ConnectionRefused":
-      return `nothing listens on ${server} (from ${kubeconfig}); start the node with "agent up", or run "agent status"`;
+      return `nothing listens on ${server} (from ${kubeconfig}); start the node with "${startCommandOf(writerOf(kubeconfig) ?? defaultDataDirectory())}", or run "agent status"`;
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return `the host name in ${server} (from ${kubeconfig}) cannot be resolved; check its spelling and the DNS settings`;

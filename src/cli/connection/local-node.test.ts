@@ -26,9 +26,14 @@ test("a directory that another user can write or replace is not trusted", () => 
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   expect(isOwn(directory)).toBe(true);
   symlinkSync(parent, join(root, "link"));
-  expect(isOwn(join(root, "link", "node"))).toBe(false);
+  expect(isOwn(join(root, "link", "node"))).toBe(true);
+  symlinkSync("link/node/", join(root, "relative"));
+  symlinkSync(root, join(parent, "back"));
+  symlinkSync("loop", join(root, "loop"));
+  const paths = [directory, join(root, "relative"), join(parent, "back"), join(root, "loop")];
+  expect(paths.map(isOwn)).toEqual([true, true, true, false]);
   chmodSync(parent, 0o777);
-  expect(isOwn(directory)).toBe(false);
+  expect(paths.filter(isOwn)).toEqual([]);
   chmodSync(parent, 0o1777);
   expect([isOwn(directory), isOwn(parent)]).toEqual([true, false]);
 });

@@ -1,7 +1,7 @@
 /** Finds this machine's node, even if it was started with `--data-dir` or `--write-kubeconfig`. */
-import { existsSync, lstatSync, readFileSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { delimiter, dirname, resolve } from "node:path";
+import { delimiter, dirname, isAbsolute, resolve } from "node:path";
 import { dataPaths, defaultDataDirectory } from "#app/index.ts";
 
 export interface LocalNodeOptions {
@@ -10,8 +10,8 @@ export interface LocalNodeOptions {
 }
 
 /**
- * Tries, in order: --data-dir, the node that wrote the selected kubeconfig, the default directory, and the only running
- * node. Destructive commands must not use this, because it guesses.
+ * Tries, in order: --data-dir, the node that wrote the selected kubeconfig, the installed or default directory, and the
+ * only running node. Destructive commands must not use this, because it guesses.
  */
 export function findDataDirectory({ dataDir, kubeconfig }: LocalNodeOptions): string {
   if (dataDir) return resolve(dataDir);
@@ -79,21 +79,29 @@ function runningNodes(): readonly string[] {
   );
 }
 
-/** Returns true if no other user can have written or replaced the directory. */
+/** Returns true if no other user can have written or replaced the directory, or a symlink that leads to it. */
 export function isOwn(directory: string): boolean {
-  const owners = [0, process.getuid?.(), Number(process.env["SUDO_UID"])];
-  const writableByOthers = 0o022;
-  const sticky = 0o1000;
   try {
-    for (let path = directory; ; path = dirname(path)) {
-      const stat = lstatSync(path);
-      const isOpen = (stat.mode & writableByOthers) !== 0 && (path === directory || (stat.mode & sticky) === 0);
-      if (!stat.isDirectory() || !owners.includes(stat.uid) || isOpen) return false;
-      if (path === dirname(path)) return true;
-    }
+    // This also fails for a symlink loop, which bounds the recursion.
+    const stat = statSync(directory);
+    return stat.isDirectory() && (stat.mode & writableByOthers) === 0 && isOwnPath(directory);
   } catch {
     return false; // owned by another user, or deleted
   }
+}
+
+const writableByOthers = 0o022;
+const sticky = 0o1000;
+
+function isOwnPath(path: string): boolean {
+  const stat = lstatSync(path);
+  const parent = dirname(path);
+  if (![0, process.getuid?.(), Number(process.env["SUDO_UID"])].includes(stat.uid)) return false;
+  if (parent !== path && !isOwnPath(parent)) return false;
+  if (!stat.isSymbolicLink()) return (stat.mode & writableByOthers) === 0 || (stat.mode & sticky) !== 0;
+  // With a trailing slash, lstat would follow a further symlink.
+  const target = readlinkSync(path).replace(/(?<=.)\/+$/, "");
+  return isOwnPath(isAbsolute(target) ? target : `${parent}/${target}`);
 }
 
 function readText(path: string): string {

@@ -5,7 +5,15 @@ import { join } from "node:path";
 import { loadKubeconfig } from "#api/client/index.ts";
 import { ApiError } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
-import { dataPaths, defaultDataDirectory, userAgent } from "#app/index.ts";
+import {
+  dataPaths,
+  defaultDataDirectory,
+  explainMissingNode,
+  installedUnit,
+  startCommandOf,
+  systemDataDirectory,
+  userAgent,
+} from "#app/index.ts";
 import { type Endpoint, explainFailure, explainRefusal } from "../connection/connection-errors.ts";
 import type { Connection, ConnectionOptions } from "../connection/connection.ts";
 import { listedKubeconfig, onlyRunningNode } from "../connection/local-node.ts";
@@ -77,8 +85,6 @@ async function isAnonymous(response: Response): Promise<boolean> {
   return (await response.clone().text()).includes('User \\"system:anonymous\\"');
 }
 
-const rootDataDirectory = "/var/lib/kubun";
-
 /**
  * Tries, in order: --kubeconfig, the first existing file in $KUBECONFIG, the admin kubeconfig in the default data
  * directory, ~/.kube/config, and the admin kubeconfig of the only node running on this machine.
@@ -91,11 +97,16 @@ export function findKubeconfig(explicit: string | undefined): string {
   if (found) return readable(found);
   const running = onlyRunningNode();
   if (running && existsSync(dataPaths(running).kubeconfig)) return readable(dataPaths(running).kubeconfig);
-  const belongsToRoot = defaultDataDirectory() !== rootDataDirectory && existsSync(rootDataDirectory);
-  const hint = belongsToRoot
-    ? `the cluster in ${rootDataDirectory} belongs to root; use sudo`
-    : `start a cluster with "agent up", or pass --kubeconfig`;
-  throw new UsageError(`no kubeconfig: neither ${candidates.join(" nor ")} exists; ${hint}`);
+  throw new UsageError(`no kubeconfig: neither ${candidates.join(" nor ")} exists; ${adviceWithoutKubeconfig()}`);
+}
+
+function adviceWithoutKubeconfig(): string {
+  if (process.getuid?.() !== 0 && [systemDataDirectory, installedUnit].some(existsSync)) {
+    return "the cluster on this machine belongs to root; use sudo";
+  }
+  const directory = defaultDataDirectory();
+  if (existsSync(dataPaths(directory).kubeletKubeconfig)) return "run this on a server, or pass --kubeconfig";
+  return explainMissingNode(directory) ?? `start a cluster with "${startCommandOf(directory)}", or pass --kubeconfig`;
 }
 
 function readable(path: string): string {

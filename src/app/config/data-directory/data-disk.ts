@@ -1,32 +1,69 @@
 /**
- * Detects an unmounted data disk. An empty data directory can mean either a new node or a missing disk. Only a file
- * outside the data directory can tell the two apart, so this module checks `/etc/kubun/data-dir` (see `recordPath`) and
- * `/etc/fstab`.
+ * Finds the installed node, and keeps a new node from taking its place. An empty data directory can mean a new node, a
+ * wrong path or a missing disk. Only files outside the data directory can tell these apart: the service's settings,
+ * `/etc/kubun/data-dir` (see `recordPath`) and `/etc/fstab`.
  */
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { isWithin, type Logger } from "#lib/base/index.ts";
 import { removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { mountPoints } from "#lib/linux/io.ts";
 import { ConfigError } from "../config-error.ts";
+import type { NodeSettings } from "../node-config.ts";
 import { readYamlMap } from "../user-files/config-file.ts";
-import { dataPaths, installedConfig, installedUnit, systemDataDirectory } from "./paths.ts";
+import { dataPaths, installedConfig, installedUnit, standardDataDirectory, systemDataDirectory } from "./paths.ts";
 
 /** Holds the path of the installed node's data directory, from its first start until it is reset. */
 const recordPath = "/etc/kubun/data-dir";
 
-/** Returns the data directory from the service's settings, even if other settings are invalid. */
-export function installedDataDirectory(): string {
-  const { dataDir = systemDataDirectory } = existsSync(installedConfig) ? readYamlMap(installedConfig) : {};
-  return resolve("/", String(dataDir));
+/** Returns the data directory that every command uses without `--data-dir`: the installed node's, if there is one. */
+export function defaultDataDirectory(): string {
+  if (!hasInstallation()) return standardDataDirectory();
+  // The settings may have been edited since the node last started.
+  const candidates = [configuredDirectory(), recordedDirectory()].filter((each) => each !== undefined);
+  return candidates.find(holdsNode) ?? candidates[0] ?? systemDataDirectory;
+}
+
+/** Adds the service's settings file, unless `settings` select another file or another node. */
+export function withInstalledSettings(settings: NodeSettings): NodeSettings {
+  const { config, dataDir = defaultDataDirectory() } = settings;
+  const applies = config === undefined && isInstalledNode(String(dataDir)) && existsSync(installedConfig);
+  return applies ? { ...settings, config: installedConfig } : settings;
+}
+
+/** Returns true if systemd runs the node in `dataDirectory`. */
+export const isService = (dataDirectory: string): boolean =>
+  existsSync(installedUnit) && isInstalledNode(dataDirectory);
+
+/** Returns the command that starts the node in `dataDirectory`, for use in messages. */
+export function startCommandOf(dataDirectory: string): string {
+  if (isService(dataDirectory)) return "systemctl start kubun";
+  return dataDirectory === defaultDataDirectory() ? "agent up" : `agent up --data-dir ${dataDirectory}`;
+}
+
+/** Only root can read an installation. `agent uninstall --keep-data` removes the unit, but keeps the record. */
+const hasInstallation = (): boolean => process.getuid?.() === 0 && [installedUnit, recordPath].some(existsSync);
+
+const isInstalledNode = (dataDirectory: string): boolean =>
+  hasInstallation() && realPathOf(resolve(dataDirectory)) === realPathOf(defaultDataDirectory());
+
+const holdsNode = (dataDirectory: string): boolean => existsSync(dataPaths(dataDirectory).node);
+
+/** Returns undefined if the settings are missing or not valid YAML, which the service reports when it starts. */
+function configuredDirectory(): string | undefined {
+  try {
+    return resolve("/", String(readYamlMap(installedConfig)["dataDir"] ?? systemDataDirectory));
+  } catch (error) {
+    if (error instanceof ConfigError) return undefined;
+    throw error;
+  }
 }
 
 /** Records that `dataDirectory` holds a node, if it is the installed node. Failures are only logged. */
 export function recordIfInstalled(dataDirectory: string, log: Logger): void {
-  if (process.getuid?.() !== 0 || !existsSync(installedUnit)) return;
   const directory = realPathOf(dataDirectory);
   try {
-    if (realPathOf(installedDataDirectory()) !== directory || recordedDirectory() === directory) return;
+    if (!isService(directory) || recordedDirectory() === directory) return;
     replaceFileSync(recordPath, `${directory}\n`);
   } catch (error) {
     log.warn("failed to record the data directory; starting without its disk would create a new cluster", { error });
@@ -43,15 +80,31 @@ export function forgetInstalledNode(dataDirectory: string): boolean {
 /** Returns an error message with remedies if the installed node's data directory holds no node. */
 export function explainMissingNode(dataDirectory: string): string | undefined {
   const recorded = recordedDirectory();
-  // A plain "agent up" does not read the service's settings, and would use the default directory.
-  const isConcerned = recorded === realPathOf(dataDirectory) || dataDirectory === systemDataDirectory;
-  if (recorded === undefined || !isConcerned || existsSync(dataPaths(recorded).node)) return undefined;
+  const isConcerned = recorded === realPathOf(dataDirectory) || isInstalledNode(dataDirectory);
+  if (recorded === undefined || !isConcerned || holdsNode(recorded)) return undefined;
   return (
     `the node installed on this machine keeps its data in ${recorded}, but that directory holds no node, so its ` +
     `disk is probably not mounted; mount the disk and start again. If the data is lost, run "agent backup restore" ` +
     `or "agent join", or allow a new, empty cluster with "agent reset --data-dir ${recorded}"`
   );
 }
+
+/**
+ * Throws ConfigError if a new node in `dataDirectory` would take over the ports and the pod network of the installed
+ * node. Nodes in other network namespaces, such as those of `agent chaos`, do not.
+ */
+export function refuseSecondNode(dataDirectory: string): void {
+  const recorded = recordedDirectory();
+  if (recorded === undefined || recorded === realPathOf(dataDirectory) || !isInNetworkOfSystemd()) return;
+  throw new ConfigError(
+    `the node installed on this machine keeps its data in ${recorded}, and ${dataDirectory} would become a second ` +
+      `node. Use that directory, move it as docs/guides/maintenance.md describes, or remove the installed node first ` +
+      `with "agent reset --data-dir ${recorded}"`,
+  );
+}
+
+const isInNetworkOfSystemd = (): boolean =>
+  readIfAllowed("/proc/1/comm") === "systemd\n" && readlinkSync("/proc/1/ns/net") === readlinkSync("/proc/self/ns/net");
 
 /**
  * Throws ConfigError if `dataDirectory` appears to be on an unmounted disk. Starting there would create a new, empty

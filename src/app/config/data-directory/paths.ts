@@ -125,6 +125,6 @@ const isUsualNode = (dataDirectory: string, runtime: string): boolean =>
   resolve(dataDirectory) === systemDataDirectory && runtime !== "simulated";
 
 /** Returns `/var/lib/kubun` for root, and `~/.local/share/kubun` for other users. */
-export function defaultDataDirectory(): string {
+export function standardDataDirectory(): string {
   return process.getuid?.() === 0 ? systemDataDirectory : join(homedir(), ".local", "share", "kubun");
 }

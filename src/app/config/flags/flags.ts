@@ -5,7 +5,7 @@
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { addressAt, cidrsOf, familyOf, isLoopbackIp } from "#lib/base/index.ts";
-import { dataPaths, defaultDataDirectory, driverDirectoryOf, podLogsOf } from "../data-directory/paths.ts";
+import { dataPaths, driverDirectoryOf, podLogsOf, standardDataDirectory } from "../data-directory/paths.ts";
 import { accessFlags } from "./access-flags.ts";
 import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
@@ -32,8 +32,8 @@ const replaceAfterMsMin = 5_000;
 const node = {
   dataDirectory: {
     flag: "--data-dir <dir>",
-    description: "directory for all of the node's data (default: /var/lib/kubun as root)",
-    default: defaultDataDirectory,
+    description: "directory for all of the node's data (default: as installed, or else /var/lib/kubun as root)",
+    default: standardDataDirectory,
     read: (text) => resolve(text),
   },
   nodeName: {

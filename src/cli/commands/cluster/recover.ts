@@ -1,6 +1,13 @@
 /** `agent recover`: creates a new cluster from one server after a permanent loss of quorum or damage to its store. */
 import { resolve } from "node:path";
-import { acceptLostWrites, defaultDataDirectory, type NodeChoice, type OtherNodes, recoverNode } from "#app/index.ts";
+import {
+  acceptLostWrites,
+  defaultDataDirectory,
+  type NodeChoice,
+  type OtherNodes,
+  recoverNode,
+  startCommandOf,
+} from "#app/index.ts";
 import { findDataDirectory } from "../../connection/local-node.ts";
 import { UsageError } from "../../errors.ts";
 import { formatData, isDataFormat } from "../../output/format.ts";
@@ -57,7 +64,7 @@ async function recover(io: Io, options: Options): Promise<number> {
   else {
     io.out(
       `${nodeName} is now the only server of the new cluster ${report.clusterId}; the old log is in ${report.kept}. Next:\n\n` +
-        `  agent up --data-dir ${dataDirectory}\n${describeNodes(report.nodes)}`,
+        `  ${startCommandOf(dataDirectory)}\n${describeNodes(report.nodes)}`,
     );
   }
   return 0;

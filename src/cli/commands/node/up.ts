@@ -33,8 +33,8 @@ import type { Io } from "../../terminal/io.ts";
 export const upCommand = defineCommand(
   "up",
   "start a node in the foreground",
-  "Start the first node of a cluster, or restart the node in the data directory. The command runs in the " +
-    "foreground. Ctrl-C or SIGTERM stops it, but its pods keep running.",
+  "Start the first node of a cluster, or restart the node in the data directory. An installed node starts with " +
+    "its saved settings. The command runs in the foreground. Ctrl-C or SIGTERM stops it, but its pods keep running.",
 )
   .with(nodeFlags(["node", "addresses", "resources", "pods", "cluster", "store", "access", "audit"]))
   .examples(

@@ -1,5 +1,4 @@
-import { resolve } from "node:path";
-import { defaultDataDirectory, planRestore, restoreNode } from "#app/index.ts";
+import { planRestore, resolveConfig, restoreNode, startCommandOf } from "#app/index.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -31,8 +30,8 @@ export const snapshotRestoreCommand = syntax.runs(restoreSnapshot);
 /** Returns the exit code. */
 async function restoreSnapshot(io: Io, target: string, options: Options): Promise<number> {
   const snapshot = await readTarget(io, target, options);
-  const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
-  const { nodeName, missingNodes, exclude } = options;
+  const { dataDirectory, nodeName } = await resolveConfig({ dataDir: options.dataDir, nodeName: options.nodeName });
+  const { missingNodes, exclude } = options;
   const given = { dataDirectory, nodeName, missingNodes, exclude };
   const { nodes, isDecided } = await planRestore(snapshot, given);
   // `restoreNode` then fails with a message that lists the flags to use.
@@ -48,7 +47,7 @@ async function restoreSnapshot(io: Io, target: string, options: Options): Promis
   }
   io.out(
     `restored ${outcome.keys} keys, as of ${snapshot.info.time}, into ${dataDirectory}: a new cluster with one server.\n` +
-      `Later writes are lost. Next:\n\n  agent up --data-dir ${dataDirectory}${nodeName ? ` --node-name ${nodeName}` : ""}\n` +
+      `Later writes are lost. Next:\n\n  ${startCommandOf(dataDirectory)}\n` +
       `  agent encryption import FILE --data-dir ${dataDirectory}   # for its Secrets: encryption.keys of an old server\n` +
       describeNodes(outcome.nodes),
   );
