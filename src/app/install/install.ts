@@ -72,6 +72,8 @@ export async function planInstallation(request: InstallRequest): Promise<Install
   if (node === undefined && !joining) await refuseMissingDisk(paths.root);
   if (node === undefined) refuseSecondNode(paths.root);
   refuseCollisions(paths.root);
+  const copied = (await import("#node/runtime/io.ts")).explainCopiedDirectory(paths.runtime);
+  if (copied !== undefined) throw new ConfigError(copied);
   if (!(await isServiceActive()) && (await isAnswering(config))) {
     throw new ConfigError(
       `an agent is running on ${paths.root} outside of the service; stop it first (its pods keep running)`,

@@ -1,6 +1,7 @@
 /** Runtimes that need a Linux host or a daemon. */
 export { detectAppArmor } from "./apparmor.ts";
 export { createDockerRuntime, destroyDockerRuntime } from "./docker/docker-runtime.ts";
+export { explainCopiedDirectory } from "./embedded/agent/copied-directory.ts";
 export { destroyEmbeddedRuntime } from "./embedded/agent/destroy.ts";
 export {
   createEmbeddedRuntime,

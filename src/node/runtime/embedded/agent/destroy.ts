@@ -39,6 +39,8 @@ export async function destroyEmbeddedRuntime(
       {
         ...paths,
         ...shim,
+        // In a copied data directory, the record still names the original.
+        directory: paths.directory,
         cgroups,
         now: () => Date.now(),
         stateFiles: new StateFiles(console.warn),

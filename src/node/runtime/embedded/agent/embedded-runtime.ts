@@ -44,6 +44,7 @@ import { UsageReader } from "../../usage/usage-reader.ts";
 import type { SandboxUsage } from "../../usage/types.ts";
 import { containerRecordSchema, containerStateSchema, sandboxRecordSchema } from "../record-schemas.ts";
 import { protectBinary } from "./agent-binary.ts";
+import { explainCopiedDirectory } from "./copied-directory.ts";
 import { detectCgroups } from "../cgroup.ts";
 import { bootTimeMs } from "../shim/fence.ts";
 import { StateFiles, writeJson } from "../files.ts";
@@ -160,6 +161,8 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       mkdirSync(path, { recursive: true, mode: 0o700 });
     }
     checkDirectory(containersPath(this.#paths));
+    const copied = explainCopiedDirectory(this.#paths.directory);
+    if (copied !== undefined) throw new RuntimeError("Unsupported", copied);
     const shim = new ShimSupervisor(this.#paths, protectBinary(this.#agentCommand, this.#paths.runDirectory));
     await shim.retireForeign();
     const warn = (message: string) => this.#world.log.warn(message);

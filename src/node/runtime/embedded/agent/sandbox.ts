@@ -60,6 +60,8 @@ export interface ContainerEntry {
 
 /** The delay between attempts to start a shim, for example while the host is out of memory. */
 const reconnectMs = 1_000;
+/** A process that waits for a hung mount survives SIGKILL, and must not block the kubelet. */
+const killRoundsMax = 10_000;
 
 export class Sandbox {
   readonly client: ShimClient;
@@ -204,7 +206,9 @@ export class Sandbox {
     signalProcess(this.#pause());
     for (const [containerId, entry] of this.containers) {
       const group = containerCgroup(host.cgroupRoot, config, containerId);
-      while (signalCgroup(host.cgroups, group, signals.SIGKILL) > 0);
+      for (let round = 0; round < killRoundsMax; round++) {
+        if (signalCgroup(host.cgroups, group, signals.SIGKILL) === 0) break;
+      }
       const path = containerStatePath(host, containerId);
       const recorded = readJsonFile<ContainerState>(path);
       if (entry.state.state !== "exited") entry.state = recorded ?? createdState;
