@@ -106,7 +106,7 @@ export const componentProblemDefinitions = {
     severity: "warning",
     what: "The disk on server {name} is too slow for the store. Writes may time out, and nodes may appear NotReady.",
     remedy:
-      'Stop or throttle the process that keeps the disk busy (find it with "iotop"), or move the data directory to an SSD. This problem clears two minutes after the last stall.',
+      'Stop or throttle the process that keeps the disk busy (find it with "iotop"), or move the data directory to an SSD as described in docs/guides/maintenance.md. This problem clears two minutes after the last stall.',
   },
   ServerPortBlocked: {
     severity: "critical",
@@ -155,9 +155,21 @@ export const componentProblemDefinitions = {
   },
   VolumeUnresponsive: {
     severity: "critical",
-    what: "A CSI volume does not answer on node {name}, so pods that access it hang.",
+    what: "A volume or host path does not answer on node {name}, so pods that access it hang.",
     remedy:
       "Check the storage system, and the node's connection to it. The pods continue when the volume answers again.",
+  },
+  FileSystemMissing: {
+    severity: "critical",
+    what: "A disk or share that holds pod data is not mounted on node {name}. Its pods wait, and its backups fail.",
+    remedy:
+      'Mount it, and the pods start by themselves. If the change is deliberate, run "agent volume accept NODE:/PATH".',
+  },
+  VolumeReplaced: {
+    severity: "critical",
+    what: "A directory on node {name} was moved or replaced while a container had it mounted, so the path does not lead to the container's files.",
+    remedy:
+      'Do not delete the original. Run "agent stop" on {name}, replace the directory with a new copy of the original, and start the node again.',
   },
   VolumeMountBroken: {
     severity: "critical",

@@ -101,8 +101,17 @@ const problemTexts: ProblemTexts = {
       "NFS 서버를 복구하면 파드가 자동으로 계속 실행됩니다. 공유를 다시 만들었다면 이를 사용하는 파드를 삭제하세요.",
   },
   VolumeUnresponsive: {
-    what: "{name} 노드에서 CSI 볼륨이 응답하지 않아 이를 사용하는 파드가 멈춥니다.",
+    what: "{name} 노드에서 볼륨 또는 호스트 경로가 응답하지 않아 이를 사용하는 파드가 멈춥니다.",
     remedy: "스토리지 시스템과 노드의 연결 상태를 확인하세요. 볼륨이 다시 응답하면 파드가 계속 실행됩니다.",
+  },
+  FileSystemMissing: {
+    what: "{name} 노드에 파드 데이터가 있는 디스크 또는 공유가 마운트되어 있지 않습니다. 해당 파드는 대기하고 백업은 실패합니다.",
+    remedy: '마운트하면 파드가 자동으로 시작됩니다. 의도한 변경이라면 "agent volume accept NODE:/PATH"를 실행하세요.',
+  },
+  VolumeReplaced: {
+    what: "{name} 노드에서 컨테이너가 마운트한 디렉터리가 이동되거나 교체되어, 해당 경로가 컨테이너의 파일을 가리키지 않습니다.",
+    remedy:
+      '원본을 삭제하지 마세요. {name}에서 "agent stop"을 실행하고 디렉터리를 원본의 새 복사본으로 교체한 다음 노드를 다시 시작하세요.',
   },
   VolumeMountBroken: {
     what: "{name} 노드에 마운트된 볼륨이 오류를 반환하여 파드가 파일을 사용할 수 없습니다.",
@@ -190,7 +199,7 @@ const problemTexts: ProblemTexts = {
   DiskSlow: {
     what: "{name} 서버의 디스크가 저장소에 쓰기에 너무 느립니다. 변경이 시간 초과되거나 노드가 준비되지 않은 것으로 보일 수 있습니다.",
     remedy:
-      '디스크를 점유하는 프로그램("iotop"으로 확인)을 중지하거나 제한하세요. 또는 데이터 디렉터리를 SSD로 옮기세요. 마지막 지연 후 2분이 지나면 문제가 사라집니다.',
+      '디스크를 점유하는 프로그램("iotop"으로 확인)을 중지하거나 제한하세요. 또는 docs/guides/maintenance.md의 절차에 따라 데이터 디렉터리를 SSD로 옮기세요. 마지막 지연 후 2분이 지나면 문제가 사라집니다.',
   },
   NodeAgentImpaired: {
     what: "{name} 노드에서 kubelet, 드라이버, 장치 또는 다른 노드 에이전트가 제 역할을 다하지 못합니다.",

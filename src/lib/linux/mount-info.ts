@@ -9,6 +9,8 @@ export interface MountEntry {
   /** The mount point, relative to the root directory of the process. */
   readonly point: string;
   readonly type: string;
+  /** A device such as `/dev/sda1`, a share such as `nas:/export`, or any name. */
+  readonly source: string;
   /** The per-mount flag, not the superblock's. */
   readonly isReadOnly: boolean;
   readonly isShared: boolean;
@@ -16,14 +18,15 @@ export interface MountEntry {
 
 /** @see https://man7.org/linux/man-pages/man5/proc_pid_mountinfo.5.html */
 export function parseMountInfo(text: string): readonly MountEntry[] {
-  return [...text.matchAll(/^(\d+) (\d+) ([^ ]+) ([^ ]+) ([^ ]+) (r[ow])[^ ]*(.*?) - ([^ ]+)/gm)].map(
-    ([, id, parentId, device = "", root = "", point = "", access, optionalFields = "", type = ""]) => ({
+  return [...text.matchAll(/^(\d+) (\d+) ([^ ]+) ([^ ]+) ([^ ]+) (r[ow])[^ ]*(.*?) - ([^ ]+) ?([^ \n]*)/gm)].map(
+    ([, id, parentId, device = "", root = "", point = "", access, optionalFields = "", type = "", source = ""]) => ({
       id: Number(id),
       parentId: Number(parentId),
       device,
       root: unescape(root),
       point: unescape(point),
       type,
+      source: unescape(source),
       isReadOnly: access === "ro",
       isShared: optionalFields.includes(" shared:"),
     }),

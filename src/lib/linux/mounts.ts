@@ -1,8 +1,8 @@
 import { readFileSync, realpathSync } from "node:fs";
-import { readFile, realpath } from "node:fs/promises";
+import { readFile, readlink, realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path/posix";
 import { isWithin } from "#lib/base/index.ts";
-import { parseMountInfo } from "./mount-info.ts";
+import { type MountEntry, parseMountInfo } from "./mount-info.ts";
 import { MS } from "./numbers.ts";
 import { mount, unmount } from "./calls.ts";
 
@@ -11,12 +11,67 @@ export async function mountPoints(): Promise<readonly string[]> {
 }
 
 /** Calls on these file systems wait for a server or process, and hang forever if it is gone. */
-const remoteTypes = /^(nfs4?|cifs|smb3|ceph|9p|virtiofs|lustre|afs|fuse.*)$/;
+const remoteTypes = /^(nfs4?|cifs|smb3|ceph|9p|virtiofs|lustre|afs|autofs|fuse.*)$/;
+/** The kernel's limit, see path_resolution(7). */
+const symlinksMax = 40;
 
-/** Filters the absolute `paths` to those on a remote file system. Does not follow symbolic links. */
+export interface PathLocation {
+  /** The path with its symlinks resolved. */
+  readonly path: string;
+  /** The mount that holds the path, or would hold it if it were created. Undefined for the root of a chroot. */
+  readonly mount: MountEntry | undefined;
+  /** Whether the path leads through a network or FUSE file system other than the root file system. */
+  readonly isRemote: boolean;
+}
+
+/**
+ * Finds the mount of each absolute path. A path need not exist.
+ *
+ * @param mayBlock whether to read symlinks on remote file systems too. By default, those are never accessed.
+ */
+export async function locatePaths(
+  paths: readonly string[],
+  { mayBlock = false } = {},
+): Promise<readonly PathLocation[]> {
+  const byPoint = Map.groupBy(await mounts(), ({ point }) => point);
+  /** Follows parent IDs, because the table also lists the mounts that later mounts have hidden. */
+  const topmost = (point: string, below: MountEntry | undefined): MountEntry | undefined => {
+    const above = byPoint.get(point)?.find((each) => each !== below && (!below || each.parentId === below.id));
+    return above ? topmost(point, above) : below;
+  };
+  const root: PathLocation = { path: "/", mount: topmost("/", undefined), isRemote: false };
+
+  async function locate(start: string): Promise<PathLocation> {
+    const names = start.split("/");
+    const trail: PathLocation[] = [];
+    for (let links = 0; names.length > 0;) {
+      const name = names.shift()!;
+      if (name === "..") trail.pop();
+      if (["", ".", ".."].includes(name)) continue;
+      const parent = trail.at(-1) ?? root;
+      const path = join(parent.path, name);
+      const holder = topmost(path, parent.mount);
+      const isRemote = parent.isRemote || (holder !== parent.mount && remoteTypes.test(holder!.type));
+      const mayRead = (mayBlock || !isRemote) && links < symlinksMax;
+      const target = mayRead ? await readlink(path).catch(() => undefined) : undefined;
+      if (target === undefined) {
+        trail.push({ path, mount: holder, isRemote });
+        continue;
+      }
+      links++;
+      names.unshift(...target.split("/"));
+      if (target.startsWith("/")) trail.length = 0;
+    }
+    return trail.at(-1) ?? root;
+  }
+  return Promise.all(paths.map(locate));
+}
+
+/** Filters the absolute `paths` to those that lead through a remote file system. */
 export async function pathsOnRemoteFileSystems(paths: readonly string[]): Promise<readonly string[]> {
-  const remote = (await mounts()).filter(({ type }) => remoteTypes.test(type));
-  return paths.filter((path) => remote.some(({ point }) => `${path}/`.startsWith(`${point}/`)));
+  if (!(await mounts()).some(({ type }) => remoteTypes.test(type))) return [];
+  const locations = await locatePaths(paths);
+  return paths.filter((_, index) => locations[index]!.isRemote);
 }
 
 const mountTable = "/proc/self/mountinfo";
@@ -58,12 +113,9 @@ export async function unmountTree(path: string): Promise<void> {
     unmount(point);
 }
 
-/** Makes the mount that holds `path` shared, as systemd does with all mounts. Does nothing for a missing path. */
+/** Makes the mount that holds `path` shared, as systemd does with all mounts. */
 export async function shareMountOf(path: string): Promise<void> {
-  const real = await realpath(path).catch(() => undefined);
-  if (real === undefined) return;
-  const above = (await mounts()).filter(({ point }) => isWithin(real, point));
-  const holder = above.toSorted((left, right) => left.point.length - right.point.length).at(-1);
+  const holder = (await locatePaths([path]))[0]!.mount;
   if (holder && !holder.isShared) mount({ source: "none", target: holder.point, flags: MS.SHARED });
 }
 

@@ -8,6 +8,7 @@ import type { KubeletBase } from "./base.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
 import type { Subresource } from "./server/access/gate.ts";
 import type { PeerEnv } from "./server/local-volume-routes.ts";
+import type { PathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";
 
 export interface KubeletExtension {
@@ -26,6 +27,7 @@ export interface KubeletParts extends KubeletBase {
   readonly pods: () => readonly Pod[];
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;
+  readonly paths: Pick<PathGuard, "check" | "accept">;
   /** Returns the path of a pod's PersistentVolumeClaim or NFS share, or undefined unless it is mounted. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
   /** Resolves once the kubelet has received its pods from the API server. */

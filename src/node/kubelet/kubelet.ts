@@ -145,6 +145,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     pods: pods.list,
     runtimePod,
     localVolumes: volumes.localVolumes,
+    paths: volumes.paths,
     mountPathOf: volumes.mountPathOf,
     started: started.promise,
   };
@@ -199,6 +200,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       pods: pods.list,
       runtimePod,
       localVolumes: volumes.localVolumes,
+      acceptPath: (path) => volumes.paths.accept(path),
       moreRoutes: (needs) => extensions.flatMap((each) => each.routes?.(forExtensions, needs) ?? []),
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,

@@ -102,6 +102,10 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       isBlockDevice: async (path) => path.startsWith("/dev/"),
       mountDisk: async (disk, target) => void mounts.set(target, disk),
       growDisk: async () => undefined,
+      fileIdOf: async () => undefined,
+      fileSystemOf: async () => undefined,
+      listHostPath: (path) => host.list(path),
+      findMountSource: async () => ({ isDeleted: false, candidates: [] }),
       findBrokenMounts: async () => [],
       remoteUsage: async () => testUsage.disk,
       async prepareLocal(path, { mayCreate }) {

@@ -36,6 +36,8 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   ...storage,
   bind: nothing,
   shareMounts: nothing,
+  fileIdOf: nothing,
+  fileSystemOf: nothing,
   mountNfs: nothing,
   isBlockDevice: async () => false,
   mountDisk: nothing,

@@ -71,10 +71,7 @@ export function newBackupRule(spec: BackupRule["spec"]): BackupRule {
   return { apiVersion: "kubun.dev/v1alpha1", kind: "BackupRule", metadata: { name }, spec };
 }
 
-/**
- * Shell-quotes a source ID for a command that we suggest to the user. Paths come from tenants' pods and are untrusted.
- */
-export const shellWord = (id: string): string => (/^[\w./:@-]+$/.test(id) ? id : `'${id.replaceAll("'", `'\\''`)}'`);
+export { shellWord } from "#api/kinds/storage/host-paths.ts";
 
 export const claimOfVolume = ({ spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";

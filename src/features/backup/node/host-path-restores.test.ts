@@ -16,17 +16,38 @@ function start() {
   const host = createMemoryHost();
   const download = mock<OpenRepository["restore"]>(async () => {});
   const opened: Partial<OpenRepository> = { restore: download };
+  const paths = { check: mock(async (_path: string) => {}), accept: mock(async (_path: string) => []) };
   return {
     host,
+    paths,
     download,
     begin: spyOn(host.storage, "beginHostFill").mockResolvedValue({ state: "staged", stage: "/stage" }),
     end: spyOn(host.storage, "endHostFill"),
     discard: spyOn(host.storage, "discardHostFill"),
-    restores: new HostPathRestores({ host, kubeletDir, restic: { open: () => opened as OpenRepository } }),
+    restores: new HostPathRestores({ host, paths, kubeletDir, restic: { open: () => opened as OpenRepository } }),
   };
 }
 
+test("a path that fails its check is unusable for a backup, and the other paths are still inspected", async () => {
+  const { host, paths, restores } = start();
+  paths.check.mockImplementationOnce(() => Promise.reject(new Error("no answer")));
+  await host.makeDirectory("/srv/db", 0o700);
+  expect(await restores.inspect({ paths: ["/nas/db", "/srv/db"] }, signal)).toEqual([
+    { type: "Unusable", obstacle: "no answer" },
+    { type: "Directory" },
+  ]);
+});
+
 describe("restoring a host path", () => {
+  test("accepts the file system that the files were restored to", async () => {
+    const { paths, restores, end } = start();
+    await restores.restore(job, signal);
+    expect(paths.accept).not.toHaveBeenCalled();
+    end.mockResolvedValue("restored");
+    await restores.restore(job, signal);
+    expect(paths.accept.mock.calls).toEqual([[job.path]]);
+  });
+
   test.each([
     ["replaced", true],
     ["restored", false],

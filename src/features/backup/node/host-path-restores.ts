@@ -5,7 +5,8 @@
 import { dirname } from "node:path/posix";
 import { type Client, ifFound, isOffline, type ResourceReference } from "#api/client/index.ts";
 import { fnv1a32, type KubeObject, parseHostPathId, type PathInspection, pathsOverlap } from "#api/index.ts";
-import { KeyedLock, untilAborted } from "#lib/base/index.ts";
+import { errorMessage, KeyedLock, untilAborted } from "#lib/base/index.ts";
+import type { KubeletParts } from "#node/kubelet/extension.ts";
 import type { KubeletHost } from "#node/kubelet/host.ts";
 import { holdsNoData, innerStageName } from "#node/kubelet/storage/host-path-layout.ts";
 import { shellWord } from "../api/backup-sources.ts";
@@ -23,6 +24,7 @@ import type { Restic } from "../restic/index.ts";
 
 export interface HostPathRestoresOptions {
   readonly host: KubeletHost;
+  readonly paths: KubeletParts["paths"];
   readonly restic: Restic;
   readonly kubeletDir: string;
 }
@@ -44,7 +46,13 @@ export class HostPathRestores {
   async inspect({ paths, targetDirectory }: PathQuery, signal: AbortSignal): Promise<readonly PathInspection[]> {
     const { host, kubeletDir } = this.#options;
     const reserved = [kubeletDir, ...(targetDirectory === undefined ? [] : [targetDirectory])];
-    const inspections = await host.storage.inspectHostPaths({ paths, reserved }, signal);
+    // Check each path separately first, so that one that hangs does not fail the others.
+    const checks = await Promise.allSettled(paths.map((path) => this.#options.paths.check(path)));
+    const usable = paths.filter((_, index) => checks[index]!.status === "fulfilled");
+    const found = [...(await host.storage.inspectHostPaths({ paths: usable, reserved }, signal))];
+    const inspections = checks.map((check): PathInspection =>
+      check.status === "fulfilled" ? found.shift()! : { type: "Unusable", obstacle: errorMessage(check.reason) },
+    );
     for (const [index, path] of paths.entries()) {
       const exists = inspections[index]!.type === "Directory" || inspections[index]!.type === "File";
       if (exists && (await host.readFile(recordPathOf(kubeletDir, path))) === undefined) await this.#record(path, "");
@@ -72,6 +80,8 @@ export class HostPathRestores {
     if (recordedId === restoreId) return { setAside: recorded === "replaced" };
 
     const fill = { ...job, inner: snapshotContents.volume, reserved: [kubeletDir] };
+    // Fail now if the mount hangs, because the next call has no timeout.
+    await host.storage.findBrokenMounts([job.path]);
     const start = await host.storage.beginHostFill(fill);
     let outcome: string = start.state;
     if (start.state === "staged") {
@@ -84,6 +94,7 @@ export class HostPathRestores {
       }
     }
     if (outcome === "kept") return { isKept: true };
+    await this.#options.paths.accept(job.path);
     await this.#record(job.path, `${restoreId} ${outcome}`);
     return { setAside: outcome === "replaced" };
   }
@@ -110,7 +121,7 @@ export async function rejectWhileRestoring(
 ): Promise<void> {
   const isVacant = async (path: string): Promise<boolean> => {
     // If a path cannot be listed, mounting it will report the error.
-    const names = await host.list(path).catch(() => undefined);
+    const names = await host.storage.listHostPath(path).catch(() => undefined);
     if (names === undefined) return false;
     if (names.length > 0) return holdsNoData(names) || names.includes(innerStageName);
     // A file or a socket also has no entries.

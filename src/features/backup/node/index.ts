@@ -20,12 +20,13 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
   const { restic, serve, list, repositoriesDir, pendingHostPaths } = options;
   return {
     routes(kubelet, needs) {
-      const { host, directory: kubeletDir, localVolumes } = kubelet;
+      const { host, directory: kubeletDir, localVolumes, paths } = kubelet;
       const { clock } = kubelet.world;
       const backups = {
         serve,
+        probe: (folder = repositoriesDir) => host.storage.findBrokenMounts([folder]),
         kept: new HostedRepositories({ clock, list, folder: repositoriesDir }),
-        hostPaths: new HostPathRestores({ host, restic, kubeletDir }),
+        hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),
         volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: localVolumes }),
       };
       return backupRoutes(clock, backups, needs);

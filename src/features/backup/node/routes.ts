@@ -17,6 +17,8 @@ export interface NodeBackups {
   readonly hostPaths: HostPathRestores;
   readonly kept: HostedRepositories;
   readonly serve: ServeRepository;
+  /** Rejects if a backup directory is on a mount that hangs. Serving it would block the whole kubelet. */
+  readonly probe: (folder: string | undefined) => Promise<unknown>;
 }
 
 const repositoryPath = "/backups/repository/";
@@ -24,7 +26,7 @@ const reportMs = 2_000;
 
 export function backupRoutes(
   clock: Clock,
-  { volumes, hostPaths, kept, serve }: NodeBackups,
+  { volumes, hostPaths, kept, serve, probe }: NodeBackups,
   needs: RequireAccess,
 ): Hono<PeerEnv> {
   const routes = new Hono<PeerEnv>();
@@ -45,11 +47,15 @@ export function backupRoutes(
     return answerJob(clock, c.req.raw.signal, ({ signal }) => hostPaths.restore(job, signal));
   });
   routes.post("/backups/grant", needs(["proxy"]), async (c) => {
-    kept.grant(await c.req.json<RepositoryGrant>());
+    const grant = await c.req.json<RepositoryGrant>();
+    await probe(grant.folder);
+    kept.grant(grant);
     return new Response("ok");
   });
   routes.post("/backups/listing", needs(["proxy"]), async ({ req }) => {
-    const listing = await kept.list(await req.json<RepositoryGrant>());
+    const location = await req.json<RepositoryGrant>();
+    await probe(location.folder);
+    const listing = await kept.list(location);
     return new Response(`${JSON.stringify(listing)}\n`);
   });
   // The token is sent as the basic auth password. Decision 0099 explains why restic gets no client certificate.

@@ -283,6 +283,7 @@ export const healthProblemDefinitions = {
   },
   PodVolumeStale: {
     severity: "warning",
+    dependsOn: ["FileSystemMissing", "VolumeReplaced", "VolumeUnresponsive"],
     what: "The pod is running, but one of its volumes can no longer be updated. A new pod would not start.",
     remedy:
       'Recreate the missing ConfigMap or Secret; "agent history list" has its last version. This problem clears within three minutes.',
@@ -331,7 +332,14 @@ export const healthProblemDefinitions = {
   },
   PodNotStarted: {
     severity: "critical",
-    dependsOn: ["DiskNotWritable", "CniNotInstalled", "CniNotWorking"],
+    dependsOn: [
+      "DiskNotWritable",
+      "CniNotInstalled",
+      "CniNotWorking",
+      "FileSystemMissing",
+      "VolumeReplaced",
+      "VolumeUnresponsive",
+    ],
     what: "The pod is scheduled, but its containers have not started.",
     remedy:
       "Its Events show what it is waiting for, such as an image, a volume or an init container. Create any ConfigMap or Secret that is missing.",

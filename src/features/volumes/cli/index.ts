@@ -5,8 +5,9 @@ export const volumeListCommands: readonly CommandEntry[] = [
   { name: "list", load: async () => (await import("./list.ts")).volumeListCommand },
 ];
 
-/** Commands that restore files, and that delete the files that a restore set aside. */
+/** Commands that restore or accept files, and that delete the files that a restore set aside. */
 export const volumeRecoveryCommands: readonly CommandEntry[] = [
   { name: "restore", load: async () => (await import("./restore.ts")).volumeRestoreCommand },
+  { name: "accept", load: async () => (await import("./accept.ts")).volumeAcceptCommand },
   { name: "delete", load: async () => (await import("./delete.ts")).volumeDeleteCommand },
 ];

@@ -198,8 +198,9 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       seccomp: options.seccomp,
       hasAppArmor: features.appArmor,
     });
+    const annotations = { ...config.annotations, ...(await volumes.annotationsOf(pod, container)) };
     if (leftover !== undefined) await runtime.removeContainer(leftover);
-    return runtime.createContainer(sandboxId, applyOptions(request, image, { ...config, image: name }));
+    return runtime.createContainer(sandboxId, applyOptions(request, image, { ...config, annotations, image: name }));
   }
 
   function applyOptions(

@@ -43,9 +43,10 @@ export function localVolumeRoutes(
     const transfer = { from, sizeBytes: Number(sizeBytes), pass: pass === "last" ? pass : Number(pass) } as const;
     return progress(await volumes.receive(c.req.param("folder"), transfer));
   });
-  routes.put("/localVolumes/:folder/reader", needs(["proxy"]), (c) =>
-    Response.json(volumes.allowReader(c.req.param("folder"), c.req.query("node") ?? "")),
-  );
+  routes.put("/localVolumes/:folder/reader", needs(["proxy"]), async (c) => {
+    await volumes.check(c.req.param("folder"));
+    return Response.json(volumes.allowReader(c.req.param("folder"), c.req.query("node") ?? ""));
+  });
   // Any node may call this route, but only the volume's destination node is served. API servers can read everything
   // anyway.
   routes.post("/localVolumes/:folder/content", needs(["volumes"]), async (c) => {

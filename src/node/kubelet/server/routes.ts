@@ -46,6 +46,8 @@ export interface KubeletApiOptions {
   readonly pods: () => Iterable<Pod>;
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;
+  /** Implements `agent volume accept`, and returns the lines to print. */
+  readonly acceptPath: (path: string) => Promise<readonly string[]>;
   /** Returns the routes of extensions. */
   readonly moreRoutes: (needs: RequireAccess) => readonly Hono<PeerEnv>[];
   /** Returns an image blob that other nodes may copy. */
@@ -98,6 +100,11 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
       ? Response.json(await options.offerServers(JSON.parse(c.req.query("list") ?? "null")))
       : notFound(),
   );
+  app.put("/acceptedPaths", needs(["proxy"]), async (c) => {
+    const path = c.req.query("path") ?? "";
+    if (!path.startsWith("/")) throw new RequestError(400, "the path must be absolute");
+    return Response.json(await options.acceptPath(path));
+  });
   const { metrics, summary, history } = options.reports;
   for (const [path, report] of [
     ["/metrics", metrics.kubelet],

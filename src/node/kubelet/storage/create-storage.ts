@@ -6,6 +6,7 @@ import { CsiDrivers, type CsiDriversOptions } from "./csi/csi-drivers.ts";
 import { CsiVolumes, type CsiVolumesOptions } from "./csi/csi-volumes.ts";
 import { Freezes } from "./freezes.ts";
 import { createHostPaths } from "./host-paths.ts";
+import { PathGuard, type PathGuardOptions } from "./identity/path-guard.ts";
 import { Inventory, type InventoryOptions } from "./inventory.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
 import { MountMonitor } from "./mount-monitor.ts";
@@ -17,24 +18,27 @@ export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   Omit<CsiVolumesOptions, "drivers" | "monitor"> &
   CsiDriversOptions &
   InventoryOptions &
-  Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf"> &
+  Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf" | "paths"> &
+  Omit<PathGuardOptions, "monitor"> &
   PodMountsOptions;
 
 export function createStorage(options: StorageOptions) {
   const drivers = new CsiDrivers(options);
   const monitor = new MountMonitor(options.world.clock, options.host.storage);
   const csi = new CsiVolumes({ ...options, drivers, monitor });
+  const paths = new PathGuard({ ...options, monitor });
   const inventory = new Inventory(options);
   const freezes = new Freezes(options.world.clock);
   const local: LocalVolumes = new LocalVolumes({
     ...options,
     inventory,
     freezes,
+    paths,
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
-  const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPaths(options)];
+  const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPaths(options, paths)];
   const pods = new PodStorage({ ...options, plugins, monitor });
-  return { drivers, csi, local, inventory, freezes, monitor, pods };
+  return { drivers, csi, local, inventory, freezes, monitor, paths, pods };
 }

@@ -1,9 +1,11 @@
 /** `hostPath` and `local` PersistentVolumes: directories and devices that an administrator has prepared. */
+import { normalizeHostPath } from "#api/index.ts";
 import { KeyedLock } from "#lib/base/index.ts";
+import type { PathGuard } from "./identity/path-guard.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
-export function createHostPaths(of: PodMountsOptions): VolumePlugin {
+export function createHostPaths(of: PodMountsOptions, paths: PathGuard): VolumePlugin {
   const { host } = of;
   const mounts = createPodMounts(of, "local-volume");
   /** One lock per device. Two pods may start concurrently, and the device must be formatted only once. */
@@ -13,6 +15,7 @@ export function createHostPaths(of: PodMountsOptions): VolumePlugin {
     const { persistent, readOnly } = request;
     const { hostPath, volumeMode } = persistent!.spec!;
     const isBlock = volumeMode === "Block";
+    await paths.admit(request.pod, normalizeHostPath(path));
     if (!hostPath && !isBlock && (await host.storage.isBlockDevice(path))) return mountDevice(path, request);
     await host.prepareHostPath(path, isBlock ? "BlockDevice" : (hostPath?.type ?? "Directory"));
     const usage = async () => (isBlock ? undefined : host.fileSystem(path));

@@ -21,6 +21,7 @@ import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { DirectoryUsage } from "./directory-usage.ts";
 import type { Freezes } from "./freezes.ts";
+import type { PathGuard } from "./identity/path-guard.ts";
 import type { Inventory } from "./inventory.ts";
 import { LocalCopies } from "./local-copies.ts";
 import { isLeftover, localDirectories, localKinds, localPathOf, siblingPath } from "./local-directories.ts";
@@ -37,6 +38,7 @@ export interface LocalVolumesOptions {
   readonly directory: string;
   readonly inventory: Pick<Inventory, "publish" | "refresh">;
   readonly freezes: Freezes;
+  readonly paths: Pick<PathGuard, "admit" | "check" | "accept">;
   /**
    * In offline mode, no directory is created. A PersistentVolume that looks new in the offline cache may have been used
    * since it was cached.
@@ -110,7 +112,10 @@ export class LocalVolumes implements VolumePlugin {
   async copy(kind: LocalKind, name: string, { from, sizeBytes, mayBeMissing }: LocalCopy): Promise<boolean> {
     const to = this.#pathOf(kind, name);
     const source = this.#pathOf(from.kind, from.handle);
-    const run = (signal: AbortSignal) => this.#copy([{ from: source, to, sizeBytes, mayBeMissing }], signal);
+    const run = async (signal: AbortSignal): Promise<void> => {
+      await this.#options.paths.check(to);
+      await this.#copy([{ from: source, to, sizeBytes, mayBeMissing }], signal);
+    };
     return this.#published(await this.#copies.ask(to, { id: source, sources: [source], run }));
   }
 
@@ -125,6 +130,7 @@ export class LocalVolumes implements VolumePlugin {
     const transfer = { to, sizeBytes, isLast: pass === "last" };
     const run = async (signal: AbortSignal): Promise<void> => {
       await this.#recovered;
+      await this.#options.paths.check(to);
       await host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, signal);
     };
     return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, run }));
@@ -139,6 +145,7 @@ export class LocalVolumes implements VolumePlugin {
     const paths = origins.map(({ folder }) => `${root}/${folder}/${capturedVolumeName}`);
     const remove = () => host.storage.removeMountPoint(root, root);
     await this.#recovered;
+    for (const source of sources) await this.#options.paths.check(source);
     await using stack = new AsyncDisposableStack();
     stack.defer(remove);
     const changedBeforeMs = world.clock.now() - restMs;
@@ -201,6 +208,7 @@ export class LocalVolumes implements VolumePlugin {
     const fill = { path, inner: capturedVolumeName, ...sizes };
     const run = async (until: AbortSignal): Promise<void> => {
       await this.#recovered;
+      await this.#options.paths.accept(path);
       const parent = await host.storage.beginFill(fill);
       if (parent === undefined) return;
       try {
@@ -225,6 +233,11 @@ export class LocalVolumes implements VolumePlugin {
     for (const [folder, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(folder);
     this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
     return { isInUse };
+  }
+
+  /** Rejects unless the volume's directory holds the data that its pods have written. */
+  check(name: string): Promise<void> {
+    return this.#options.paths.check(this.#pathOf("localVolumes", name));
   }
 
   mayRead(name: string, nodeName: string): boolean {
@@ -275,6 +288,7 @@ export class LocalVolumes implements VolumePlugin {
   async #copy(folders: readonly LocalCopyPaths[], signal: AbortSignal, writers: readonly Pod[] = []): Promise<void> {
     const { host, events, freezes, usersOf } = this.#options;
     await this.#recovered;
+    for (const { from } of folders) await this.#options.paths.check(from);
     const mounting = folders.flatMap(({ from }) => usersOf(from));
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
@@ -312,6 +326,7 @@ export class LocalVolumes implements VolumePlugin {
     const owner = localNodeOf(volume);
     if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} is on node ${owner}`);
     const path = this.#pathOf("localVolumes", localFolderOf(volume));
+    await this.#options.paths.admit(pod, path);
     let sizeBytes = 0;
     const prepare = async (latest: PersistentVolume) => {
       sizeBytes = storageBytes(latest.spec!.capacity);

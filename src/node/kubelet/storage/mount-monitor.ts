@@ -15,6 +15,8 @@ export interface MonitoredMount {
   readonly path: string;
   /** Names the volume for users, such as `nas:/export`. The mounts of one volume are reported as one problem. */
   readonly volume: string;
+  /** The path that the pod uses, if the mount belongs to the host. The kubelet cannot mount it again. */
+  readonly hostPath?: string;
   /** The problem to report if the file system does not answer. */
   readonly timeoutCode: "NfsShareUnavailable" | "VolumeUnresponsive";
 }
@@ -32,12 +34,12 @@ interface Entry extends MonitoredMount {
 const checkMs = 20_000;
 /** A single check may fail only because the machine is busy. */
 const failuresToReport = 2;
-const podsNamedMax = 5;
+const namedMax = 5;
 
 export class MountMonitor {
   readonly #clock: Clock;
   readonly #storage: Pick<StorageHost, "findBrokenMounts">;
-  /** Keyed by mount point. */
+  /** Keyed by pod UID and path. */
   readonly #entries = new Map<string, Entry>();
   #cancel: Cancel | undefined;
 
@@ -49,24 +51,32 @@ export class MountMonitor {
   get problems(): readonly ComponentProblem[] {
     return Array.from(byVolume(this.#failing()), ([volume, entries]) => {
       const { code, message } = entries[0]!.failure!;
-      return { code, detail: `${volume}, used by ${describePods(entries)}: ${message}` };
+      const hostPaths = entries.flatMap(({ hostPath }) => hostPath ?? []);
+      const holding = hostPaths.length > 0 ? ` (holds ${nameSome(hostPaths)})` : "";
+      return { code, detail: `${volume}${holding}, used by ${describePods(entries)}: ${message}` };
     });
   }
 
   /** Reports whether one of the pod's mounts returns errors. Unlike a mount that hangs, it must be mounted again. */
   hasBrokenMount(podUid: string): boolean {
-    const own = this.#failing().filter(({ pod }) => pod.metadata.uid === podUid);
+    const own = this.#failing().filter(({ pod, hostPath }) => pod.metadata.uid === podUid && !hostPath);
     return own.some(({ failure }) => failure!.code === "VolumeMountBroken");
   }
 
-  /** Does nothing for a path that is already monitored. */
-  add(mount: MonitoredMount): void {
-    if (!this.#entries.has(mount.path)) this.#entries.set(mount.path, { ...mount });
+  /**
+   * Starts monitoring a mount. Idempotent.
+   *
+   * @param timeout the error of the caller's own access to the mount, which counts as a failed check
+   */
+  add(mount: MonitoredMount, timeout?: Error): void {
+    const entry = this.#entries.getOrInsert(`${mount.pod.metadata.uid} ${mount.hostPath ?? mount.path}`, { ...mount });
+    if (timeout)
+      entry.failure = { code: mount.timeoutCode, message: timeout.message, count: (entry.failure?.count ?? 0) + 1 };
     this.#cancel ??= repeat(this.#clock, checkMs, () => this.#checkAll());
   }
 
   remove(podUid: string): void {
-    for (const [path, { pod }] of this.#entries) if (pod.metadata.uid === podUid) this.#entries.delete(path);
+    for (const [key, { pod }] of this.#entries) if (pod.metadata.uid === podUid) this.#entries.delete(key);
     if (this.#entries.size === 0) this.stop();
   }
 
@@ -113,8 +123,12 @@ export class MountMonitor {
 
 const byVolume = (entries: readonly Entry[]) => Map.groupBy(entries, ({ volume }) => volume);
 
-function describePods(mounts: readonly MonitoredMount[]): string {
-  const names = [...new Set(mounts.map(({ pod }) => keyOf(pod)))];
-  const rest = names.length > podsNamedMax ? ` and ${names.length - podsNamedMax} more` : "";
-  return `${names.length > 1 ? "pods" : "pod"} ${names.slice(0, podsNamedMax).join(", ")}${rest}`;
+export function describePods(users: readonly { readonly pod: Pod }[]): string {
+  const names = users.map(({ pod }) => keyOf(pod));
+  return `${new Set(names).size > 1 ? "pods" : "pod"} ${nameSome(names)}`;
+}
+
+function nameSome(all: readonly string[]): string {
+  const names = [...new Set(all)];
+  return names.slice(0, namedMax).join(", ") + (names.length > namedMax ? ` and ${names.length - namedMax} more` : "");
 }

@@ -22,10 +22,22 @@ export interface StorageHost {
   shareMounts(path: string): Promise<void>;
   /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */
   mountNfs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;
-  /** Follows links. Returns false for a missing path. */
+  /**
+   * Returns undefined for a missing path. This call and the next three follow symlinks.
+   *
+   * @throws UnresponsiveError if the path's file system does not answer in time, as do the next three
+   */
+  fileIdOf(path: string): Promise<FileId | undefined>;
+  /** Returns the file system that holds `path`, or would hold it. Returns undefined on a host without mounts. */
+  fileSystemOf(path: string): Promise<PathFileSystem | undefined>;
+  /** Like `KubeletHost.list`, for a path that a user has specified. */
+  listHostPath(path: string): Promise<readonly string[]>;
+  /** Returns false for a missing path. */
   isBlockDevice(path: string): Promise<boolean>;
   /** Does nothing if `target` is a mount point. Never formats a device that has a signature of any kind. */
   mountDisk(disk: Disk, target: string, signal: AbortSignal): Promise<void>;
+  /** Looks for the directory that a running container has mounted. Reads a file of every process on the host. */
+  findMountSource(containerId: string, containerPath: string): Promise<MountSource>;
   /** Grows the file system mounted at `target` to fill its device. */
   growDisk(device: string, target: string): Promise<void>;
   /** Rejects when the file system does not answer in time. */
@@ -86,6 +98,47 @@ export interface StorageHost {
   removeLocal(path: string): Promise<void>;
   /** Thaws the pods, and removes the leftovers of interrupted copies and deletions. */
   removeLeftovers(paths: readonly string[], podUids: readonly string[]): Promise<void>;
+}
+
+/** Unique for as long as a container has the file mounted. Only `inode` stays the same across reboots. */
+export interface FileId {
+  readonly device: string;
+  readonly inode: string;
+  readonly isDirectory: boolean;
+}
+
+export interface PathFileSystem {
+  readonly realPath: string;
+  readonly mount: FileSystemMount;
+  /** Whether the path leads through a network or FUSE file system. */
+  readonly isRemote: boolean;
+  /** True for disk and network file systems, and false for tmpfs, overlayfs and the like. */
+  readonly isPersistent: boolean;
+}
+
+export interface FileSystemMount {
+  readonly point: string;
+  /** The directory of the file system that is mounted. It is not `/` for a bind mount or a Btrfs subvolume. */
+  readonly root: string;
+  readonly type: string;
+  /** `UUID=…` for a disk, and otherwise the source, such as `nas:/export`. Absent if a disk's UUID is unknown. */
+  readonly id?: string | undefined;
+}
+
+export interface MountSource {
+  readonly isDeleted: boolean;
+  /** Host paths that may lead to the directory. Check them with `fileIdOf`, because another mount can hide it. */
+  readonly candidates: readonly string[];
+}
+
+export class UnresponsiveError extends Error {
+  override readonly name = "UnresponsiveError";
+  readonly mountPoint: string | undefined;
+
+  constructor(timeoutMs: number, mountPoint?: string) {
+    super(`the volume's server has not answered within ${timeoutMs / 1000} s`);
+    this.mountPoint = mountPoint;
+  }
 }
 
 export interface BrokenMount {

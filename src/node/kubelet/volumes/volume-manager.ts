@@ -3,7 +3,7 @@ import { basename, dirname } from "node:path/posix";
 import type { Client } from "#api/client/index.ts";
 import { hostMountsOf, hostPathOfVolume } from "#api/index.ts";
 import type { Container, EmptyDirVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { untilAborted, type World } from "#lib/base/index.ts";
 import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
@@ -11,11 +11,13 @@ import type { KubeletHost } from "../host.ts";
 import { pageBytesOf } from "../node/huge-pages.ts";
 import { isStaticPod, specOf, units, usedVolumesOf } from "../pod/pod-spec.ts";
 import type { WorkMetrics } from "../stats/work-metrics.ts";
+import type { PathGuard } from "../storage/identity/path-guard.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
 import { podCgroupOf } from "../resize/sizes.ts";
 import type { ReferenceCache } from "./configmaps-and-secrets.ts";
 import { volumePathOf } from "../layout/volume-paths.ts";
+import { type VolumeDirectory, volumeDirectoriesOf } from "./directory-mounts.ts";
 import { mountsOf } from "./mounts.ts";
 import { ServiceAccountTokens } from "./service-account-tokens.ts";
 import { isContentVolume, volumeContent } from "./volume-content.ts";
@@ -39,6 +41,8 @@ export interface VolumeManager {
     env: readonly EnvironmentVariable[],
     features: RuntimeVersion,
   ): Promise<readonly Mount[]>;
+  /** Returns the annotations by which the kubelet later verifies the container's mounts. Call `mountsOf` first. */
+  annotationsOf(pod: Pod, container: Container): Promise<Record<string, string>>;
   /** Returns the container's volumes with `volumeMode: Block`. */
   devicesOf(pod: Pod, container: Container): readonly DeviceMapping[];
   /** Returns the volume's directory on the host. The pod must have a volume with that name. */
@@ -53,6 +57,7 @@ export interface VolumeManagerOptions {
   readonly references: ReferenceCache;
   readonly certificates: CertificateSources;
   readonly storage: PodStorage;
+  readonly paths: PathGuard;
   readonly views: VolumeViews;
   readonly podDirectory: (podUid: string) => string;
   /** Rejects while a pod must not mount one of the host paths, for example during a restore. */
@@ -60,7 +65,7 @@ export interface VolumeManagerOptions {
 }
 
 export function createVolumeManager(options: VolumeManagerOptions): VolumeManager {
-  const { host, references, certificates, storage, views } = options;
+  const { host, references, certificates, storage, views, paths: guard } = options;
   const tokens = new ServiceAccountTokens(options);
 
   /** The uids of the pods whose host paths have passed `admitHostPaths`. */
@@ -73,6 +78,22 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       throw new VolumeError(volume.name!, error);
     });
   }
+
+  async function admitDirectories(
+    pod: Pod,
+    directories: readonly VolumeDirectory[],
+    signal?: AbortSignal,
+  ): Promise<void> {
+    for (const [path, volumeName] of new Map(directories.map((each) => [each.path, each.volumeName]))) {
+      signal?.throwIfAborted();
+      await guard.admit(pod, path).catch((error: unknown) => {
+        throw new VolumeError(volumeName, error);
+      });
+    }
+  }
+
+  const directoriesOf = (pod: Pod, { name }: Container) =>
+    volumeDirectoriesOf(pod, storage).filter(({ containerName }) => containerName === name);
 
   const directoryOf = (pod: Pod, volume: Volume): string =>
     volume.hostPath?.path ??
@@ -113,6 +134,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   }
 
   async function unmountStorage(podUid: string): Promise<void> {
+    guard.forget(podUid);
     await storage.tearDown(podUid);
     await views.remove(podUid);
   }
@@ -123,6 +145,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       const times = [await tokens.renew(pod), await certificates.renew(pod)];
       // Setting up one host path can create the parent directories of another host path, so all paths are checked
       // first.
+      await untilAborted(admitDirectories(pod, volumeDirectoriesOf(pod, storage), signal), signal);
       for (const volume of usedVolumesOf(pod).filter(({ hostPath }) => hostPath)) {
         const paths = hostMountsOf({ ...specOf(pod), volumes: [volume] }).map(({ path }) => path);
         await admitOnce(pod, volume, paths, signal);
@@ -169,8 +192,25 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         pod,
         specOf(pod).volumes!.find((each) => each.name === name)!,
       ),
-    mountsOf: (pod, container, env, features) =>
-      mountsOf({ host, pod, container, env, features, storage, directoryOf: (volume) => directoryOf(pod, volume) }),
+    async mountsOf(pod, container, env, features) {
+      // A disk can disappear between two starts of a container.
+      await admitDirectories(pod, directoriesOf(pod, container));
+      return mountsOf({
+        host,
+        pod,
+        container,
+        env,
+        features,
+        storage,
+        directoryOf: (volume) => directoryOf(pod, volume),
+      });
+    },
+    annotationsOf: (pod, container) =>
+      guard.annotationsOf([
+        ...directoriesOf(pod, container).filter(({ path, followsMounts }) => !followsMounts && guard.tracks(path)),
+        // The parent of all pod directories stands for everything that the kubelet provides, such as tokens and emptyDirs.
+        { containerPath: "", path: dirname(options.podDirectory(pod.metadata.uid!)), holdsData: false },
+      ]),
     devicesOf: (pod, { volumeDevices = [] }) =>
       volumeDevices.map(({ name, devicePath }) => {
         const { path, readOnly } = storage.get(pod, name)!;

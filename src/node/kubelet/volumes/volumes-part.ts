@@ -15,6 +15,7 @@ import { PluginRegistry } from "../plugins/plugin-registry.ts";
 import { socketPaths } from "../server/socket-paths.ts";
 import { createStorage } from "../storage/create-storage.ts";
 import type { Freezes } from "../storage/freezes.ts";
+import type { PathGuard } from "../storage/identity/path-guard.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
 import type { MountMonitor } from "../storage/mount-monitor.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
@@ -30,6 +31,7 @@ export interface VolumesPart extends Disposable {
   /** The ConfigMaps and Secrets that pods refer to. */
   readonly references: ReferenceCache;
   readonly localVolumes: LocalVolumes;
+  readonly paths: PathGuard;
   /** Returns the path of one of the pod's claims or NFS shares, or undefined if it is not set up. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
   readonly hasBrokenMount: MountMonitor["hasBrokenMount"];
@@ -97,6 +99,8 @@ export function createVolumesPart(
     reachPeer,
     node: () => node.object,
     pods: boundPods,
+    runtime: base.runtime,
+    onUsable: onChange,
     onInUseChanged: node.refresh,
   });
   node.follow({ volumesInUse: () => storage.csi.inUse });
@@ -111,6 +115,7 @@ export function createVolumesPart(
     podDirectory,
     views,
     storage: storage.pods,
+    paths: storage.paths,
     admitHostPaths,
   });
   const drivers = new Drivers({ world, client, nodeName, plugins });
@@ -151,12 +156,14 @@ export function createVolumesPart(
     devicePlugins,
     references,
     localVolumes: storage.local,
+    paths: storage.paths,
     mountPathOf: (pod, volumeName) => storage.pods.get(pod, volumeName)?.path,
     hasBrokenMount: (podUid) => storage.monitor.hasBrokenMount(podUid),
     wasFrozen: (podUid, sinceMs) => storage.freezes.wasFrozen(podUid, sinceMs),
     measureClaims: (pod) => storage.pods.measure(pod),
     podsOfDrivers: () => [...devices.podUids(), ...storage.csi.podUids()],
     problems: () => [
+      ...storage.paths.problems,
       ...views.problems,
       ...storage.csi.problems,
       ...storage.monitor.problems,
@@ -167,6 +174,7 @@ export function createVolumesPart(
       storage.local.recover();
       for (const each of [claims, allocations, devicePlugins]) await each.load();
       await storage.csi.load();
+      await storage.paths.start();
     },
     async startDrivers() {
       storage.inventory.start();
@@ -182,6 +190,7 @@ export function createVolumesPart(
         storage.drivers,
         storage.inventory,
         storage.monitor,
+        storage.paths,
         drivers,
         claims,
         devicePlugins,

@@ -1,6 +1,6 @@
 /** Checks real FUSE mounts. The test plays the FUSE daemon, see fuse(4). */
 import { describe, expect, spyOn, test } from "bun:test";
-import { closeSync, constants, existsSync, mkdirSync, openSync, readSync, writeSync } from "node:fs";
+import { closeSync, constants, existsSync, mkdirSync, openSync, readSync, symlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { mount, unmountTree } from "#lib/linux/io.ts";
 import { eventually } from "#test/support/eventually.ts";
@@ -73,6 +73,30 @@ describe.skipIf(cannotRun(noRoot, !existsSync("/dev/fuse") && "this machine has 
       (await fuse.receive(opcodes.statfs))({ body: Buffer.alloc(80) });
       (await fuse.receive(opcodes.getattr, opcodes.statx))({ errno: 2 });
       expect(await broken).toEqual([{ path: fuse.path, message: expect.stringContaining("ENOENT") }]);
+    },
+    testMs,
+  );
+
+  test(
+    "that hangs blocks one process and no other path, however many paths lead to it",
+    async () => {
+      await using fuse = await startFuse();
+      const apart = createStorageHost(["sh", "-c", `exec stat -f ${fuse.path}`]);
+      const local = testFolder();
+      symlinkSync(fuse.path, join(local, "link"));
+      using spawn = spyOn(Bun, "spawn");
+      const paths = Array.from({ length: 40 }, (_, index) => join(local, "link", String(index)));
+      const calls = Promise.allSettled(
+        paths.flatMap((path) => [
+          apart.prepareHostPath(path, ""),
+          apart.listHostPath(path),
+          apart.fileSystem(path),
+          apart.resolveBelow(local, "link/sub"),
+        ]),
+      );
+      expect(await apart.listHostPath(local)).toEqual(["link"]);
+      for (const call of await calls) expect(call).toMatchObject({ reason: { mountPoint: fuse.path } });
+      expect(spawn).toHaveBeenCalledTimes(1);
     },
     testMs,
   );

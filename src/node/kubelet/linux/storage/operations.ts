@@ -7,7 +7,6 @@ import { errorMessage } from "#lib/base/index.ts";
 import { bindPrivately, processControl, setOutOfMemoryScore, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
-import { readFileSystem } from "../machine-usage.ts";
 import { findBrokenMounts } from "./broken-mounts.ts";
 import { growDisk, mountDisk } from "./disks.ts";
 import { beginHostFill, discardHostFill, endHostFill, inspectHostPaths } from "./host-directories.ts";
@@ -21,15 +20,16 @@ import {
   removeLocal,
 } from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
+import { pathOperations } from "./path-operations.ts";
 import { fingerprintOf, viewResting } from "./resting-volumes.ts";
 
 export const operations = {
+  ...pathOperations,
   bind: bindPrivately,
   mountNfs,
   mountDisk,
   growDisk,
   unmount: unmountTree,
-  usage: readFileSystem,
   findBrokenMounts,
   prepareLocal,
   copyLocal,

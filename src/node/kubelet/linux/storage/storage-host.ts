@@ -1,13 +1,24 @@
 /** The Linux implementation of StorageHost. Every call that can block on a file system runs in a child process. */
-import { mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
+import { mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
-import { type DiskReserve, linesOf, streamOf } from "#lib/base/index.ts";
-import { bindPrivately, mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
-import { InconsistentCopyError, type PointInTimeCopy, type StorageHost } from "../../storage/storage-host.ts";
+import { type DiskReserve, isWithin, KeyedLock, linesOf, streamOf } from "#lib/base/index.ts";
+import type { MountEntry } from "#lib/linux/index.ts";
+import { bindPrivately, locatePaths, mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
+import type { KubeletHost } from "../../host.ts";
+import {
+  InconsistentCopyError,
+  type PointInTimeCopy,
+  type StorageHost,
+  UnresponsiveError,
+} from "../../storage/storage-host.ts";
+import { findMountSource } from "./identities.ts";
 import type { Operations, Report } from "./operations.ts";
+import { pathOperations, type PathOperations } from "./path-operations.ts";
 
 interface Limits {
   readonly timeoutMs?: number;
+  /** Calls on the same mounts run one at a time, and all fail once one of them has timed out. */
+  readonly mounts?: readonly MountEntry[];
   readonly signal?: AbortSignal;
   readonly onFreeze?: (isFrozen: boolean) => void;
 }
@@ -27,14 +38,44 @@ const reportLengthMax = 2 ** 20;
 /**
  * @param agentCommand the command that runs the agent binary. If omitted, calls run in this process, without a timeout.
  * @param diskReserves returns the free space that copies must leave
+ * @param kubeletDir a directory on the disk that the kubelet itself depends on
  */
 export function createStorageHost(
   agentCommand?: readonly string[],
   diskReserves: () => readonly DiskReserve[] = () => [],
-): StorageHost {
+  kubeletDir = "/",
+): StorageHost & Pick<KubeletHost, "fileSystem" | "prepareHostPath" | "resolveBelow" | "setGroup"> {
   const run = (agentCommand ? runner(agentCommand) : runHere) as Run;
   const isMounted = async (path: string) => (await mountPointsBelow(path)).length > 0;
+
+  /** A remote file system can block any call. A disk can block writes, for example while it is frozen. */
+  function onPath<Name extends keyof PathOperations>(name: Name, access: "read" | "write" | "walk") {
+    const call = async (path: string, ...rest: readonly unknown[]) => {
+      // A subPath can lead into another mount than its volume's.
+      const target = name === "resolveBelow" ? join(path, String(rest[0])) : path;
+      const { mount, isRemote } = (await locatePaths([target]))[0]!;
+      const isOtherDisk = mount?.source.startsWith("/dev/") && !isWithin(kubeletDir, mount.point);
+      const mayBlock = isRemote || (isOtherDisk && access !== "read");
+      if (!mayBlock) return Reflect.apply(pathOperations[name], undefined, [path, ...rest]) as unknown;
+      return run(
+        name,
+        [path, ...rest] as never,
+        access === "walk" ? {} : { timeoutMs: answerTimeoutMs, mounts: [mount!] },
+      );
+    };
+    return call as PathOperations[Name];
+  }
+
   return {
+    fileSystem: onPath("usage", "read"),
+    fileIdOf: onPath("fileIdOf", "read"),
+    fileSystemOf: onPath("fileSystemOf", "read"),
+    isBlockDevice: onPath("isBlockDevice", "read"),
+    listHostPath: onPath("list", "read"),
+    prepareHostPath: onPath("prepareHostPath", "write"),
+    resolveBelow: onPath("resolveBelow", "write"),
+    setGroup: onPath("setGroup", "walk"),
+    findMountSource,
     async makeMountPoint(path) {
       if (!(await isMounted(path))) await mkdir(path, { recursive: true, mode: 0o750 });
     },
@@ -66,7 +107,6 @@ export function createStorageHost(
     async mountNfs(share, target, signal) {
       if (!(await isMounted(target))) await run("mountNfs", [share, target], { timeoutMs: mountTimeoutMs, signal });
     },
-    isBlockDevice: async (path) => (await stat(path).catch(unless("ENOENT", "ENOTDIR")))?.isBlockDevice() ?? false,
     async mountDisk(disk, target, signal) {
       if (!(await isMounted(target))) await run("mountDisk", [disk, target], { signal });
     },
@@ -74,7 +114,9 @@ export function createStorageHost(
     remoteUsage: (path) => run("usage", [path], { timeoutMs: answerTimeoutMs }),
     async findBrokenMounts(paths) {
       const remote = await pathsOnRemoteFileSystems(paths);
-      return remote.length === 0 ? [] : run("findBrokenMounts", [remote], { timeoutMs: answerTimeoutMs });
+      if (remote.length === 0) return [];
+      const mounts = (await locatePaths(remote)).flatMap(({ mount }) => mount ?? []);
+      return run("findBrokenMounts", [remote], { timeoutMs: answerTimeoutMs, mounts });
     },
     prepareLocal: (path, options) => run("prepareLocal", [path, options]),
     copyLocal: (copy, watch) => run("copyLocal", [copy, diskReserves()], watch),
@@ -142,14 +184,20 @@ function runner(agentCommand: readonly string[]) {
    * killed, so repeating the call would leave another process behind each time.
    */
   const stuck = new Set<string>();
-  return async (name: keyof Operations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> => {
+  const queues = new KeyedLock();
+  return (name: keyof Operations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> => {
+    const input = JSON.stringify(parameters);
+    if (limits.mounts === undefined) return spawn(`${name} ${input}`, name, input, limits);
+    const devices = [...new Set(limits.mounts.map(({ device }) => device))].join();
+    return queues.run(devices, () => spawn(devices, name, input, limits));
+  };
+
+  async function spawn(call: string, name: keyof Operations, input: string, limits: Limits): Promise<unknown> {
     const { timeoutMs } = limits;
     const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
     const signal = AbortSignal.any([limits.signal ?? [], timeout ?? []].flat());
     signal.throwIfAborted();
-    const input = JSON.stringify(parameters);
-    const call = `${name} ${input}`;
-    const timedOut = () => new Error(`the volume's server has not answered within ${timeoutMs! / 1000} s`);
+    const timedOut = () => new UnresponsiveError(timeoutMs!, limits.mounts?.[0]?.point);
     if (stuck.has(call)) throw timedOut();
     const child = Bun.spawn([...agentCommand, "storage-operation", name], {
       stdin: Buffer.from(input),
@@ -170,10 +218,11 @@ function runner(agentCommand: readonly string[]) {
     }
     if (timeout?.aborted) {
       stuck.add(call);
-      void child.exited.then(() => stuck.delete(call));
+      // Wait for one turn of the event loop, in which the queued calls fail.
+      void child.exited.then(() => setImmediate(() => stuck.delete(call)));
       throw timedOut();
     }
     signal.throwIfAborted();
     throw new Error(`storage operation ${name} exited with code ${code}: ${complaint?.trim()}`);
-  };
+  }
 }

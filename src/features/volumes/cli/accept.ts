@@ -1,0 +1,28 @@
+import { parseHostPathId } from "#api/index.ts";
+import { checkNodeName } from "#cli/arguments/node-name.ts";
+import { openSession } from "#cli/connection/session.ts";
+import { UsageError } from "#cli/errors.ts";
+import { defineCommand } from "#cli/program/syntax.ts";
+import { sourceIdOf } from "#features/backup/cli/volume/rules.ts";
+import { escapeControls } from "#lib/base/index.ts";
+
+export const volumeAcceptCommand = defineCommand(
+  "accept <path>",
+  "accept that a path leads to another disk or directory",
+  "Accept that [NODE:]/PATH, and the paths below it, now lead to another file system or directory. Waiting pods " +
+    "start with the files that are there, even if there are none, and backups save those files.",
+)
+  .connected()
+  .examples("agent volume accept m1:/mnt/usb")
+  .runs(async (io, argument, options) => {
+    const { client, namespace } = await openSession(io, options);
+    const target = parseHostPathId(sourceIdOf(argument, namespace, options));
+    if (target === undefined) throw new UsageError(`${argument} is not a path; specify NODE:/PATH`);
+    const { nodeName, path } = target;
+    await checkNodeName(client, nodeName);
+    const url = `/api/v1/nodes/${nodeName}/proxy/acceptedPaths?path=${encodeURIComponent(path)}`;
+    const lines = (await (await client.raw(url, { method: "PUT" })).json()) as readonly string[];
+    if (lines.length === 0)
+      throw new UsageError(`node ${nodeName} has no record of ${path}; "agent status" names the path to accept`);
+    for (const line of lines) io.out(`${escapeControls(line)}\n`);
+  });

@@ -1,0 +1,20 @@
+/**
+ * The calls on paths that pods and PersistentVolumes specify. The first parameter of each is the path, whose mount
+ * decides whether the call runs in the kubelet or in a child process.
+ */
+import { readFileSystem } from "../machine-usage.ts";
+import { fileIdOf, fileSystemOf } from "./identities.ts";
+import { isBlockDevice, list, prepareHostPath, resolveBelow, setGroup } from "./volume-files.ts";
+
+export const pathOperations = {
+  usage: readFileSystem,
+  fileIdOf,
+  fileSystemOf,
+  isBlockDevice,
+  list,
+  prepareHostPath,
+  resolveBelow,
+  setGroup,
+};
+
+export type PathOperations = typeof pathOperations;

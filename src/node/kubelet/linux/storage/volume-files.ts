@@ -1,0 +1,134 @@
+/** Prepares the files of a volume for a container. `KubeletHost` documents the exported functions. */
+import { constants } from "node:fs";
+import { chmod, chown, lstat, mkdir, open, readdir, readlink, realpath, stat } from "node:fs/promises";
+import { join } from "node:path/posix";
+
+const directoryOnly = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+/** O_PATH references a file of any type, including a symlink, without opening it. */
+const pathOnly = 0o10000000 | constants.O_NOFOLLOW;
+
+export function undefinedIfMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code === "ENOENT" || error.code === "ENOTDIR") return undefined;
+  throw error;
+}
+
+/** Limited because each directory level keeps a file descriptor open. */
+const nestingMax = 500;
+const groupMode = 0o2770;
+
+export async function setGroup(path: string, gid: number, policy?: string): Promise<void> {
+  const top = policy === "OnRootMismatch" ? await stat(path) : undefined;
+  if (top?.gid === gid && (top.mode & groupMode) === groupMode) return;
+  // The volume path itself may be a symlink, but no symlink inside it is followed.
+  await setGroupBelow((await realpath(path).catch(undefinedIfMissing)) ?? path, gid);
+}
+
+/**
+ * Applies `fsGroup`: the group owns the tree and can read and write it, and new files inherit the group. Containers may
+ * modify the tree concurrently, so all changes go through file descriptors. A container that swaps a name for a symlink
+ * therefore cannot redirect a change.
+ */
+async function setGroupBelow(path: string, gid: number, depth = 0): Promise<void> {
+  if (depth > nestingMax) throw new Error(`${path} is nested too deeply to apply fsGroup`);
+  const file = await open(path, pathOnly).catch(undefinedIfMissing);
+  if (!file) return;
+  try {
+    const self = `/proc/self/fd/${file.fd}`;
+    const info = await file.stat();
+    if (info.isSymbolicLink()) return;
+    // Change a directory after its contents, so that `OnRootMismatch` never skips a half-finished tree.
+    if (info.isDirectory())
+      for (const name of await readdir(self)) await setGroupBelow(`${self}/${name}`, gid, depth + 1);
+    await chown(self, info.uid, gid);
+    await chmod(self, (info.mode & 0o7777) | (info.isDirectory() ? groupMode : 0o660));
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * Follows symlinks, but not out of `root`. Symlinks that a container creates after this check are caught at mount time
+ * (see `Mount.isResolved`).
+ */
+export async function resolveBelow(root: string, relative: string): Promise<string> {
+  const base = await realpath(root);
+  const inside = (path: string) => path === base || path.startsWith(`${base}/`);
+  let current = base;
+  for (const part of relative.split("/").filter((each) => each !== "" && each !== ".")) {
+    const next = join(current, part);
+    const resolved = await realpath(next).catch(undefinedIfMissing);
+    if (resolved === undefined) {
+      // mkdir on a dangling link would create a directory elsewhere.
+      if (await lstat(next).catch(undefinedIfMissing)) throw new Error(`${relative} is a dangling symbolic link`);
+      await makeBelow(current, part);
+      current = next;
+      continue;
+    }
+    if (!inside(resolved)) throw new Error(`${relative} leads out of the volume`);
+    current = resolved;
+  }
+  return current;
+}
+
+/** Creates a directory with its parent's owner and mode. Uses file descriptors, like `setGroupBelow`. */
+async function makeBelow(parent: string, name: string): Promise<void> {
+  const directory = await open(parent, directoryOnly);
+  try {
+    const self = `/proc/self/fd/${directory.fd}`;
+    if ((await readlink(self)) !== parent)
+      throw new Error(`${parent} changed while a directory was being created in it`);
+    const { mode, uid, gid } = await directory.stat();
+    await mkdir(`${self}/${name}`);
+    const made = await open(`${self}/${name}`, directoryOnly);
+    try {
+      await made.chown(uid, gid);
+      await made.chmod(mode & 0o7777);
+    } finally {
+      await made.close();
+    }
+  } finally {
+    await directory.close();
+  }
+}
+
+export async function prepareHostPath(path: string, type: string): Promise<void> {
+  const info = await stat(path).catch(undefinedIfMissing);
+  const refuse = (what: string) => new Error(`hostPath type check failed: ${path} is not a ${what}`);
+  switch (type) {
+    case "":
+      // Upstream leaves this to the container runtime, which also creates a directory.
+      if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
+      return;
+    case "DirectoryOrCreate":
+      if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
+      else if (!info.isDirectory()) throw refuse("directory");
+      return;
+    case "Directory":
+      if (!info?.isDirectory()) throw refuse("directory");
+      return;
+    case "FileOrCreate":
+      if (!info) await (await open(path, "a", 0o644)).close();
+      else if (!info.isFile()) throw refuse("file");
+      return;
+    case "File":
+      if (!info?.isFile()) throw refuse("file");
+      return;
+    case "Socket":
+      if (!info?.isSocket()) throw refuse("socket");
+      return;
+    case "CharDevice":
+      if (!info?.isCharacterDevice()) throw refuse("character device");
+      return;
+    case "BlockDevice":
+      if (!info?.isBlockDevice()) throw refuse("block device");
+      return;
+    default:
+      throw new Error(`${type} is an invalid volume type`);
+  }
+}
+
+export const list = async (path: string): Promise<readonly string[]> =>
+  (await readdir(path).catch(undefinedIfMissing)) ?? [];
+
+export const isBlockDevice = async (path: string): Promise<boolean> =>
+  (await stat(path).catch(undefinedIfMissing))?.isBlockDevice() ?? false;

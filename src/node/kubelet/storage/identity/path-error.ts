@@ -1,0 +1,20 @@
+import { hostPathId, shellWord } from "#api/index.ts";
+import type { ComponentProblem } from "#api/problems/index.ts";
+
+export interface PathProblem extends ComponentProblem {
+  readonly detail: string;
+}
+
+/** A path may not lead to its data, so it must be neither mounted nor copied. */
+export class PathError extends Error {
+  override readonly name = "PathError";
+  readonly problem: PathProblem;
+
+  constructor(problem: PathProblem) {
+    super([problem.detail, problem.remedy ?? []].flat().join(". "));
+    this.problem = problem;
+  }
+}
+
+export const acceptCommand = (nodeName: string, path: string): string =>
+  `agent volume accept ${shellWord(hostPathId(nodeName, path))}`;
