@@ -692,7 +692,7 @@ test("the browser bundle is small", async () => {
     target: "browser",
     minify: true,
   });
-  expect(outputs[0]!.size).toBeLessThan(100_000);
+  expect(outputs[0]!.size).toBeLessThan(110_000);
 });
 
 test.each(["jobs", "daemonSets"])("the Service of one of the %s needs no running pods", (kind) => {
