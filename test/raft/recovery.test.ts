@@ -31,3 +31,11 @@ test("a member that knows of a loss never votes for a log without the lost entri
   const healed = [...later, "heal", "tick 1 1", "stabilize", "tick 1 1", "stabilize", "tick 2 1"];
   expect(play(...healed, "status 2")).toEqual(["2: follower term 1 leader 1 committed 2 last 2/1"]);
 });
+
+test("a member recovers although all voters that it knows left while it was off", () => {
+  const off = ["led 3", "change 1 1 + 2 3", "stabilize", "partition 1 2 | 3"];
+  const replaced = [...off, "change 1 2 + 3", "stabilize", "partition 1 | 2 3", "forget 3 99"];
+  const heartbeat = ["tick 2 1", "stabilize"];
+  const later = [...replaced, ...heartbeat, "tick 3 50", ...heartbeat, ...heartbeat, "tick 3 1"];
+  expect(play(...later, "status 3")[0]).toMatch(/^3: follower term 2 leader 2 committed (\d) last \1\/2$/);
+});

@@ -25,7 +25,14 @@ import type { ChangeRefusal, Membership } from "./membership.ts";
 import { none } from "./messages.ts";
 import type { Configuration, Entry, HardState, Loss, MemberId, Message, SnapshotMeta } from "./messages.ts";
 import { isSoleVoter } from "./quorum.ts";
-import { beginRecovery, handleRecovery, handleRecoveryResponse, isAsking, tickRecovery } from "./recovery.ts";
+import {
+  askUnknownLeader,
+  beginRecovery,
+  handleRecovery,
+  handleRecoveryResponse,
+  isAsking,
+  tickRecovery,
+} from "./recovery.ts";
 import { becomeFollower, hardStateOf, restartElectionTimer, send } from "./state.ts";
 import type { RaftOptions, RaftState, ReadState, Role } from "./state.ts";
 
@@ -213,7 +220,7 @@ export class Raft {
       this.#dispatch(message);
       return;
     }
-    if (isAsking(state)) return;
+    if (isAsking(state)) return askUnknownLeader(state, message);
     if (message.term > state.term && !this.#enterTerm(message)) return;
     if (message.term < state.term) {
       this.#answerStale(message);

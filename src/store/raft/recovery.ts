@@ -39,6 +39,16 @@ export function isAsking({ recovery }: RaftState): boolean {
   return recovery !== undefined && recovery.bound === undefined;
 }
 
+/**
+ * Includes a leader in the first phase that is not a voter in this member's configuration. All voters that the member
+ * knows may have left the cluster while it was off, in which case no other response will ever arrive.
+ */
+export function askUnknownLeader(state: RaftState, { type, from, term }: Message): void {
+  const { context, answers } = state.recovery!;
+  if (type !== "heartbeat" || term < state.term || answers.has(from) || otherVoters(state).includes(from)) return;
+  send(state, from, { type: "recovery", context });
+}
+
 /** Reports whether this member may vote for a candidate, including itself, whose log ends at `position`. */
 export function mayVoteFor({ recovery }: RaftState, position: Position): boolean {
   return recovery === undefined || (recovery.bound !== undefined && isAsUpToDate(position, recovery.bound));
