@@ -10,3 +10,4 @@ export { isErrno, NetlinkError } from "./socket.ts";
 export { kernelHas, readSysctl, writeSysctl } from "./sysctl.ts";
 export { changeWireGuard, kernelHasWireGuard, readWireGuard } from "./wireguard.ts";
 export type { WireGuardChange, WireGuardPeerChange, WireGuardState } from "./wireguard.ts";
+export { ensurePortRedirect, removePortRedirect } from "./port-redirect.ts";
