@@ -64,9 +64,9 @@ async function update({ restartsNode }: { readonly restartsNode: boolean }): Pro
 
 /** The local server outlives the node's restarts, so the browser stays signed in. */
 async function serveDashboard(): Promise<LocalServer> {
-  const { server, credentials } = await connectByKubeconfig({ kubeconfig: node.kubeconfig });
+  const { server, upstream } = await connectByKubeconfig({ kubeconfig: node.kubeconfig });
   const onReuse = () => console.log("A link works only once. Press Enter for a new one.");
-  const started = startLocalServer({ server, credentials, port: 0, onReuse, serveAssets: dashboard.serve });
+  const started = startLocalServer({ server, upstream: upstream!, port: 0, onReuse, serveAssets: dashboard.serve });
   const printLink = () => console.log(`  Dashboard:  ${started.newLink()}`);
   printLink();
   console.log(`  Commands:   KUBECONFIG=${node.kubeconfig} npx bun cmd/agent/main.ts get nodes\n`);

@@ -245,6 +245,18 @@ export const benchmarks: readonly Benchmark[] = [
     tables: [{ list: [], columns: { build: "build", figure: "figure", median: "median", min: "min", max: "max" } }],
   },
   {
+    name: "api-failover",
+    title: "API failover",
+    about:
+      "The server that a client uses loses power. kubectl uses the floating API address, and the built-in commands use a kubeconfig that points to the dead server. Each figure runs from the power cut to the end of the first successful command.",
+    goals: ["kubectl", "agent"].map((client) => ({
+      title: `${client} works again, ms`,
+      figure: [{ client }, "max"],
+      atMost: 3_000,
+    })),
+    tables: [{ list: [], columns: { client: "client", "median, ms": "median", "slowest, ms": "max" } }],
+  },
+  {
     name: "lossy-links",
     title: "Lossy links",
     about:

@@ -113,6 +113,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
     yieldToEventLoop: () => eventLoop.yield(),
     defaultTolerationSeconds: options.defaultTolerationSeconds ?? {},
     externalIpRanges: options.externalIpRanges,
+    apiAddress: options.apiAddress,
     clusterDns: options.clusterDns,
   });
   const admission = new AdmissionChain(allPlugins(pluginContext, options.additions.admissionPlugins));

@@ -25,6 +25,7 @@ export interface NonResourcePathsOptions {
   readonly discovery: DiscoverySource;
   readonly remoteResources: () => Promise<RemoteResources>;
   readonly version: VersionInfo;
+  readonly clusterId?: string | undefined;
   readonly checks: readonly HealthCheck[];
   /** Serves `/metrics` in the format that the `Accept` header requests. */
   readonly metrics: (accept: string | null) => Promise<Response>;
@@ -44,7 +45,7 @@ export interface NonResourcePaths {
 
 export function createNonResourcePaths(options: NonResourcePathsOptions): NonResourcePaths {
   const { clock, discovery, version, checks, metrics, tokens, openApi, extension } = options;
-  const health = new HealthChecks(checks);
+  const health = new HealthChecks(checks, options.clusterId);
   const app = new Hono<{ Bindings: { readonly context: RequestContext } }>();
   const get = (path: string, respond: (context: RequestContext, of: PathParameters) => Response | Promise<Response>) =>
     app.get(path, (c) => respond(c.env.context, c.req.param() as PathParameters));

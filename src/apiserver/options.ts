@@ -68,6 +68,10 @@ export interface ApiServerOptions {
   readonly defaultTolerationSeconds?: DefaultTolerationSeconds;
   /** Allowed ranges for the `externalIPs` of Services. By default all addresses are allowed, as upstream. */
   readonly externalIpRanges?: readonly Cidr[];
+  /** Returns the floating API address, which no Service may use as an external IP. */
+  readonly apiAddress?: () => string | undefined;
+  /** Returned by `/livez` and `/readyz`, so that a client never fails over to another cluster. */
+  readonly clusterId?: string;
   /** The settings that a DNSConfig is validated against. The domain defaults to `cluster.local`. */
   readonly clusterDns?: ClusterDns;
   /** The client certificate for extension servers. Without it, they cannot trust the headers that identify the user. */

@@ -120,6 +120,7 @@ function createHandlers(
     },
     remoteResources: () => aggregator.resources(),
     openApi: aggregatedOpenApi(createOpenApi(versions, version), aggregator),
+    clusterId: options.clusterId,
     checks: [...serverChecks(parts, state), ...(options.checks ?? [])],
     async metrics(accept) {
       const more = (await moreMetrics?.()) ?? "";

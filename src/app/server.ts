@@ -24,6 +24,7 @@ import type { ComponentList } from "./components/component.ts";
 import { firstObjects, leadership } from "./leader.ts";
 import { adminSocket } from "./server/admin-socket.ts";
 import { accessSettings } from "./server/api/access.ts";
+import { apiAddress } from "./server/api/api-address.ts";
 import { apiListeners } from "./server/api/api-listeners.ts";
 import { accessFiles, apiServer, clientOfServer, loopLag } from "./server/api/api-server.ts";
 import { apiSocket } from "./server/api/api-socket.ts";
@@ -79,6 +80,7 @@ export const serverComponents: ComponentList = [
   apiListeners,
   nodeRecords,
   registration,
+  apiAddress,
   probeResponder,
   lostEntries,
   snapshotSchedule,

@@ -5,6 +5,11 @@ export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
+/** A server is unreachable, has stopped responding, or rejects the credentials. */
+export class ConnectionError extends Error {
+  override readonly name = "ConnectionError";
+}
+
 export class MissingPath extends UsageError {
   constructor(path: string) {
     super(`the path ${JSON.stringify(path)} does not exist; check its spelling`);

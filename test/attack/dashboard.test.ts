@@ -2,6 +2,7 @@
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
 import { cannotRun, noRoot } from "../support/skip.ts";
 import { tokenProtocol } from "#api/index.ts";
+import { FailoverUpstream } from "#cli/connection/failover.ts";
 import { startLocalServer } from "#cli/dashboard/local-server.ts";
 import { codeLifeMs, SignIns } from "#cli/dashboard/sign-ins.ts";
 import { mergePatch, pod } from "../integration/apiserver/fixtures.ts";
@@ -25,7 +26,11 @@ describe("agent dashboard", () => {
   let reuses = 0;
   const local = startLocalServer({
     server: upstream.url.origin,
-    credentials: { token: "of-kubeconfig" },
+    upstream: new FailoverUpstream({
+      server: upstream.url.origin,
+      kubeconfig: "",
+      credentials: { token: "of-kubeconfig" },
+    }),
     port: 0,
     onReuse: () => reuses++,
   });

@@ -20,8 +20,11 @@ export interface HttpsTransportOptions {
 /**
  * Returns a transport that adds the credentials. The server address comes from each request's URL (`createClient({
  * baseUrl })`).
+ *
+ * Bun repeats a PUT or DELETE if a reused connection closes before the response. `sendsWritesOnce` prevents that, at
+ * the cost of a new connection for each of them.
  */
-export function createHttpsTransport(options: HttpsTransportOptions): Transport {
+export function createHttpsTransport(options: HttpsTransportOptions, { sendsWritesOnce = false } = {}): Transport {
   const tls = {
     ...(options.ca ? { ca: options.ca } : {}),
     ...(options.cert ? { cert: options.cert } : {}),
@@ -36,6 +39,7 @@ export function createHttpsTransport(options: HttpsTransportOptions): Transport 
     // A watch can be idle for minutes, and Bun's default five-minute timeout would abort it.
     return fetch(request, {
       ...proxyOptionFor(request.url),
+      ...(sendsWritesOnce && ["PUT", "DELETE"].includes(request.method) && { keepalive: false }),
       tls,
       timeout: false,
       signal: request.signal,

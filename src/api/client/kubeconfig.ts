@@ -1,5 +1,6 @@
 /** Parses the server address and credentials from a kubeconfig. io.ts reads the files it references. */
 import { load } from "js-yaml";
+import { type ClusterExtension, clusterExtensionName } from "#api/kubun/index.ts";
 
 /** A certificate or key: either inline (decoded to PEM) or in a separate file. */
 export type PemSource =
@@ -16,6 +17,8 @@ export interface KubeconfigConnection {
   readonly tokenFile?: string;
   readonly insecureSkipTlsVerify: boolean;
   readonly tlsServerName?: string;
+  /** Present if kubun wrote the entry. `servers` has the URLs of all entries with the same cluster ID. */
+  readonly cluster?: ClusterExtension & { readonly servers: readonly string[] };
 }
 
 export class KubeconfigError extends Error {
@@ -65,7 +68,23 @@ export function parseKubeconfig(text: string, options: { readonly context?: stri
     tokenFile: string(user, "tokenFile"),
     insecureSkipTlsVerify: cluster["insecure-skip-tls-verify"] === true,
     tlsServerName: string(cluster, "tls-server-name"),
+    cluster: clusterOf(config, cluster),
   };
+}
+
+function clusterOf({ clusters = [] }: Kubeconfig, chosen: Fields): KubeconfigConnection["cluster"] {
+  const extension = extensionOf(chosen);
+  const id = string(extension, "id");
+  if (id === undefined) return undefined;
+  const servers = clusters
+    .flatMap(({ cluster }) => (cluster && extensionOf(cluster)["id"] === id ? (string(cluster, "server") ?? []) : []))
+    .filter((server) => URL.parse(server)?.protocol === "https:");
+  return { id, servers, floatingServer: string(extension, "floatingServer") };
+}
+
+function extensionOf({ extensions }: Fields): Fields {
+  const entries = Array.isArray(extensions) ? (extensions as ({ name?: string; extension?: Fields } | null)[]) : [];
+  return entries.find((each) => each?.name === clusterExtensionName)?.extension ?? {};
 }
 
 function parse(text: string): Kubeconfig {

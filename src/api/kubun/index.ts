@@ -1,4 +1,5 @@
 /** Labels, annotations, ports and users that are specific to kubun and shared by several components. */
+export * from "./cluster-identity.ts";
 export * from "./component-users.ts";
 export * from "./dns-policies.ts";
 export * from "./feature-names.ts";

@@ -254,6 +254,22 @@ export const componentProblemDefinitions = {
     what: "Node {name} cannot announce a load balancer address, so clients cannot reach that address.",
     remedy: "Configure the address pool with addresses from this machine's subnet.",
   },
+  ApiAddressNotAnnounced: {
+    severity: "warning",
+    what: "Server {name} cannot provide the floating API address.",
+    remedy:
+      "Set --api-address to an unused address in the servers' subnet, or to none, and restart that server's agent.",
+  },
+  ApiAddressConflict: {
+    severity: "critical",
+    what: "Server {name} sees another host using the floating API address.",
+    remedy: "Give that host another address, or change --api-address. Exclude the address from the DHCP range.",
+  },
+  ApiAddressMismatch: {
+    severity: "warning",
+    what: "The --api-address setting of server {name} is not in effect.",
+    remedy: "Remove the setting on {name}, or set it to the cluster's address, and restart its agent.",
+  },
   DnsLookupsFail: {
     severity: "critical",
     dependsOn: ["ConntrackFull"],

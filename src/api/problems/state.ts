@@ -77,6 +77,8 @@ export interface StoreMember {
   readonly isActive?: boolean;
   readonly lostEntries?: number;
   readonly awaitsPeering?: true;
+  /** The floating API address, if this server holds it. */
+  readonly apiAddress?: string;
 }
 
 export interface CertificateWarning {

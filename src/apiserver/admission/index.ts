@@ -70,7 +70,7 @@ export function allPlugins(
     defaultIngressClass(context),
     ...additional.map((create) => create(context)),
     denyServiceExternalIPs,
-    externalIpRanges(context.externalIpRanges),
+    externalIpRanges(context.externalIpRanges, context.apiAddress),
     podTopologyLabels(context),
     replaceBeforeEviction(context),
     podResizeValidator(context),

@@ -25,6 +25,7 @@ export interface PluginContextOptions {
   readonly staticDirectories: PluginContext["staticDirectories"];
   readonly defaultTolerationSeconds: PluginContext["defaultTolerationSeconds"];
   readonly externalIpRanges: readonly Cidr[] | undefined;
+  readonly apiAddress?: (() => string | undefined) | undefined;
   readonly clusterDns?: ClusterDns | undefined;
 }
 
@@ -79,6 +80,7 @@ export function createPluginContext(options: PluginContextOptions): PluginContex
     uuid: () => world.random.uuid(),
     defaultTolerationSeconds: options.defaultTolerationSeconds,
     externalIpRanges: options.externalIpRanges,
+    apiAddress: options.apiAddress,
     clusterDns: options.clusterDns,
     staticDirectories: options.staticDirectories,
     log: world.log,

@@ -122,6 +122,7 @@ export interface PluginContext {
   yieldToEventLoop(): Promise<void>;
   readonly defaultTolerationSeconds: DefaultTolerationSeconds;
   readonly externalIpRanges: readonly Cidr[] | undefined;
+  readonly apiAddress?: (() => string | undefined) | undefined;
   readonly clusterDns?: ClusterDns | undefined;
   readonly staticDirectories: { follow(directory: StaticDirectory): Promise<void> };
   readonly log: Logger;

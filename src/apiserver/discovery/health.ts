@@ -1,5 +1,6 @@
 /** `/healthz`, `/livez`, `/readyz`: named checks, one line each with `?verbose`. `/metrics/slis` has their results. */
 import { unknownPath } from "#api/index.ts";
+import { clusterIdHeader } from "#api/kubun/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
@@ -91,11 +92,13 @@ type Endpoint = "healthz" | "livez" | "readyz";
 
 export class HealthChecks {
   readonly #checks: readonly HealthCheck[];
+  readonly #clusterId: string | undefined;
   readonly #registry = new Registry();
   readonly #last = this.#registry.gauge("kubernetes_healthcheck", "1 if the check succeeds");
   readonly #counts = this.#registry.counter("kubernetes_healthchecks_total", "Results of the check");
 
-  constructor(checks: readonly HealthCheck[]) {
+  constructor(checks: readonly HealthCheck[], clusterId?: string) {
+    this.#clusterId = clusterId;
     this.#checks = checks;
   }
 
@@ -117,7 +120,9 @@ export class HealthChecks {
     }
     const summary = `${endpoint} check ${isHealthy ? "passed" : "failed"}\n`;
     const isVerbose = parameters.has("verbose") || !isHealthy;
-    return text(isVerbose ? `${lines.join("\n")}\n${summary}` : "ok", isHealthy ? 200 : 500);
+    const response = text(isVerbose ? `${lines.join("\n")}\n${summary}` : "ok", isHealthy ? 200 : 500);
+    if (this.#clusterId !== undefined) response.headers.set(clusterIdHeader, this.#clusterId);
+    return response;
   }
 
   /** Runs all checks first, so that the results are current. */

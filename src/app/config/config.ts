@@ -58,6 +58,9 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   if (values.isRemote && values.role === "voter") {
     throw new ConfigError("--remote is for workers, because servers communicate constantly; omit --role voter");
   }
+  if (values.apiAddress !== undefined && (values.isRemote || values.role === "worker")) {
+    throw new ConfigError("--api-address has no effect on a worker; set it on a server");
+  }
   if (values.podNetwork === "cni" && (values.isRemote || values.routedNetworks.length > 0)) {
     const flag = values.isRemote ? "--remote" : "--allow-routing-from";
     throw new ConfigError(`${flag} needs the built-in pod network; omit it, or omit --pod-network cni`);

@@ -90,6 +90,8 @@ export const controllers = defineComponent({
       connect: nodes.probe,
       leaderKey,
     });
+    const { identity } = context;
+    const apiAddress = identity.cluster.apiAddress?.address;
     const liveNodes = new LiveNodes(world, store.storage);
     const running = startControllers({
       world,
@@ -107,7 +109,9 @@ export const controllers = defineComponent({
         ...context.controllerHostOptions(context),
         clusterCidr: config.podCidr,
         ...(config.disabled.has("dns") ? {} : { dnsAddress: config.dnsAddress }),
-        ...(config.disabled.has("load-balancer") ? {} : { loadBalancer: loadBalancerOptions(config) }),
+        ...(config.disabled.has("load-balancer")
+          ? {}
+          : { loadBalancer: { ...loadBalancerOptions(config), apiAddress } }),
         ...routingOptions(config),
         // Do not report disabled components with `--api-only`. In that mode nothing acts on any object, and users
         // expect that.
@@ -124,6 +128,7 @@ export const controllers = defineComponent({
     // Restart on these changes: controllers copy the CAs into objects, and their deadlines use wall time.
     stack.defer(certificates.follow(["ca", "kubeletCa", "tokenKeys"], restart));
     stack.defer(followClockSteps(world.clock, restart));
+    stack.defer(identity.followServers(() => identity.cluster.apiAddress?.address === apiAddress || restart()));
     return stoppedBy(stack);
   },
 });

@@ -32,6 +32,7 @@ import type { RuntimeName } from "../config/node-config.ts";
 import { claimDataplane } from "../preflight/dataplane-claim.ts";
 import { refuseSecondAgent } from "../preflight/preflight.ts";
 import { endProcesses } from "../preflight/stray-processes.ts";
+import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { createCniNetwork, createNetwork } from "../subprocesses/kubelet/runtime.ts";
 import { keptKeysPrefix } from "./user-data.ts";
 
@@ -128,6 +129,7 @@ export async function removePodsAndNetwork(
   const { log } = createSystemWorld({ level: "warn" });
   if (node.driverDir)
     await destroyDriverMounts({ kubeletDirectory: paths.kubelet, root: node.driverDir, nodeName: node.nodeName, log });
+  if (node.cluster.apiAddress) removeApiRedirect(node.cluster.apiAddress.address, log);
   if (node.driverDir) destroySockets(node.driverDir);
   // Unmount tmpfs and NFS volumes. Mounts elsewhere in the directory belong to the user.
   for (const name of ["pods", "plugins", "backup-views"]) await unmountTree(join(paths.kubelet, name));

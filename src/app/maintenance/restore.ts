@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import { createSystemWorld, makeDirectorySync, replaceFileSync } from "#lib/base/io.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
+import { apiAddressKey } from "#store/cluster/index.ts";
 import { createFileDisk, type Identity, restoreMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { type NodeFile, parseNodeFile, readMachineId, writeNodeFile } from "../config/data-directory/node-file.ts";
@@ -76,7 +77,9 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
   try {
     const paths = dataPaths(root);
     for (const [path, bytes] of snapshot.files) if (path.startsWith("pki/")) replaceFileSync(join(root, path), bytes);
-    const contents = newClusterContents(snapshot, nodeName, nodes);
+    // The original cluster may still be running, and must keep its floating address.
+    const restored = snapshot.kvs.filter(({ key }) => key !== apiAddressKey);
+    const contents = newClusterContents({ ...snapshot, kvs: restored }, nodeName, nodes);
     const world = createSystemWorld({ level: "warn" });
     const identity = await restoreMember({ world, disk: createFileDisk(), directory: paths.member, ...contents });
     options.writeMore?.(paths);

@@ -1,15 +1,12 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { joinHostPort } from "#lib/base/index.ts";
 import { issueCertificate } from "#lib/pki/index.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { formatKubeconfig } from "../config/data-directory/kubeconfig.ts";
+import { clusterExtensionOf, formatKubeconfig, serverUrl } from "../config/data-directory/kubeconfig.ts";
 import { readNodeFile } from "../config/data-directory/node-file.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 
 const validDays = 365;
-
-const urlOf = (host: string, port: number): string => `https://${joinHostPort(host, port)}`;
 
 /** Signs a client certificate with the CA in the data directory, for `agent kubeconfig`. */
 export async function issueKubeconfig(options: {
@@ -35,16 +32,25 @@ export async function issueKubeconfig(options: {
   });
   const [best, ...further] = (node.publicHosts ?? []).map((host) => ({
     name: host,
-    server: urlOf(host, node.apiPort),
+    server: serverUrl(host, node.apiPort),
   }));
-  const server = options.server ?? best?.server ?? node.server;
+  const extension = clusterExtensionOf(node.cluster);
+  const own = { name: node.nodeName, server: best?.server ?? node.server };
+  const server = options.server ?? extension.floatingServer ?? own.server;
   const ofOthers = node.cluster.servers
     .filter(({ name }) => name !== node.nodeName)
     .map(({ name, address, port, externalAddresses }) => ({
       name,
-      server: urlOf(externalAddresses?.[0] ?? address, port),
+      server: serverUrl(externalAddresses?.[0] ?? address, port),
     }));
-  // kubectl rejects duplicate context names, and a server's name can also be a `--tls-san`.
-  const others = [...new Map([...further, ...ofOthers].map((each) => [each.name, each])).values()];
-  return formatKubeconfig({ server, others, ca: ca.certificate, client, user: options.user, context: "kubun" });
+  const others = [...(server === own.server ? [] : [own]), ...further, ...ofOthers];
+  return formatKubeconfig({
+    server,
+    others,
+    extension,
+    ca: ca.certificate,
+    client,
+    user: options.user,
+    context: "kubun",
+  });
 }

@@ -16,6 +16,8 @@ export const apiPort = defineHostComponent({
     print("data", paths.root);
     if (config.tlsNames.length > 0)
       world.log.warn("--tls-san has no effect while this node is a worker; set it on a server");
+    if (config.apiAddress !== undefined)
+      world.log.warn("--api-address has no effect while this node is a worker; set it on a server");
     const hostname = listenAddresses(config, chooseAddresses(config))[0]!;
     const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers, pace: paceOf(config) });
     print("API server", `${localServer(config)}, forwarded to ${servers.length} servers`);

@@ -2,11 +2,8 @@
 import { X509Certificate } from "node:crypto";
 import { defaultDataDirectory, startCommandOf } from "#app/index.ts";
 import type { HttpsTransportOptions } from "#api/client/index.ts";
+import { ConnectionError } from "../errors.ts";
 import { writerOf } from "./local-node.ts";
-
-export class ConnectionError extends Error {
-  override readonly name = "ConnectionError";
-}
 
 /** A server, and the kubeconfig that it came from. */
 export interface Endpoint {
@@ -21,6 +18,12 @@ export function explainFailure(error: unknown, endpoint: Endpoint): unknown {
   if (typeof code !== "string") return error;
   const reason = unreachableReason(code, endpoint) ?? untrustedReason(code, endpoint);
   return new ConnectionError(reason ?? `${endpoint.server}: ${(error as Error).message}`, { cause: error });
+}
+
+/** Returns true if a request failed on an established connection, so that the server may have received it. */
+export function mayHaveArrived(error: unknown): boolean {
+  const code = (error as { readonly code?: unknown } | null)?.code;
+  return error instanceof ConnectionError || code === "ECONNRESET" || code === "ConnectionClosed" || code === "EPIPE";
 }
 
 function unreachableReason(code: string, endpoint: Endpoint): string | undefined {

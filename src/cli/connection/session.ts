@@ -8,7 +8,7 @@ import { type Catalogue, discover } from "./discovery.ts";
 
 export type { ConnectionOptions };
 
-export interface Session extends Pick<Connection, "server" | "kubeconfig" | "credentials" | "openSocket"> {
+export interface Session extends Pick<Connection, "server" | "kubeconfig" | "credentials" | "openSocket" | "upstream"> {
   readonly client: Client;
   readonly namespace: string;
   /** Returns the server's resources, cached until `forgetCatalogue` is called. */
@@ -27,10 +27,12 @@ export interface Session extends Pick<Connection, "server" | "kubeconfig" | "cre
  */
 export async function openSession(io: Io, options: ConnectionOptions): Promise<Session> {
   const connection = await io.connect(options);
-  const { server, kubeconfig, credentials, openSocket, userAgent } = connection;
+  const { server, kubeconfig, credentials, openSocket, upstream, userAgent } = connection;
   const transport: Transport = (request) => {
     const signal = AbortSignal.any([request.signal, io.signal]);
-    return withProgress(io, `waiting for ${server}`, () => connection.transport(new Request(request, { signal })));
+    return withProgress(io, `waiting for ${upstream?.current ?? server}`, () =>
+      connection.transport(new Request(request, { signal })),
+    );
   };
   const client = createClient({ transport, baseUrl: server, userAgent });
   let catalogue: Promise<Catalogue> | undefined;
@@ -40,6 +42,7 @@ export async function openSession(io: Io, options: ConnectionOptions): Promise<S
     kubeconfig,
     credentials,
     openSocket,
+    upstream,
     namespace: options.namespace ?? connection.namespace ?? "default",
     catalogue: () => (catalogue ??= withProgress(io, `querying ${server}`, () => discover(client))),
     forgetCatalogue: () => (catalogue = undefined),

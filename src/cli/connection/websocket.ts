@@ -42,6 +42,7 @@ export async function openWebSocket(options: WebSocketOptions): Promise<WebSocke
   socket.once("close", () => options.signal.removeEventListener("abort", end));
   const key = randomBytes(16).toString("base64");
   try {
+    options.signal.throwIfAborted();
     const { response, stream } = await sendUpgrade(socket, requestHead(url, options, key));
     const { status, headers } = response;
     if (status !== 101) {

@@ -4,19 +4,18 @@
  */
 import { randomBytes } from "node:crypto";
 import type { Server, ServerWebSocket } from "bun";
-import { createHttpsTransport } from "#api/client/io.ts";
-import type { HttpsTransportOptions, Transport } from "#api/client/index.ts";
+import type { Transport } from "#api/client/index.ts";
 import { type ApiError, badRequest, offeredProtocols, serviceUnavailable, unauthorized } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import type { WebSocketConnection } from "../connection/connection.ts";
-import { openWebSocket, UpgradeRefused } from "../connection/websocket.ts";
+import type { Upstream, WebSocketConnection } from "../connection/connection.ts";
+import { UpgradeRefused } from "../connection/websocket.ts";
 import { SignIns } from "./sign-ins.ts";
 import { isOwnConnection } from "./socket-owner.ts";
 
 export interface LocalServerOptions {
   /** The API server's `https://host:port`. */
   readonly server: string;
-  readonly credentials: HttpsTransportOptions;
+  readonly upstream: Upstream;
   /** With 0, the kernel chooses a free port. */
   readonly port: number;
   /** Called when a link is used a second time. */
@@ -54,9 +53,8 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
     randomText: () => randomBytes(24).toString("base64url"),
     hash: (text) => Bun.SHA256.hash(text, "hex"),
   });
-  const { cert: _cert, key: _key, token: _token, ...trust } = options.credentials;
-  const asNobody = createHttpsTransport(trust);
-  const asUser = createHttpsTransport(options.credentials);
+  const asNobody: Transport = (request) => options.upstream.fetch(request, { isAnonymous: true });
+  const asUser: Transport = (request) => options.upstream.fetch(request);
   const base = options.server.replace(/\/+$/, "");
 
   async function respond(request: Request, server: Server<Relay>): Promise<Response | undefined> {
@@ -81,12 +79,7 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
     if (token === undefined) return forward(asUser, target, request, signedOut);
 
     const [protocol = ""] = protocols;
-    const upstream = await openWebSocket({
-      url: target,
-      protocol,
-      credentials: options.credentials,
-      signal: signedOut,
-    });
+    const upstream = await options.upstream.openSocket(pathname + search, protocol, signedOut);
     const headers = { "Sec-WebSocket-Protocol": protocol };
     if (server.upgrade(request, { headers, data: { upstream } })) return undefined;
     upstream.close();

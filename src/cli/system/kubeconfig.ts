@@ -14,10 +14,11 @@ import {
   systemDataDirectory,
   userAgent,
 } from "#app/index.ts";
-import { type Endpoint, explainFailure, explainRefusal } from "../connection/connection-errors.ts";
+import { type Endpoint, explainRefusal } from "../connection/connection-errors.ts";
 import type { Connection, ConnectionOptions } from "../connection/connection.ts";
+import { FailoverUpstream } from "../connection/failover.ts";
 import { listedKubeconfig, onlyRunningNode } from "../connection/local-node.ts";
-import { openWebSocket, UpgradeRefused } from "../connection/websocket.ts";
+import { UpgradeRefused } from "../connection/websocket.ts";
 import { UsageError } from "../errors.ts";
 
 export async function connectByKubeconfig(options: ConnectionOptions): Promise<Connection> {
@@ -31,25 +32,24 @@ export async function connectByKubeconfig(options: ConnectionOptions): Promise<C
     );
   }
   const endpoint = { server, kubeconfig, credentials };
+  const cluster = options.failsOver === false ? undefined : connection.cluster;
+  const upstream = new FailoverUpstream({ ...endpoint, cluster });
   return {
     ...endpoint,
+    upstream,
     namespace,
     userAgent,
     async transport(request) {
-      const response = await loaded.transport(request).catch((error: unknown) => {
-        throw request.signal.aborted ? error : explainFailure(error, endpoint);
-      });
+      const response = await upstream.fetch(request);
       if (response.status === 401 || (response.status === 403 && (await isAnonymous(response)))) {
         throw explainRefusal(endpoint);
       }
       return response;
     },
     openSocket: (path, protocol, signal) =>
-      openWebSocket({ url: server.replace(/\/+$/, "") + path, protocol, credentials, signal }).catch(
-        (error: unknown) => {
-          throw explainUpgrade(error, endpoint);
-        },
-      ),
+      upstream.openSocket(path, protocol, signal).catch((error: unknown) => {
+        throw explainUpgrade(error, endpoint);
+      }),
   };
 }
 
@@ -65,7 +65,7 @@ function kubeconfigIn(dataDirectory: string | undefined): string | undefined {
 
 /** Returns the error that the server sent, if it sent one. */
 function explainUpgrade(error: unknown, endpoint: Endpoint): unknown {
-  if (!(error instanceof UpgradeRefused)) return explainFailure(error, endpoint);
+  if (!(error instanceof UpgradeRefused)) return error;
   if (error.status === 401) return explainRefusal(endpoint);
   const status = parseStatus(error.body);
   return status ? new ApiError(status) : error;

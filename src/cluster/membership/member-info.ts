@@ -1,4 +1,4 @@
-import { type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import { type NodeRecord, readApiAddress, readNodes } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 
@@ -10,6 +10,8 @@ export interface MemberInfo {
   readonly wants: string;
   readonly peerAddress: string;
   readonly address: string;
+  /** The floating API address, if this server holds it. */
+  readonly apiAddress?: string;
   readonly zone: string;
   /** The worker cannot become a server until it and all servers can reach each other. */
   readonly awaitsPeering?: true;
@@ -28,6 +30,7 @@ export interface MemberInfo {
  */
 export async function readMemberInfos(storage: Storage, member: Member | undefined): Promise<readonly MemberInfo[]> {
   const records = await readNodes(storage, true);
+  const { endpoint, holder } = (await readApiAddress(storage, true)).record;
   const known = await member?.followers().catch(() => undefined);
   const status = member?.status();
   const voters = status?.configuration.voters.flat() ?? [];
@@ -49,6 +52,7 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
       wants,
       peerAddress: memberId === 0 ? "" : record.peerAddress,
       address,
+      ...(endpoint && holder?.name === name && { apiAddress: endpoint.address }),
       zone,
       ...(record.role === "worker" && record.awaitsPeering && { awaitsPeering: true }),
       ...(follower && {

@@ -193,6 +193,7 @@ export interface LoadBalancerOptions extends ReservedPorts {
   readonly networks: ReadonlyMap<string, string>;
   /** See `BalancerFacts`. */
   readonly hasForeignProxy?: boolean;
+  readonly apiAddress?: string | undefined;
 }
 
 /**

@@ -342,6 +342,7 @@ export const english = {
   silent: "Not responding",
   zone: "Zone",
   behind: "Entries behind",
+  apiAddress: "Floating API address",
   lostWrites: "Lost writes",
   lastBackup: "Last backup",
   dnsEntries: "Cluster DNS entries",

@@ -178,6 +178,19 @@ const problemTexts: ProblemTexts = {
     what: "{name} 노드가 로드 밸런서 주소를 알릴 수 없어 클라이언트가 접근할 수 없습니다.",
     remedy: "주소 풀에 이 머신이 속한 네트워크의 주소를 지정하세요.",
   },
+  ApiAddressNotAnnounced: {
+    what: "{name} 서버가 유동 API 주소를 제공할 수 없습니다.",
+    remedy:
+      "--api-address를 서버 서브넷의 사용되지 않는 주소 또는 none으로 설정하고 해당 서버의 에이전트를 다시 시작하세요.",
+  },
+  ApiAddressConflict: {
+    what: "{name} 서버가 유동 API 주소를 사용하는 다른 호스트를 발견했습니다.",
+    remedy: "그 호스트에 다른 주소를 지정하거나 --api-address를 변경하세요. 이 주소는 DHCP 범위에서 제외하세요.",
+  },
+  ApiAddressMismatch: {
+    what: "{name} 서버의 --api-address 설정이 적용되지 않았습니다.",
+    remedy: "{name}에서 이 설정을 제거하거나 클러스터의 주소로 바꾼 뒤 에이전트를 다시 시작하세요.",
+  },
   DnsLookupsFail: {
     what: "{name} 노드의 파드가 클러스터 외부 이름에 대해 응답을 받지 못하거나 잘못된 응답을 받습니다.",
     remedy: "메시지에 나온 네임 서버 또는 검색 도메인을 수정하세요.",
@@ -548,6 +561,7 @@ export const korean: Texts = {
   silent: "응답 없음",
   zone: "영역",
   behind: "뒤처진 항목",
+  apiAddress: "유동 API 주소",
   lostWrites: "유실된 쓰기",
   lastBackup: "마지막 백업",
   dnsEntries: "클러스터 DNS 항목",

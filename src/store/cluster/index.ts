@@ -98,3 +98,4 @@ export {
 } from "./token.ts";
 export type { TokenRecord, TokenRole } from "./token.ts";
 export { leaderKeyName } from "./election.ts";
+export { apiAddressKey, ApiAddressLease, readApiAddress } from "./api-address.ts";

@@ -4,12 +4,15 @@
  */
 import { forbidden } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { type Cidr, cidrContains, parseIp } from "#lib/base/index.ts";
+import { canonicalIp, type Cidr, cidrContains, parseIp } from "#lib/base/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 
 /** Without `ranges`, all addresses are allowed, as upstream. */
-export function externalIpRanges(ranges: readonly Cidr[] | undefined): AdmissionPlugin {
+export function externalIpRanges(
+  ranges: readonly Cidr[] | undefined,
+  apiAddress?: () => string | undefined,
+): AdmissionPlugin {
   const isAllowed = (text: string): boolean => {
     const ip = parseIp(text);
     // Service validation rejects malformed addresses.
@@ -21,7 +24,10 @@ export function externalIpRanges(ranges: readonly Cidr[] | undefined): Admission
     matches: forResource({ group: "", resource: "services" }),
     validate({ definition, name, object, old }) {
       const known = new Set((old as Service | undefined)?.spec?.externalIPs ?? []);
-      const refused = ((object as Service).spec?.externalIPs ?? []).find((ip) => !known.has(ip) && !isAllowed(ip));
+      const added = ((object as Service).spec?.externalIPs ?? []).filter((ip) => !known.has(ip));
+      const reserved = added.find((ip) => (canonicalIp(ip) ?? ip) === apiAddress?.());
+      if (reserved) throw forbidden(resourceName(definition), name, `external IP ${reserved} is the API's address`);
+      const refused = added.find((ip) => !isAllowed(ip));
       if (refused === undefined) return;
       const advice = "an administrator can allow ranges with the flag --external-ips of all servers";
       throw forbidden(resourceName(definition), name, `external IP ${refused} is not allowed; ${advice}`);

@@ -27,6 +27,8 @@ const nodeFileClusterSchema = v.object({
   servers: v.array(serverAddressSchema),
   /** The DNS name or NAT address that the node joined through. Used as a fallback when no known server is reachable. */
   entry: v.optional(v.object({ address: v.string(), port: v.number() })),
+  /** The cluster's floating API address, as this server last saw it. */
+  apiAddress: v.optional(v.object({ address: v.string(), port: v.number() })),
   /** `/etc/machine-id` at the first start. Used to reject a copy of the data directory on another machine. */
   machineId: v.optional(v.string()),
   /** The node has permanently left the cluster. */

@@ -41,18 +41,19 @@ export class NodeIdentity {
   }
 
   changeCluster(
-    change: Partial<Pick<NodeFileCluster, "servers" | "clusterId" | "hasLeft" | "role" | "memberId">>,
+    change: Partial<Pick<NodeFileCluster, "servers" | "apiAddress" | "clusterId" | "hasLeft" | "role" | "memberId">>,
   ): void {
-    const { servers } = this.cluster;
+    const { servers, apiAddress } = this.cluster;
     try {
       this.#change({ ...this.#file, cluster: { ...this.cluster, ...change } });
     } finally {
       // Notify listeners even if the write failed, for example on a full disk.
-      if (!equalJson(servers, this.cluster.servers)) for (const onChange of this.#followers) onChange();
+      const isSame = equalJson(servers, this.cluster.servers) && equalJson(apiAddress, this.cluster.apiAddress);
+      if (!isSame) for (const onChange of this.#followers) onChange();
     }
   }
 
-  /** Calls `onChange` after each change of `cluster.servers`. */
+  /** Calls `onChange` after each change of `cluster.servers` or `cluster.apiAddress`. */
   followServers(onChange: () => void): Cancel {
     this.#followers.add(onChange);
     return () => void this.#followers.delete(onChange);

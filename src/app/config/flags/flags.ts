@@ -205,6 +205,12 @@ const addresses = {
     description: "public address of a node behind NAT; up to one per IP family, comma-separated",
     readList: read.externalIps,
   },
+  apiAddress: {
+    flag: "--api-address <ip>",
+    description:
+      'unused LAN address for the API that moves to a healthy server; applies to the whole cluster, and "none" removes it',
+    read: (text, flag) => (text === "none" ? text : read.externalIps([text], flag)[0]!),
+  },
   tlsNames: {
     flag: "--tls-san <name>",
     description: "additional name or address for the API server certificate; repeatable",

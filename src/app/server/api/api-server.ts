@@ -118,6 +118,8 @@ export const apiServerHostOptions = onHost(
           readSnapshotSchedule: () => snapshots.status(),
           binaries: config.disabled.has("upgrade") ? undefined : binaries,
         }),
+      clusterId: identity.cluster.clusterId,
+      apiAddress: () => identity.cluster.apiAddress?.address,
       mountedApis: [context.imageRegistry],
       webAssets: config.disabled.has("web") ? undefined : builtWebAssets(),
       version: versionInfo,

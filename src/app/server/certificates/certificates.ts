@@ -98,6 +98,7 @@ function loadPki(
         ...(clusterFamilies(config).includes("IPv6") ? ["::1"] : []),
         ...nodes.flatMap(({ address, endpoint }) => [address, endpoint]),
         ...given.filter(isIp),
+        identity.cluster.apiAddress?.address ?? "",
       ]),
     },
     kubeletAddresses: unique([addresses.advertise, addresses.node]),

@@ -7,7 +7,12 @@ import { keepReachedAddresses, putNode, type ServerAddress, serverAddresses } fr
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
 import { defineComponent, defineHostComponent, finished, started } from "../../components/component.ts";
 import { onHost } from "../../components/on-host.ts";
-import { formatKubeconfig, writeKubeconfig } from "../../config/data-directory/kubeconfig.ts";
+import {
+  clusterExtensionOf,
+  formatKubeconfig,
+  serverUrl,
+  writeKubeconfig,
+} from "../../config/data-directory/kubeconfig.ts";
 import { servesEtcd } from "../../preflight/preflight.ts";
 import { apiListeners } from "../api/api-listeners.ts";
 import { certificateRenewal } from "../certificates/certificate-renewal.ts";
@@ -30,11 +35,12 @@ export const nodeRecords = defineHostComponent({
         client: pki.admin,
         user: "kubernetes-admin",
         context: "kubun",
-        others: servers.map(({ name, address, port }) => ({ name, server: `https://${joinHostPort(address, port)}` })),
+        others: servers.map(({ name, address, port }) => ({ name, server: serverUrl(address, port) })),
+        extension: clusterExtensionOf(identity.cluster),
       });
       for (const path of new Set([paths.kubeconfig, config.kubeconfigPath])) writeKubeconfig(path, text);
     };
-    writeAdminKubeconfig([]);
+    writeAdminKubeconfig(identity.cluster.servers.filter(({ name }) => name !== config.nodeName));
     print("kubeconfig", config.kubeconfigPath);
 
     const records = new NodeRecordWatcher({

@@ -64,10 +64,10 @@ async function checkServer({ client, server }: Session): Promise<string> {
   return ((await response.json()) as SelfSubjectReview).status?.userInfo?.username ?? "";
 }
 
-function listen(io: Io, { server, credentials }: Session, port: number): LocalServer {
+function listen(io: Io, { server, upstream }: Session, port: number): LocalServer {
   const onReuse = () => io.error("A link was used twice. The browser that used it first is signed out now.\n");
   try {
-    return startLocalServer({ server, credentials, port, onReuse });
+    return startLocalServer({ server, upstream: upstream!, port, onReuse });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "EADDRINUSE" && code !== "EACCES") throw error;

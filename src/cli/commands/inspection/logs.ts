@@ -3,6 +3,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { chooseContainer, containersOf, podOf, podsBy } from "../../arguments/pod-target.ts";
 import { parseWholeNumber } from "../../arguments/whole-number.ts";
+import { readLog } from "../../connection/read-log.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { throwCollected, UsageError } from "../../errors.ts";
 import { LinePrefixer } from "../../output/lines.ts";
@@ -103,11 +104,10 @@ async function stream(
   query: URLSearchParams,
   prefix: boolean,
 ): Promise<void> {
-  const { name, namespace } = pod.metadata;
+  const { name } = pod.metadata;
   const parameters = new URLSearchParams(query);
   parameters.set("container", container);
-  const response = await session.client.raw(`/api/v1/namespaces/${namespace}/pods/${name}/log?${parameters}`);
   const lines = prefix ? new LinePrefixer(`[pod/${name}/${container}] `) : undefined;
-  for await (const chunk of response.body ?? []) await io.write(lines ? lines.push(chunk) : chunk);
+  for await (const chunk of readLog(session.client, pod, parameters)) await io.write(lines ? lines.push(chunk) : chunk);
   if (lines) await io.write(lines.end());
 }

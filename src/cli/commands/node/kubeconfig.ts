@@ -13,7 +13,7 @@ const syntax = defineCommand(
   .repeatable("--group <name>", "group of the user; repeatable (default: system:masters, without --user)")
   .option(
     "--server <url>",
-    "API server URL (default: from --node-external-ip, else --tls-san, else the node's address)",
+    "API server URL (default: from --api-address, else --node-external-ip, else --tls-san, else the node's address)",
   )
   .with(dataDirFlag)
   .examples("agent kubeconfig > admin.yaml", "agent kubeconfig --user jane --group developers > jane.yaml");

@@ -65,6 +65,7 @@ export const loadBalancerController: ControllerDescriptor = {
               podsWithHostPort: (port) => pods.byIndex(byHostPort, port),
               reserved: settings,
               hasForeignProxy: settings.hasForeignProxy,
+              apiAddress: settings.apiAddress,
               proxy: proxyPorts?.current(),
               pools: usable,
             })

@@ -20,6 +20,8 @@ export interface BalancerFacts {
    * open all of its ports on each listed address.
    */
   readonly hasForeignProxy?: boolean | undefined;
+  /** The floating API address. No Service gets it, even if it is in a pool. */
+  readonly apiAddress?: string | undefined;
   /** Undefined if there are no address pools. */
   readonly pools: PoolFacts | undefined;
 }

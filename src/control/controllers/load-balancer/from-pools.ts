@@ -89,7 +89,7 @@ function grantsOf(
   const byKey = new Map(services.map((service) => [keyOf(service), service]));
   const conflictOf = (service: string, holder: string) => sharingConflict(byKey.get(service)!, byKey.get(holder)!);
   const ranges = (facts.pools?.ranges ?? []).filter((range) => range.family === family);
-  return grantAddresses(claims, ranges, (address) => ofNodes.has(address), conflictOf);
+  return grantAddresses(claims, ranges, (address) => ofNodes.has(address) || address === facts.apiAddress, conflictOf);
 }
 
 /** Returns the addresses that the Service explicitly requests, ignoring IP families that it does not use. */

@@ -49,7 +49,7 @@ function Quorum({ members }: { readonly members: readonly Member[] }) {
   );
 }
 
-function MemberCard({ name, role, id, address, zone, behind, isActive, lostEntries }: Member) {
+function MemberCard({ name, role, id, address, apiAddress, zone, behind, isActive, lostEntries }: Member) {
   // Only a leader knows which members are responding.
   const isUnknown = isActive === undefined && role !== "leader";
   const tone: Tone = isActive === false ? "bad" : role === "joining" ? "busy" : isUnknown ? "idle" : "good";
@@ -65,6 +65,7 @@ function MemberCard({ name, role, id, address, zone, behind, isActive, lostEntri
         facts={[
           [t.role, t.roles[role]],
           [t.address, address],
+          [t.apiAddress, apiAddress],
           [t.zone, zone],
           // Show the lag only for active members. A new leader assumes that an unresponsive member has no entries, so
           // the number would be misleading.

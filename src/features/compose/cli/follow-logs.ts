@@ -1,6 +1,7 @@
 /** Streams a project's container logs to one terminal, prefixing each line with its container name. */
 import { isReason } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { readLog } from "#cli/connection/read-log.ts";
 import { LinePrefixer } from "#cli/output/lines.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -72,15 +73,14 @@ export class ProjectLogs {
     });
   }
 
-  async #print({ metadata: { namespace, name } }: Pod, query: URLSearchParams, prefix: string): Promise<void> {
+  async #print(pod: Pod, query: URLSearchParams, prefix: string): Promise<void> {
     const { client, signal, warn } = this.#handle;
     const lines = new LinePrefixer(prefix);
     try {
-      const response = await client.raw(`/api/v1/namespaces/${namespace}/pods/${name}/log?${query}`, { signal });
-      for await (const chunk of response.body ?? []) await this.#io.write(lines.push(chunk));
+      for await (const chunk of readLog(client, pod, query, signal)) await this.#io.write(lines.push(chunk));
     } catch (error) {
       if (!signal.aborted && !isReason(error, "NotFound"))
-        warn(`cannot read the log of ${name}: ${errorMessage(error)}`);
+        warn(`cannot read the log of ${pod.metadata.name}: ${errorMessage(error)}`);
     }
     await this.#io.write(lines.end());
   }

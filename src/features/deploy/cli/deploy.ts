@@ -199,7 +199,7 @@ async function describeAddress(run: Run, host: string): Promise<string> {
   const node = writerOf(session.kubeconfig);
   const port = (node === undefined ? undefined : readNodeFile(dataPaths(node).node)?.httpsPort) ?? 443;
   // Every node serves all Ingresses, so the API server's address also reaches a proxy.
-  const address = new URL(session.server).hostname.replace(/^\[(.*)\]$/, "$1");
+  const address = new URL(session.upstream?.current ?? session.server).hostname.replace(/^\[(.*)\]$/, "$1");
   const url = new URL(`https://${host}:${port}/`).href;
   // Elsewhere, a firewall may block the port although the application works for its users.
   const mustAnswer = node !== undefined;

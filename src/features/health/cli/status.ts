@@ -29,7 +29,7 @@ import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { type ClusterState, explainProblem, findProblems, groupByCause, problemSources } from "#features/problems.ts";
-import { errorMessage, formatBytes } from "#lib/base/index.ts";
+import { errorMessage, formatBytes, within } from "#lib/base/index.ts";
 import { explainAgentFailure } from "./agent-failure.ts";
 import { readClusterState } from "./cluster-state.ts";
 import { formatPodPaths } from "./format-pod-paths.ts";
@@ -64,6 +64,8 @@ export interface NodeStatus {
 
 export interface ClusterStatus {
   readonly server: string;
+  /** The floating API address, while a server holds it. */
+  readonly apiAddress?: { readonly address: string; readonly holder: string };
   readonly version: string;
   readonly ready: boolean;
   /** The /readyz checks that failed. */
@@ -126,6 +128,8 @@ export interface ExplainedProblem extends Problem {
 }
 
 const answerWithinMs = 5000;
+/** A hung local agent delays the request to the cluster by this much. */
+const localAnswerMs = 1000;
 /** Listing takes longer in a large cluster. */
 const listsWithinMs = 30_000;
 
@@ -141,10 +145,8 @@ export async function collectStatus(io: Io, options: ConnectionOptions): Promise
   const { file, damage } = readLocalNodeFile(dataDirectory);
   const kubeconfigs = { chosen: options.kubeconfig, implied: connection.kubeconfig };
   if (file?.cluster.role === "worker" && !hasKubeconfig(kubeconfigs)) return workerStatus(dataDirectory, file);
-  const [node, { cluster, problem, state, unread, lacksKubeconfig }] = await Promise.all([
-    nodeStatus(dataDirectory, file, damage),
-    askCluster(),
-  ]);
+  const localStatus = nodeStatus(dataDirectory, file, damage);
+  const [node, { cluster, problem, state, unread, lacksKubeconfig }] = await Promise.all([localStatus, askCluster()]);
   // Fall back to the local replica's member list if the API is unavailable.
   const members = state?.members ?? node?.replica?.members ?? [];
   const isLeaderless = node?.replica?.leader === "";
@@ -167,7 +169,9 @@ export async function collectStatus(io: Io, options: ConnectionOptions): Promise
   async function askCluster(): Promise<ClusterAnswer> {
     let session: Session | undefined;
     try {
-      session = await openSession(io, connection);
+      // A server that is cut off reports its own view, which the other servers would hide.
+      const local = await within(io.clock, localAnswerMs, { result: localStatus, late: undefined });
+      session = await openSession(io, { ...connection, failsOver: local?.replica?.leader !== "" });
       return await clusterStatus(io, session, connection);
     } catch (error) {
       const timedOut = (error as Error).name === "TimeoutError";
@@ -268,7 +272,11 @@ function localStateOf({ nodeName: name, agent, dataDirectory, problem = "" }: No
   return { name, components: agent?.components ?? [], agentFailure };
 }
 
-async function clusterStatus(io: Io, { client, server }: Session, options: ConnectionOptions): Promise<ClusterAnswer> {
+async function clusterStatus(
+  io: Io,
+  { client, server, upstream }: Session,
+  options: ConnectionOptions,
+): Promise<ClusterAnswer> {
   const ask = (path: string) => client.raw(path, { signal: limit(io.signal, answerWithinMs) });
   const version = (await (await ask("/version")).json()) as { gitVersion: string };
   const request = { namespace: options.namespace, signal: limit(io.signal, listsWithinMs) };
@@ -291,8 +299,10 @@ async function clusterStatus(io: Io, { client, server }: Session, options: Conne
   const unread = failures
     .filter(([source, error]) => !isOutOfScope(source, error))
     .map(([source, error]) => ({ source, cause: errorMessage(error) }));
+  const holder = members.find(({ apiAddress }) => apiAddress !== undefined);
   const cluster: ClusterStatus = {
-    server,
+    server: upstream?.current ?? server,
+    ...(holder && !isLeaderless && { apiAddress: { address: holder.apiAddress!, holder: holder.name } }),
     version: version.gitVersion,
     ready: readyz.ready,
     failing: readyz.text.split("\n").filter((line) => line.startsWith("[-]")),
@@ -432,7 +442,17 @@ function formatWorker({ pods, reachesApi, servers }: WorkerStatus, components: A
   );
 }
 
-function formatCluster({ failing, isStale, nodes, pods, ready, server, version, unread }: ClusterStatus): string {
+function formatCluster({
+  apiAddress,
+  failing,
+  isStale,
+  nodes,
+  pods,
+  ready,
+  server,
+  version,
+  unread,
+}: ClusterStatus): string {
   const rows = nodes.map((each) => [
     each.name,
     (isStale ? "Unknown" : each.ready ? "Ready" : "NotReady") + (each.isCordoned ? ",SchedulingDisabled" : ""),
@@ -446,6 +466,7 @@ function formatCluster({ failing, isStale, nodes, pods, ready, server, version, 
   return (
     line("API server", `${server}, ${version}, ${ready ? "ready" : "NOT READY"}`) +
     failing.map((each) => line("", each)).join("") +
+    (apiAddress ? line("API address", `${apiAddress.address}, held by ${apiAddress.holder}`) : "") +
     line("Pods", `${countPods(pods)}${isStale ? ", when this server last heard of them" : ""}`) +
     (tunnelled.length > 0 ? line("Tunnels", `servers reach ${formatNames(tunnelled)} through reverse tunnels`) : "") +
     (unread.length > 0 ? line("Not read", unread.join(", ")) : "") +
