@@ -519,6 +519,8 @@ export type RuntimeErrorType =
   | "NotFound"
   | "ImageNotFound"
   | "ImagePullFailed"
+  /** The registry could not be reached, or is down. It has not refused the pull. */
+  | "RegistryUnavailable"
   | "InvalidImageName"
   | "StartFailed"
   | "CreateFailed"

@@ -16,7 +16,8 @@ import {
 import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost, Machine } from "../host.ts";
-import { specOf } from "../pod/pod-spec.ts";
+import { containerHashAnnotation, instancesOf, reportedStatus } from "../pod/plan.ts";
+import { containerHash, specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import { runHandler } from "../probes/handlers.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
@@ -96,7 +97,8 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     }
 
     // Create by ID, because the tag may move to another image in the meantime.
-    const name = isByDigest ? image.id : tag;
+    const hasTagMoved = request.attempt > 0 && (await runtime.images.status(tag))?.id !== image.id;
+    const name = isByDigest || hasTagMoved ? image.id : tag;
     const created = await create(request, image, name).catch((error: unknown) => creationFailed(request, error));
     if (typeof created !== "string") return created;
     events.container(pod, container, "Normal", "Created", "Container created");
@@ -121,14 +123,15 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   }
 
   /** Pulls the images of the container's image volumes, then its own image, which it returns. */
-  async function ensureImages({ pod, container, signal }: StartRequest): Promise<ImageStatus | StartFailure> {
+  async function ensureImages(request: StartRequest): Promise<ImageStatus | StartFailure> {
+    const { pod, container, signal } = request;
     const common = { pod, references: references.in(pod.metadata.namespace!), signal };
     const sources = options.features.imageMounts ? imageVolumeMountsOf(pod, container).map(({ source }) => source) : [];
     for (const { reference: image, pullPolicy: imagePullPolicy } of new Set(sources)) {
       const result = await images.ensure({ ...common, container: { name: container.name, image, imagePullPolicy } });
       if (isStartFailure(result)) return result;
     }
-    return images.ensure({ ...common, container });
+    return images.ensure({ ...common, container, previousImageId: previousImageIdOf(request) });
   }
 
   async function verifyDigest(request: StartRequest, { id }: ImageStatus): Promise<StartFailure | undefined> {
@@ -278,6 +281,15 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       return fail(request, "create", "RunContainerError", error);
     }
   };
+}
+
+function previousImageIdOf({ pod, container, instances }: StartRequest): string | undefined {
+  const [latest] = instancesOf(instances, container.name);
+  if (latest)
+    return latest.annotations[containerHashAnnotation] === containerHash(container) ? latest.imageId : undefined;
+  // A power cut can lose the runtime's records.
+  const reported = reportedStatus(pod, container.name);
+  return reported?.image === container.image ? reported?.imageID : undefined;
 }
 
 /**

@@ -29,6 +29,8 @@ export interface ImageRequest {
   readonly pod: Pod;
   readonly container: Container;
   readonly references: References;
+  /** The `imageId` with which this container last ran on this node, unless its image has been changed since. */
+  readonly previousImageId?: string | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -72,7 +74,7 @@ export function createImageManager(options: {
   const { world, runtime, events, shared, privateImages } = options;
   const backoffs = new Map<
     string,
-    { backoff: Backoff; failedAtMs: number; error: string; podUid: string; image: string }
+    { backoff: Backoff; failedAtMs: number; error: string; podUid: string; image: string; wasRefused: boolean }
   >();
   const pulls = new Map<string, Promise<string>>();
   const backoffKey = (pod: Pod, image: string) => `${pod.metadata.uid}/${image}`;
@@ -166,13 +168,32 @@ export function createImageManager(options: {
         events.container(pod, container, "Warning", "Failed", "Error: InvalidImageName");
         return { step: "pull", reason: "InvalidImageName", message: text, retryAtMs: nowMs + recheckMs };
       }
+      // An outage does not undo an earlier refusal.
+      const isOutage = error instanceof RuntimeError && error.type === "RegistryUnavailable";
+      const wasRefused = !isOutage || backoffs.get(key)?.wasRefused === true;
+      const previous = wasRefused ? undefined : await previousImageOf(request);
+      if (previous) {
+        const message = `Restarting from the local image ${previous.id}, because the registry is unreachable: ${text}`;
+        events.container(pod, container, "Warning", "RegistryUnavailable", message);
+        return previous;
+      }
       const backoff = nextBackoff(backoffs.get(key)?.backoff, nowMs);
-      backoffs.set(key, { backoff, failedAtMs: nowMs, error: text, podUid: pod.metadata.uid!, image });
+      backoffs.set(key, { backoff, failedAtMs: nowMs, error: text, podUid: pod.metadata.uid!, image, wasRefused });
       events.container(pod, container, "Warning", "Failed", `Failed to pull image ${JSON.stringify(image)}: ${text}`);
       events.container(pod, container, "Warning", "Failed", "Error: ErrImagePull");
       // The next attempt within the backoff reports ImagePullBackOff.
       return { step: "pull", reason: "ErrImagePull", message: text, retryAtMs: nowMs + errorShownMs };
     }
+  }
+
+  /** @see docs/decisions/0199-restart-without-a-registry.md */
+  async function previousImageOf(request: ImageRequest): Promise<ImageStatus | undefined> {
+    const { previousImageId } = request;
+    if (!previousImageId) return undefined;
+    const tagged = await runtime.images.status(request.container.image!);
+    const isSame = tagged && [tagged.id, ...tagged.repoDigests].includes(previousImageId);
+    const image = isSame ? tagged : await runtime.images.status(previousImageId);
+    return image && (await privateImages.mayUse(image.id, secretUidsOf(request))) ? image : undefined;
   }
 
   return {

@@ -1,5 +1,6 @@
 /** The image service of a CRI runtime, which pulls using its own registry configuration. */
 import { parseReference } from "../images/reference.ts";
+import { pullFailureTypeOf } from "../pull-failure.ts";
 import type { ImageService, ImageStatus } from "../types.ts";
 import { cri, type Image } from "./api.ts";
 import { type CriConnection, hasCode, ignoreNotFound, rethrowAs } from "./connection.ts";
@@ -20,7 +21,7 @@ export function createCriImages(connection: CriConnection): ImageService {
       const serverAddress = `https://${registry === "docker.io" ? "registry-1.docker.io" : registry}`;
       const request = { image: { image }, auth: auth && { ...auth, serverAddress } };
       const pulled = connection.call(cri.pullImage, request, { timeoutMs: pullMsMax, signal });
-      const { imageRef } = await pulled.catch(rethrowAs("ImagePullFailed"));
+      const { imageRef } = await pulled.catch((error: unknown) => rethrowAs(pullFailureTypeOf(String(error)))(error));
       return (await findImage(connection, imageRef))?.id ?? imageRef;
     },
     /**

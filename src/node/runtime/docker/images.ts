@@ -1,5 +1,6 @@
 /** The image service of the Docker runtime. */
 import type Docker from "dockerode";
+import { pullFailureTypeOf } from "../pull-failure.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "../types.ts";
 import { awaitProgress, messageOf, statusCodeOf } from "./daemon.ts";
 
@@ -35,14 +36,14 @@ export function createDockerImages(docker: () => Promise<Docker>): ImageService 
         const message = messageOf(error);
         // The daemon has no dedicated error code for an invalid reference.
         const isInvalid = statusCodeOf(error) === 400 && /invalid reference/.test(message);
-        throw new RuntimeError(isInvalid ? "InvalidImageName" : "ImagePullFailed", message, error);
+        throw new RuntimeError(isInvalid ? "InvalidImageName" : pullFailureTypeOf(message), message, error);
       }
       const abort = () => (progress as unknown as { destroy(): void }).destroy();
       signal?.addEventListener("abort", abort, { once: true });
       try {
         await awaitProgress(api, progress);
       } catch (error) {
-        throw new RuntimeError("ImagePullFailed", messageOf(error), error);
+        throw new RuntimeError(pullFailureTypeOf(messageOf(error)), messageOf(error), error);
       } finally {
         signal?.removeEventListener("abort", abort);
       }

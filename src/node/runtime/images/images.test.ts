@@ -243,13 +243,27 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect(storage.state.requests).toEqual([`- ${blob}`]);
   });
 
+  test.each([
+    [401, "ImagePullFailed"],
+    [403, "ImagePullFailed"],
+    [404, "ImagePullFailed"],
+    [429, "ImagePullFailed"],
+    [503, "RegistryUnavailable"],
+  ])("status %d is %s", async (status, type) => {
+    await using registry = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(null, { status }) });
+    expect(await failure(createService().pull(`${registry.url.host}/x:1`, {}))).toMatchObject({ type });
+  });
+
   test("errors: not found, refused, denied, bad names", async () => {
     using registry = fakeRegistry(new Map());
     const service = createService();
     const missing = await failure(service.pull(`${registry.host}/x:1`, {}));
     expect(missing.message).toBe(`failed to pull image "${registry.host}/x:1": ${registry.host}/x:1: not found`);
     const refused = await failure(service.pull("127.0.0.1:1/x:1", {}));
-    expect(refused).toMatchObject({ type: "ImagePullFailed", message: expect.stringContaining("connection refused") });
+    expect(refused).toMatchObject({
+      type: "RegistryUnavailable",
+      message: expect.stringContaining("connection refused"),
+    });
     expect((await failure(service.pull("UPPER/case", {}))).type).toBe("InvalidImageName");
   });
 

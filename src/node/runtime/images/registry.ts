@@ -33,12 +33,13 @@ export interface RegistryClientOptions {
   readonly signal: AbortSignal;
 }
 
+const tlsErrorCodes = /CERT|TLS|SSL|UNABLE_TO_|WRONG_VERSION_NUMBER|EPROTO/;
 const redirectsMax = 5;
 const documentBytesMax = 8 * 1024 * 1024;
 
 /**
- * Serves one pull from one endpoint, and caches the registry's token. Its methods throw `ImageNotFound` or
- * `ImagePullFailed`, with a message that does not name the image.
+ * Serves one pull from one endpoint, and caches the registry's token. Its methods throw `ImageNotFound`,
+ * `RegistryUnavailable` or `ImagePullFailed`, with a message that does not name the image.
  */
 export class RegistryClient {
   readonly #options: RegistryClientOptions;
@@ -113,7 +114,12 @@ export class RegistryClient {
     } catch (error) {
       this.#options.signal.throwIfAborted();
       const why = describeNetworkError(error, url);
-      throw failed(`failed to do request: Get "${url.origin}${url.pathname}": ${why}`, error);
+      const isRefused =
+        error instanceof EgressRefusal || tlsErrorCodes.test((error as NodeJS.ErrnoException).code ?? "");
+      throw (isRefused ? failed : unavailable)(
+        `failed to do request: Get "${url.origin}${url.pathname}": ${why}`,
+        error,
+      );
     }
   }
 
@@ -174,7 +180,10 @@ export class RegistryClient {
   async #token(url: URL, request: RequestInit): Promise<string> {
     const response = await this.#fetch(url, request);
     const bytes = await this.#read(response);
-    if (!response.ok) throw denied(`failed to fetch token: unexpected status: ${response.status}`);
+    if (!response.ok)
+      throw (response.status >= 500 ? unavailable : denied)(
+        `failed to fetch token: unexpected status: ${response.status}`,
+      );
     const body = (await new Response(bytes).json().catch(() => null)) as Record<string, unknown> | null;
     const token = body?.["token"] ?? body?.["access_token"];
     if (typeof token !== "string") throw denied("the token server returned no token");
@@ -200,7 +209,7 @@ function check(response: Response, url: URL): Response {
   if (status === 404 && blob) throw failed(`the registry has the manifest, but not its blob ${blob}`);
   if (status === 404) throw new RuntimeError("ImageNotFound", "not found");
   if (status === 401 || status === 403) throw denied("authorization failed");
-  throw failed(
+  throw (status >= 500 ? unavailable : failed)(
     `unexpected status from GET request to ${url.origin}${url.pathname}: ${status} ${STATUS_CODES[status] ?? ""}`,
   );
 }
@@ -209,6 +218,10 @@ const bodyOf = (response: Response): ReadableStream<Uint8Array> => response.body
 
 function failed(detail: string, cause?: unknown): RuntimeError {
   return new RuntimeError("ImagePullFailed", detail, cause);
+}
+
+function unavailable(detail: string, cause?: unknown): RuntimeError {
+  return new RuntimeError("RegistryUnavailable", detail, cause);
 }
 
 function denied(detail: string): RuntimeError {

@@ -259,6 +259,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     const tlsOf = (host: string) => settingsOf(registries, host)?.tls;
     const name = formatReference(reference);
     const failures: string[] = [];
+    const reasons = new Set<RuntimeError["type"]>();
     for (const endpoint of endpointsOf(reference, registries, auth)) {
       try {
         const isTrusted = (host: string) =>
@@ -269,11 +270,14 @@ export class EmbeddedImageService implements EmbeddedImages {
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof RuntimeError)) throw error;
+        // A mirror that lacks the image has not refused it.
+        if (endpoint.mirrorOf === undefined || error.type !== "ImageNotFound") reasons.add(error.type);
         const source = endpoint.mirrorOf === undefined ? "" : `mirror ${new URL(endpoint.url).host}: `;
         failures.push(`${source}${error.type === "ImageNotFound" ? `${name}: ` : ""}${error.message}`);
       }
     }
-    throw new RuntimeError("ImagePullFailed", `failed to pull image "${name}": ${failures.join("; ")}`);
+    const type = reasons.size === 1 && reasons.has("RegistryUnavailable") ? "RegistryUnavailable" : "ImagePullFailed";
+    throw new RuntimeError(type, `failed to pull image "${name}": ${failures.join("; ")}`);
   }
 
   async #pullFrom(

@@ -1,5 +1,6 @@
 /** Images of a simulated runtime: records that a pull adds. */
 import type { Clock } from "#lib/base/index.ts";
+import { pullFailureTypeOf } from "../pull-failure.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "../types.ts";
 import type { PullScript, SimulatedRuntimeOptions } from "./scripts.ts";
 
@@ -25,7 +26,7 @@ export class SimulatedImages implements ImageService {
     const script = this.#registry?.(reference, auth && `${auth.username}:${auth.password}`) ?? {};
     const { delayMs } = script;
     if (delayMs) await new Promise<void>((resolve) => void this.#clock.after(delayMs, resolve));
-    if (script.error) throw new RuntimeError("ImagePullFailed", script.error);
+    if (script.error) throw new RuntimeError(pullFailureTypeOf(script.error), script.error);
     return this.#add(reference, script).id;
   }
 

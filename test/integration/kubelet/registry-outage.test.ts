@@ -1,0 +1,50 @@
+/** Containers with `imagePullPolicy: Always` whose registry fails. */
+import { expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { startKubelet } from "./harness.ts";
+import { container, isReady, statusOf, waitingReason } from "./pods.ts";
+
+const spec = { containers: [container("app", { image: "registry.example/web" })] };
+const outage = "dial tcp 192.0.2.9:443: connect: connection refused";
+
+async function start() {
+  const registry: { error?: string } = {};
+  const t = await startKubelet({ simulation: { registry: () => registry } });
+  await t.createPod("web", spec);
+  const first = statusOf(await t.until("web", isReady), "app")!;
+  const untilPullFails = (name: string, error: string) =>
+    t.until(
+      name,
+      (pod) => waitingReason(pod) === "ErrImagePull" && statusOf(pod, "app")!.state!.waiting!.message === error,
+    );
+  return Object.assign(t, {
+    registry,
+    first,
+    untilPullFails,
+    crash: () => t.runtime.exit(first.containerID!.split("//")[1]!, 1),
+  });
+}
+
+test("during an outage, a container restarts from its image, but no other pod or image name may use it", async () => {
+  await using t = await start();
+  t.registry.error = outage;
+  t.crash();
+  await t.restart();
+  const restarted = await t.until("web", (pod) => isReady(pod) && statusOf(pod, "app")!.restartCount === 1);
+  expect(statusOf(restarted, "app")!.imageID).toBe(t.first.imageID);
+
+  await t.createPod("other", spec);
+  await t.untilPullFails("other", outage);
+  const patch = [{ op: "replace", path: "/spec/containers/0/image", value: "registry.example/next" }];
+  await t.client.patch(resourceReferences.pods, { namespace: "default", name: "web" }, patch, { type: "json" });
+  await t.untilPullFails("web", outage);
+});
+
+test("a container that the registry refuses does not restart, not even during a later outage", async () => {
+  await using t = await start();
+  t.registry.error = "unexpected status: 401 Unauthorized";
+  t.crash();
+  await t.untilPullFails("web", t.registry.error);
+  t.registry.error = outage;
+  await t.untilPullFails("web", outage);
+});
