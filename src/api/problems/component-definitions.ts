@@ -102,6 +102,12 @@ export const componentProblemDefinitions = {
     what: "The store on server {name} is close to its size limit. At the limit, it rejects new objects.",
     remedy: "Delete objects, or restart all servers with a larger --store-size.",
   },
+  DiskNearlyFull: {
+    severity: "warning",
+    what: "Node {name} is running out of disk space or inodes, and will soon evict pods.",
+    remedy:
+      'Delete files or unused images ("agent image list"), enlarge the disk, or move the data directory as described in docs/guides/maintenance.md.',
+  },
   DiskSlow: {
     severity: "warning",
     what: "The disk on server {name} is too slow for the store. Writes may time out, and nodes may appear NotReady.",

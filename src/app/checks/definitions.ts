@@ -21,8 +21,6 @@ export const checkDefinitions = {
   },
   MemoryTooSmall: { severity: "warning", remedy: "Give the machine at least 512 MiB of memory." },
   DiskFull: { severity: "critical", remedy: `Free some space, or ${elsewhere}` },
-  DiskNearlyFull: { severity: "warning", remedy: `Free some space, or ${elsewhere}` },
-  InodesLow: { severity: "warning", remedy: `Delete small files, or ${elsewhere}` },
   FileSystemUnsuitable: { severity: "warning", remedy: `For production use, ${elsewhere}` },
   ClockWrong: { severity: "critical", remedy: turnOnNtp },
   ClockNotSynchronized: { severity: "warning", remedy: turnOnNtp },

@@ -209,6 +209,11 @@ const problemTexts: ProblemTexts = {
     remedy:
       '메시지에 나온 보고서를 읽고 해당 변경을 다시 적용하세요. 디스크와 쓰기 캐시를 점검하세요. 그런 다음 {name}에서 "agent recover --accept-loss"를 실행하세요.',
   },
+  DiskNearlyFull: {
+    what: "{name} 노드의 디스크 공간 또는 inode가 부족해지고 있어 곧 파드를 축출합니다.",
+    remedy:
+      '파일이나 사용하지 않는 이미지("agent image list")를 삭제하거나, 디스크를 늘리거나, docs/guides/maintenance.md의 절차에 따라 데이터 디렉터리를 옮기세요.',
+  },
   DiskSlow: {
     what: "{name} 서버의 디스크가 저장소에 쓰기에 너무 느립니다. 변경이 시간 초과되거나 노드가 준비되지 않은 것으로 보일 수 있습니다.",
     remedy:

@@ -217,7 +217,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       devicePlugins: volumes.devicePlugins.methods,
     },
     problems: () => [
-      ...(node.problem ? [node.problem] : []),
+      ...[node.problem, eviction.problem()].filter((each) => each !== undefined),
       ...pods.workers.problems,
       ...pods.statuses.problems(),
       ...volumes.problems(),

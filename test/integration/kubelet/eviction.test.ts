@@ -21,6 +21,20 @@ async function containerOf({ runtime }: TestKubelet, { metadata }: Pod): Promise
 const images = async ({ runtime }: TestKubelet) => (await runtime.images.list()).flatMap(({ repoTags }) => repoTags);
 
 describe("eviction", () => {
+  test.each([
+    ["imagefs.available", 0.16, "below 16.11 GB"],
+    ["nodefs.inodesFree", 0.08, "inodes"],
+  ] as const)("is announced when %s falls to %d, until space is freed", async (signal, share, text) => {
+    await using node = await startKubelet();
+    node.runtime.setAvailable(signal, share);
+    await node.world.advance(5_000);
+    expect(node.kubelet.problems()).toEqual([{ code: "DiskNearlyFull", detail: expect.stringContaining(text) }]);
+    expect(await condition(node, "DiskPressure")).toBe("False");
+    node.runtime.setAvailable(signal, 0.21);
+    await node.world.advance(5_000);
+    expect(node.kubelet.problems()).toEqual([]);
+  });
+
   test("a full disk: unused images go first, then the pod that uses most; new pods are refused", async () => {
     await using node = await startKubelet({ simulation: { images: ["busybox:1.36", "unused:1"] } });
     const { runtime, world } = node;

@@ -2,10 +2,13 @@
  * Keeps the node from running out of memory, disk space, inodes and PIDs. When `pressure.ts` reports a threshold as
  * due, the manager first reclaims unused resources, and then evicts one pod at a time in the order of `ranking.ts`.
  */
+import { dirname } from "node:path/posix";
+import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import type { NodeStats, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
+import { diskWarningOf } from "./disk-warning.ts";
 import type { MeasurePod, MeasureWhat } from "./measure-pod.ts";
 import { isRelieved, nextPressure, noPressure, type Pressure, type PressurePolicy } from "./pressure.ts";
 import { type Candidate, evictionMessage, rankForEviction } from "./ranking.ts";
@@ -67,7 +70,7 @@ export class EvictionManager {
   #pressure: Pressure = noPressure;
   #cancel: Cancel = () => undefined;
   #isStopped = false;
-  #oomKills: number | undefined;
+  #stats: NodeStats | undefined;
   #oomKillSeenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: EvictionManagerOptions) {
@@ -76,6 +79,13 @@ export class EvictionManager {
 
   get conditions(): Pressure["conditions"] {
     return this.#pressure.conditions;
+  }
+
+  /** Warns until the `DiskPressure` condition takes over. */
+  get problem(): ComponentProblem | undefined {
+    const { policy, directory } = this.#options;
+    if (this.#stats === undefined || this.conditions.has("DiskPressure")) return undefined;
+    return diskWarningOf(policy.thresholds, this.#stats, dirname(directory));
   }
 
   /** `conditions` is up to date once this resolves. */
@@ -123,8 +133,8 @@ export class EvictionManager {
   async #observe(): Promise<NodeStats> {
     const { world, runtime, policy, directory, onConditionsChanged } = this.#options;
     const stats = await runtime.nodeStats(directory);
-    if (stats.oomKills !== (this.#oomKills ?? stats.oomKills)) this.#oomKillSeenAtMs = world.clock.monotonicMs();
-    this.#oomKills = stats.oomKills;
+    if (stats.oomKills !== (this.#stats?.oomKills ?? stats.oomKills)) this.#oomKillSeenAtMs = world.clock.monotonicMs();
+    this.#stats = stats;
     const before = this.conditions;
     this.#pressure = nextPressure(policy, this.#pressure, stats.supplies, world.clock.monotonicMs());
     if (!isEqual(before, this.conditions)) {

@@ -1,4 +1,5 @@
 /** The kubelet part that protects the node when memory, disk space or PIDs run low. */
+import type { ComponentProblem } from "#api/problems/index.ts";
 import type { KubeletBase } from "../base.ts";
 import type { NodePart } from "../node/node-part.ts";
 import type { KubeletOptions } from "../options.ts";
@@ -17,6 +18,7 @@ export interface EvictionPart extends Disposable {
   watchImages(): Promise<void>;
   /** Starts enforcing ephemeral storage limits. Idempotent. */
   watchStorage(): void;
+  problem(): ComponentProblem | undefined;
 }
 
 export interface EvictionPartOptions {
@@ -64,6 +66,7 @@ export function createEvictionPart(
   let isStorageWatched = false;
   return {
     watchPressure: () => eviction.start(),
+    problem: () => eviction.problem,
     watchImages: () => imageCollector.start(),
     watchStorage() {
       if (!isStorageWatched) storageWatch.start();

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { checkResultOf } from "#app/checks/check-result.ts";
 import { resolveConfig } from "#app/config/config.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { defaultEviction } from "#node/kubelet/eviction/defaults.ts";
 import { judgeDisk } from "./disk.ts";
 import { checkMachine } from "./index.ts";
 
@@ -34,11 +35,14 @@ test("a port in use and a peer that refuses connections fail with a remedy, and 
 test.each([
   [{}, "ok"],
   [{ files: 0, ffree: 0 }, "ok"],
-  [{ bavail: 1_400_000 }, "warning"],
+  [{ bavail: 1_600_000 }, "warning"],
+  [{ blocks: 250_000_000, bavail: 10_000_000 }, "ok"],
   [{ ffree: 9 }, "warning"],
   [{ type: 0x01_02_19_94 }, "warning"],
   [{ bavail: 1000 }, "failed"],
 ])("a disk with %j is %s", (facts, status) => {
   const disk = { type: 0xef_53, bsize: 4096, blocks: 10_000_000, bavail: 5_000_000, files: 100, ffree: 50 };
-  expect(checkResultOf("disk", judgeDisk("/data", { ...disk, ...facts }))).toMatchObject({ status });
+  expect(
+    checkResultOf("disk", judgeDisk("/data", { ...disk, ...facts }, { ...defaultEviction, holdsImages: true })),
+  ).toMatchObject({ status });
 });

@@ -1,9 +1,11 @@
 /** Checks the disk that holds a data directory, which need not exist yet. */
-import { existsSync, statfsSync, type StatsFs } from "node:fs";
+import { existsSync, statfsSync, statSync, type StatsFs } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { ok, type CheckOutcome } from "#app/checks/check-result.ts";
+import { dataPaths } from "#app/config/data-directory/paths.ts";
 import { errorMessage } from "#lib/base/index.ts";
+import { diskWarningOf, type Threshold } from "#node/kubelet/eviction/index.ts";
 
 const nearest = (path: string): string => (existsSync(path) ? path : nearest(dirname(path)));
 const elsewhere = "choose another disk with --data-dir.";
@@ -15,21 +17,30 @@ const unfitFileSystems: Readonly<Record<number, string>> = {
   0x79_4c_76_30: "overlayfs, which is deleted with its container",
 };
 
-export function checkDisk(directory: string): CheckOutcome {
-  return judgeDisk(directory, statfsSync(nearest(directory)));
+export function checkDisk(directory: string, thresholds: readonly Threshold[]): CheckOutcome {
+  const holdsImages = statSync(nearest(directory)).dev === statSync(nearest(dataPaths(directory).runtime)).dev;
+  return judgeDisk(directory, statfsSync(nearest(directory)), { thresholds, holdsImages });
 }
 
 export function judgeDisk(
   directory: string,
   facts: Pick<StatsFs, "type" | "bsize" | "blocks" | "bavail" | "files" | "ffree">,
+  { thresholds, holdsImages }: { readonly thresholds: readonly Threshold[]; readonly holdsImages: boolean },
 ): CheckOutcome {
   const { type, bsize, blocks, bavail, files, ffree } = facts;
   const percent = Math.floor((100 * bavail) / blocks);
   const space = `${directory} has ${((bavail * bsize) / 1e9).toFixed(1)} GB free (${percent}%)`;
   if (bavail * bsize < 200e6) return { code: "DiskFull", detail: space };
-  if (percent < 15) return { code: "DiskNearlyFull", detail: `${space}; below 10%, the node evicts pods` };
+  const bytes = { available: bavail * bsize, capacity: blocks * bsize };
   // Some file systems, such as Btrfs, report no inodes.
-  if (ffree < files * 0.1) return { code: "InodesLow", detail: `${directory} has only ${ffree} free inodes` };
+  const inodes = files > 0 ? { available: ffree, capacity: files } : undefined;
+  const supplies = {
+    "nodefs.available": bytes,
+    "nodefs.inodesFree": inodes,
+    ...(holdsImages && { "imagefs.available": bytes, "imagefs.inodesFree": inodes }),
+  };
+  const warning = diskWarningOf(thresholds, { supplies, hasDedicatedImageFs: false }, directory);
+  if (warning) return warning;
   const unfit = unfitFileSystems[type];
   return unfit === undefined ? ok(space) : { code: "FileSystemUnsuitable", detail: `${directory} is on ${unfit}` };
 }

@@ -34,7 +34,7 @@ export const machineChecks: Readonly<Record<string, Check<Machine>>> = {
   apparmor: checkAppArmor,
   nftables: checkPacketFilter,
   memory: checkMemory,
-  disk: ({ config }) => checkDisk(config.dataDirectory),
+  disk: ({ config }) => checkDisk(config.dataDirectory, config.kubelet.eviction.thresholds),
   fsync: ({ config }) => (config.role === "worker" || config.datastore ? [] : checkSync(config.dataDirectory)),
   clock: checkClock,
   ports: checkPorts,
