@@ -58,6 +58,12 @@ export const componentProblemDefinitions = {
     remedy:
       "Free up space in its data directory, or restore its connection to a server. The node retries automatically.",
   },
+  KubeletStalled: {
+    severity: "critical",
+    what: "The kubelet on node {name} makes no progress. It cannot start, restart or observe containers, so its pods count as not ready.",
+    remedy:
+      'Look for a disk, mount or container runtime that hangs ("dmesg", "findmnt"). The node recovers when it responds. Otherwise, reboot the machine.',
+  },
   NodeAgentImpaired: {
     severity: "warning",
     what: "The kubelet, a driver, a device or another node agent on node {name} is degraded.",

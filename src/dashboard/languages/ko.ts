@@ -219,6 +219,11 @@ const problemTexts: ProblemTexts = {
     remedy:
       '디스크를 점유하는 프로그램("iotop"으로 확인)을 중지하거나 제한하세요. 또는 docs/guides/maintenance.md의 절차에 따라 데이터 디렉터리를 SSD로 옮기세요. 마지막 지연 후 2분이 지나면 문제가 사라집니다.',
   },
+  KubeletStalled: {
+    what: "{name} 노드의 kubelet이 멈춰 있습니다. 컨테이너를 시작, 재시작 또는 관찰할 수 없어 파드가 준비되지 않은 것으로 간주됩니다.",
+    remedy:
+      '응답하지 않는 디스크, 마운트 또는 컨테이너 런타임을 찾으세요("dmesg", "findmnt"). 다시 응답하면 노드가 복구됩니다. 그렇지 않으면 머신을 재부팅하세요.',
+  },
   NodeAgentImpaired: {
     what: "{name} 노드에서 kubelet, 드라이버, 장치 또는 다른 노드 에이전트가 제 역할을 다하지 못합니다.",
     remedy: "메시지의 안내를 따르세요. 노드는 파드를 계속 실행합니다.",

@@ -102,6 +102,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   );
   const containers = parts.use(createContainersPart(base, { hostInfo, node, volumes, settings: options }));
   const pods = parts.use(createPodsPart(base, { hostInfo, node, volumes, containers, boundPods, settings: options }));
+  node.follow({ stall: () => pods.watchdog.problem?.detail });
   const eviction = parts.use(createEvictionPart(base, { node, pods, volumes: volumes.volumes, settings: options }));
 
   const shutdown =
@@ -217,7 +218,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       devicePlugins: volumes.devicePlugins.methods,
     },
     problems: () => [
-      ...[node.problem, eviction.problem()].filter((each) => each !== undefined),
+      ...[node.problem, pods.watchdog.problem, eviction.problem()].filter((each) => each !== undefined),
       ...pods.workers.problems,
       ...pods.statuses.problems(),
       ...volumes.problems(),

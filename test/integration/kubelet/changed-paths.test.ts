@@ -1,9 +1,11 @@
 /** Host paths whose disk is missing, whose mount hangs, or that are replaced under a running container. */
 import { expect, spyOn, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { isNodeReady } from "#api/index.ts";
 import type { KubeletParts } from "#node/kubelet/extension.ts";
 import { type FileSystemMount, UnresponsiveError } from "#node/kubelet/storage/storage-host.ts";
 import { Hono } from "hono";
-import { startKubelet } from "./harness.ts";
+import { nodeName, startKubelet } from "./harness.ts";
 import { isReady, statusOf, waitingReason } from "./pods.ts";
 
 const path = "/mnt/usb/db";
@@ -153,4 +155,23 @@ test("a hung mount is reported with its path", async () => {
   s.disk.isHung = false;
   await s.untilRestarted();
   await s.t.until("db", () => s.codes().length === 0);
+});
+
+test("while all file access is blocked, neither the node nor its pods are ready", async () => {
+  await using s = await start();
+  const { host, client } = s.t;
+  const isUp = async () => isNodeReady(await client.get(resourceReferences.nodes, { name: nodeName }));
+  const pool = Promise.withResolvers<void>();
+  const { list, readFile } = host;
+  host.list = (each) => pool.promise.then(() => list(each));
+  host.readFile = (each) => pool.promise.then(() => readFile(each));
+  await s.crash();
+  expect(statusOf(await s.untilProblem(), "app")!.ready).toBe(false);
+  expect(s.codes()).toEqual(["KubeletStalled"]);
+  await s.t.eventually(async () => !(await isUp()));
+
+  pool.resolve();
+  await s.untilRestarted();
+  await s.t.eventually(isUp);
+  expect(s.codes()).toEqual([]);
 });

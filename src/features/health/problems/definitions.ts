@@ -98,7 +98,7 @@ export const healthProblemDefinitions = {
   },
   NodeNotReady: {
     severity: "critical",
-    dependsOn: ["CniNotInstalled"],
+    dependsOn: ["CniNotInstalled", "KubeletStalled"],
     what: "Node {name} reports that it cannot run pods. Pods on it: {pods}.",
     remedy: 'Run "agent check" on the node, and read the agent log.',
   },

@@ -38,6 +38,8 @@ export interface NodeState {
   readonly isShuttingDown: () => boolean;
   /** Returns whether any pod has a fence, which only heartbeats can extend. */
   readonly hasFences: () => boolean;
+  /** Returns why the kubelet makes no progress, or undefined if it does. */
+  readonly stall: () => string | undefined;
   readonly volumesInUse: () => readonly string[];
   /** Returns the extended resources of device plugins. */
   readonly devices: () => Pick<NodeFacts, "capacity" | "allocatable">;
@@ -76,6 +78,7 @@ export function createNodePart(
     pressure: () => new Set(),
     isShuttingDown: () => false,
     hasFences: () => false,
+    stall: () => undefined,
     volumesInUse: () => [],
     devices: () => ({ capacity: {}, allocatable: {} }),
   };
@@ -103,7 +106,9 @@ export function createNodePart(
       kubeletPort: settings.port,
       images: await runtime.images.list(),
       pressure: state.pressure(),
-      notReady: state.isShuttingDown() ? "node is shutting down" : (runtime.problem?.() ?? settings.cni?.notReady),
+      notReady: state.isShuttingDown()
+        ? "node is shutting down"
+        : (runtime.problem?.() ?? state.stall() ?? settings.cni?.notReady),
       volumesInUse: state.volumesInUse(),
     }),
   });

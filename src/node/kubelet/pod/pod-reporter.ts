@@ -28,6 +28,9 @@ const retryMs = 1000;
 export class PodReporter {
   readonly #base: KubeletBase;
   readonly #options: PodReporterOptions;
+  /** The last report of each pod, by UID. */
+  readonly #last = new Map<string, Parameters<ReportStatus>>();
+  #isStalled = false;
   #isStopped = false;
 
   constructor(base: KubeletBase, options: PodReporterOptions) {
@@ -37,19 +40,32 @@ export class PodReporter {
 
   /** Returns the function through which this pod's statuses are reported. */
   follow(pod: Pod): ReportStatus {
-    const { statuses, staticPods, podsApi, terminations, onStatus } = this.#options;
-    const isStatic = isStaticPod(pod);
+    const { podsApi, terminations } = this.#options;
     const countTerminations = terminations.follow(pod.status);
     const measureStart = this.#base.metrics.followStart(pod);
     podsApi.set(pod, pod.status ?? { phase: "Pending" });
+    if (pod.status) this.#last.set(pod.metadata.uid!, [pod, pod.status]);
     return (reported, status) => {
       countTerminations(status);
       measureStart(status);
-      onStatus(reported, status);
-      podsApi.set(reported, status);
-      if (isStatic) staticPods.report(reported, status);
-      else statuses.set(reported, status);
+      this.#last.set(pod.metadata.uid!, [reported, status]);
+      this.#publish(reported, status);
     };
+  }
+
+  /** While the kubelet is stalled, no pod is reported as ready. Afterwards, each pod's next report corrects that. */
+  setStalled(isStalled: boolean): void {
+    this.#isStalled = isStalled;
+    if (isStalled) for (const report of this.#last.values()) this.#publish(...report);
+  }
+
+  #publish(pod: Pod, observed: PodStatus): void {
+    const { statuses, staticPods, podsApi, onStatus } = this.#options;
+    const status = this.#isStalled ? withoutReadiness(observed) : observed;
+    onStatus(pod, status);
+    podsApi.set(pod, status);
+    if (isStaticPod(pod)) staticPods.report(pod, status);
+    else statuses.set(pod, status);
   }
 
   /** Deletes the API object of a terminated pod after its last status is written. Retries until `stop`. */
@@ -75,6 +91,7 @@ export class PodReporter {
 
   forget(podUid: string): void {
     const { statuses, staticPods, podsApi } = this.#options;
+    this.#last.delete(podUid);
     statuses.forget(podUid);
     staticPods.removed(podUid);
     podsApi.delete(podUid);
@@ -84,3 +101,13 @@ export class PodReporter {
     this.#isStopped = true;
   }
 }
+
+const withoutReadiness = (status: PodStatus): PodStatus => ({
+  ...status,
+  conditions: status.conditions?.map((each) =>
+    ["Ready", "ContainersReady"].includes(each.type) && each.status === "True"
+      ? { ...each, status: "False", reason: "KubeletStalled" }
+      : each,
+  ),
+  containerStatuses: status.containerStatuses?.map((each) => ({ ...each, ready: false })),
+});

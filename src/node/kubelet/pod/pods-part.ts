@@ -21,6 +21,7 @@ import { isStaticPod } from "./pod-spec.ts";
 import { PodWorkers } from "./pod-workers.ts";
 import { createRuntimeCache, type RuntimeCache } from "./runtime-cache.ts";
 import { createStatusWriter, type StatusWriter } from "./status-writer.ts";
+import { Watchdog } from "./watchdog.ts";
 
 export interface PodsPart extends Disposable {
   readonly workers: PodWorkers;
@@ -30,6 +31,7 @@ export interface PodsPart extends Disposable {
   readonly probeCounts: ProbeCounts;
   readonly terminations: TerminationCounts;
   readonly podsApi: PodsApi;
+  readonly watchdog: Watchdog;
   readonly offline: OfflinePods | undefined;
   /** Returns the pods from the API and the static pods, without mirror pods. */
   readonly list: () => readonly Pod[];
@@ -129,8 +131,18 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
       })
     : undefined;
 
+  const watchdog: Watchdog = new Watchdog(
+    world.clock,
+    { "file access": () => host.list(base.directory), "the container runtime": () => runtimeCache.uids() },
+    () => {
+      reporter.setStalled(watchdog.problem !== undefined);
+      node.refresh();
+      for (const { metadata } of workers.pods) workers.get(metadata.uid)?.wake();
+    },
+  );
+
   const stack = new DisposableStack();
-  for (const each of [mirrors, staticPods, probes, reporter, workers]) stack.defer(() => each?.stop());
+  for (const each of [mirrors, staticPods, probes, reporter, workers, watchdog]) stack.defer(() => each?.stop());
   stack.defer(
     runtime.onChange((sandboxId) => {
       if (sandboxId === "") node.refresh();
@@ -155,6 +167,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     probeCounts,
     terminations,
     podsApi,
+    watchdog,
     offline,
     list: () => [...[...boundPods.list()].filter((pod) => !isMirrorPod(pod)), ...(staticPods?.pods ?? [])],
     startStaticPods: async () => staticPods?.start(),
