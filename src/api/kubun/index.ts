@@ -7,6 +7,7 @@ export * from "./foreign-requests.ts";
 export * from "./heartbeats.ts";
 export * from "./measured-components.ts";
 export * from "./node-health.ts";
+export * from "./node-shutdown.ts";
 export * from "./nodes.ts";
 export * from "./pod-paths.ts";
 export * from "./ports.ts";

@@ -1,7 +1,7 @@
 /** Runs the controllers listed in `src/control/controllers/list.ts`. Each restarts independently. */
 import { refuseNamesOfApi } from "#cluster/certificates/index.ts";
 import { kubeletServingSigner, type LoadBalancerOptions } from "#control/controllers/index.ts";
-import { planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
+import { placeReplacements, planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
 import { createBackupEngine } from "#features/backup/app/engine.ts";
 import { alwaysOnControllers, startControllers } from "#features/controllers.ts";
 import { certificateOptions, routingOptions } from "#features/ingress/app/controller-options.ts";
@@ -53,14 +53,7 @@ export const controllerHostOptions = onHost(
       tokenKeyId: fingerprintOf(pki.tokenKeys[0]!),
       certificateSigner: certificateSigner(pki, cidrsOf(config.serviceCidr)),
       ...certificateOptions(world, config),
-      async chooseNodeForVolumes(move) {
-        const client = apiServer.clientFor({
-          user: systemUser("system:kube-scheduler"),
-          userAgent: "agent",
-          leaderKey,
-        });
-        return planVolumeMove(move, await takeSnapshot({ client, world }));
-      },
+      chooseNodeForVolumes: async (move) => planVolumeMove(move, await schedulerSnapshot(context)),
       backups: createBackupEngine({
         world,
         config,
@@ -118,6 +111,7 @@ export const controllers = defineComponent({
         ...(config.isApiOnly ? {} : { disabledParts: config.disabled }),
         volumeSnapshots: !config.disabled.has("volume-snapshots"),
         liveNodes,
+        placeReplacements: async (pods) => placeReplacements(pods, await schedulerSnapshot(context)),
         probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),
       },
     });
@@ -132,6 +126,11 @@ export const controllers = defineComponent({
     return stoppedBy(stack);
   },
 });
+
+function schedulerSnapshot({ world, apiServer, leaderKey }: Environment & ValuesOf<typeof needs>) {
+  const client = apiServer.clientFor({ user: systemUser("system:kube-scheduler"), userAgent: "agent", leaderKey });
+  return takeSnapshot({ client, world });
+}
 
 const certificateSigner = (pki: ClusterPki, serviceCidrs: readonly Cidr[]): Options["certificateSigner"] => ({
   async sign(request, options) {

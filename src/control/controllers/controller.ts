@@ -160,6 +160,11 @@ export interface ControllerOptions {
   readonly nodeMonitorGraceMs?: number;
   /** If unset, every VolumeMove fails. */
   readonly chooseNodeForVolumes?: ChooseNodeForVolumes;
+  /**
+   * Maps each pod to the node on which the scheduler would put its replacement, if any. Earlier pods choose first. If
+   * unset, a node shutdown moves no pods.
+   */
+  readonly placeReplacements?: (pods: readonly Pod[]) => Promise<ReadonlyMap<Pod, string | undefined>>;
   /** If unset, node liveness is based only on Lease and status updates. */
   readonly liveNodes?: LiveNodes;
   /** If unset, pod eviction is based only on missed heartbeats. */

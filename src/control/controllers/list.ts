@@ -27,6 +27,7 @@ export { localVolumeUseController } from "./local-volumes/first-use.ts";
 export { localVolumeController, localVolumeProvisioner } from "./local-volumes/provisioner.ts";
 export { localSnapshotter } from "./local-volumes/snapshotter.ts";
 export { namespaceController } from "./namespace/controller.ts";
+export { nodeShutdownController, shutdownCleanupController } from "./node/shutdown-controller.ts";
 export { taintEvictionController } from "./node/eviction-controller.ts";
 export { nodeIpamController } from "./node/ipam-controller.ts";
 export { nodeLifecycleController } from "./node/lifecycle-controller.ts";

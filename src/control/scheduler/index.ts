@@ -14,6 +14,7 @@ export {
 } from "./explain/explain.ts";
 export type { Profile } from "./configuration/profile.ts";
 export { followSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
+export { placeReplacements } from "./explain/replacements.ts";
 export { planVolumeMove } from "./explain/volume-move.ts";
 export { WhatIf } from "./explain/what-if.ts";
 export { withStorage } from "./explain/planned-storage.ts";

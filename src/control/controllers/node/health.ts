@@ -1,5 +1,6 @@
 /** Computes the conditions of nodes that have missed their heartbeats. Pure. */
 import { findCondition, formatTime } from "#api/index.ts";
+import { isShutDown, shutdownReason } from "#api/kubun/index.ts";
 import type { Node, NodeCondition } from "#api/types/core.v1.ts";
 
 /** Conditions that the kubelet reports. They become Unknown when its heartbeats stop. */
@@ -40,6 +41,7 @@ export function planHealth({ node, silentForMs, graceMs, nowMs }: HealthFacts): 
         status: "Unknown",
         reason: known ? "NodeStatusUnknown" : "NodeStatusNeverUpdated",
         message: known ? "Kubelet stopped posting node status." : "Kubelet never posted node status.",
+        ...(isShutDown(node) && { reason: shutdownReason, message: "The node has shut down." }),
         lastHeartbeatTime: known?.lastHeartbeatTime ?? node.metadata.creationTimestamp,
         lastTransitionTime: at,
       };

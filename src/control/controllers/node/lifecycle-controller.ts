@@ -4,7 +4,7 @@
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { findCondition, isNodeReady, semanticallyEqual } from "#api/index.ts";
-import { nodeLeaseNamespace } from "#api/kubun/index.ts";
+import { isShutDown, nodeLeaseNamespace } from "#api/kubun/index.ts";
 import type { Node, NodeCondition, Taint } from "#api/types/core.v1.ts";
 import { catchUpMs, defineController, eventPermission, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
@@ -110,7 +110,7 @@ export const nodeLifecycleController = defineController({
         if (isNodeReady(current) && heartbeats.isLive(name)) return undefined;
         if (!isUnknown) return { requeueAfterMs: checkAfterMs };
         if (!unresponsiveNodePods.written.isCaughtUp(name)) return { requeueAfterMs: catchUpMs };
-        if (arePodsUnknown(silent)) await unresponsiveNodePods.markNotReady(current);
+        if (arePodsUnknown(silent) || isShutDown(current)) await unresponsiveNodePods.markNotReady(current);
         // Once the node is declared lost, the taint eviction controller evicts all its pods.
         const replacesUnstarted = !declaredLost && silentForMs >= graceMs;
         const nextMs = await unresponsiveNodePods.replaceIdle(tainted, { silentForMs, isDisrupted, replacesUnstarted });

@@ -1,22 +1,40 @@
 /**
  * A pinned pod can run only on its current node. Evicting it would stop it with no replacement elsewhere, so it is kept
- * while the node is unreachable or not ready (decision 0093).
+ * while the node is unreachable or not ready (decision 0093). So are the pods that stay on a node that has shut down
+ * (decision 0197).
  */
 import { type InformerSet, resourceReferences } from "#api/client/index.ts";
-import { type AffinityOfClaim, fenceAfterMs, isDefaultToleration, isPinned, type VolumeLookup } from "#api/index.ts";
+import {
+  type AffinityOfClaim,
+  controllerOf,
+  fenceAfterMs,
+  isDefaultToleration,
+  isPinned,
+  type VolumeLookup,
+} from "#api/index.ts";
+import { isShutDown, rebootMsMax } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { watch, type Watch } from "../controller.ts";
 import { isOutOfService } from "../pod-gc/plan.ts";
+import { isLeaving } from "./shutdown-plan.ts";
+import { absenceTaints } from "./taints.ts";
 
 /**
- * Returns the pod with the tolerations to use for eviction: a pinned pod's default tolerations never expire. Explicit
- * tolerations, fencing and the `out-of-service` taint still apply. Pure.
+ * Returns the pod with the tolerations to use for eviction. A pinned pod's default tolerations never expire, unless it
+ * is fenced. A pod that stays on a node during its shutdown outlasts a reboot. The `out-of-service` taint ends both. Pure.
  */
 export function withEffectiveTolerations(pod: Pod, node: Node, affinityOfClaim: AffinityOfClaim): Pod {
-  if (fenceAfterMs(pod) !== undefined || isOutOfService(node) || !isPinned(pod, node, affinityOfClaim)) return pod;
-  const tolerations = pod.spec!.tolerations?.map((each) =>
-    isDefaultToleration(pod, each) ? { ...each, tolerationSeconds: undefined } : each,
-  );
+  if (isOutOfService(node)) return pod;
+  const isKept = fenceAfterMs(pod) === undefined && isPinned(pod, node, affinityOfClaim);
+  const isSuspended = isShutDown(node) && !isLeaving(pod);
+  if (!isKept && !isSuspended) return pod;
+  const tolerations = pod.spec!.tolerations?.map((each) => {
+    if (isKept && isDefaultToleration(pod, each)) return { ...each, tolerationSeconds: undefined };
+    if (!isSuspended || each.tolerationSeconds === undefined || !absenceTaints.has(each.key ?? "")) return each;
+    // A pod that fits nowhere else is replaced in the end, so that an autoscaler sees it as pending.
+    const seconds = Math.max(Number(each.tolerationSeconds), rebootMsMax / 1000);
+    return { ...each, tolerationSeconds: controllerOf(pod) ? seconds : undefined };
+  });
   return { ...pod, spec: { ...pod.spec!, tolerations } };
 }
 

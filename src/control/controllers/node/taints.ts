@@ -72,7 +72,7 @@ export function plannedTaints(node: Node, { isDeclaredLost, nowMs }: TaintRules)
   ];
 }
 
-const absenceTaints: ReadonlySet<string> = new Set([notReadyTaint, unreachableTaint, outOfServiceTaint]);
+export const absenceTaints: ReadonlySet<string> = new Set([notReadyTaint, unreachableTaint, outOfServiceTaint]);
 
 /** A node in offline mode runs its pods without the servers, so taints that signal its absence do not evict them. */
 export function taintsInForce(node: Node): readonly Taint[] {

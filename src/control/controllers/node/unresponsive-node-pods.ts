@@ -77,10 +77,10 @@ export class UnresponsiveNodePods {
     const taints = of.isDisrupted ? present : taintsOfSilence(present);
     const idle = this.#of.pods.byIndex(byNodeName, node.metadata.name!).flatMap((pod) => {
       if (isPodTerminal(pod)) return [];
-      const fencedMs = fencedPodGoesInMs({ pod, taints, silentForMs: of.silentForMs, nowMs });
+      const effective = withEffectiveTolerations(pod, node, this.#of.affinityOfClaim);
+      const fencedMs = fencedPodGoesInMs({ pod: effective, taints, silentForMs: of.silentForMs, nowMs });
       if (fencedMs !== undefined) return [{ inMs: fencedMs, replace: () => this.#replaceFenced(node, pod) }];
       if (!of.replacesUnstarted) return [];
-      const effective = withEffectiveTolerations(pod, node, this.#of.affinityOfClaim);
       const unstartedMs = unstartedPodGoesInMs({ pod: effective, taints, nowMs });
       return unstartedMs === undefined ? [] : [{ inMs: unstartedMs, replace: () => this.#replaceUnstarted(node, pod) }];
     });

@@ -3,6 +3,7 @@ import { affinityToNode } from "#api/index.ts";
 import type { NodeSelector, Pod } from "#api/types/core.v1.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import { planPods } from "./explain.ts";
+import { successorOf } from "./replacements.ts";
 
 export interface PlannedMove {
   readonly volumeNames: readonly string[];
@@ -40,11 +41,6 @@ export function planVolumeMove(
     nodeName = planned.node;
   }
   return { nodeName: nodeName! };
-}
-
-function successorOf({ metadata, spec }: Pod): Pod {
-  const { nodeName: _, ...unbound } = spec!;
-  return { metadata: { ...metadata, uid: `successor of ${metadata.uid}` }, spec: unbound };
 }
 
 /** An unused volume moves to a node that would accept a pod with no requests or tolerations. */

@@ -1,0 +1,49 @@
+/** Decides which pods leave a node that shuts down, and how. Pure. See decision 0197. */
+import {
+  type AffinityOfClaim,
+  controllerOf,
+  fenceAfterMs,
+  isConditionTrue,
+  isPinned,
+  singleWriterVolumesOf,
+  type VolumeLookup,
+} from "#api/index.ts";
+import { keepsPods } from "#api/kubun/index.ts";
+import type { Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
+import { isPodActive } from "../shared/pods.ts";
+
+export interface ShutdownFacts {
+  readonly affinityOfClaim: AffinityOfClaim;
+  readonly storage: VolumeLookup;
+  /** Returns the spec of the pod's Deployment, or else of its controller if that is a built-in kind. */
+  readonly workloadOf: (pod: Pod) => WorkloadSpec | undefined;
+}
+
+export interface WorkloadSpec {
+  readonly template?: PodTemplateSpec | undefined;
+  readonly strategy?: { readonly type?: string | undefined } | undefined;
+}
+
+export const isLeaving = (pod: Pod): boolean =>
+  pod.metadata.deletionTimestamp !== undefined || isConditionTrue(pod.status?.conditions, "DisruptionTarget");
+
+/** Reports whether a controller would replace the pod with one that the scheduler may put on another node. */
+export function isMovable(pod: Pod, node: Node, { affinityOfClaim, workloadOf }: ShutdownFacts): boolean {
+  const owner = controllerOf(pod)?.kind;
+  if (owner === undefined || owner === "Node" || !isPodActive(pod) || keepsPods(node)) return false;
+  // The replacement of a pod that bypassed the scheduler would land on this node again.
+  if (workloadOf(pod)?.template?.spec?.nodeName || !isConditionTrue(pod.status?.conditions, "PodScheduled"))
+    return false;
+  return !isPinned(pod, node, affinityOfClaim);
+}
+
+/** Reports whether the pod's replacement may start only after the pod has stopped. Unknown controllers are assumed to need that. */
+export function mustStopFirst(pod: Pod, { storage, workloadOf }: ShutdownFacts): boolean {
+  if (!pod.status?.startTime) return false;
+  return (
+    !["ReplicaSet", "ReplicationController"].includes(controllerOf(pod)!.kind) ||
+    workloadOf(pod)?.strategy?.type === "Recreate" ||
+    fenceAfterMs(pod) !== undefined ||
+    singleWriterVolumesOf(pod, storage).length > 0
+  );
+}
