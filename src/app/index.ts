@@ -63,6 +63,7 @@ export { isOnProbation, provenExitCode } from "./probation/probation-protocol.ts
 
 export const loadInstall = () => import("./install/install.ts");
 export const loadUninstall = () => import("./install/uninstall.ts");
+export const loadStop = () => import("./maintenance/stop.ts");
 export const loadUserData = () => import("./maintenance/user-data.ts");
 export const loadProbation = () => import("./probation/probation.ts");
 

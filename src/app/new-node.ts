@@ -15,6 +15,7 @@ import { freeName } from "./config/data-directory/free-name.ts";
 import { type NodeFile, type NodeFileCluster, readMachineId } from "./config/data-directory/node-file.ts";
 import type { DataPaths } from "./config/data-directory/paths.ts";
 import { requiredPodNetwork } from "./config/features.ts";
+import { totalShutdownMs } from "./config/flags/pod-flags.ts";
 import { localServer, nodeAddress } from "./config/network/addresses.ts";
 import { addressesOfMachine, withAddressTowardsPeer } from "./config/network/preferred-addresses.ts";
 import type { NodeConfig } from "./config/node-config.ts";
@@ -203,6 +204,8 @@ export function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
     server,
     podLogs,
     driverDir,
+    startedAs: config.dataDirectory,
+    shutdownMs: totalShutdownMs(config.kubelet.shutdownPeriods),
     cluster,
     ...datastore,
   };

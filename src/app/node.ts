@@ -11,6 +11,7 @@ import { startingNode } from "./admin-socket/methods.ts";
 import { serveAdminSocket } from "./admin-socket/socket.ts";
 import { adminSocketServer, endNode, type EndReason, nodeIdentity, onStartedOffline } from "./common/node.ts";
 import { offlineMode } from "./common/offline-mode.ts";
+import { subprocesses } from "./common/subprocesses.ts";
 import type { Environment } from "./components/component.ts";
 import { handleUncaughtErrors } from "./components/escaped-errors.ts";
 import { ComponentRunner, type ComponentStatus } from "./components/runner.ts";
@@ -32,6 +33,8 @@ export interface RunningNode {
   readonly role: "server" | "worker";
   readonly isFirstStart: boolean;
   readonly over: Promise<EndReason>;
+  /** Returns whether `agent stop` is stopping the node together with its pods. */
+  isShuttingDown(): boolean;
   /** Stops all components. Containers, rules and devices are left in place. */
   stop(): Promise<void>;
 }
@@ -109,7 +112,7 @@ export async function startNode(
     const config = withPreferredAddresses({ ...given, ...settings }, file.cluster.servers);
     const runner = new ComponentRunner({ scope: "agent", environment: { world, config, paths, print }, onFatal });
     stack.defer(() => runner.stop());
-    socket.offer(startingNode(() => runner.status()));
+    socket.offer({ ...startingNode(() => runner.status()), stopPods: () => runner.get(subprocesses).stopPods() });
     runner.provide(adminSocketServer, socket);
     const present = { ...file, ...fileOf(config, file.cluster), publicHosts: publicHosts(config) };
     const hasMoved = file.publicHosts !== undefined && !equalJson(file.publicHosts, present.publicHosts);
@@ -143,7 +146,13 @@ export async function startNode(
     recordIfInstalled(paths.root, world.log);
     releaseMemoryWhenIdle();
     forgetLastFailure(paths);
-    return { role, isFirstStart: checked.isFirstStart, over: over.promise, stop: () => stack.disposeAsync() };
+    return {
+      role,
+      isFirstStart: checked.isFirstStart,
+      over: over.promise,
+      isShuttingDown: () => runner.get(subprocesses).isShuttingDown,
+      stop: () => stack.disposeAsync(),
+    };
   } catch (error) {
     await stack.disposeAsync();
     if (checked.isFirstStart) await undo(given, checked, world);

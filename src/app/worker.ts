@@ -16,6 +16,7 @@ import { reverseTunnels } from "./common/reverse-tunnels.ts";
 import { serverConnections } from "./common/server-connections.ts";
 import { serverPaths } from "./common/server-paths.ts";
 import { servicesProcess } from "./common/services.ts";
+import { shutdownUnit } from "./common/shutdown-unit.ts";
 import { subprocesses } from "./common/subprocesses.ts";
 import { upgradeAgent } from "./common/upgrade-agent.ts";
 import type { ComponentList } from "./components/component.ts";
@@ -32,6 +33,7 @@ export const workerComponents: ComponentList = [
   cloneCheck,
   offlineMode,
   subprocesses,
+  shutdownUnit,
   apiPort,
   certificates,
   clientOfWorker,

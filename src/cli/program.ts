@@ -50,6 +50,7 @@ const nodeCommands: readonly CommandEntry[] = [
     },
     { name: "rm", load: async () => (await import("./commands/node/image/rm.ts")).imageRmCommand },
   ]),
+  { name: "stop", load: async () => (await import("./commands/node/stop.ts")).stopCommand },
   { name: "reset", load: async () => (await import("./commands/node/reset.ts")).resetCommand },
   { name: "uninstall", load: async () => (await import("./commands/node/uninstall.ts")).uninstallCommand },
   { name: "envtest", load: async () => (await import("./commands/node/envtest.ts")).envtestCommand },

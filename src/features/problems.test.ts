@@ -244,6 +244,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   NodeOutOfService: {
     nodes: [{ ...node(condition("Ready", "True")), spec: { taints: [{ key: "node.kubernetes.io/out-of-service" }] } }],
   },
+  NodeShutDown: { nodes: [node({ ...condition("Ready", "Unknown"), reason: "NodeShutdown" })] },
   NodeNotReady: { nodes: [node(condition("Ready", "False"))] },
   NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },
   NodeDiskPressure: { nodes: [node(condition("Ready", "True"), condition("DiskPressure", "True"))] },

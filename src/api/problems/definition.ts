@@ -24,6 +24,7 @@ export interface ProblemDefinition extends ProblemText {
 export const nodeDown = [
   "NodeSilent",
   "NodeOffline",
+  "NodeShutDown",
   "NodeNotReady",
   "NodeNotReturned",
   "NodeMustJoin",

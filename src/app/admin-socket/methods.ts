@@ -15,6 +15,7 @@ import {
 } from "#cluster/membership/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
+import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineStatus } from "#node/offline-mode/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { ClusterSnapshotInfo, SnapshotLocation, ScheduleStatus } from "#store/cluster-snapshot/index.ts";
@@ -26,7 +27,7 @@ import { readKeys } from "../config/data-directory/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
 
 export interface AdministeredNode {
-  /** While starting, a node serves only `status` and `useServers`. */
+  /** While starting, a node serves only `status`, `useServers` and `stopPods`. */
   readonly isStarting?: boolean;
   /** Undefined unless the node uses the embedded runtime. */
   readonly images: ImageCommands | undefined;
@@ -38,6 +39,7 @@ export interface AdministeredNode {
   readonly injectError: (component: string) => boolean;
   /** Makes the node use these server addresses, and persists them across restarts. */
   readonly useServers?: (servers: readonly ServerAddress[]) => Promise<void>;
+  readonly stopPods?: (() => Promise<ShutdownProgress>) | undefined;
   readonly leave?: (request: LeaveRequest) => Promise<LeaveAnswer>;
   readonly moveVolumes?: (step: MoveStep) => Promise<readonly VolumeMove[]>;
   /** Renews all of this node's certificates. */
@@ -111,6 +113,12 @@ export const adminMethods = {
   async leave({ leave }: AdministeredNode, request: LeaveRequest) {
     if (leave === undefined) throw new Error("this node has no cluster to leave");
     return leave(request);
+  },
+
+  /** Begins a graceful shutdown, unless one has begun. The caller polls, and so notices if the node hangs. */
+  async stopPods({ stopPods }: AdministeredNode) {
+    if (stopPods === undefined) throw new Error(stillStarting);
+    return stopPods();
   },
 
   async moveVolumes({ moveVolumes }: AdministeredNode, step: MoveStep) {

@@ -26,12 +26,13 @@ interface AdminRequest {
 
 type Method = (node: AdministeredNode, request: unknown) => Promise<unknown>;
 
+const servedWhileStarting = new Set<unknown>([adminMethods.status, adminMethods.useServers, adminMethods.stopPods]);
+
 const handlerOf =
   (method: Method): RouteHandler<AdminRequest> =>
   async ({ node, request }) => {
     try {
-      if (node.isStarting && method !== adminMethods.status && method !== adminMethods.useServers)
-        throw new Error(stillStarting);
+      if (node.isStarting && !servedWhileStarting.has(method)) throw new Error(stillStarting);
       const answer = await method(node, adminRequestFormat.unpack(new Uint8Array(await request.arrayBuffer())));
       return new Response(adminAnswerFormat.pack(answer));
     } catch (error) {

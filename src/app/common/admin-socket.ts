@@ -18,6 +18,7 @@ export function commonAdministration(of: {
     subprocesses: () => subprocesses.list(),
     components: () => subprocesses.componentsWith(runner),
     offline: () => subprocesses.offlineMode.status,
+    stopPods: () => subprocesses.stopPods(),
     injectError: (name) => runner.injectError(name),
   };
 }

@@ -2,6 +2,7 @@
 import type { Node } from "#api/types/core.v1.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
 import { within } from "#lib/base/index.ts";
+import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";
 import type { SubprocessStatus } from "../admin-socket/methods.ts";
 import {
@@ -46,6 +47,8 @@ export class Subprocesses {
   readonly metricsSources = new Map<MetricsSource, () => string | Promise<string>>();
   /** Used by the kubelet process to reach other nodes. Set before that process starts its components. */
   dialer: NodeDialer | undefined;
+  /** Whether the node was told to stop its pods. */
+  isShuttingDown = false;
   readonly offlineMode: OfflineMode;
   readonly #environment: Omit<Environment, "print">;
   readonly #restarts: ReadonlyMap<string, number>;
@@ -132,6 +135,12 @@ export class Subprocesses {
       return within(this.#environment.world.clock, statusMsMax, { result, late });
     });
     return (await Promise.all([runner.status(), ...answers])).flat();
+  }
+
+  /** Rejects if the kubelet has not started. */
+  async stopPods(): Promise<ShutdownProgress> {
+    this.isShuttingDown = true;
+    return this.find("kubelet")?.call("stopPods") ?? "done";
   }
 
   async stop(): Promise<void> {

@@ -112,7 +112,7 @@ describe("settings", () => {
     [{ evictionHard: "disk<5%" }, '--eviction-hard: "disk<5%" has no known signal'],
     [{ evictionSoft: "memory.available<1Gi" }, "--eviction-soft-grace-period: the soft threshold of memory.available"],
     [{ imageGcLowThreshold: "85" }, "--image-gc-low-threshold must be below"],
-    [{ shutdownGracePeriodCriticalPods: "10s" }, "must not exceed --shutdown-grace-period"],
+    [{ shutdownGracePeriodCriticalPods: "2m" }, "must not exceed --shutdown-grace-period"],
     [{ shutdownGracePeriodByPodPriority: "high=10s" }, "expected a value like 1000=30s"],
     [{ containerLogMaxSize: "10" }, "must be at least 4Ki"],
   ];

@@ -19,11 +19,11 @@ import { nodeFlags, settingKey } from "../config/flags/flags.ts";
 import type { NodeFlag } from "../config/flags/node-flag.ts";
 import { fileToWrite, peerAddress } from "../config/flags/read-flag.ts";
 import type { NodeConfig, NodeSettings } from "../config/node-config.ts";
+import { hasSystemd, isServiceActive, readJournal, systemctl, unitName } from "../config/systemd.ts";
 import { readConfigFile } from "../config/user-files/config-file.ts";
 import { ownClusterError, planRejoin } from "../maintenance/rejoin-plan.ts";
 import { aliasPathOf, createAlias } from "./command-alias.ts";
-import { hasSystemd, isServiceActive, readJournal, systemctl } from "./systemd.ts";
-import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit, unitName } from "./unit.ts";
+import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit } from "./unit.ts";
 
 export interface InstallRequest {
   /** The `agent up` and `agent join` flags. They are merged into the settings of an earlier installation. */

@@ -7,10 +7,10 @@ import { defaultDataDirectory } from "../config/data-directory/data-disk.ts";
 import { readNodeFile } from "../config/data-directory/node-file.ts";
 import { removeIfEmpty } from "../config/data-directory/ownership.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
+import { hasSystemd, systemctl, unitName } from "../config/systemd.ts";
 import { resetNode, type ResetOptions, type ResetOutcome } from "../maintenance/reset.ts";
 import { removeAlias } from "./command-alias.ts";
-import { hasSystemd, systemctl } from "./systemd.ts";
-import { installedFiles, programOfUnit, unitName } from "./unit.ts";
+import { installedFiles, programOfUnit } from "./unit.ts";
 
 export interface Installed {
   readonly program: string;

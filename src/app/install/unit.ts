@@ -1,8 +1,7 @@
 /** Generates a node's systemd unit, and defines the paths of an installation. */
 import { exitCodes } from "../components/exit-codes.ts";
 import { installedConfig, installedUnit } from "../config/data-directory/paths.ts";
-
-export const unitName = "kubun.service";
+import { quote, unitName } from "../config/systemd.ts";
 
 export const installedFiles = { unit: installedUnit, config: installedConfig } as const;
 
@@ -64,7 +63,3 @@ export function programOfUnit(text: string): string | undefined {
   const [, quoted, plain] = /^# Written by "agent install".*^ExecStart=(?:("[^\n]*?[^\\]")|(\S+)) /ms.exec(text) ?? [];
   return plain ?? (quoted && (JSON.parse(quoted) as string).replaceAll("%%", "%"));
 }
-
-/** Quotes an argument according to systemd.syntax(7), escaping `%` specifiers. */
-const quote = (word: string): string =>
-  /^[\w/.:@[\]-]+$/.test(word) ? word : JSON.stringify(word).replaceAll("%", "%%");

@@ -7,12 +7,13 @@ import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { removeLocalMachines } from "#features/autoscaler/controllers/providers/index.ts";
 import { cidrsOf } from "#lib/base/index.ts";
 import { createSystemWorld, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
-import { removeTreeExceptMounts, unmountTree } from "#lib/linux/io.ts";
+import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
-import { destroyDriverMounts, destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
+import { destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
 import { DestinationLog } from "#node/network/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
+import { removeShutdownUnit } from "../common/shutdown-unit.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { resolveConfig } from "../config/config.ts";
 import { forgetInstalledNode } from "../config/data-directory/data-disk.ts";
@@ -35,6 +36,7 @@ import { endProcesses } from "../preflight/stray-processes.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { createCniNetwork, createNetwork } from "../subprocesses/kubelet/runtime.ts";
 import { keptKeysPrefix } from "./user-data.ts";
+import { unmountVolumes } from "./volume-mounts.ts";
 
 export interface ResetOptions {
   readonly dataDirectory: string;
@@ -126,13 +128,11 @@ export async function removePodsAndNetwork(
   await endProcesses(findDetachedProcesses(paths));
   await destroyContainers(node.runtime as RuntimeName, paths);
   if (node.podLogs) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogs });
+  await unmountVolumes(paths, node);
   const { log } = createSystemWorld({ level: "warn" });
-  if (node.driverDir)
-    await destroyDriverMounts({ kubeletDirectory: paths.kubelet, root: node.driverDir, nodeName: node.nodeName, log });
   if (node.cluster.apiAddress) removeApiRedirect(node.cluster.apiAddress.address, log);
   if (node.driverDir) destroySockets(node.driverDir);
-  // Unmount tmpfs and NFS volumes. Mounts elsewhere in the directory belong to the user.
-  for (const name of ["pods", "plugins", "backup-views"]) await unmountTree(join(paths.kubelet, name));
+  await removeShutdownUnit(paths.root);
   if (node.dataplane === false || process.getuid?.() !== 0) return;
   const claim = await claimDataplane();
   // Another agent now owns the devices and rules.

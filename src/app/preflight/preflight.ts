@@ -21,7 +21,7 @@ import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { refuseMissingNodeFile } from "../config/data-directory/store-record.ts";
 import { bindAddress } from "../config/network/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { isServiceActive } from "../install/systemd.ts";
+import { isServiceActive } from "../config/systemd.ts";
 import { type PortCheck, PreflightError, waitForPort } from "./check-port.ts";
 import { type Claim, claimDataplane } from "./dataplane-claim.ts";
 import { findRangeClashes } from "./range-clashes.ts";

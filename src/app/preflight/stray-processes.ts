@@ -4,6 +4,7 @@
  * the ports that it needs.
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { signals } from "#lib/linux/index.ts";
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from "#lib/linux/io.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 import { findDetachedProcesses, detachedSubprocesses } from "../config/data-directory/sockets-file.ts";
@@ -18,7 +19,19 @@ export function endStrayProcesses(paths: DataPaths): Promise<void> {
 /** Kills the processes and waits up to 2 s for them to exit, which frees their ports. */
 export async function endProcesses(processes: readonly ProcessIdentity[]): Promise<void> {
   for (const each of processes) signalProcess(each);
-  for (let tries = 0; tries < 200 && processes.some(isAlive); tries++) await Bun.sleep(10);
+  await untilExited(processes, 2_000);
+}
+
+/** Sends SIGTERM, and kills the processes that are still running after `graceMs`. */
+export async function terminateProcesses(processes: readonly ProcessIdentity[], graceMs: number): Promise<void> {
+  for (const each of processes) signalProcess(each, signals.SIGTERM);
+  await untilExited(processes, graceMs);
+  await endProcesses(processes);
+}
+
+async function untilExited(processes: readonly ProcessIdentity[], timeoutMs: number): Promise<void> {
+  const endMs = performance.now() + timeoutMs;
+  while (processes.some(isAlive) && performance.now() < endMs) await Bun.sleep(10);
 }
 
 function isStray(pid: number): boolean {

@@ -2,7 +2,7 @@
 import { openSync } from "node:fs";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
-import { processControl, systemCall } from "#lib/linux/io.ts";
+import { isInFinalKill, processControl, systemCall } from "#lib/linux/io.ts";
 import { Channel } from "#lib/rpc/index.ts";
 import type { Environment } from "../components/component.ts";
 import { handleUncaughtErrors } from "../components/escaped-errors.ts";
@@ -63,7 +63,7 @@ async function outliveAgent(link: AgentLink, runner: ComponentRunner): Promise<v
   const timer = setTimeout(exit, stopMsMax);
   const postponed = await link.outlive(() => runner.stop());
   clearTimeout(timer);
-  if (postponed.length === 0) exit();
+  if (postponed.length === 0 || isInFinalKill()) exit();
   void due.then(() => Promise.all(postponed.map((finish) => finish()))).then(exit);
 }
 

@@ -8,6 +8,7 @@ import type { Route } from "#cluster/reverse-tunnel/index.ts";
 import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
+import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { KubeletTls } from "#node/kubelet/io.ts";
 import type { OfflineModeMethods, LinkState } from "#node/offline-mode/index.ts";
 import type { Environment } from "../components/component.ts";
@@ -76,6 +77,8 @@ export interface KubeletMethods {
   /** Must be called after `prepare`. */
   readonly start: (setup: KubeletSetup) => Promise<void>;
   readonly useCertificates: (tls: NodeTls) => void;
+  /** Begins a graceful node shutdown, unless one has begun. */
+  readonly stopPods: () => ShutdownProgress;
   readonly callImages: (method: keyof ImageCommands, parameters: readonly unknown[]) => Promise<unknown>;
 }
 

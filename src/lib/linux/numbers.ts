@@ -165,6 +165,7 @@ export const errnos = {
   ENOSYS: 38,
   ENOTEMPTY: 39,
   ELOOP: 40,
+  ECONNREFUSED: 111,
 } as const;
 
 export type ErrnoName = keyof typeof errnos;

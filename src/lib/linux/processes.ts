@@ -47,6 +47,17 @@ export function openProcess(identity: ProcessIdentity | undefined): number | und
   return undefined;
 }
 
+/** Reports whether systemd-shutdown(8) has taken over. It sends SIGTERM to all processes, and waits for up to 90 s. */
+export function isInFinalKill(): boolean {
+  try {
+    // The kernel truncates the name.
+    return readFileSync("/proc/1/comm", "latin1") === "systemd-shutdow\n";
+  } catch {
+    // PID 1 is hidden from this process.
+    return false;
+  }
+}
+
 /** Does nothing if the process has exited. */
 export function signalProcess(identity: ProcessIdentity | undefined, signal: number = signals.SIGKILL): void {
   const handle = openProcess(identity);

@@ -1,7 +1,9 @@
 /** Raw socket descriptors, which one process can open and pass to another. All are non-blocking and close-on-exec. */
 import { closeSync } from "node:fs";
 import { familyOf, ipBytes, joinHostPort } from "#lib/base/index.ts";
-import { Arena, systemCall, trySystemCall } from "./system-call.ts";
+import { errnos } from "./numbers.ts";
+import { identifyProcess, type ProcessIdentity } from "./processes.ts";
+import { Arena, systemCall, SystemCallError, trySystemCall } from "./system-call.ts";
 
 export interface SocketAddress {
   readonly protocol: "tcp" | "udp";
@@ -15,6 +17,7 @@ const types = { tcp: 1, udp: 2 };
 const nonblockCloexec = 0o4000 | 0o2000000;
 const SOL_SOCKET = 1;
 const SO_REUSEADDR = 2;
+const SO_PEERCRED = 17;
 const IPPROTO_TCP = 6;
 const TCP_WINDOW_CLAMP = 10;
 const TCP_NOTSENT_LOWAT = 25;
@@ -152,4 +155,32 @@ export function encodeSocketAddress(address: string, port: number): Uint8Array {
   bytes.writeUInt16BE(port, 2);
   bytes.set(ipBytes(address), family === "IPv4" ? 4 : 8);
   return bytes;
+}
+
+/** Returns the process that listens on a Unix stream socket, even if it hangs. Returns undefined if there is none. */
+export function listenerOf(path: string): ProcessIdentity | undefined {
+  const address = Buffer.from(`${String.fromCharCode(families.unix, 0)}${path}`);
+  const fd = systemCall("socket", "create a socket", families.unix, types.tcp | nonblockCloexec, 0);
+  const arena = new Arena();
+  try {
+    const result = trySystemCall("connect", fd, arena.bytes(address), address.length);
+    if (result === -errnos.ENOENT || result === -errnos.ECONNREFUSED) return undefined;
+    if (result < 0) throw new SystemCallError(`connect to ${path}`, -result);
+    const credentials = new Int32Array(3);
+    const size = Int32Array.of(credentials.byteLength);
+    systemCall(
+      "getsockopt",
+      `identify ${path}`,
+      fd,
+      SOL_SOCKET,
+      SO_PEERCRED,
+      arena.bytes(credentials),
+      arena.bytes(size),
+    );
+    if (credentials[0] === 0) throw new Error(`the process that listens on ${path} is in another PID namespace`);
+    return identifyProcess(credentials[0]!);
+  } finally {
+    arena.release();
+    closeSync(fd);
+  }
 }

@@ -3,7 +3,7 @@ export type { KubeletOptions } from "./options.ts";
 export type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeFile, VolumeOwner } from "./host.ts";
 export { createMemoryHost, type MemoryHost, testMachine } from "./memory-host.ts";
 export type { KubeletApi } from "./server/routes.ts";
-export type { ShutdownPeriod } from "./shutdown/plan.ts";
+export type { ShutdownPeriod, ShutdownProgress } from "./shutdown/plan.ts";
 export { hostForSimulation } from "./simulation-host.ts";
 export { siblingPath, localDirectories, parseLabel } from "./storage/local-directories.ts";
 export { tunnelOf } from "./server/session.ts";

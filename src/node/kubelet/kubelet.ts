@@ -20,7 +20,8 @@ import { configurationOf } from "./server/configuration.ts";
 import { createPodResourcesApi } from "./server/pod-resources-api.ts";
 import { createKubeletApi, type KubeletApi } from "./server/routes.ts";
 import type { SocketMethods } from "./server/socket-paths.ts";
-import { NodeShutdown } from "./shutdown/node-shutdown.ts";
+import { shutDownNode } from "./shutdown/node-shutdown.ts";
+import type { ShutdownPeriod } from "./shutdown/plan.ts";
 import { measureRuntime } from "./stats/measured-runtime.ts";
 import { createReports } from "./stats/reports.ts";
 import { WorkMetrics } from "./stats/work-metrics.ts";
@@ -31,6 +32,8 @@ export interface Kubelet {
   start(): Promise<void>;
   /** Stops the kubelet, but leaves containers running. */
   stop(): Promise<void>;
+  /** Takes the node out of service and stops its pods, in bounded time. Call it at most once. A new kubelet resumes the pods. */
+  shutDown(periods: readonly ShutdownPeriod[]): Promise<void>;
   /** Serves the kubelet API on port 10250. */
   readonly api: KubeletApi;
   /** The gRPC methods served to local clients over Unix sockets. */
@@ -105,19 +108,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   node.follow({ stall: () => pods.watchdog.problem?.detail });
   const eviction = parts.use(createEvictionPart(base, { node, pods, volumes: volumes.volumes, settings: options }));
 
-  const shutdown =
-    options.shutdown &&
-    new NodeShutdown({
-      world,
-      events,
-      source: options.shutdown.source,
-      periods: options.shutdown.periods,
-      workers: () => pods.workers.counted,
-      written: (uid) => pods.statuses.written(uid),
-      onChange: node.refresh,
-    });
-  node.follow({ isShuttingDown: () => shutdown?.isShuttingDown ?? false, hasFences: () => pods.fences.areInUse });
-  parts.defer(() => shutdown?.stop());
+  node.follow({ hasFences: () => pods.fences.areInUse });
 
   const reports = createReports({
     world,
@@ -178,8 +169,8 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     async start() {
       await eviction.watchPressure();
       await volumes.load();
+      await pods.interruptions.load();
       await pods.startStaticPods();
-      void shutdown?.start();
       boundPods.start();
       const withApi = startWithApi();
       await Promise.race([withApi, startOffline()]);
@@ -188,10 +179,13 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     },
     async stop() {
       parts.dispose();
-      await pods.statuses.stop();
+      const written = pods.statuses.stop();
+      // A shutdown has already waited for the API as long as it may.
+      if (!node.state.isShuttingDown()) await written;
       recorder.stop();
       await runtime.close();
     },
+    shutDown: (periods) => shutDownNode({ world, client, events, node, pods, periods }),
     api: createKubeletApi({
       world,
       client,

@@ -12,8 +12,6 @@ import type { KubeletHost } from "./host.ts";
 import type { HeartbeatInstance } from "./node/node-heartbeats.ts";
 import type { NodeFacts } from "./node/node-status.ts";
 import type { PluginCall, PluginWatch } from "./plugins/plugin-call.ts";
-import type { ShutdownPeriod } from "./shutdown/plan.ts";
-import type { ShutdownSource } from "./shutdown/source.ts";
 import type { ReachPeer } from "./storage/storage-host.ts";
 
 export interface KubeletOptions {
@@ -86,8 +84,6 @@ export interface KubeletOptions {
   readonly watchPlugin?: PluginWatch;
   /** Directory of the static pod manifests. */
   readonly manifestDirectory?: string | undefined;
-  /** Enables graceful node shutdown. If omitted, a host shutdown does not wait for pods. */
-  readonly shutdown?: { readonly source: ShutdownSource; readonly periods: readonly ShutdownPeriod[] } | undefined;
   /**
    * Saves bandwidth and the servers' CPU time: unless it has fenced pods, the node sends no heartbeats and only renews its
    * lease, four times per lease duration.

@@ -4,7 +4,7 @@ export { findOpening } from "./firewall/host-firewalls.ts";
 export type { PodProbe } from "./probe.ts";
 export { type AppliedPath, Mesh } from "./paths/mesh.ts";
 export { readDnsNamespace, recordDnsNamespace } from "./pool.ts";
-export { CniNetwork } from "./cni/cni-network.ts";
+export { CniNetwork, releasePodNamespaces } from "./cni/cni-network.ts";
 export type { CniDirectories } from "./cni/directories.ts";
 export { ConfigurationMonitor } from "./cni/monitor.ts";
 export { installLoopbackStub, installOwnPlugin, removeOwnPlugin, serveOwnPlugin } from "./cni/own-plugin.ts";

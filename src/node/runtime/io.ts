@@ -12,3 +12,4 @@ export { findMissing, readHostFacts } from "./embedded/agent/preflight.ts";
 export { detectCgroups } from "./embedded/cgroup.ts";
 export type { EmbeddedImages } from "./images/service.ts";
 export { createCriRuntime, destroyCriRuntime } from "./cri/cri-runtime.ts";
+export { withRuntimeForStopping } from "./stopping.ts";

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
 import { container, isReady, namesOf, remove, statusOf } from "./pods.ts";
 
@@ -69,52 +68,4 @@ describe("a static pod", () => {
     await t.until("forged", (each) => each === undefined);
     expect(t.runtime.calls["runSandbox"]).toBeUndefined();
   });
-});
-
-test("a shutdown ends pods by priority, keeps new ones out, and can be called off", async () => {
-  let announce!: (isShuttingDown: boolean) => void;
-  let releasedAtMs: number | undefined;
-  const source = {
-    watch: async (onChange: typeof announce) => {
-      announce = onChange;
-      return 60_000;
-    },
-    release: () => {
-      releasedAtMs = t.world.clock.now();
-    },
-    close: () => undefined,
-  };
-  const periods = [
-    { priority: 0, periodMs: 20_000 },
-    { priority: 1000, periodMs: 10_000 },
-  ];
-  const simulation = { script: ({ name }: { name: string }) => ({ stopDelayMs: name === "slow" ? Infinity : 3000 }) };
-  await using t: TestKubelet = await startKubelet({ manifestDirectory, shutdown: { source, periods }, simulation });
-  const readyOfNode = async () =>
-    (await t.client.get(resourceReferences.nodes, { name: nodeName })).status!.conditions!.find(
-      ({ type }) => type === "Ready",
-    );
-  await t.client.create(resourceReferences.priorityClasses, { metadata: { name: "high" }, value: 1000 });
-  t.host.put(file, manifest("static"));
-  await t.createPod("low", { containers: [container("slow")] });
-  await t.createPod("high", { priorityClassName: "high" });
-  for (const name of ["low", "high", mirror]) await t.until(name, isReady);
-
-  const beganMs = t.world.clock.now();
-  announce(true);
-  await t.createPod("late", {});
-  expect((await t.untilPhase("late", "Failed")).status!.reason).toBe("NodeShutdown");
-  expect(await readyOfNode()).toMatchObject({ status: "False", message: "node is shutting down" });
-  const { status } = await t.untilPhase("low", "Failed");
-  expect(status!.reason).toBe("Terminated");
-  expect(status!.conditions).toContainEqual(expect.objectContaining({ type: "DisruptionTarget", status: "True" }));
-  expect(await namesOf(t, "running")).toEqual(["app"]);
-  await t.untilPhase("high", "Failed");
-  await t.eventually(() => releasedAtMs !== undefined);
-  // The first group uses its whole period, and the second only as long as its pods need.
-  expect(releasedAtMs! - beganMs).toBeWithin(23_000, 30_000);
-
-  announce(false);
-  await t.until(mirror, isReady);
-  expect(await readyOfNode()).toMatchObject({ status: "True" });
 });

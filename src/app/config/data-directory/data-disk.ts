@@ -103,7 +103,7 @@ export function refuseSecondNode(dataDirectory: string): void {
   );
 }
 
-const isInNetworkOfSystemd = (): boolean =>
+export const isInNetworkOfSystemd = (): boolean =>
   readIfAllowed("/proc/1/comm") === "systemd\n" && readlinkSync("/proc/1/ns/net") === readlinkSync("/proc/self/ns/net");
 
 /**

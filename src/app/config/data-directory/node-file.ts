@@ -56,6 +56,10 @@ export const nodeFileSchema = v.object({
   podLogs: v.optional(v.string()),
   /** The directory under which CSI drivers mount volumes. Absent whenever `podLogs` is. */
   driverDir: v.optional(v.string()),
+  /** The data directory's path at the last start. Runtimes find their containers by that spelling. */
+  startedAs: v.optional(v.string()),
+  /** The total shutdown grace period, which `agent stop` also needs when the agent is down. */
+  shutdownMs: v.optional(v.number()),
   /**
    * This node's pod CIDRs, one per IP family, separated by a comma. Absent until assigned, and with the simulated
    * runtime.

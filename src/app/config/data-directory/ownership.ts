@@ -29,7 +29,10 @@ const rules: readonly (readonly [RegExp, Ownership])[] = [
   [/^kubelet\/(volumes|snapshots)\/\..+\.(partial|records|records\.open|removed|label\.tmp)$/, "state"],
   [/^kubelet\/(pods|logs|backup-views|host-paths|resource-claims|device-allocations)$/, "state"],
   [/^kubelet\/(plugins_registry|device-plugins|pod-resources|pods-api|plugins\/(kubernetes\.io|kubun\.dev))$/, "state"],
-  [/^kubelet\/(device-plugin-resources|(private-images|file-systems|stale-copies)\.json)(\.\w+)?$/, "state"],
+  [
+    /^kubelet\/(device-plugin-resources|interrupted-containers|(private-images|file-systems|stale-copies)\.json)(\.\w+)?$/,
+    "state",
+  ],
   [/^providers\/(known_hosts|local\/[^/]+\/(pid|log))$/, "state"],
   [/^history\/history\.db/, "state"],
   [/^audit\/audit-\d{4}-.+\.log/, "state"],

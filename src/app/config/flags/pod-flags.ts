@@ -5,6 +5,8 @@ import { ConfigError } from "../config-error.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import * as read from "./read-flag.ts";
 
+export const defaultShutdownMs = 60_000;
+
 export const podFlags = {
   manifestDirectory: {
     flag: "--pod-manifest-path <dir>",
@@ -13,15 +15,14 @@ export const podFlags = {
   },
   shutdownPeriodMs: {
     flag: "--shutdown-grace-period <time>",
-    description: "how long a machine shutdown waits for pods to terminate (requires systemd-logind)",
-    default: "0s",
+    description: 'the longest time that a shutdown or "agent stop" waits for pods to stop',
+    default: `${defaultShutdownMs / 1000}s`,
     read: read.duration(0),
   },
   criticalShutdownPeriodMs: {
     flag: "--shutdown-grace-period-critical-pods <time>",
-    description: "final part of the shutdown grace period, reserved for critical pods",
+    description: "final part of the shutdown grace period, reserved for critical pods; a quarter of it by default",
     isRare: true,
-    default: "0s",
     read: read.duration(0),
   },
   shutdownPeriodsByPriority: {
@@ -34,18 +35,20 @@ export const podFlags = {
 
 const criticalPriority = 2_000_000_000;
 
-/** An empty result means that a shutdown does not wait. */
+export const totalShutdownMs = (periods: readonly ShutdownPeriod[]): number =>
+  periods.reduce((sum, { periodMs }) => sum + periodMs, 0);
+
 export function shutdownPeriods(values: {
   readonly shutdownPeriodMs: number;
-  readonly criticalShutdownPeriodMs: number;
+  readonly criticalShutdownPeriodMs: number | undefined;
   readonly shutdownPeriodsByPriority: readonly string[];
 }): readonly ShutdownPeriod[] {
-  const { shutdownPeriodMs: allMs, criticalShutdownPeriodMs: criticalMs, shutdownPeriodsByPriority: listed } = values;
+  const { shutdownPeriodMs: allMs, shutdownPeriodsByPriority: listed } = values;
+  if (listed.length > 0) return listed.map(readPeriod);
+  const criticalMs = values.criticalShutdownPeriodMs ?? allMs / 4;
   if (criticalMs > allMs) {
     throw new ConfigError("--shutdown-grace-period-critical-pods must not exceed --shutdown-grace-period");
   }
-  if (allMs === 0) return listed.map(readPeriod);
-  if (listed.length > 0) throw new ConfigError(`${byPriority} replaces --shutdown-grace-period; use only one of them`);
   return [
     { priority: 0, periodMs: allMs - criticalMs },
     { priority: criticalPriority, periodMs: criticalMs },

@@ -69,6 +69,7 @@ export const quorum = defineComponent({
     };
     context.socket.offer({
       ...startingNode(() => subprocesses.componentsWith(runner)),
+      stopPods: () => subprocesses.stopPods(),
       subprocesses: () => subprocesses.list(),
       offline: () => subprocesses.offlineMode.status,
       async useServers(servers) {

@@ -46,6 +46,7 @@ export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
       runner.get(kubelet).useCertificates(tls);
       runner.get(sharedImages)?.useCertificates(tls);
     },
+    stopPods: () => runner.get(kubelet).stopPods(),
     async callImages(method, parameters) {
       const commands = runner.get(whileRunning(sharedImages)).current()?.commands;
       if (commands === undefined) throw new Error("the kubelet has not started yet; try again");

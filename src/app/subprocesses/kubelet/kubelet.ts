@@ -4,8 +4,14 @@ import { serverLabel } from "#api/index.ts";
 import { kubeletExtensions } from "#features/kubelet.ts";
 import { repeat, untilAborted } from "#lib/base/index.ts";
 import { EgressGuard } from "#node/egress/index.ts";
-import { createKubelet, hostForSimulation, type Kubelet, type KubeletOptions } from "#node/kubelet/index.ts";
-import { createLinuxHost, createLogind, MetricsPorts, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
+import {
+  createKubelet,
+  hostForSimulation,
+  type Kubelet,
+  type KubeletOptions,
+  type ShutdownProgress,
+} from "#node/kubelet/index.ts";
+import { createLinuxHost, MetricsPorts, serveKubelet, serveSockets } from "#node/kubelet/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { hasVirtualIps } from "../../config/features.ts";
@@ -50,7 +56,6 @@ export const kubelet = defineComponent({
     const { role, addresses, api } = setup;
     let { tls } = setup;
     const isSimulated = config.runtime === "simulated";
-    const periods = isSimulated ? [] : config.kubelet.shutdownPeriods;
     const admitToNetwork: KubeletOptions["admitToNetwork"] = async (pod, podAddresses) => {
       const current = policies.current();
       return current === undefined ? "NetworkPolicy enforcement is restarting" : current.admit(pod, podAddresses);
@@ -87,7 +92,6 @@ export const kubelet = defineComponent({
       maxPods: config.maxPods,
       seccompDefault: config.seccompDefault,
       ...config.kubelet,
-      shutdown: periods.length > 0 ? { periods, source: createLogind(world.log) } : undefined,
       labels: { ...(role === "server" ? { [serverLabel]: "" } : {}), ...config.labels },
       taints: config.taints,
       clusterDns: config.disabled.has("dns") ? [] : [config.dnsAddress],
@@ -163,7 +167,16 @@ export const kubelet = defineComponent({
       metricsPorts?.reload(next);
     };
     const problems = () => [...sockets.problems, ...instance.problems(), ...(metricsPorts?.problems ?? [])];
-    return started({ useCertificates, problems, localPods: instance.localPods }, stack.move());
+    let progress: ShutdownProgress | undefined;
+    const stopPods = (): ShutdownProgress => {
+      if (progress !== undefined) return progress;
+      void instance
+        .shutDown(config.kubelet.shutdownPeriods)
+        .catch((error: unknown) => world.log.error("failed to stop pods for a shutdown", { error }))
+        .then(() => (progress = "done"));
+      return (progress = "stopping");
+    };
+    return started({ useCertificates, stopPods, problems, localPods: instance.localPods }, stack.move());
   },
 });
 

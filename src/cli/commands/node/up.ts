@@ -34,7 +34,7 @@ export const upCommand = defineCommand(
   "up",
   "start a node in the foreground",
   "Start the first node of a cluster, or restart the node in the data directory. An installed node starts with " +
-    "its saved settings. The command runs in the foreground. Ctrl-C or SIGTERM stops it, but its pods keep running.",
+    'its saved settings. The command runs in the foreground. Ctrl-C or SIGTERM stops it, but its pods keep running. "agent stop" stops them too.',
 )
   .with(nodeFlags(["node", "addresses", "resources", "pods", "cluster", "store", "access", "audit"]))
   .examples(
@@ -149,7 +149,8 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
   const checks = new AbortController();
   if (node.isFirstStart && config.runtime !== "simulated") void reportMachine(io, config, checks.signal);
   const why = await Promise.race([node.over, stopped.then((signal) => ({ signal }))]);
-  io.error(`${typeof why === "string" ? endMessages[why] : `${why.signal}: stopping; pods keep running`}\n`);
+  const stopping = node.isShuttingDown() ? "shutting down" : "stopping; pods keep running";
+  io.error(`${typeof why === "string" ? endMessages[why] : `${why.signal}: ${stopping}`}\n`);
   checks.abort();
   await node.stop();
   return typeof why === "string" ? why : "stopped";

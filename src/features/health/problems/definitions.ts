@@ -71,6 +71,12 @@ export const healthProblemDefinitions = {
     what: "Node {name} has stopped reporting. Pods on it: {pods}.",
     remedy: 'Check that the machine is on and can reach the servers. Run "agent status" and "agent check" there.',
   },
+  NodeShutDown: {
+    severity: "warning",
+    dependsOn: ["AgentDown", "ComponentStarting"],
+    what: "Node {name} was shut down. Pods that wait for it: {pods}.",
+    remedy: 'Unless it is rebooting, start its machine, or run "systemctl restart kubun" there.',
+  },
   NodeOffline: {
     severity: "warning",
     dependsOn: ["AgentDown"],

@@ -50,6 +50,10 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "{name} 노드가 상태를 보고하지 않습니다. 이 노드의 파드: {pods}개.",
     remedy: '머신이 켜져 있고 서버에 연결되는지 확인하세요. 해당 머신에서 "agent status"와 "agent check"를 실행하세요.',
   },
+  NodeShutDown: {
+    what: "{name} 노드가 종료되었습니다. 이 노드를 기다리는 파드: {pods}개.",
+    remedy: '재부팅 중이 아니라면 머신을 켜거나 그 머신에서 "systemctl restart kubun"을 실행하세요.',
+  },
   NodeOffline: {
     what: "{name} 노드가 오프라인입니다. 파드 {pods}개는 이 노드에 남으며 교체되지 않습니다.",
     remedy:

@@ -188,7 +188,11 @@ describe("a container", () => {
       devices: [],
       hooks: [],
       labels: { ...labels, "io.kubernetes.container.name": "app" },
-      annotations: { [containerHashAnnotation]: containerHash(app), "io.kubernetes.container.restartCount": "2" },
+      annotations: {
+        [containerHashAnnotation]: containerHash(app),
+        "io.kubernetes.container.restartCount": "2",
+        "kubun.dev/stop": '{"graceSeconds":30}',
+      },
       resources: { ...unlimited, oomScoreAdj: 1000, pidsLimit: 0, hugePages: [] },
       security: defaultSecurity,
       stdin: false,

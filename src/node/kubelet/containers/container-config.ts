@@ -19,6 +19,7 @@ import type {
   SandboxConfig,
 } from "#node/runtime/index.ts";
 import type { DeviceInjection } from "../devices/cdi.ts";
+import { stopAnnotationOf } from "../shutdown/stop-annotation.ts";
 import { type ClusterNames, dnsConfigOf, dockerDnsOf, fqdnOf, hostnameOf } from "./dns.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import type { EnvironmentVariable } from "./environment.ts";
@@ -189,6 +190,7 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
       "io.kubernetes.container.restartCount": String(attempt),
       ...(input.round > 0 ? { [roundAnnotation]: String(input.round) } : {}),
       ...sizeAnnotations(pod, size),
+      ...stopAnnotationOf(pod, container),
     },
     resources: {
       ...containerCgroupOf(size),

@@ -1,5 +1,6 @@
 /** The kubelet part that maintains the Node object and the node lease. */
 import { createInformer, resourceReferences } from "#api/client/index.ts";
+import { shuttingDownMessage } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletBase } from "../base.ts";
@@ -107,7 +108,7 @@ export function createNodePart(
       images: await runtime.images.list(),
       pressure: state.pressure(),
       notReady: state.isShuttingDown()
-        ? "node is shutting down"
+        ? shuttingDownMessage
         : (runtime.problem?.() ?? state.stall() ?? settings.cni?.notReady),
       volumesInUse: state.volumesInUse(),
     }),

@@ -50,7 +50,9 @@ export function containerStatusOf(input: ContainerStatusInput, target: Container
   // A deleted pod stays ready, because its endpoints are marked as terminating and are used only as a last resort.
   // Endpoints do not reflect any other reason for stopping, so a pod that stops for another reason is reported as
   // unready.
-  const isStopped = view.termination !== undefined && view.pod.metadata.deletionTimestamp === undefined;
+  const isWithdrawn = view.shutdown !== undefined && view.shutdown.stage !== "announced";
+  const isStopped =
+    (view.termination !== undefined || isWithdrawn) && view.pod.metadata.deletionTimestamp === undefined;
   const isServing = role !== "ephemeral" && started && probes.ready && !isStopped;
   const user = latest?.user && { linux: { ...pickIds(latest.user), supplementalGroups: [...latest.user.groups] } };
   const inForce = (latest && view.resize.inForce.get(latest.id)?.own) ?? container.resources;
@@ -104,7 +106,7 @@ function statesOf(
 
 /** Returns why the next instance is not running yet, or undefined if there is no known reason or no next instance. */
 function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWithRole, exited: ContainerStatus) {
-  if (view.termination || plan.finished || !isRestarted(view, target, exited)) return undefined;
+  if (view.termination || view.shutdown || plan.finished || !isRestarted(view, target, exited)) return undefined;
   const { name } = target.container;
   const held = view.busy.has(startingKey(name)) ? undefined : plan.waiting.get(name);
   const known = held ?? view.lastStarts.get(name)?.failure;

@@ -7,6 +7,7 @@
  * all app containers exited for good, or an init container failed ──► finished ──┐
  * deleted, past its deadline, rejected, gone from the API ───────────────────────┴─► terminating
  * terminating: stop apps ──► stop sidecars in reverse ──► stop sandbox ──► tear down volumes ──► terminated
+ * node shutdown: keep serving ──► stop containers and sandbox as above ──► unmount claims ──► suspended
  * ```
  *
  * Invariants, each checked by a property test:
@@ -18,10 +19,12 @@
  *
  * The planner is level-triggered: it depends on state, not on events, so it can run any number of times.
  */
+import { shutdownReason } from "#api/kubun/index.ts";
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { containerOptionsOf, fenceAfterMs, parseTime, staysDown } from "#api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import type { ResizeView } from "../resize/pod-resize.ts";
+import { type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
 import { roundOf } from "./rounds.ts";
 import { type Backoff, decideRestart, nextBackoff } from "./restart-backoff.ts";
 import type { LastStart } from "./start-history.ts";
@@ -56,6 +59,8 @@ export interface PodView {
   readonly isFinished: boolean;
   /** Set once the pod must terminate: it was deleted, is gone from the API, or was failed by the kubelet. */
   readonly termination: Termination | undefined;
+  /** Set while the node shuts down. */
+  readonly shutdown?: PodShutdown | undefined;
   /** Newest attempt first. */
   readonly sandboxes: readonly SandboxStatus[];
   /** Sandboxes stopped during termination. A sandbox that merely died still holds its IP address and host ports. */
@@ -166,6 +171,8 @@ export interface PodPlan {
   readonly finished: boolean;
   /** Containers, sandbox and volumes are down. Only exited containers, directories and the API object remain. */
   readonly terminated: boolean;
+  /** A node shutdown has stopped the containers and the sandbox. The pod keeps its files, and runs again later. */
+  readonly suspended: boolean;
 }
 
 /** Minimum time between SIGTERM and SIGKILL, even after the deadline. */
@@ -178,6 +185,7 @@ export function planPod(view: PodView): PodPlan {
   const builder = new PlanBuilder(view);
   if (view.termination) planTermination(builder, view.termination.deadlineMs);
   else if (view.isFinished || isTerminalPhase(view.pod.status?.phase)) planFinish(builder);
+  else if (isEndedByShutdown(view)) builder.fail = shutdownFailure;
   else if (!isOutOfTime(builder)) planRunning(builder);
   return builder.plan();
 }
@@ -211,6 +219,7 @@ class PlanBuilder {
   fail: PodPlan["fail"];
   finished = false;
   terminated = false;
+  suspended = false;
   #wakeAtMs = Number.POSITIVE_INFINITY;
 
   constructor(view: PodView) {
@@ -236,10 +245,18 @@ class PlanBuilder {
   }
 
   plan(): PodPlan {
-    const { actions, waiting, delayed, fail, finished, terminated } = this;
+    const { actions, waiting, delayed, fail, finished, terminated, suspended } = this;
     const wake = Number.isFinite(this.#wakeAtMs) ? { wakeAtMs: this.#wakeAtMs } : {};
-    return { actions, waiting, delayed, finished, terminated, ...(fail ? { fail } : {}), ...wake };
+    return { actions, waiting, delayed, finished, terminated, suspended, ...(fail ? { fail } : {}), ...wake };
   }
+}
+
+/** Returns whether a node shutdown has interrupted a container that may not run again. */
+function isEndedByShutdown(view: PodView): boolean {
+  return view.containers.some((instance) => {
+    const target = instance.reason === shutdownReason ? findContainer(view.pod, instance.name) : undefined;
+    return target !== undefined && target.role !== "ephemeral" && !isRestarted(view, target, instance);
+  });
 }
 
 /** Checks activeDeadlineSeconds, which counts from status.startTime. */
@@ -264,6 +281,7 @@ function planRunning(builder: PlanBuilder): void {
   const { view } = builder;
   const sandbox = view.sandboxes[0];
   if (hasEndedForGood(view) || hasFailedInit(view)) return planFinish(builder);
+  if (view.shutdown) return planSuspension(builder, view.shutdown);
   if (sandbox?.state !== "ready") {
     // The containers of a dead sandbox are dead, too, but the runtime may still list them as running.
     for (const container of view.containers.filter(isLive)) kill(builder, container, "SandboxGone");
@@ -529,6 +547,22 @@ function planFinish(builder: PlanBuilder): void {
 }
 
 function planTermination(builder: PlanBuilder, deadlineMs: number): void {
+  const { shutdown, containers, volumes } = builder.view;
+  // A shutdown decides when each pod stops: after its endpoints are withdrawn, and in the order of priority.
+  if (shutdown && shutdown.stage !== "stopping" && containers.some(isLive)) return;
+  if (!planStop(builder, shutdown?.stage === "stopping" ? shutdown.deadlineMs : deadlineMs)) return;
+  if (volumes.type !== "unmounted") return builder.push({ type: "tearDownVolumes", key: "volumes" });
+  builder.terminated = true;
+}
+
+function planSuspension(builder: PlanBuilder, shutdown: PodShutdown): void {
+  if (shutdown.stage !== "stopping" || !planStop(builder, shutdown.deadlineMs)) return;
+  if (builder.view.volumes.type === "mounted") return builder.push({ type: "unmountClaims", key: "volumes" });
+  builder.suspended = true;
+}
+
+/** Stops the containers, and then the sandboxes. Returns true once all have stopped. */
+function planStop(builder: PlanBuilder, deadlineMs: number): boolean {
   const { view } = builder;
   for (const container of view.containers) {
     if (container.state === "created" && !view.busy.has("start")) removeInstance(builder, container);
@@ -537,12 +571,12 @@ function planTermination(builder: PlanBuilder, deadlineMs: number): void {
   for (const container of nextToStop(view, live, deadlineMs)) {
     builder.stop(container, { deadlineMs, reason: "PodTerminating" });
   }
-  if (live.length > 0 || builder.actions.length > 0 || hasBusyBesidesStop(view)) return;
+  if (live.length > 0 || builder.actions.length > 0 || hasBusyBesidesStop(view)) return false;
   const sandbox = view.sandboxes.find(({ id, state }) => state === "ready" || !view.stoppedSandboxes.has(id));
-  if (sandbox && view.nowMs < view.sandboxRetryAtMs) return builder.wakeAt(view.sandboxRetryAtMs);
-  if (sandbox) return builder.push({ type: "stopSandbox", key: "sandbox", sandboxId: sandbox.id });
-  if (view.volumes.type !== "unmounted") return builder.push({ type: "tearDownVolumes", key: "volumes" });
-  builder.terminated = true;
+  if (!sandbox) return true;
+  if (view.nowMs < view.sandboxRetryAtMs) builder.wakeAt(view.sandboxRetryAtMs);
+  else builder.push({ type: "stopSandbox", key: "sandbox", sandboxId: sandbox.id });
+  return false;
 }
 
 const hasBusyBesidesStop = (view: PodView): boolean => [...view.busy].some((key) => !key.startsWith("stop:"));

@@ -28,7 +28,8 @@ import type { KubeletOptions } from "../options.ts";
 import { healthcheckOf } from "../probes/healthcheck.ts";
 import type { ProbeManager, ProbeTarget } from "../probes/probe-manager.ts";
 import { PodResize, type ResizeRefusal, type SavedSizes } from "../resize/pod-resize.ts";
-import { shutdownFailure } from "../shutdown/plan.ts";
+import type { Interruptions } from "../shutdown/interruptions.ts";
+import { isToldToMove, type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
 import type { VolumesPart } from "../volumes/volumes-part.ts";
 import { ContainerStops } from "./container-stops.ts";
 import type { Fences } from "./fences.ts";
@@ -69,6 +70,7 @@ export interface PodWorkerParts {
   readonly runtimeCache: RuntimeCache;
   readonly probes: ProbeManager;
   readonly fences: Pick<Fences, "extend" | "holds">;
+  readonly interruptions: Pick<Interruptions, "applyTo">;
   /** Returns whether the pod comes from the offline cache, and so may be older than its containers. */
   readonly isStale: (pod: Pod) => boolean;
   readonly cni: KubeletOptions["cni"];
@@ -76,8 +78,8 @@ export interface PodWorkerParts {
 
 export interface PodWorkerListener {
   readonly report: (pod: Pod, status: PodStatus) => void;
-  /** Called when a deleted pod has terminated, so that its API object can be removed. */
-  readonly onTerminated: (pod: Pod) => void;
+  /** Called when a deleted pod has terminated, so that its API object can be removed. Never rejects. */
+  readonly onTerminated: (pod: Pod) => Promise<void>;
   /** Called when a pod without an API object has been completely cleaned up. */
   readonly onRemoved: (podUid: string) => void;
 }
@@ -135,6 +137,9 @@ export class PodWorker {
   #pod: Pod;
   #state: WorkerState = "bound";
   #passes: PassState = "idle";
+  #running = Promise.resolve();
+  #deletion: Promise<void> | undefined;
+  #shutdown: PodShutdown | undefined;
   /**
    * Set once a plan finds that no container will restart. Stays true after the runtime's container records are removed.
    */
@@ -149,6 +154,7 @@ export class PodWorker {
   #cancelTimer: Cancel = () => undefined;
   readonly #cancelResolvers: Cancel | undefined;
   readonly #down = Promise.withResolvers<void>();
+  readonly #suspended = Promise.withResolvers<void>();
 
   constructor(parts: PodWorkerParts, listener: PodWorkerListener, pod: Pod, sizes?: SavedSizes) {
     const { base, volumes, containers, runtimeCache } = parts;
@@ -182,6 +188,14 @@ export class PodWorker {
 
   /** Resolves once the containers, sandbox and volumes are permanently down. */
   readonly down = this.#down.promise;
+
+  /** Resolves once a node shutdown has stopped a pod that will run again on this node. */
+  readonly suspended = this.#suspended.promise;
+
+  /** Resolves once the worker has reported all changes so far, and has deleted the object of a terminated pod. */
+  get synced(): Promise<void> {
+    return this.#running.then(() => this.#deletion);
+  }
 
   /** Whether the pod counts against the node's capacity. Terminal, deleted and kubelet-failed pods do not. */
   get isCounted(): boolean {
@@ -239,6 +253,13 @@ export class PodWorker {
     this.wake();
   }
 
+  /** Advances the pod to the next stage of a node shutdown. */
+  shutDown(shutdown: PodShutdown): void {
+    this.#shutdown = shutdown;
+    this.#starting.abort(new Error("the node is shutting down"));
+    this.wake();
+  }
+
   /** Removes a terminal pod's containers, with their writable layers and logs. Its status does not change. */
   async removeEndedContainers(): Promise<void> {
     if (!isTerminalPhase((this.#lastStatus ?? this.#pod.status)?.phase)) return;
@@ -276,7 +297,7 @@ export class PodWorker {
     if (this.#isOver) return;
     const isIdle = this.#passes === "idle";
     this.#passes = "again";
-    if (isIdle) void this.#run();
+    if (isIdle) this.#running = this.#run();
   }
 
   get #hasObject(): boolean {
@@ -333,10 +354,13 @@ export class PodWorker {
     this.#cancelTimer();
     const wakeAtMs = Math.min(plan.wakeAtMs ?? Number.POSITIVE_INFINITY, gapEndMs ?? Number.POSITIVE_INFINITY);
     if (Number.isFinite(wakeAtMs)) this.#wakeIn(wakeAtMs - world.clock.now());
+    if (plan.suspended) this.#suspended.resolve();
     if (plan.terminated) this.#finish(found);
   }
 
   #decideTermination(): void {
+    if (this.#shutdown?.stage === "stopping" && !this.#isFinished && isToldToMove(this.#pod))
+      this.#failure ??= shutdownFailure;
     const { deletionTimestamp } = this.#pod.metadata;
     if (this.#hasObject && !deletionTimestamp && !this.#failure) return;
     const ownSeconds = this.#failure?.graceSeconds ?? graceSecondsOf(this.#pod);
@@ -352,7 +376,8 @@ export class PodWorker {
   }
 
   #viewOf(found: RuntimePod): PodView {
-    const { sandboxes, containers } = found;
+    const { sandboxes } = found;
+    const containers = this.#parts.interruptions.applyTo(this.#pod, found.containers);
     return {
       nowMs: this.#base.world.clock.now(),
       restartDelayMsMax: this.#parts.containers.restartDelayMsMax,
@@ -361,6 +386,7 @@ export class PodWorker {
       holdsFence: this.#parts.fences.holds(found.sandboxes[0]?.id ?? ""),
       isFinished: this.#isFinished,
       termination: this.#termination,
+      shutdown: this.#hasObject ? this.#shutdown : undefined,
       sandboxes,
       stoppedSandboxes: this.#stoppedSandboxes,
       containers,
@@ -406,7 +432,7 @@ export class PodWorker {
 
   #watchProbes(found: RuntimePod): void {
     const podIp = this.#podIps(found)[0] ?? "";
-    const isTerminating = this.#termination !== undefined;
+    const isTerminating = this.#termination !== undefined || this.#shutdown !== undefined;
     const targets = found.containers.flatMap((status): ProbeTarget[] => {
       const { id, name, state, startedAtMs } = status;
       const target = findContainer(this.#pod, name);
@@ -588,7 +614,7 @@ export class PodWorker {
     if (!this.#hasObject) return void this.#cleanUp(found);
     if (!this.#pod.metadata.deletionTimestamp || this.#state === "deleting") return;
     this.#state = "deleting";
-    this.#listener.onTerminated(this.#pod);
+    this.#deletion = this.#listener.onTerminated(this.#pod);
   }
 
   async #cleanUp({ sandboxes }: RuntimePod): Promise<void> {

@@ -6,7 +6,6 @@ import { podsDirectoryOf } from "../base.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
 import { type NodeLayout, unmetExpectations } from "../layout/expectations.ts";
 import { readSavedSizes, type SavedSizes } from "../resize/pod-resize.ts";
-import { shutdownRefusal } from "../shutdown/plan.ts";
 import { referencesOf } from "../volumes/configmaps-and-secrets.ts";
 import { admitPod, admitResize, admitToNode, type NodeCapacity } from "./admission.ts";
 import type { PodReporter } from "./pod-reporter.ts";
@@ -33,8 +32,12 @@ export class PodWorkers {
     this.#layout = { runtimeName, driverDirectory: base.driverDirectory, logRoot: containers.logRoot };
   }
 
+  get all(): readonly PodWorker[] {
+    return [...this.#workers.values()];
+  }
+
   get pods(): readonly Pod[] {
-    return [...this.#workers.values()].map(({ pod }) => pod);
+    return this.all.map(({ pod }) => pod);
   }
 
   /** Reports pods that cannot work because the node lacks a host path that they expect. */
@@ -137,7 +140,7 @@ export class PodWorkers {
   #add(pod: Pod, sizes?: SavedSizes): PodWorker {
     const listener: PodWorkerListener = {
       report: this.#reporter.follow(pod),
-      onTerminated: (terminated) => void this.#reporter.deleteObject(terminated),
+      onTerminated: (terminated) => this.#reporter.deleteObject(terminated),
       onRemoved: (uid) => this.#forget(uid),
     };
     const worker = new PodWorker(this.#parts, listener, pod, sizes);
@@ -153,6 +156,8 @@ export class PodWorkers {
   }
 
   #start(pod: Pod, refusalByNode: Refusal | undefined): void {
+    // The pod stays pending. If it were rejected, its controller might keep creating more.
+    if (this.#parts.node.state.isShuttingDown() && !pod.metadata.deletionTimestamp) return;
     const { events } = this.#parts.base;
     this.#parts.volumes.references.follow(pod.metadata.uid!, referencesOf(pod));
     const worker = this.#add(pod);
@@ -171,7 +176,6 @@ export class PodWorkers {
 
   #admit(pod: Pod): Refusal | undefined {
     const { node, hostInfo } = this.#parts;
-    if (node.state.isShuttingDown()) return shutdownRefusal;
     return admitPod({
       pod,
       ...this.#capacityFor(pod),

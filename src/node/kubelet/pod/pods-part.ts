@@ -9,6 +9,7 @@ import type { NodePart } from "../node/node-part.ts";
 import type { KubeletOptions } from "../options.ts";
 import { createProbeManager, type ProbeManager } from "../probes/probe-manager.ts";
 import { PodsApi } from "../server/pods-api.ts";
+import { Interruptions } from "../shutdown/interruptions.ts";
 import { MirrorPods } from "../static/mirror-pods.ts";
 import { StaticPods } from "../static/static-pods.ts";
 import { ProbeCounts } from "../stats/probe-metrics.ts";
@@ -28,6 +29,7 @@ export interface PodsPart extends Disposable {
   readonly runtimeCache: RuntimeCache;
   readonly statuses: StatusWriter;
   readonly fences: Fences;
+  readonly interruptions: Interruptions;
   readonly probeCounts: ProbeCounts;
   readonly terminations: TerminationCounts;
   readonly podsApi: PodsApi;
@@ -58,7 +60,7 @@ export interface PodsPartOptions {
 export function createPodsPart(base: KubeletBase, options: PodsPartOptions): PodsPart {
   const { world, client, runtime, host, events, metrics, nodeName } = base;
   const { hostInfo, node, volumes, containers, boundPods, settings } = options;
-  const isShuttingDown = () => node.state.isShuttingDown();
+  const interruptions = new Interruptions(base);
   const runtimeCache = createRuntimeCache(runtime, metrics);
   const podsApi = new PodsApi();
   const terminations = new TerminationCounts();
@@ -105,7 +107,19 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     },
   });
   const isStale = (pod: Pod) => isFromCache && !isStaticPod(pod);
-  const parts = { base, hostInfo, node, volumes, containers, runtimeCache, probes, fences, isStale, cni: settings.cni };
+  const parts = {
+    base,
+    hostInfo,
+    node,
+    volumes,
+    containers,
+    runtimeCache,
+    probes,
+    fences,
+    interruptions,
+    isStale,
+    cni: settings.cni,
+  };
   const workers: PodWorkers = new PodWorkers(parts, reporter);
   const offline: OfflinePods | undefined =
     cache && new OfflinePods({ cache, client, nodeName, boundPods, workers, runtimeCache });
@@ -126,7 +140,6 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
         workers,
         runtimeCache,
         mirrors,
-        isShuttingDown,
         directory: settings.manifestDirectory,
       })
     : undefined;
@@ -164,6 +177,7 @@ export function createPodsPart(base: KubeletBase, options: PodsPartOptions): Pod
     runtimeCache,
     statuses,
     fences,
+    interruptions,
     probeCounts,
     terminations,
     podsApi,

@@ -1,99 +1,82 @@
-/**
- * Graceful node shutdown: delays the host's shutdown while its pods terminate, and reports the reason in their status.
- */
-import { within, type World } from "#lib/base/index.ts";
-import type { KubeletEvents } from "../events.ts";
+/** Graceful node shutdown: takes the node out of service, and then stops its pods by priority (decision 0197). */
+import { isOffline } from "#api/client/index.ts";
+import { isShutDown } from "#api/kubun/index.ts";
+import { sleep, within } from "#lib/base/index.ts";
+import type { KubeletBase } from "../base.ts";
+import type { NodePart } from "../node/node-part.ts";
+import { graceSecondsMin } from "../pod/plan.ts";
 import { graceSecondsOf } from "../pod/pod-spec.ts";
 import type { PodWorker } from "../pod/pod-worker.ts";
-import { shutdownFailure, shutdownGroups, type ShutdownPeriod, totalMs } from "./plan.ts";
-import type { ShutdownSource } from "./source.ts";
+import type { PodsPart } from "../pod/pods-part.ts";
+import { shutdownGroups, type ShutdownPeriod } from "./plan.ts";
 
-export interface NodeShutdownOptions {
-  readonly world: World;
-  readonly events: KubeletEvents;
-  readonly source: ShutdownSource;
+export interface NodeShutdownOptions extends Pick<KubeletBase, "world" | "client" | "events"> {
+  readonly node: NodePart;
+  readonly pods: PodsPart;
   readonly periods: readonly ShutdownPeriod[];
-  readonly workers: () => readonly PodWorker[];
-  /** Resolves once the pod's last status has been written to the API. */
-  readonly written: (podUid: string) => Promise<void>;
-  readonly onChange: () => void;
 }
 
-/** Time allowed for the final status writes. The API server may already be down. */
-const writesMs = 1000;
+/** The limit for each round of API writes. After one round has timed out, the shutdown no longer waits for the API. */
+const writesMsMax = 2_000;
+/** Time for the controllers to move load balancer addresses, and to select the pods that move. */
+const handoverMs = 500;
+/** Time for the proxies of all nodes to stop using the withdrawn endpoints. */
+const propagationMs = 1_000;
+/** Time to stop a pod's sandbox and unmount its volumes. */
+const cleanupMsMax = 2_000;
+const pollMs = 20;
 
-export class NodeShutdown {
-  readonly #options: NodeShutdownOptions;
-  /** Token that identifies the current shutdown, if any. */
-  #present: object | undefined;
-  #availableMs = Number.POSITIVE_INFINITY;
+/** Resolves when the pods have stopped, or their time is up. The kubelet starts no container afterwards. */
+export async function shutDownNode(options: NodeShutdownOptions): Promise<void> {
+  const { world, events, node, pods, periods } = options;
+  events.node("Normal", "Shutdown", "Shutdown manager detected shutdown event");
+  node.follow({ isShuttingDown: () => true });
+  const workers = pods.workers.all;
+  for (const worker of workers) worker.shutDown({ stage: "announced" });
+  const isWithdrawn = (await announce(options)) && (await withdraw(options, workers));
+  if (!isWithdrawn) world.log.warn("failed to announce the shutdown to the cluster; stopping pods anyway");
+  for (const { periodMs, members } of shutdownGroups(periods, workers)) await stopPods(options, members, periodMs);
+  if (isWithdrawn) await flush(options, workers);
+}
 
-  constructor(options: NodeShutdownOptions) {
-    this.#options = options;
+/** Returns whether the Node shows the shutdown. */
+async function announce({ world: { clock }, client, node }: NodeShutdownOptions): Promise<boolean> {
+  node.refresh();
+  const endMs = clock.monotonicMs() + writesMsMax;
+  while (!node.object || !isShutDown(node.object)) {
+    if (isOffline(client) || clock.monotonicMs() >= endMs) return false;
+    await sleep(clock, pollMs);
   }
+  await sleep(clock, handoverMs);
+  return true;
+}
 
-  get isShuttingDown(): boolean {
-    return this.#present !== undefined;
-  }
+/** Returns whether the pods have left their Services. */
+async function withdraw(options: NodeShutdownOptions, workers: readonly PodWorker[]): Promise<boolean> {
+  for (const worker of workers) worker.shutDown({ stage: "withdrawn" });
+  if (!(await flush(options, workers))) return false;
+  await sleep(options.world.clock, propagationMs);
+  return true;
+}
 
-  /** Never rejects, because a node can run pods without graceful shutdown. */
-  async start(): Promise<void> {
-    const { source, periods } = this.#options;
-    try {
-      this.#availableMs = await source.watch((isShuttingDown) => this.#change(isShuttingDown));
-      if (this.#availableMs >= totalMs(periods)) return;
-      const [has, needs] = [this.#availableMs, totalMs(periods)].map((ms) => Math.ceil(ms / 1000));
-      this.#warn(
-        `a shutdown waits only ${has} s for pods; set InhibitDelayMaxSec=${needs} in /etc/systemd/logind.conf`,
-      );
-    } catch (error) {
-      this.#warn(`a shutdown does not wait for pods: ${error instanceof Error ? error.message : String(error)}`);
-    }
-  }
+async function stopPods(
+  { world: { clock }, pods }: NodeShutdownOptions,
+  workers: readonly PodWorker[],
+  periodMs: number,
+): Promise<void> {
+  const found = await Promise.all(workers.map(({ pod }) => pods.runtimeCache.pod(pod.metadata.uid!)));
+  await pods.interruptions.record(found.flatMap(({ containers }) => containers));
+  const stops = workers.map((worker) => {
+    const graceMs = Math.min(graceSecondsOf(worker.pod) * 1000, periodMs);
+    worker.shutDown({ stage: "stopping", deadlineMs: clock.now() + graceMs });
+    const result = Promise.race([worker.suspended, worker.down]);
+    return within(clock, graceMs + graceSecondsMin * 1000 + cleanupMsMax, { result, late: undefined });
+  });
+  await Promise.all(stops);
+}
 
-  stop(): void {
-    this.#present = undefined;
-    this.#options.source.close();
-  }
-
-  #change(isShuttingDown: boolean): void {
-    const { events, onChange } = this.#options;
-    if (isShuttingDown === this.isShuttingDown) return;
-    this.#present = isShuttingDown ? {} : undefined;
-    events.node(
-      "Normal",
-      "Shutdown",
-      `Shutdown manager detected shutdown ${isShuttingDown ? "event" : "cancellation"}`,
-    );
-    onChange();
-    if (isShuttingDown) void this.#endPods();
-  }
-
-  async #endPods(): Promise<void> {
-    const { world, source, periods, workers, written } = this.#options;
-    const shutdown = this.#present;
-    const wait = (ms: number, all: readonly Promise<void>[]) =>
-      within(world.clock, ms, { result: Promise.all(all), late: undefined });
-    const all = workers();
-    for (const { periodMs, members } of shutdownGroups(periods, all, this.#availableMs)) {
-      for (const worker of members) {
-        worker.fail({ ...shutdownFailure, graceSeconds: Math.min(graceSecondsOf(worker.pod), periodMs / 1000) });
-      }
-      await wait(
-        periodMs,
-        members.map(({ down }) => down),
-      );
-      if (this.#present !== shutdown) return;
-    }
-    await wait(
-      writesMs,
-      all.map(({ pod, down }) => down.then(() => written(pod.metadata.uid!))),
-    );
-    if (this.#present === shutdown) source.release();
-  }
-
-  #warn(message: string): void {
-    this.#options.world.log.warn(message);
-    this.#options.events.node("Warning", "ShutdownNotDelayed", message);
-  }
+/** Returns whether the pods' current statuses reached the API in time. */
+function flush({ world, pods }: NodeShutdownOptions, workers: readonly PodWorker[]): Promise<boolean> {
+  const writes = workers.map(({ pod, synced }) => synced.then(() => pods.statuses.written(pod.metadata.uid!)));
+  return within(world.clock, writesMsMax, { result: Promise.all(writes).then(() => true), late: false });
 }

@@ -8,7 +8,6 @@ import { graceSecondsOf, sourceAnnotation } from "../pod/pod-spec.ts";
 import type { PodWorkers } from "../pod/pod-workers.ts";
 import type { RuntimeCache } from "../pod/runtime-cache.ts";
 import { mergeConditions } from "../pod/status-writer.ts";
-import { isEndedByShutdown } from "../shutdown/plan.ts";
 import { ManifestDirectory, type ManifestDirectoryOptions } from "./manifest-directory.ts";
 import type { MirrorPods } from "./mirror-pods.ts";
 
@@ -16,7 +15,6 @@ export interface StaticPodsOptions extends Omit<ManifestDirectoryOptions, "onRea
   readonly workers: PodWorkers;
   readonly runtimeCache: RuntimeCache;
   readonly mirrors: MirrorPods;
-  readonly isShuttingDown: () => boolean;
 }
 
 export class StaticPods {
@@ -75,12 +73,10 @@ export class StaticPods {
   }
 
   #reconcile(): void {
-    const { workers, mirrors, isShuttingDown } = this.#options;
+    const { workers, mirrors } = this.#options;
     for (const [uid, pod] of this.#running) {
       const wanted = this.#wanted.get(keyOf(pod));
-      // Restart pods that were terminated for a shutdown which was then canceled.
-      const isCurrent = wanted?.metadata.uid === uid && (isShuttingDown() || !isEndedByShutdown(pod));
-      if (!isCurrent) this.#end(pod);
+      if (wanted?.metadata.uid !== uid) this.#end(pod);
       else if (!workers.get(uid)) this.#running.delete(uid);
     }
     const taken = new Set(this.pods.map(keyOf));

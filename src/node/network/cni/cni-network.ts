@@ -56,6 +56,11 @@ interface Cleanup {
   readonly unused: readonly PluginConfig[];
 }
 
+/** Frees the namespaces of pods that have stopped without an agent. The next agent releases their addresses. */
+export function releasePodNamespaces(directory: string): void {
+  new NamedNamespaces(ownerIdOf(directory)).retain([]);
+}
+
 export class CniNetwork implements PodNetwork {
   readonly monitor: ConfigurationMonitor;
   readonly #options: CniNetworkOptions;

@@ -502,6 +502,23 @@ class CriRuntime implements Runtime {
   }
 }
 
+/** Returns the runtime that the node with this directory last used, without a pod network or log rotation. */
+export function reopenCriRuntime(
+  options: Pick<CriRuntimeOptions, "world" | "directory" | "networkDirectory" | "agentCommand">,
+): Runtime | undefined {
+  const installation = readJsonFile<Installation>(installationPath(options.directory));
+  return (
+    installation &&
+    new CriRuntime({
+      ...options,
+      socketPath: installation.socketPath,
+      network: undefined,
+      logSizeMax: Infinity,
+      logFilesMax: Infinity,
+    })
+  );
+}
+
 /** Removes the CNI plugin, and the runtime's pods that belong to the node with this directory. */
 export async function destroyCriRuntime(world: World, directory: string): Promise<void> {
   const installation = readJsonFile<Installation>(installationPath(directory));

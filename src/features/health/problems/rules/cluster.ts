@@ -1,4 +1,5 @@
 /** Rules for the store, nodes, certificates, scheduled snapshots and extension API servers. */
+import { isShutDown, rebootMsMax } from "#api/kubun/node-shutdown.ts";
 import { keepsPods } from "#api/kubun/nodes.ts";
 import { awaitedAs } from "#api/kubun/nodes.ts";
 import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
@@ -50,7 +51,11 @@ export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: Rul
       // The node's conditions were restored from the backup and are outdated.
       continue;
     }
-    if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
+    if (isShutDown(each)) {
+      const since = ready?.lastTransitionTime;
+      const severity = context.ageMs(since) > rebootMsMax && !keepsPods(each) ? "critical" : undefined;
+      yield { code: "NodeShutDown", ...node, since, severity, parameters: { pods: podCounts.get(metadata.name) ?? 0 } };
+    } else if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
       const isReporting = ready?.status === "False";
       const code = isReporting ? "NodeNotReady" : keepsPods(each) ? "NodeOffline" : "NodeSilent";
       yield {

@@ -9,6 +9,7 @@ import {
   singleWriterVolumesOf,
   type VolumeLookup,
 } from "#api/kinds/storage/single-writer.ts";
+import { isShutDown } from "#api/kubun/node-shutdown.ts";
 import { keepsPods } from "#api/kubun/nodes.ts";
 import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
 import { controllerOf } from "#api/meta/owners.ts";
@@ -72,7 +73,9 @@ export function findWaits(state: CoreState, context: RuleContext): readonly Wait
     for (const volume of volumes) holders.set(volume, { node, unfenceable });
     const isDue =
       pod.metadata.deletionTimestamp !== undefined ||
-      (!isConditionTrue(pod.status?.conditions, "Ready") && context.isOverdue(unreachableSince(node)));
+      (!isShutDown(node) &&
+        !isConditionTrue(pod.status?.conditions, "Ready") &&
+        context.isOverdue(unreachableSince(node)));
     if (!isDue || (hasFence && !unfenceable) || !canMove(pod, node, storage)) continue;
     if (volumes.length > 0 || isAwaitedByOwner(pod, state)) waits.push({ pod, node, unfenceable });
   }

@@ -5,6 +5,7 @@
 import { containerOptionsOf, imageInspected, staysDown } from "#api/kinds/core/v1/pod/container-options.ts";
 import { pinnedByAnnotation } from "#api/kinds/core/v1/pod/pinned.ts";
 import { usesVolume } from "#api/kinds/storage/local-volumes.ts";
+import { shutdownReason } from "#api/kubun/node-shutdown.ts";
 import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
 import { controllerOf } from "#api/meta/owners.ts";
 import { commandFor, lastSeen, objectOf, type ProblemObject, type RuleContext } from "#api/problems/problem.ts";
@@ -266,7 +267,7 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   const { exitCode = 0, reason, message: detail } = ended;
   const isBackingOff = state?.waiting?.reason === "CrashLoopBackOff";
   // The container stopped with its machine, or its record was lost with a disk. Both count as restarts.
-  if ((reason === "Unknown" || reason === "ContainerStatusUnknown") && !isBackingOff) return undefined;
+  if (["Unknown", "ContainerStatusUnknown", shutdownReason].includes(reason ?? "") && !isBackingOff) return undefined;
   // Fencing stopped the container, which is reported as a node problem.
   if (reason === "Fenced") return undefined;
   // Init containers and Job containers are expected to exit.

@@ -1,7 +1,7 @@
 /** Cleans up everything that an embedded runtime left on this host. */
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { resolve } from "node:path";
-import { removeTreeSync } from "#lib/linux/io.ts";
+import { removeTreeSync, unmountTree } from "#lib/linux/io.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { releaseBinary } from "./agent-binary.ts";
 import { detectCgroups } from "../cgroup.ts";
@@ -64,5 +64,30 @@ export async function destroyEmbeddedRuntime(
   if (hasRun) {
     releaseBinary(paths.runDirectory);
     removeTreeSync(paths.runDirectory);
+  }
+}
+
+/** Ends the shim and removes the runtime's mounts, but keeps all records. Throws if a sandbox is still running. */
+export async function releaseEmbeddedRuntime(directory: string): Promise<void> {
+  const runDirectory = defaultRunDirectory(directory);
+  const findResidents = () => readdirSync("/proc").filter((pid) => isResidentOf(resolve(directory), pid));
+  for (let polls = 0; findResidents().length > 0; polls++) {
+    if (polls === 100) throw new Error(`the pod processes ${findResidents().join(", ")} have not exited; kill them`);
+    await Bun.sleep(20);
+  }
+  await retireShim({ directory: resolve(directory), runDirectory });
+  await unmountTree(runDirectory);
+  removeTreeSync(runDirectory);
+}
+
+/** Recognizes pause processes and monitors without their records, which an outdated copy of the directory lacks. */
+function isResidentOf(directory: string, pid: string): boolean {
+  try {
+    const [name = "", path = ""] = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
+    if (!["/pause", "kubun-monitor"].includes(name) || !path.startsWith(`${directory}/`)) return false;
+    return readlinkSync(`/proc/${pid}/ns/mnt`) === readlinkSync("/proc/self/ns/mnt");
+  } catch {
+    // The entry is not a process, or the process has exited.
+    return false;
   }
 }

@@ -5,6 +5,7 @@ import { type Capability, parseCapabilityMask } from "../capabilities.ts";
 import {
   cloneMountTree,
   createFileSystem,
+  isInFinalKill,
   kill,
   type MountAttributes,
   openWithoutSymlinks,
@@ -528,6 +529,8 @@ export class ShimContainer {
 
 function describeExit({ isFenced, ...exit }: ContainerExit, isOutOfMemory: boolean): Partial<ContainerState> {
   if (isFenced) return { ...exit, reason: "Fenced" };
+  // Every process of the container was signaled, so even the exit code 0 does not mean that its work is complete.
+  if (isInFinalKill()) return { ...exit, ...unknownExit };
   if (isOutOfMemory) return { ...exit, reason: "OOMKilled" };
   return { ...exit, reason: exit.exitCode === 0 ? "Completed" : "Error" };
 }

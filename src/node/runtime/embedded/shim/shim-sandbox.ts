@@ -61,6 +61,14 @@ export class ShimSandbox {
     await Promise.allSettled([...this.#containers.values()].flatMap(({ starting }) => starting ?? []));
   }
 
+  /** Stops the containers gracefully, and then the pause process. */
+  async stop(graceMs: number): Promise<void> {
+    for (const container of this.#containers.values()) container.stop(graceMs);
+    await Promise.allSettled(this.#containers.values().map((container) => container.end()));
+    this.#context.pause.kill();
+    await this.ended;
+  }
+
   flushLogs(): void {
     for (const container of this.#containers.values()) container.flushLog();
   }

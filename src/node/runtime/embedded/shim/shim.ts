@@ -6,7 +6,7 @@
  * The shim imports little code and leaves all decisions to the kubelet.
  */
 import { rmSync, writeSync } from "node:fs";
-import { processControl, resetScheduling, setOutOfMemoryScore } from "#lib/linux/io.ts";
+import { isInFinalKill, processControl, resetScheduling, setOutOfMemoryScore } from "#lib/linux/io.ts";
 import { PR } from "#lib/linux/index.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { RuntimeError } from "../../types.ts";
@@ -31,6 +31,8 @@ import { type ShimParts, ShimSandbox } from "./shim-sandbox.ts";
 const idleMs = 10_000;
 /** How long a retiring shim waits for starts in progress. */
 const retireMsMax = 5_000;
+/** The grace period of containers that are still running at the very end of a shutdown. */
+const finalGraceMs = 10_000;
 
 /** Runs `shim <directory> <run directory>`. */
 export async function runShim([directory = "", runDirectory = ""]: readonly string[]): Promise<void> {
@@ -53,6 +55,9 @@ export async function runShim([directory = "", runDirectory = ""]: readonly stri
   }
   // A service manager that stops the agent's cgroup must not stop pod logging.
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
+  process.on("SIGTERM", () => {
+    if (isInFinalKill()) void shim.endWithHost();
+  });
   process.on(retireSignal, () => void shim.retire());
 }
 
@@ -85,6 +90,15 @@ class Shim {
     for (const sandbox of sandboxes) sandbox.stopListening();
     await Promise.all(sandboxes.map((sandbox) => sandbox.startsSettled()));
     for (const sandbox of sandboxes) sandbox.flushLogs();
+    this.#exit();
+  }
+
+  /**
+   * Handles a shutdown that has skipped `agent stop`, such as `systemctl reboot --force`. Pause processes ignore SIGTERM,
+   * and would hold up the host.
+   */
+  async endWithHost(): Promise<void> {
+    await Promise.allSettled(this.#sandboxes.values().map(async (sandbox) => (await sandbox).stop(finalGraceMs)));
     this.#exit();
   }
 

@@ -2,6 +2,7 @@
  * Docker container settings that have no pod field. They are stored as JSON in the annotation
  * `container.kubun.dev/<container name>` (docs/guides/pods.md, decision 0113).
  */
+import { shutdownReason } from "#api/kubun/node-shutdown.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 
 export const containerOptionsPrefix = "container.kubun.dev/";
@@ -137,7 +138,8 @@ export function staysDown(
   options: ContainerOptions | undefined,
   ended: { readonly exitCode: number; readonly reason: string | undefined; readonly restarts: number },
 ): boolean {
-  // Runtimes report "Unknown" for a container that was stopped by a host shutdown.
-  if (options?.restart === undefined || ended.reason === "Unknown" || ended.reason === "Fenced") return false;
+  // Runtimes report "Unknown" for a container that was lost with its host.
+  if (options?.restart === undefined || ["Unknown", "Fenced", shutdownReason].includes(ended.reason ?? ""))
+    return false;
   return options.restart === "no" || ended.exitCode === 0 || ended.restarts >= (options.restartsMax ?? Infinity);
 }

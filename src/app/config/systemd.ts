@@ -2,8 +2,9 @@
 import { existsSync } from "node:fs";
 import { errorMessage } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
-import { ConfigError } from "../config/config-error.ts";
-import { unitName } from "./unit.ts";
+import { ConfigError } from "./config-error.ts";
+
+export const unitName = "kubun.service";
 
 /** The same check as sd_booted(3). */
 export const hasSystemd = (): boolean => existsSync("/run/systemd/system");
@@ -11,14 +12,18 @@ export const hasSystemd = (): boolean => existsSync("/run/systemd/system");
 /** A restart waits until the service has stopped and is ready again. By default, systemd allows 90 s for each. */
 const systemctlMsMax = 10 * 60_000;
 
-export async function systemctl(...words: readonly string[]): Promise<void> {
-  await runProgram(["systemctl", ...words], { timeoutMs: systemctlMsMax }).catch((cause: unknown) => {
-    throw new ConfigError(`failed to run "systemctl ${words.join(" ")}": ${errorMessage(cause)}`, { cause });
-  });
+/** Returns the output. Throws ConfigError if the command fails. */
+export async function systemctl(...words: readonly string[]): Promise<string> {
+  const { stdout } = await runProgram(["systemctl", ...words], { timeoutMs: systemctlMsMax }).catch(
+    (cause: unknown) => {
+      throw new ConfigError(`failed to run "systemctl ${words.join(" ")}": ${errorMessage(cause)}`, { cause });
+    },
+  );
+  return stdout;
 }
 
-export const isServiceActive = async (): Promise<boolean> =>
-  (await runProgram(["systemctl", "is-active", "--quiet", unitName], { exitCodes: "any" })).exitCode === 0;
+export const isServiceActive = async (name = unitName): Promise<boolean> =>
+  (await runProgram(["systemctl", "is-active", "--quiet", name], { exitCodes: "any" })).exitCode === 0;
 
 /** Returns the service's last log lines since `sinceMs` (wall clock), or the error that prevented reading them. */
 export async function readJournal(sinceMs: number): Promise<string> {
@@ -32,3 +37,7 @@ export async function readJournal(sinceMs: number): Promise<string> {
     return errorMessage(error);
   }
 }
+
+/** Quotes an argument according to systemd.syntax(7), escaping `%` specifiers. */
+export const quote = (word: string): string =>
+  /^[\w/.:@[\]-]+$/.test(word) ? word : JSON.stringify(word).replaceAll("%", "%%");
