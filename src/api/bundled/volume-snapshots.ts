@@ -4,6 +4,7 @@ import type { KubeObject } from "../meta/object.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { ObjectReference } from "../types/core.v1.ts";
 import { placeholderAnnotation } from "../kinds/apiextensions/v1/placeholder.ts";
+import { localVolumeDriver } from "../kinds/storage/local-volumes.ts";
 
 export const snapshotGroup = "snapshot.storage.k8s.io";
 
@@ -201,4 +202,10 @@ function definitionOf(
       ],
     },
   };
+}
+
+/** Returns the node that stores a snapshot of a local volume, whose handle is `NODE/DIRECTORY`. */
+export function localNodeOfSnapshot({ spec, status }: VolumeSnapshotContent): string | undefined {
+  const handle = status?.snapshotHandle ?? spec.source.snapshotHandle;
+  return spec.driver === localVolumeDriver ? handle?.split("/")[0] : undefined;
 }

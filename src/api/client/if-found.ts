@@ -1,4 +1,6 @@
-import { isReason } from "#api/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
+import type { Client } from "./types.ts";
+import type { ResourceReference } from "./types.ts";
 
 /** Returns undefined if the object does not exist. */
 export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {
@@ -8,4 +10,12 @@ export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {
     if (isReason(error, "NotFound")) return undefined;
     throw error;
   }
+}
+
+/** Returns no objects if the cluster does not serve the kind. An informer would wait for it forever. */
+export async function listIfServed<T extends KubeObject>(
+  client: Client,
+  resource: ResourceReference<T>,
+): Promise<readonly T[]> {
+  return (await ifFound(client.list(resource)))?.items ?? [];
 }

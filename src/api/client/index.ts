@@ -18,7 +18,7 @@ export {
   type EventSubject,
 } from "./events/event-recorder.ts";
 export { ifAbsent } from "./if-absent.ts";
-export { ifFound } from "./if-found.ts";
+export { ifFound, listIfServed } from "./if-found.ts";
 export { createInformer, type InformerOptions, type RunningInformer } from "./informer/informer.ts";
 export { createInformerSet, type InformerSet } from "./informer/informer-set.ts";
 export type { KubeconfigConnection, PemSource } from "./kubeconfig.ts";

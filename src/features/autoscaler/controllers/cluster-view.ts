@@ -4,17 +4,10 @@ import {
   createInformerSet,
   type Informer,
   type InformerSet,
-  type ResourceReference,
+  listIfServed,
   resourceReferences,
 } from "#api/client/index.ts";
-import {
-  clusterImages,
-  isReason,
-  type KubeObject,
-  localVolumeDriver,
-  snapshotResources,
-  type VolumeSnapshotContent,
-} from "#api/index.ts";
+import { clusterImages, localNodeOfSnapshot, snapshotResources } from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { followSnapshot, type Profile, WhatIf } from "#control/scheduler/index.ts";
@@ -49,11 +42,11 @@ export class ClusterView {
   }
 
   async facts(pools: readonly NodePool[], outcomes: ScalingFacts["outcomes"]): Promise<ScalingFacts> {
-    const { world, profiles } = this.#options;
+    const { world, client, profiles } = this.#options;
     const [snapshots, loadedImages, allBackups] = await Promise.all([
-      this.#listIfServed(snapshotResources.contents),
-      this.#listIfServed(clusterImages),
-      this.#listIfServed(backups),
+      listIfServed(client, snapshotResources.contents),
+      listIfServed(client, clusterImages),
+      listIfServed(client, backups),
     ]);
     const nodes = [...this.nodes.list()];
     const pods = [...this.pods.list()];
@@ -66,7 +59,7 @@ export class ClusterView {
       pending: pods.filter(({ spec }) => !spec?.nodeName),
       daemonSets: [...this.#daemonSets.list()],
       nodesWithVolumes: new Set([...this.#volumes.list()].flatMap(namesInAffinity)),
-      nodesWithSnapshots: new Set(snapshots.flatMap(nodeOfSnapshot)),
+      nodesWithSnapshots: new Set(snapshots.flatMap((content) => localNodeOfSnapshot(content) ?? [])),
       nodesWithBackups: new Set(allBackups.flatMap(repositoryHostsOf)),
       loadedImages,
       whatIf: new WhatIf({ listers: this.#listers, nodes, pods, profiles }),
@@ -74,26 +67,10 @@ export class ClusterView {
         Array.from(world.random.bytes(6), (byte) => suffixAlphabet[byte % suffixAlphabet.length]).join(""),
     };
   }
-
-  /** A cluster may not serve these kinds, in which case an informer would wait forever. */
-  async #listIfServed<T extends KubeObject>(resource: ResourceReference<T>): Promise<readonly T[]> {
-    try {
-      return (await this.#options.client.list(resource)).items;
-    } catch (error) {
-      if (isReason(error, "NotFound")) return [];
-      throw error;
-    }
-  }
 }
 
 const repositoryHostsOf = ({ status }: Backup): readonly string[] =>
   (status?.repositories ?? []).flatMap(({ place }) => repositoryHostOf(place)?.nodeName ?? []);
-
-/** A local snapshot's handle starts with its node name. */
-function nodeOfSnapshot({ spec, status }: VolumeSnapshotContent): readonly string[] {
-  const handle = status?.snapshotHandle ?? spec.source.snapshotHandle;
-  return spec.driver === localVolumeDriver && handle ? handle.split("/", 1) : [];
-}
 
 /** Local volume drivers use their own label keys, but the value is always the node name. */
 function namesInAffinity({ spec }: PersistentVolume): readonly string[] {
