@@ -73,9 +73,12 @@ export {
   putNode,
   readNode,
   readNodes,
+  registerServer,
   replaceNode,
   workerCertificates,
 } from "./records.ts";
+export { onlyServerRefusal } from "./role-change-plan.ts";
+export { RoleChangeError, RoleChanger } from "./role-changer.ts";
 export type { FormerMember, NodeRecord, WorkerKeys } from "./records.ts";
 export {
   oldNodesIn,

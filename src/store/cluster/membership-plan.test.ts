@@ -75,7 +75,7 @@ describe("growing", () => {
   test("a server that wants to be a learner does not vote", () => {
     const shy = [server(1), server(2), server(3, { wants: "learner" })];
     expect(next(input(shy, [1], [2, 3]))).toBe("nothing");
-    expect(next(input(shy, [1, 2, 3]))).toBe("1,2|3: member 3 is configured as a learner");
+    expect(next(input(shy, [1, 2, 3]))).toBe("1|2,3: member 3 is configured as a learner");
     expect(next(input([...shy, server(4)], [1, 2, 3], [4]))).toBe("1,2,4|3: member 3 is configured as a learner");
   });
 });
@@ -83,7 +83,7 @@ describe("growing", () => {
 describe("shrinking", () => {
   test("a member without a record is removed; a learner replaces a voter in the same step", () => {
     expect(next(input([server(1), server(2)], [1], [2, 3]))).toBe("1|2: member 3 has left");
-    expect(next(input([server(1), server(2)], [1, 2, 3]))).toBe("1,2|: member 3 has left");
+    expect(next(input([server(1), server(2)], [1, 2, 3]))).toBe("1|2: member 3 has left");
     const four = [server(1), server(2), server(4)];
     expect(next(input(four, [1, 2, 3], [4]))).toBe("1,2,4|: member 3 has left, member 4 replaces it as a voter");
   });
@@ -145,14 +145,14 @@ test("random changes: each step keeps a live majority, and planning terminates",
         ids.filter((id) => servers.some((each) => each.memberId === id && each.silentMs === 0)).length;
       for (let steps = 0; ; steps++) {
         expect(steps).toBeLessThan(60);
-        const step = planMembership(input(servers, voters, learners, { self: 1 }));
+        const step = planMembership(input(servers, voters, learners, { self: voters[0]! }));
         if (step === undefined) break;
         const before = new Set(voters);
         const after = new Set(step.voters);
-        // New voters are alive and were learners; no member is both voter and learner; the leader stays a voter.
+        // New voters are alive and were learners; no member is both voter and learner.
         for (const id of after.difference(before)) expect([learners.includes(id), alive([id])]).toEqual([true, 1]);
         expect(step.voters.filter((id) => step.learners.includes(id))).toEqual([]);
-        expect(after.has(1)).toBe(true);
+        if (after.symmetricDifference(before).size > 0) expect(alive(step.voters) * 2).toBeGreaterThan(after.size);
         // Replacing an unresponsive voter adds a live one.
         const wasQuorate = alive(voters) * 2 > voters.length;
         if (wasQuorate && step.why.includes("unreachable")) expect(alive(step.voters)).toBeGreaterThan(alive(voters));
@@ -165,6 +165,7 @@ test("random changes: each step keeps a live majority, and planning terminates",
 
 describe("with at most three voters", () => {
   const dead = { silentMs: 60_000 };
+  const silent = { silentMs: 4_000 };
   const voter = { wants: "voter" } as const;
   const learner = { wants: "learner" } as const;
 
@@ -198,7 +199,18 @@ describe("with at most three voters", () => {
       "1,2,3|4: 3 voters are enough",
     ],
     ["volunteers are demoted last", [{}, voter, {}, voter, {}], [1, 2, 3, 4, 5], [], "1,2,4|3,5"],
-    ["a volunteer replaces neither the leader nor a volunteer", [{}, voter, voter, voter], [1, 2, 3], [4], "nothing"],
+    ["a volunteer replaces no volunteer", [voter, voter, voter, voter], [1, 2, 3], [4], "nothing"],
+    ["a volunteer replaces the leader last", [{}, voter, voter, voter], [1, 2, 3], [4], "2,3,4|1"],
+    ["a volunteer replaces a silent voter first", [{}, {}, silent, voter], [1, 2, 3], [4], "1,2,4|3"],
+    ["a volunteer replaces the only voter", [{}, voter], [1], [2], "2|1"],
+    ["the only voter hands its vote over", [learner, {}], [1], [2], "2|1"],
+    ["the only voter hands its vote over if it has left", [{}], [9], [1], "1|:"],
+    ["the only voter waits for a silent learner", [learner, silent], [1], [2], "nothing"],
+    ["a voter that the quorum needs is not demoted", [{}, learner, silent], [1, 2, 3], [], "nothing"],
+    ["a voter that the quorum needs is not removed", [{}, silent], [1, 2, 9], [], "nothing"],
+    ["a learner stands in for a voter that the quorum needs", [{}, learner, silent, {}], [1, 2, 3], [4], "1,3,4|2"],
+    ["the last vote goes to the most responsive server", [learner, {}, { silentMs: 500 }], [1, 2, 3], [], "2|1,3"],
+    ["several voters that have left are removed together", [{}], [1, 8, 9], [], "1|:"],
     ["a new learner joins the others", [{}, {}, {}], [1], [2], "1|2,3"],
   ])("%s", (_title, states, voters, learners, step) => {
     const servers = states.map((state, at) => server(at + 1, state));

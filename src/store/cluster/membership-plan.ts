@@ -7,7 +7,8 @@
  * - 5 or more: 5 voters, or `votersMax`
  *
  * Dead servers still count, so that restarts do not change the number of voters. A dead voter is replaced when a
- * learner is available. It is never just removed, because the cluster may still need its vote.
+ * learner is available. It is never just removed, because the cluster may still need its vote. No step changes the
+ * voters unless a majority of the new voters is alive, like etcd's `--strict-reconfig-check`.
  */
 
 export interface ServerState {
@@ -46,6 +47,9 @@ export interface MembershipStep {
 /** A server that is unresponsive for longer is not promoted, because its process may be paused. */
 const aliveMs = 3_000;
 
+/** A member that lags by fewer log entries than this counts as caught up. */
+export const entriesBehindMax = 1_000;
+
 /** Returns how many of the servers should vote. The number is always odd. */
 export function votersWanted(servers: number, votersMax: number): number {
   const most = Math.min(servers, votersMax);
@@ -60,10 +64,10 @@ type Rule = (input: MembershipInput) => Change | undefined;
 const rules: readonly Rule[] = [
   updateAddress,
   removeFormerLearner,
-  removeFormerVoter,
+  removeFormerVoters,
   addLearner,
   replaceSilentVoter,
-  demoteUnwillingVoter,
+  demoteUnwillingVoters,
   addVoters,
   removeSurplusVoters,
   preferVolunteer,
@@ -73,7 +77,7 @@ const rules: readonly Rule[] = [
 export function planMembership(input: MembershipInput): MembershipStep | undefined {
   for (const rule of rules) {
     const change = rule(input);
-    if (change === undefined) continue;
+    if (change === undefined || (change.voters && !hasLiveQuorum(input, change.voters))) continue;
     const { voters = input.voters, learners = input.learners, why } = change;
     const members = input.servers.filter(({ memberId: id }) => voters.includes(id) || learners.includes(id));
     const addresses = Object.fromEntries(members.map(({ memberId, address }) => [memberId, address]));
@@ -96,20 +100,13 @@ function removeFormerLearner({ servers, learners }: MembershipInput): Change | u
   return { learners: without(learners, former), why: `member ${former} has left` };
 }
 
-/** Promotes a learner in the same step if one is available. */
-function removeFormerVoter(input: MembershipInput): Change | undefined {
-  const { servers, voters, learners } = input;
-  const former = voters.find((id) => stateOf(servers, id) === undefined);
-  if (former === undefined || voters.length === 1) return undefined;
-  const rest = without(voters, former);
-  const successor =
-    rest.length < votersWanted(servers.length, input.votersMax) ? bestCandidate(input, rest) : undefined;
-  if (successor === undefined) return { voters: rest, why: `member ${former} has left` };
-  return {
-    voters: [...rest, successor],
-    learners: without(learners, successor),
-    why: `member ${former} has left, member ${successor} replaces it as a voter`,
-  };
+function removeFormerVoters(input: MembershipInput): Change | undefined {
+  const former = input.voters.filter((id) => stateOf(input.servers, id) === undefined);
+  const voters = votersWithout(input, former);
+  if (voters === undefined) return undefined;
+  const successors = voters.filter((id) => !input.voters.includes(id));
+  const succession = successors.length > 0 ? `, member ${successors.join(", ")} replaces it as a voter` : "";
+  return withVoters(input, voters, `member ${former.join(", ")} has left${succession}`);
 }
 
 function addLearner({ servers, voters, learners }: MembershipInput): Change | undefined {
@@ -121,7 +118,7 @@ function addLearner({ servers, voters, learners }: MembershipInput): Change | un
 
 /** Demotes the unresponsive voter to learner, so that it catches up if it returns. */
 function replaceSilentVoter(input: MembershipInput): Change | undefined {
-  const { servers, voters, learners, self, replaceAfterMs } = input;
+  const { servers, voters, self, replaceAfterMs } = input;
   const silentMs = (id: number): number => stateOf(servers, id)?.silentMs ?? 0;
   const [dead] = voters
     .filter((id) => id !== self && silentMs(id) >= replaceAfterMs)
@@ -129,78 +126,90 @@ function replaceSilentVoter(input: MembershipInput): Change | undefined {
   if (dead === undefined) return undefined;
   const successor = bestCandidate(input, without(voters, dead));
   if (successor === undefined) return undefined;
-  return {
-    voters: [...without(voters, dead), successor],
-    learners: [...without(learners, successor), dead],
-    why: `member ${dead} has been unreachable for ${Math.round(silentMs(dead) / 1000)} s, member ${successor} replaces it as a voter`,
-  };
+  return withVoters(
+    input,
+    [...without(voters, dead), successor],
+    `member ${dead} has been unreachable for ${Math.round(silentMs(dead) / 1000)} s, member ${successor} replaces it as a voter`,
+  );
 }
 
 /** A server whose record says `learner` must not vote. */
-function demoteUnwillingVoter(input: MembershipInput): Change | undefined {
-  const { servers, voters, learners } = input;
-  const unwilling = voters.find((id) => stateOf(servers, id)?.wants === "learner");
-  if (unwilling === undefined || voters.length === 1) return undefined;
-  const rest = without(voters, unwilling);
-  const successor = voters.length <= votersNeeded(input) ? bestCandidate(input, rest) : undefined;
-  return {
-    voters: successor === undefined ? rest : [...rest, successor],
-    learners: [...(successor === undefined ? learners : without(learners, successor)), unwilling],
-    why: `member ${unwilling} is configured as a learner`,
-  };
+function demoteUnwillingVoters(input: MembershipInput): Change | undefined {
+  const unwilling = input.voters.filter((id) => stateOf(input.servers, id)?.wants === "learner");
+  const voters = votersWithout(input, unwilling);
+  return voters && withVoters(input, voters, `member ${unwilling.join(", ")} is configured as a learner`);
 }
 
 /** All missing voters are added in one step where possible, so that their number stays odd. */
 function addVoters(input: MembershipInput): Change | undefined {
-  const { voters, learners } = input;
-  const promoted: number[] = [];
-  while (voters.length + promoted.length < votersNeeded(input)) {
-    const next = bestCandidate(input, [...voters, ...promoted]);
-    if (next === undefined) break;
-    promoted.push(next);
-  }
-  if ((voters.length + promoted.length) % 2 === 0) promoted.pop();
+  const voters = filledUp(input, input.voters, votersNeeded(input));
+  const promoted = voters.slice(input.voters.length, voters.length % 2 === 0 ? -1 : undefined);
   if (promoted.length === 0) return undefined;
-  return {
-    voters: [...voters, ...promoted],
-    learners: learners.filter((id) => !promoted.includes(id)),
-    why: `promoting ${promoted.length === 1 ? "member" : "members"} ${promoted.join(", ")} to voter`,
-  };
+  const why = `promoting ${promoted.length === 1 ? "member" : "members"} ${promoted.join(", ")} to voter`;
+  return withVoters(input, [...input.voters, ...promoted], why);
 }
 
-/** Demotes unresponsive voters first, then those that did not request to vote. Never demotes the leader. */
 function removeSurplusVoters(input: MembershipInput): Change | undefined {
-  const { servers, voters, learners, self } = input;
   const needed = votersNeeded(input);
-  if (voters.length <= needed) return undefined;
-  const rank = (id: number): number => {
-    const server = stateOf(servers, id);
-    if (server === undefined || server.silentMs > aliveMs) return 0;
-    return server.wants === "voter" ? 2 : 1;
-  };
-  const demoted = without(voters, self)
-    .toSorted((left, right) => rank(left) - rank(right))
-    .slice(0, voters.length - needed);
-  return {
-    voters: voters.filter((id) => !demoted.includes(id)),
-    learners: [...learners, ...demoted],
-    why: `${needed} ${needed === 1 ? "voter is" : "voters are"} enough`,
-  };
+  // A retiring voter that is still here is needed for the quorum.
+  const isRetiring = (id: number): boolean => (stateOf(input.servers, id)?.wants ?? "learner") === "learner";
+  if (input.voters.length <= needed || input.voters.some(isRetiring)) return undefined;
+  const voters = inDemotionOrder(input, input.voters).slice(-needed);
+  return withVoters(input, voters, `${needed} ${needed === 1 ? "voter is" : "voters are"} enough`);
 }
 
 /** A learner that asked to vote replaces a voter that did not. */
 function preferVolunteer(input: MembershipInput): Change | undefined {
-  const { servers, voters, learners, self } = input;
+  const { servers, voters } = input;
   if (voters.length !== votersNeeded(input)) return undefined;
   const volunteer = candidates(input).find(({ wants }) => wants === "voter")?.memberId;
-  const replaced = voters.find((id) => id !== self && stateOf(servers, id)?.wants === "auto");
+  const replaced = inDemotionOrder(input, voters).find((id) => stateOf(servers, id)?.wants === "auto");
   if (volunteer === undefined || replaced === undefined) return undefined;
-  return {
-    voters: [...without(voters, replaced), volunteer],
-    learners: [...without(learners, volunteer), replaced],
-    why: `member ${volunteer} asked to vote`,
-  };
+  return withVoters(input, [...without(voters, replaced), volunteer], `member ${volunteer} asked to vote`);
 }
+
+/**
+ * Returns the voters that remain when `retiring` stop voting and learners take their place. Surplus voters are demoted
+ * in the same step, because the two voters between three and one would both have to stay alive.
+ *
+ * @returns undefined if no voter retires, or if the live quorum needs the retiring voters
+ */
+function votersWithout(input: MembershipInput, retiring: readonly number[]): readonly number[] | undefined {
+  if (retiring.length === 0) return undefined;
+  const needed = votersNeeded(input);
+  const rest = input.voters.filter((id) => !retiring.includes(id));
+  const voters = filledUp(input, rest, Math.min(needed, input.voters.length));
+  return hasLiveQuorum(input, voters) ? inDemotionOrder(input, voters).slice(-needed) : undefined;
+}
+
+/** Appends the best learners to `voters`, until there are `count` voters or no candidates. */
+function filledUp(input: MembershipInput, voters: readonly number[], count: number): readonly number[] {
+  const next = voters.length < count ? bestCandidate(input, voters) : undefined;
+  return next === undefined ? voters : filledUp(input, [...voters, next], count);
+}
+
+/** Sorts unresponsive voters first, then those that did not ask to vote, and the leader last. */
+export function inDemotionOrder({ servers, self }: MembershipInput, voters: readonly number[]): readonly number[] {
+  const silentMs = (id: number): number => stateOf(servers, id)?.silentMs ?? Number.MAX_VALUE;
+  const rank = (id: number): number => {
+    if (silentMs(id) > aliveMs) return 0;
+    if (id === self) return 3;
+    return stateOf(servers, id)!.wants === "voter" ? 2 : 1;
+  };
+  return voters.toSorted((left, right) => rank(left) - rank(right) || silentMs(right) - silentMs(left));
+}
+
+/** All other members that still have a record become learners. */
+function withVoters(input: MembershipInput, voters: readonly number[], why: string): Change {
+  const isLearner = (id: number): boolean => !voters.includes(id) && stateOf(input.servers, id) !== undefined;
+  return { voters, learners: [...input.learners, ...input.voters].filter(isLearner), why };
+}
+
+function hasLiveQuorum({ servers }: MembershipInput, voters: readonly number[]): boolean {
+  return servers.filter((server) => voters.includes(server.memberId) && isAlive(server)).length > voters.length / 2;
+}
+
+export const isAlive = ({ silentMs }: ServerState): boolean => silentMs <= aliveMs;
 
 function votersNeeded({ servers, votersMax }: MembershipInput): number {
   const mayVote = servers.filter(({ wants }) => wants !== "learner").length;
@@ -209,10 +218,9 @@ function votersNeeded({ servers, votersMax }: MembershipInput): number {
 
 /** Returns the learners that are ready for promotion. */
 function candidates({ servers, learners }: MembershipInput): readonly ServerState[] {
-  return servers.filter(
-    ({ memberId, isCaughtUp, silentMs, wants }) =>
-      learners.includes(memberId) && isCaughtUp && silentMs <= aliveMs && wants !== "learner",
-  );
+  return servers
+    .filter(isAlive)
+    .filter(({ memberId, isCaughtUp, wants }) => learners.includes(memberId) && isCaughtUp && wants !== "learner");
 }
 
 /**

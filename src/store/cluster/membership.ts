@@ -4,7 +4,7 @@
  */
 import { type Cancel, randomId, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader, type Storage, type WatchHandle } from "#store/mvcc/index.ts";
-import { planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
+import { entriesBehindMax, planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
 import { isFitToServe, type WorkerState, workersToPromote } from "./promotion-plan.ts";
 import {
   decodeRecord,
@@ -14,7 +14,6 @@ import {
   nodePrefixEnd,
   type NodeRecord,
   nodeRecordSchema,
-  readNodes,
 } from "./records.ts";
 
 /** This server's Raft member, which is the leader. */
@@ -59,8 +58,6 @@ const publishAgainMs = 5_000;
  * still needs the response to its request.
  */
 const removalDelayMs = 1_000;
-/** A member that lags by fewer log entries than this counts as caught up. */
-const entriesBehindMax = 1_000;
 
 export class MembershipReconciler {
   readonly #options: MembershipReconcilerOptions;
@@ -75,6 +72,7 @@ export class MembershipReconciler {
   #promotion: Promise<void> | undefined;
   #hasCandidates = false;
   #promotionDueMs = 0;
+  #removalDueMs = 0;
   #isStopped = false;
 
   constructor(options: MembershipReconcilerOptions) {
@@ -83,9 +81,12 @@ export class MembershipReconciler {
 
   async start(): Promise<void> {
     const { storage } = this.#options;
-    this.#records = new Map((await readNodes(storage)).map((record) => [record.name, record]));
+    const { kvs, revision } = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd });
+    this.#records = new Map(kvs.map((kv) => [kv.key.slice(nodePrefix.length), decodeRecord(nodeRecordSchema, kv)]));
     if (this.#isStopped) return;
-    this.#follow(storage.revision + 1);
+    // A leader that has just handed over may have deleted its record a moment ago.
+    this.#delayRemovals();
+    this.#follow(revision + 1);
     this.#reconcile();
   }
 
@@ -105,7 +106,7 @@ export class MembershipReconciler {
         onEvents: (events) => {
           for (const { type, kv } of events) {
             const name = kv.key.slice(nodePrefix.length);
-            if (type === "delete") this.#removeSoon(name);
+            if (type === "delete") this.#forget(name);
             else this.#records.set(name, decodeRecord(nodeRecordSchema, kv));
           }
           this.#reconcileSoon();
@@ -119,13 +120,13 @@ export class MembershipReconciler {
     );
   }
 
-  #removeSoon(name: string): void {
-    const record = this.#records.get(name);
-    this.#options.world.clock.after(removalDelayMs, () => {
-      if (this.#records.get(name) !== record) return;
-      this.#records.delete(name);
-      this.#reconcile();
-    });
+  #forget(name: string): void {
+    if (this.#records.get(name)?.role === "server") this.#delayRemovals();
+    this.#records.delete(name);
+  }
+
+  #delayRemovals(): void {
+    this.#removalDueMs = this.#options.world.clock.monotonicMs() + removalDelayMs;
   }
 
   /** Keeps the cached records until the read succeeds, because a member without a record is removed from Raft. */
@@ -213,11 +214,11 @@ export class MembershipReconciler {
   }
 
   #plan(servers: readonly ServerState[]): MembershipStep | undefined {
-    const { member: leader, votersMax, replaceAfterMs } = this.#options;
+    const { member: leader, votersMax, replaceAfterMs, world } = this.#options;
     if (leader === undefined) return undefined;
     const { configuration, memberId } = leader.status();
     if (configuration.voters.length > 1) return undefined;
-    return planMembership({
+    const step = planMembership({
       servers,
       voters: configuration.voters[0] ?? [],
       learners: configuration.learners,
@@ -226,6 +227,9 @@ export class MembershipReconciler {
       votersMax,
       replaceAfterMs,
     });
+    const memberCount = configuration.voters.flat().length + configuration.learners.length;
+    const isRemoval = step !== undefined && step.voters.length + step.learners.length < memberCount;
+    return isRemoval && world.clock.monotonicMs() < this.#removalDueMs ? undefined : step;
   }
 
   /**

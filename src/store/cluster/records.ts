@@ -90,6 +90,13 @@ export async function putNode(storage: Storage, record: NodeRecord): Promise<voi
   await storage.txn({ compare: [], success: [{ type: "put", key: nodeKey(record.name), value }], failure: [] });
 }
 
+/** Writes a starting server's record, but keeps the Raft role that `agent member` has assigned to that member. */
+export async function registerServer(storage: Storage, record: NodeRecord): Promise<void> {
+  const stored = await readNode(storage, record.name);
+  const isAssigned = stored?.memberId === record.memberId && (stored.wants === "voter" || stored.wants === "learner");
+  await putNode(storage, isAssigned ? { ...record, wants: stored.wants } : record);
+}
+
 /** Compare-and-swap. Returns false if the stored record no longer equals `record`. */
 export async function replaceNode(
   storage: Storage,

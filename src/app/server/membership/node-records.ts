@@ -3,7 +3,7 @@ import { type LiveCertificates, renewCertificates } from "#cluster/certificates/
 import { NodeRecordWatcher } from "#cluster/membership/index.ts";
 import { followClockSteps, isLoopbackIp, joinHostPort, repeat } from "#lib/base/index.ts";
 import { publicKeyOf } from "#lib/pki/index.ts";
-import { keepReachedAddresses, putNode, type ServerAddress, serverAddresses } from "#store/cluster/index.ts";
+import { keepReachedAddresses, registerServer, type ServerAddress, serverAddresses } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
 import { defineComponent, defineHostComponent, finished, started } from "../../components/component.ts";
 import { onHost } from "../../components/on-host.ts";
@@ -74,7 +74,7 @@ export const registration = defineComponent({
   needs: { identity: nodeIdentity, store, certificates, network: podNetwork, apiListeners, publicNodeKey },
   async start({ config, identity, store, certificates, network: { addresses }, publicNodeKey }) {
     identity.save();
-    await putNode(store.storage, {
+    await registerServer(store.storage, {
       name: config.nodeName,
       role: "server",
       wants: config.role === "voter" ? "voter" : "auto",
