@@ -448,6 +448,10 @@ describe("each example has exactly its problem, with a value for each placeholde
   });
 });
 
+test("a store whose only voter has no record has no leader", () => {
+  expect(find({ members: [{ name: "b", role: "learner" }] })).toMatchObject([{ code: "StoreWithoutLeader" }]);
+});
+
 describe("component problems", () => {
   const published = (...problems: readonly object[]) => ({
     nodes: [

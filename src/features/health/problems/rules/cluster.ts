@@ -13,12 +13,14 @@ export function* storeProblems({ members = [], localNode }: CoreState & LocalSta
   const voters = members.filter(({ role }) => role === "leader" || role === "voter");
   const needed = Math.floor(voters.length / 2) + 1;
   const command = "agent member list";
-  if (voters.length > 0 && !voters.some(({ role }) => role === "leader")) {
+  // A learner proves that there is a Raft group, even if no voter has a record.
+  const hasRaft = voters.length > 0 || members.some(({ role }) => role === "learner");
+  if (hasRaft && !voters.some(({ role }) => role === "leader")) {
     const object = { kind: "Cluster", name: "store" };
     const [server] = localNode?.readyServers ?? [];
     if (server) yield { code: "ServerCutOff", object: nodeNamed(localNode!.name), parameters: { server } };
     else if (voters.length === 1) yield { code: "OnlyVoterDown", object, parameters: { voter: voters[0]!.name } };
-    else yield { code: "StoreWithoutLeader", object, parameters: { needed, voters: voters.length } };
+    else yield { code: "StoreWithoutLeader", object, parameters: { needed, voters: voters.length || 1 } };
   }
   const spare = Math.max(0, voters.filter(({ isActive }) => isActive !== false).length - needed);
   for (const { name, role, isActive, lostEntries: entries } of members) {
