@@ -48,12 +48,13 @@ export const table: readonly Row[] = [
   ["test/e2e/{backup/{hostile,one-node},power/commands}", "default", "binary", "restic"],
   ["test/e2e/backup/new-machine", "default", "binary", "restic", "faketime"],
   ["test/e2e/join", "default", "binary", "etcdctl"],
-  ["test/e2e/{upgrade-one-node,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "default", "binary"],
+  ["test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "default", "binary"],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
   ["test/attack/agent/careless-administrator", "full", "binary"],
   ["test/attack/agent/*", "default", "binary"],
 
   // Other end-to-end tests.
+  ["test/e2e/chaos-maintenance", "full", "binary", "restic"],
   ["test/e2e/chaos", "full", "alone", "programs of hosts"],
   ["test/hosts/pod-network", "full", "binary", "programs of hosts"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],

@@ -64,9 +64,12 @@ export { isOnProbation, provenExitCode } from "./probation/probation-protocol.ts
 export const loadInstall = () => import("./install/install.ts");
 export const loadUninstall = () => import("./install/uninstall.ts");
 export const loadStop = () => import("./maintenance/stop.ts");
+export const loadRemoval = () => import("./maintenance/removal.ts");
 export const loadUserData = () => import("./maintenance/user-data.ts");
 export const loadProbation = () => import("./probation/probation.ts");
 
+export { exitCodes } from "./components/exit-codes.ts";
+export { NodeLeftError } from "./config/config-error.ts";
 export { countFailure, restartDelayMs } from "./components/restart-delay.ts";
 export { s3FromEnvironment } from "./config/flags/s3-settings.ts";
 

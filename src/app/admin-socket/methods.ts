@@ -3,16 +3,9 @@
  * Kubernetes API, such as loading an image from a file. The client's types are derived from `adminMethods`.
  */
 import * as v from "valibot";
-import type { VolumeMove } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
-import {
-  type LeaveAnswer,
-  type LeaveRequest,
-  type MemberInfo,
-  type MoveStep,
-  readMemberInfos,
-} from "#cluster/membership/index.ts";
+import { type Departure, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
@@ -40,8 +33,7 @@ export interface AdministeredNode {
   /** Makes the node use these server addresses, and persists them across restarts. */
   readonly useServers?: (servers: readonly ServerAddress[]) => Promise<void>;
   readonly stopPods?: (() => Promise<ShutdownProgress>) | undefined;
-  readonly leave?: (request: LeaveRequest) => Promise<LeaveAnswer>;
-  readonly moveVolumes?: (step: MoveStep) => Promise<readonly VolumeMove[]>;
+  readonly departure?: Departure;
   /** Renews all of this node's certificates. */
   readonly rotateCertificates?: () => Promise<void>;
   /** This field and the next are set only on workers. */
@@ -110,21 +102,18 @@ export const adminMethods = {
   importEncryptionKeys: async (node: AdministeredNode, { path }: { readonly path: string }) =>
     encryptionOf(node).import(readKeys(path)),
 
-  async leave({ leave }: AdministeredNode, request: LeaveRequest) {
-    if (leave === undefined) throw new Error("this node has no cluster to leave");
-    return leave(request);
-  },
-
   /** Begins a graceful shutdown, unless one has begun. The caller polls, and so notices if the node hangs. */
   async stopPods({ stopPods }: AdministeredNode) {
     if (stopPods === undefined) throw new Error(stillStarting);
     return stopPods();
   },
 
-  async moveVolumes({ moveVolumes }: AdministeredNode, step: MoveStep) {
-    if (moveVolumes === undefined) throw new Error("this node has no cluster to leave");
-    return moveVolumes(step);
-  },
+  planLeave: async (node: AdministeredNode) => departureOf(node).plan(),
+  startVolumeMoves: async (node: AdministeredNode) => departureOf(node).startMoves(),
+  readVolumeMoves: async (node: AdministeredNode) => departureOf(node).readMoves(),
+  evictPods: async (node: AdministeredNode) => departureOf(node).evict(),
+  /** The agent exits shortly after it has responded. */
+  leave: async (node: AdministeredNode) => departureOf(node).finish(),
 
   /** Called by the kubelet to forward the server list that the leader of a restored cluster sent to it. */
   async offerServers({ offerServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {
@@ -172,6 +161,11 @@ const serversMax = 100;
 function asServerList(servers: unknown): readonly ServerAddress[] {
   if (v.is(v.pipe(v.array(serverAddressSchema), v.maxLength(serversMax)), servers)) return servers;
   throw new Error("each server in the list must have a name, an address and a port");
+}
+
+function departureOf({ departure }: AdministeredNode): Departure {
+  if (departure) return departure;
+  throw new Error("this node has no cluster to leave");
 }
 
 function encryptionOf({ encryption }: AdministeredNode): Encryption {

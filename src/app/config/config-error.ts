@@ -2,3 +2,6 @@
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
 }
+
+/** The node has left its cluster, so a service manager must not start it again. */
+export class NodeLeftError extends ConfigError {}

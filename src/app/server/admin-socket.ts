@@ -1,5 +1,5 @@
 import { renewAllCertificates } from "#cluster/certificates/index.ts";
-import { leaveCluster, moveVolumesAway } from "#cluster/membership/index.ts";
+import { createDeparture } from "#cluster/membership/index.ts";
 import { commonAdministration } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.ts";
 import { adminSocketServer, endNode, nodeClient, nodeIdentity } from "../common/node.ts";
@@ -57,14 +57,17 @@ export const adminSocket = defineHostComponent({
       storage: store.storage,
       member: store.member,
       rotateCertificates: () => renewAllCertificates(renewal),
-      moveVolumes: (step) => moveVolumesAway(client, step),
-      async leave(request) {
-        const replica = store.member && { member: store.member, isRemoved: store.expectRemoval() };
-        const answer = await leaveCluster({ world, client, replica, stopKubelet: kubelet.stop }, request);
-        identity.changeCluster({ hasLeft: true });
-        endNode("left");
-        return answer;
-      },
+      departure: createDeparture({
+        client,
+        async beforeRemoval() {
+          await kubelet.stop();
+          store.expectRemoval();
+        },
+        onRemoved() {
+          identity.changeCluster({ hasLeft: true });
+          endNode("left");
+        },
+      }),
     });
     return stoppedBy(withdraw);
   },

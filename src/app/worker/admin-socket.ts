@@ -1,5 +1,5 @@
 import { renewWorkerCertificates } from "#cluster/certificates/index.ts";
-import { leaveCluster, moveVolumesAway } from "#cluster/membership/index.ts";
+import { createDeparture } from "#cluster/membership/index.ts";
 import { commonAdministration } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.ts";
 import { adminSocketServer, endNode, nodeClient, nodeIdentity } from "../common/node.ts";
@@ -38,15 +38,16 @@ export const adminSocket = defineHostComponent({
         if (typeof outcome === "object") throw new Error(outcome.problem);
         endNode("renewed");
       },
-      moveVolumes: (step) => moveVolumesAway(client, step),
       offerServers: async (servers) => startedList().offer(servers),
       useServers: async (servers) => startedList().use(servers),
-      async leave(request) {
-        const answer = await leaveCluster({ world, client, stopKubelet: kubelet.stop }, request);
-        identity.changeCluster({ hasLeft: true });
-        endNode("left");
-        return answer;
-      },
+      departure: createDeparture({
+        client,
+        beforeRemoval: kubelet.stop,
+        onRemoved() {
+          identity.changeCluster({ hasLeft: true });
+          endNode("left");
+        },
+      }),
     });
     return stoppedBy(withdraw);
   },

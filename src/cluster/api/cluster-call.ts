@@ -2,6 +2,7 @@
 import { type Client, createClient } from "#api/client/index.ts";
 import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
+import type { LeaveBlocker, LeaveFacts } from "#cluster/membership/index.ts";
 import type { DirectPaths, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import type { Counts, IpFamily, World } from "#lib/base/index.ts";
@@ -12,6 +13,7 @@ import {
   type Promotion,
   readNode,
   type Renewal,
+  type RoleChanger,
   type WorkerKeys,
 } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
@@ -21,6 +23,10 @@ export interface ClusterContext {
   readonly world: World;
   readonly storage: Storage;
   readonly member: Member | undefined;
+  /** Undefined with an external etcd, like `member`. */
+  readonly roles: RoleChanger | undefined;
+  /** Returns what features would lose if the node left. */
+  readonly findLeaveBlockers: (client: Client, facts: LeaveFacts) => Promise<readonly LeaveBlocker[]>;
   readonly clusterId: string;
   /** This server's name. */
   readonly nodeName: string;
@@ -82,6 +88,7 @@ export async function deleteKey({ storage }: ClusterCall, key: string): Promise<
 }
 
 export const conflict = (message: string): ApiError => failure(409, "Conflict", message);
+export const timeout = (message: string): ApiError => failure(504, "Timeout", message);
 export const notFound = (message: string): ApiError => failure(404, "NotFound", message);
 
 function failure(code: number, reason: string, message: string): ApiError {

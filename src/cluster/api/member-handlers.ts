@@ -1,16 +1,7 @@
 /** Handlers that list the cluster's nodes, change their Raft role, and remove them. */
-import { badRequest, type VolumeMove, volumeMoves } from "#api/index.ts";
+import { badRequest, isNodeReady } from "#api/index.ts";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
-import {
-  cordon,
-  deleteNodeAndPods,
-  drain,
-  findMovableVolumes,
-  findNode,
-  type LeaveAnswer,
-  readMemberInfos,
-  startMove,
-} from "#cluster/membership/index.ts";
+import { findNode, readMemberInfos } from "#cluster/membership/index.ts";
 import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
 import {
   encodeRecord,
@@ -18,23 +9,15 @@ import {
   formerMemberKey,
   identifyingKeys,
   nodeKey,
-  putNode,
+  type NodeRecord,
+  onlyServerRefusal,
+  readNode,
   readNodes,
+  RoleChangeError,
   serverAddresses,
   type ServerList,
 } from "#store/cluster/index.ts";
-import {
-  callerClient,
-  callingNode,
-  type ClusterCall,
-  conflict,
-  deleteKey,
-  findNodeRecord,
-  readJson,
-} from "./cluster-call.ts";
-
-/** The request itself times out after a minute, and a drain must not outlive it. */
-const drainMsMax = 60_000;
+import { callingNode, type ClusterCall, conflict, findNodeRecord, readJson, timeout } from "./cluster-call.ts";
 
 /** Workers poll this to keep their server list up to date. */
 export async function listServers(call: ClusterCall): Promise<Response> {
@@ -52,82 +35,74 @@ export async function listMembers({ storage, member }: ClusterCall): Promise<Res
   return Response.json(await readMemberInfos(storage, member));
 }
 
+/** Responds with all members once the server has its new role. */
 export async function changeMember(call: ClusterCall, name: string): Promise<Response> {
-  const record = await findNodeRecord(call, name);
+  const record = await findMember(call, name);
   const { wants } = await readJson(call);
-  if (wants !== "auto" && wants !== "voter" && wants !== "learner") {
-    throw badRequest('wants must be "auto", "voter" or "learner"');
-  }
+  if (wants !== "voter" && wants !== "learner") throw badRequest('wants must be "voter" or "learner"');
   if (record.role !== "server") throw badRequest(`${name} is a worker; it holds no replica that could vote`);
-  await putNode(call.storage, { ...record, wants });
-  return Response.json({ ...record, wants });
+  if (call.roles === undefined) throw badRequest("this cluster uses an external etcd, so its servers do not vote");
+  await call.roles.assign(record, wants).catch(throwAsApiError);
+  return listMembers(call);
 }
 
-/**
- * Deletes the node's record, after which the leader removes the member from Raft. Also deletes the public keys that the
- * node registered through CertificateSigningRequests. Those keys are consulted only for nodes without a record, so they
- * would otherwise become valid once the record is gone.
- */
+/** Responds once the node is no longer a member. Can be repeated until its Node is deleted. */
 export async function removeMember(call: ClusterCall, name: string): Promise<Response> {
-  const record = await findNodeRecord(call, name);
-  if (record.role === "server") await refuseLastServer(call, name);
-  const former: FormerMember = { keys: identifyingKeys(record) };
-  // A former member's keys are kept only until its Node is deleted.
-  const hasNode = (await findNode(call.client, name)) !== undefined;
-  const success = [
-    { type: "delete", key: nodeKey(name) } as const,
-    { type: "delete", key: kubeletKeysClaim(name) } as const,
-    ...(hasNode ? [{ type: "put", key: formerMemberKey(name), value: encodeRecord(former) } as const] : []),
-  ];
-  await call.storage.txn({ compare: [], success, failure: [] });
+  const isFormerMember = async (serializable: boolean): Promise<boolean> =>
+    (await call.storage.range({ key: formerMemberKey(name), serializable })).kvs.length > 0;
+  // Ask the local replica first, so that a missing quorum gets the better error of `checkRemoval`.
+  if ((await isFormerMember(true)) && (await isFormerMember(false))) return Response.json({ name });
+  const record = await findMember(call, name);
+  await checkRemoval(call, record);
+  // A removed server exits, so it could not confirm its own removal.
+  if (name === call.nodeName)
+    throw conflict(`${name} is not lost, since it serves this request; run "agent leave" on it`);
+  await removeRecord(call, record);
   return Response.json(record);
 }
 
-/**
- * Called by a node for itself, in steps: `startMoves` and `readMoves` move its volumes, `drain` evicts its pods, and
- * `forget` deletes its Node and its record.
- */
-export async function leaveNode(call: ClusterCall): Promise<Response> {
-  const name = callingNode(call);
-  if (name === undefined) throw badRequest("only nodes can leave; to remove another node, use agent member remove");
-  const record = await findNodeRecord(call, name);
-  if (record.role === "server") await refuseLastServer(call, name);
-  const { step, timeoutMs } = await readJson(call);
-  const client = call.client;
-  if (step === "startMoves") return Response.json(await startMoves(call, name));
-  if (step === "readMoves") {
-    return Response.json((await client.list(volumeMoves, {})).items.filter(({ spec }) => spec.from === name));
-  }
-  if (step === "drain" && typeof timeoutMs === "number" && timeoutMs >= 0) {
-    const left = await drain({
-      world: call.world,
-      client: callerClient(call),
-      nodeName: name,
-      timeoutMs: Math.min(timeoutMs, drainMsMax),
-    });
-    return Response.json({ left } satisfies LeaveAnswer);
-  }
-  if (step !== "forget") throw badRequest('step must be "drain", with timeoutMs, or "forget"');
-  // A pod may have been bound to the node after the last eviction.
-  await deleteNodeAndPods(client, name);
-  await deleteKey(call, nodeKey(name));
-  return Response.json({ left: [] } satisfies LeaveAnswer);
+/** Reads a Raft member's record even without a quorum. It may be stale, but `RoleChanger` reads it again. */
+export async function findMember(call: ClusterCall, name: string): Promise<NodeRecord> {
+  const local = await readNode(call.storage, name, { serializable: true });
+  return local?.memberId ? local : findNodeRecord(call, name);
+}
+
+/** Throws Conflict if the cluster cannot do without this node now. */
+export async function checkRemoval({ roles, storage, client }: ClusterCall, record: NodeRecord): Promise<void> {
+  if (record.role !== "server") return;
+  if (roles) return roles.check(record, "learner").catch(throwAsApiError);
+  const others = (await readNodes(storage)).filter(({ role, name }) => role === "server" && name !== record.name);
+  if (others.length === 0) throw conflict(onlyServerRefusal(record.name));
+  // A server without a kubelet has no Node.
+  const nodes = await Promise.all(others.map(({ name }) => findNode(client, name)));
+  if (nodes.every((node) => node !== undefined && !isNodeReady(node)))
+    throw conflict(`${record.name} is the only server that is ready; start ${others[0]!.name} first`);
+}
+
+/** Hands the node's vote to another server, if it has one. */
+export async function resign({ roles }: ClusterCall, record: NodeRecord): Promise<void> {
+  if (record.role === "server") await roles?.assign(record, "learner").catch(throwAsApiError);
 }
 
 /**
- * Cordons the node first, so that it gets no new volumes. The volume moves are forced, which deletes even pods that
- * have no controller. Those pods would be lost with the node anyway.
+ * Deletes the node's record, and removes a server from Raft. Also deletes the public keys that the node registered
+ * through CertificateSigningRequests. Those keys are consulted only for nodes without a record, so they would otherwise
+ * become valid once the record is gone.
  */
-async function startMoves(call: ClusterCall, from: string): Promise<readonly VolumeMove[]> {
-  const { client } = call;
-  await cordon(callerClient(call), from);
-  const volumes = await findMovableVolumes(client, from);
-  return Promise.all(
-    volumes.map(({ metadata }) => startMove(client, { volumeName: metadata.name!, from, force: true })),
-  );
+export async function removeRecord({ roles, storage, client }: ClusterCall, record: NodeRecord): Promise<void> {
+  const { name } = record;
+  const former: FormerMember = { keys: identifyingKeys(record) };
+  // A former member's keys are kept only until its Node is deleted.
+  const hasNode = (await findNode(client, name)) !== undefined;
+  const keyChanges = [
+    { type: "delete", key: kubeletKeysClaim(name) } as const,
+    ...(hasNode ? [{ type: "put", key: formerMemberKey(name), value: encodeRecord(former) } as const] : []),
+  ];
+  if (roles && record.role === "server") return roles.remove(record, keyChanges).catch(throwAsApiError);
+  await storage.txn({ compare: [], success: [{ type: "delete", key: nodeKey(name) }, ...keyChanges], failure: [] });
 }
 
-async function refuseLastServer({ storage }: ClusterCall, name: string): Promise<void> {
-  const others = (await readNodes(storage)).filter((each) => each.role === "server" && each.name !== name);
-  if (others.length === 0) throw conflict(`${name} is the only server; without it there would be no cluster`);
+function throwAsApiError(error: unknown): never {
+  if (!(error instanceof RoleChangeError)) throw error;
+  throw error.type === "Refused" ? conflict(error.message) : timeout(error.message);
 }

@@ -11,7 +11,14 @@ import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import { cidrsOf, Counts, type World } from "#lib/base/index.ts";
 import { type ClusterPki, keyProof, sha256Hex } from "#lib/pki/index.ts";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
-import { clusterPaths, type ClusterSettings, JoinService, type NodeState, readNodes } from "#store/cluster/index.ts";
+import {
+  clusterPaths,
+  type ClusterSettings,
+  JoinService,
+  type NodeState,
+  readNodes,
+  RoleChanger,
+} from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { hurryRotations, rotateAuthorities } from "./authority-handlers.ts";
@@ -20,7 +27,8 @@ import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
 import { takeHeartbeat } from "./heartbeat-handler.ts";
 import { serverFiles, workerFiles } from "./join-files.ts";
 import { joinNode, renewCertificates, sendAuthority, sendMembership, sendServerFiles } from "./join-handlers.ts";
-import { changeMember, leaveNode, listMembers, listServers, removeMember } from "./member-handlers.ts";
+import { leaveNode } from "./leave-handlers.ts";
+import { changeMember, listMembers, listServers, removeMember } from "./member-handlers.ts";
 import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
 import { openTunnel, relayToNode, takeStream } from "./tunnel-handlers.ts";
 import {
@@ -71,7 +79,7 @@ const route = createRouter(routes, () => {
   throw unknownPath();
 });
 
-export interface ClusterApiOptions extends Pick<ClusterContext, "nodeName" | "nodes"> {
+export interface ClusterApiOptions extends Pick<ClusterContext, "nodeName" | "nodes" | "findLeaveBlockers"> {
   readonly world: World;
   readonly storage: Storage;
   /** Undefined with an external etcd. */
@@ -111,6 +119,8 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
     client,
     pki,
     binaries,
+    roles: member && new RoleChanger({ world, storage, member, votersMax: options.votersMax }),
+    findLeaveBlockers: options.findLeaveBlockers,
     nodeName: options.nodeName,
     nodes: options.nodes,
     relays: new Counts(),

@@ -1,31 +1,15 @@
 /** Cordons a leaving node and evicts its pods, respecting disruption budgets. */
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
-import { isReason } from "#api/index.ts";
+import { isReason, keyOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { sleep, type World } from "#lib/base/index.ts";
 
-export interface DrainOptions {
-  readonly world: Pick<World, "clock">;
-  /** Acts as the node. */
-  readonly client: Client;
-  readonly nodeName: string;
-  readonly timeoutMs: number;
-}
-
-const retryMs = 500;
-
-/** Returns the pods that remain at the timeout. */
-export async function drain(options: DrainOptions): Promise<readonly string[]> {
-  const { world, client, nodeName, timeoutMs } = options;
-  const untilMs = world.clock.monotonicMs() + timeoutMs;
+/** Evicts the pods that can go now, and returns the names of all that are not gone yet. `client` acts as the node. */
+export async function evictPods(client: Client, nodeName: string): Promise<readonly string[]> {
   await cordon(client, nodeName);
-  for (;;) {
-    const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
-    const pods = items.filter(isEvictable);
-    if (pods.length === 0 || world.clock.monotonicMs() >= untilMs) return pods.map(nameOf);
-    await Promise.all(pods.filter(({ metadata }) => !metadata.deletionTimestamp).map((pod) => evict(client, pod)));
-    await sleep(world.clock, retryMs);
-  }
+  const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+  const pods = items.filter(isEvictable);
+  await Promise.all(pods.filter(({ metadata }) => !metadata.deletionTimestamp).map((pod) => evict(client, pod)));
+  return pods.map(keyOf);
 }
 
 /** Does nothing if there is no such Node. */
@@ -47,7 +31,7 @@ export async function deleteNodeAndPods(client: Client, nodeName: string): Promi
 }
 
 /** Returns false for DaemonSet pods, which would be recreated, for static pods, and for terminated pods. */
-function isEvictable({ metadata, status }: Pod): boolean {
+export function isEvictable({ metadata, status }: Pod): boolean {
   if (status?.phase === "Succeeded" || status?.phase === "Failed") return false;
   if (metadata.annotations?.["kubernetes.io/config.mirror"]) return false;
   return !(metadata.ownerReferences ?? []).some(({ kind, controller }) => controller && kind === "DaemonSet");
@@ -63,8 +47,4 @@ async function evict(client: Client, { metadata }: Pod): Promise<void> {
     // node gets Forbidden for a pod that was just deleted or replaced on another node.
     if (!isReason(error, "NotFound", "TooManyRequests", "Conflict", "Forbidden")) throw error;
   }
-}
-
-function nameOf({ metadata }: Pod): string {
-  return `${metadata.namespace}/${metadata.name}`;
 }

@@ -1,8 +1,9 @@
 export { removeWorkersOfDeletedNodes } from "./deleted-nodes.ts";
-export { cordon, deleteNodeAndPods, drain } from "./drain.ts";
+export { cordon, deleteNodeAndPods, evictPods } from "./drain.ts";
 export { joinAnswerFormat, promotionFormat } from "./formats.ts";
 export { askMembership, joinCluster, rejoinAdvice, UnansweredJoin } from "./join-client.ts";
-export { type LeaveAnswer, leaveCluster, type LeaveRequest, type MoveStep, moveVolumesAway } from "./leave.ts";
+export { type LeaveBlocker, type LeaveFacts, type LeavePlan, planLeave } from "./leave-plan.ts";
+export { createDeparture, type Departure, type LeaveStep, leaveStepSchema } from "./leave.ts";
 export { reportLostEntries } from "./lost-entries.ts";
 export { type MemberInfo, readMemberInfos } from "./member-info.ts";
 export { NodeRecordWatcher } from "./node-record-watcher.ts";
@@ -10,4 +11,4 @@ export { findNode, requestPodCidr } from "./pod-cidr.ts";
 export { RestoredNodes } from "./restored-nodes.ts";
 export { answerServerOffer } from "./server-offer.ts";
 export { ServerListFollower } from "./server-list.ts";
-export { findMovableVolumes, startMove } from "./volume-moves.ts";
+export { canReceiveVolumes, findMovableVolumes, startMove, volumeLabel } from "./volume-moves.ts";

@@ -4,11 +4,12 @@ import {
   hasMoveEnded,
   isLocalVolume,
   isLocalVolumeUsed,
+  isNodeReady,
   localNodeOf,
   type VolumeMove,
   volumeMoves,
 } from "#api/index.ts";
-import type { PersistentVolume } from "#api/types/core.v1.ts";
+import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
 
 /**
  * Returns the node's volumes that are worth moving. This excludes volumes that will be deleted anyway: those of
@@ -32,6 +33,13 @@ async function outlivesPod(client: Client, { spec }: PersistentVolume): Promise<
   if (claim === undefined || claim.metadata.uid !== uid || claim.metadata.deletionTimestamp) return false;
   return !claim.metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === "Pod");
 }
+
+/** A necessary condition. The VolumeMove controller also checks the disk, and whether the volume's pods fit. */
+export const canReceiveVolumes = (node: Node): boolean => isNodeReady(node) && !node.spec?.unschedulable;
+
+/** Names a volume as its user knows it: `NAMESPACE/CLAIM`, or its own name if it has no claim. */
+export const volumeLabel = ({ metadata, spec }: PersistentVolume): string =>
+  spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name!;
 
 /** A move is named after its volume. A move in progress is returned as is, and a finished one is replaced. */
 export async function startMove(client: Client, spec: VolumeMove["spec"]): Promise<VolumeMove> {

@@ -74,6 +74,7 @@ export function useClusters() {
       readEncryptionKeys: () => "encryption keys",
       readSnapshotSchedule: async () => ({}),
       binaries: undefined,
+      findLeaveBlockers: async () => [],
       ...overrides,
     });
     return cluster;

@@ -4,18 +4,17 @@ import { affinityToNode, localAnnotations, localVolumeDriver, volumeMoves } from
 import type { PersistentVolumeSpec, Pod } from "#api/types/core.v1.ts";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
 import {
+  createDeparture,
   deleteNodeAndPods,
-  drain,
+  evictPods,
   findNode,
-  leaveCluster,
-  moveVolumesAway,
   readMemberInfos,
   removeWorkersOfDeletedNodes,
   reportLostEntries,
   requestPodCidr,
   startMove,
 } from "#cluster/membership/index.ts";
-import { formerMemberKey, putNode, readNode, readNodes } from "#store/cluster/index.ts";
+import { formerMemberKey, putNode, readNode, readNodes, registerServer } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
 import { statusResponse } from "../../support/status-response.ts";
@@ -33,6 +32,9 @@ const ownedBy = (kind: string, controller = true) => ({
     { apiVersion: "v1", kind, name: "owner", uid: "1", controller },
   ],
 });
+
+const acknowledging = (member: number) => ({ member, match: 5_001, isActive: true });
+const noHooks = { beforeRemoval: async () => undefined, onRemoved: () => undefined };
 
 describe("members", () => {
   test("are listed with their Raft role and progress", async () => {
@@ -88,16 +90,43 @@ describe("members", () => {
     }
   });
 
-  test("can be asked to vote or not, if they are servers", async () => {
-    const { call, storage } = await newCluster();
+  test("report a role change that the leader does not make as a timeout", async () => {
+    const { call, storage, update, tick } = await newCluster();
+    await putNode(storage, serverRecord(2));
+    update({ configuration: { voters: [[1]], learners: [2] }, followers: [acknowledging(2)] });
+    const [answer] = await Promise.all([call("PATCH", "members/m2", { wants: "voter" }), tick(60_000)]);
+    expect(failureOf(answer)).toStartWith("504 m2 is not a voter yet");
+    update({ configuration: { voters: [[2]], learners: [1] } });
+    expect((await call("PATCH", "members/m2", { wants: "voter" })).body[1]).toMatchObject({ role: "voter" });
+  });
+
+  test("keep their assigned role when they restart, but not when they rejoin", async () => {
+    const { storage } = await newCluster();
+    for (const wants of ["voter", "learner"] as const) {
+      await putNode(storage, serverRecord(2, { wants }));
+      await registerServer(storage, serverRecord(2, { zone: "new" }));
+      expect(await readNode(storage, "m2")).toEqual(serverRecord(2, { wants, zone: "new" }));
+    }
+    await registerServer(storage, serverRecord(3, { name: "m2" }));
+    expect((await readNode(storage, "m2"))?.wants).toBe("auto");
+  });
+
+  test("of a cluster on an external etcd can be removed only while another server is ready", async () => {
+    const { call, addNode } = await newCluster({ member: undefined });
+    await addNode(serverRecord(2));
+    expect(failureOf(await call("DELETE", "members/m1"))).toStartWith("409 m1 is the only server that is ready");
+    expect(failureOf(await call("PATCH", "members/m2", { wants: "voter" }))).toContain("external etcd");
+    expect((await call("DELETE", "members/m2")).code).toBe(200);
+  });
+
+  test("reject invalid changes", async () => {
+    const { call, storage, update } = await newCluster();
     await putNode(storage, serverRecord(2));
     await putNode(storage, workerRecord("w1"));
-    for (const wants of ["voter", "learner", "auto"] as const) {
-      expect((await call("PATCH", "members/m2", { wants })).body).toEqual(serverRecord(2, { wants }));
-      expect(await readNode(storage, "m2")).toEqual(serverRecord(2, { wants }));
-    }
+    update({ followers: [acknowledging(2)] });
+    expect(failureOf(await call("DELETE", "members/m1"))).toContain('run "agent leave" on it');
     expect(failureOf(await call("PATCH", "members/m2", { wants: "worker" }))).toBe(
-      '400 wants must be "auto", "voter" or "learner"',
+      '400 wants must be "voter" or "learner"',
     );
     expect(failureOf(await call("PATCH", "members/w1", { wants: "voter" }))).toBe(
       "400 w1 is a worker; it holds no replica that could vote",
@@ -105,12 +134,14 @@ describe("members", () => {
   });
 
   test("lose their keys when removed, and can reclaim only a Node that still exists", async () => {
-    const { call, storage, addNode, client } = await newCluster();
+    const { call, storage, addNode, client, update } = await newCluster();
+    update({ followers: [acknowledging(2)] });
     const record = serverRecord(2, { nodeKey: "key" });
     await addNode(record);
     await putNode(storage, workerRecord("w1"));
     await putRecord(storage, kubeletKeysClaim("m2"), {});
     expect((await call("DELETE", "members/m2")).body).toEqual(record);
+    expect((await call("DELETE", "members/m2")).code).toBe(200);
     await call("DELETE", "members/w1");
     expect(await readNodes(storage)).toEqual([serverRecord(1)]);
     expect(await readRecord(storage, kubeletKeysClaim("m2"))).toBeUndefined();
@@ -128,32 +159,29 @@ describe("leaving", () => {
     expect(failureOf(await call("DELETE", "members/m1"))).toBe(onlyServer);
     expect(failureOf(await call("POST", "leave", { step: "forget" }, nodeUser("m1")))).toBe(onlyServer);
     expect(failureOf(await call("POST", "leave", { step: "forget" }))).toStartWith("400 only nodes can leave;");
-    for (const body of [{ timeoutMs: 0 }, { step: "drain", timeoutMs: "0" }, { step: "drain", timeoutMs: -1 }]) {
-      expect(failureOf(await call("POST", "leave", body, nodeUser("w1")))).toBe(
-        '400 step must be "drain", with timeoutMs, or "forget"',
-      );
-    }
+    expect(failureOf(await call("POST", "leave", { step: "constructor" }, nodeUser("w1")))).toStartWith(
+      "400 step must be",
+    );
     expect(await readNodes(storage)).toHaveLength(2);
   });
 
   test("cordons the node, and then deletes only its own Node, pods and record", async () => {
-    const { world, storage, client, clientOf, addNode, addPod, podNames, call } = await newCluster();
+    const { storage, client, clientOf, addNode, addPod, podNames } = await newCluster();
     for (const name of ["w1", "w2"]) {
       await addNode(workerRecord(name));
       await addPod(`on-${name}`, name);
     }
-    const stopKubelet = async () => expect((await findNode(client, "w1"))?.spec?.unschedulable).toBe(true);
-    expect(await leaveCluster({ world, stopKubelet, client: clientOf(nodeUser("w1")) }, { drainTimeoutMs: 0 })).toEqual(
-      { left: ["default/on-w1"] },
-    );
+    const beforeRemoval = async () => expect((await findNode(client, "w1"))?.spec?.unschedulable).toBe(true);
+    const departure = createDeparture({ client: clientOf(nodeUser("w1")), ...noHooks, beforeRemoval });
+    expect(await departure.evict()).toEqual(["default/on-w1"]);
+    await departure.finish();
     expect(await podNames()).toEqual(["on-w2"]);
     expect((await client.list(nodes)).items).toMatchObject([{ metadata: { name: "w2" } }]);
     expect(await readNodes(storage)).toEqual([serverRecord(1), workerRecord("w2")]);
-    expect((await call("POST", "leave", { step: "forget" }, nodeUser("w2"))).body).toEqual({ left: [] });
   });
 
   test("evicts each pod once, except for DaemonSet pods, static pods and finished pods", async () => {
-    const { api, world, client, clientOf, addPod, tick } = await newCluster();
+    const { api, client, clientOf, addPod } = await newCluster();
     await addPod("replica", "w1", { ...ownedBy("ReplicaSet"), annotations: { a: "b" } });
     await addPod("uncontrolled", "w1", ownedBy("DaemonSet", false));
     await addPod("daemon", "w1", ownedBy("DaemonSet"));
@@ -171,13 +199,10 @@ describe("leaving", () => {
       if (url.endsWith("/eviction")) evicted.push(url.split("/").at(-2)!);
       return undefined;
     });
-    const left = drain({ world, client: recording, nodeName: "w1", timeoutMs: 60_000 });
-    await tick(500);
-    await until(() => world.pendingTimers > 0);
+    for (const _round of [1, 2]) expect(await evictPods(recording, "w1")).toHaveLength(2);
     expect(evicted).toEqual(["replica", "uncontrolled"]);
     for (const name of evicted) await client.delete(pods, { name, namespace }, { gracePeriodSeconds: 0 });
-    await tick(500);
-    expect(await left).toEqual([]);
+    expect(await evictPods(recording, "w1")).toEqual([]);
   });
 
   test.each([
@@ -185,23 +210,22 @@ describe("leaving", () => {
     [429, "TooManyRequests"],
     [409, "Conflict"],
     [403, "Forbidden"],
-  ])("reports a pod whose eviction fails with %d %s at the timeout", async (code, reason) => {
-    const { world, clientOf, addPod, tick } = await newCluster();
+  ])("reports a pod whose eviction fails with %d %s", async (code, reason) => {
+    const { clientOf, addPod } = await newCluster();
     await addPod("web", "w1");
     const client = clientOf(admin, async ({ method }) =>
       method === "POST" ? statusResponse(code, reason) : undefined,
     );
-    const [left] = await Promise.all([drain({ world, client, nodeName: "w1", timeoutMs: 500 }), tick(500)]);
-    expect(left).toEqual(["default/web"]);
+    expect(await evictPods(client, "w1")).toEqual(["default/web"]);
   });
 
   test("fails on other API errors", async () => {
-    const { world, clientOf, addPod } = await newCluster();
+    const { clientOf, addPod } = await newCluster();
     await addPod("web", "w1");
     const client = clientOf(admin, async ({ url }) =>
       url.includes("/web") ? statusResponse(500, "InternalError") : undefined,
     );
-    await expect(drain({ world, client, nodeName: "w1", timeoutMs: 500 })).rejects.toThrow("InternalError");
+    await expect(evictPods(client, "w1")).rejects.toThrow("InternalError");
     await expect(deleteNodeAndPods(client, "w1")).rejects.toThrow("InternalError");
     await expect(findNode(client, "web")).rejects.toThrow("InternalError");
   });
@@ -259,13 +283,18 @@ describe("leaving", () => {
     await client.patch(persistentVolumes, { name: "unused" }, { metadata: { annotations: null } }, merge);
     await startMove(client, { volumeName: "elsewhere", from: "w2" });
 
-    const node = clientOf(nodeUser("w1"));
-    const moves = await moveVolumesAway(node, "startMoves");
+    const departure = createDeparture({ client: clientOf(nodeUser("w1")), ...noHooks });
+    expect(await departure.plan()).toMatchObject({
+      volumes: ["default/bound", "retained", "default/stateful", "default/uncontrolled"],
+      blockers: [{ what: expect.stringContaining("default/foreign") }],
+    });
+    expect((await findNode(client, "w1"))?.spec?.unschedulable).toBeUndefined();
+    const moves = await departure.startMoves();
     expect(moves.map(({ spec }) => spec)).toEqual(
       ["bound", "retained", "stateful", "uncontrolled"].map((volumeName) => ({ volumeName, from: "w1", force: true })),
     );
     expect((await findNode(client, "w1"))?.spec?.unschedulable).toBe(true);
-    expect(await moveVolumesAway(node, "readMoves")).toMatchObject(moves);
+    expect(await departure.readMoves()).toMatchObject(moves);
   });
 
   test("keeps a volume move in progress, and replaces a finished move", async () => {

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer, SchemaError } from "#lib/base/schema/index.ts";
 import { clusterSettingsSchema, serverAddressSchema, tokenRoleSchema } from "#store/cluster/index.ts";
-import { ConfigError } from "../config-error.ts";
+import { ConfigError, NodeLeftError } from "../config-error.ts";
 import { requiredPodNetwork } from "../features.ts";
 import type { NodeConfig } from "../node-config.ts";
 import * as v from "valibot";
@@ -142,7 +142,7 @@ function checkPodNetwork(path: string, { cluster }: NodeFile, config: NodeConfig
 function checkCluster(path: string, { cluster }: NodeFile, { join }: NodeConfig): void {
   const root = dirname(path);
   if (cluster.hasLeft && join?.token === undefined) {
-    throw new ConfigError(
+    throw new NodeLeftError(
       `this node has left its cluster; to join a cluster and keep its volumes, run "agent join SERVER --token-file FILE --data-dir ${root}"`,
     );
   }

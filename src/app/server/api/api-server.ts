@@ -113,6 +113,9 @@ export const apiServerHostOptions = onHost(
           nodeName: config.nodeName,
           nodes,
           answersAt,
+          // Imported lazily, because nodes rarely leave.
+          findLeaveBlockers: async (client, facts) =>
+            (await import("#features/backup/app/leave-blockers.ts")).findLeaveBlockers(client, facts),
           nodeState: (name) => nodeState(api, name),
           readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
           readSnapshotSchedule: () => snapshots.status(),

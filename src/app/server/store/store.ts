@@ -29,11 +29,8 @@ export interface NodeStore {
   readonly peerTraffic?: () => Promise<PeerTraffic | undefined>;
   /** Makes the member also try these addresses for the other servers, if they differ from those in the log. */
   useServers(servers: readonly ServerAddress[]): Promise<void>;
-  /**
-   * Call this before leaving the cluster; otherwise the member's removal exits the process. The returned function
-   * reports whether the removal has happened.
-   */
-  expectRemoval(): () => boolean;
+  /** Call this before leaving the cluster; otherwise the member's removal exits the process. */
+  expectRemoval(): void;
   elect(callbacks: LeaderCallbacks): Election;
   /** New connections to other members use these certificates. */
   reload(pki: ClusterPki): void;
@@ -68,7 +65,7 @@ export const storeBytesMax = ({ storeMebibytes }: NodeConfig): number =>
 
 async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, io: ReplicaIo): Promise<NodeStore> {
   const { clusterId, memberId } = cluster;
-  let removal: "unexpected" | "expected" | "done" = "unexpected";
+  let isLeaving = false;
   const election = new TermElection(world);
   const member = await openMember({
     ...io.memberOptions,
@@ -76,8 +73,7 @@ async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, i
     directory: paths.member,
     onLeadership: (term) => election.setTerm(term),
     onRemoved() {
-      if (removal === "unexpected") io.exitAsRemoved();
-      else removal = "done";
+      if (!isLeaving) io.exitAsRemoved();
     },
   });
   const found = member.status();
@@ -103,8 +99,7 @@ async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, i
       io.setAlternatives(new Map(moved));
     },
     expectRemoval() {
-      removal = "expected";
-      return () => removal === "done";
+      isLeaving = true;
     },
     elect(callbacks) {
       election.start(member.storage, config.nodeName, callbacks);
@@ -127,7 +122,7 @@ const openEtcd = onHost(async (world: World, nodeName: string, datastore: Datast
   return {
     storage,
     useServers: async () => undefined,
-    expectRemoval: () => () => false,
+    expectRemoval: () => undefined,
     elect: (callbacks) => new LeaseElection({ world, storage, name: nodeName, callbacks }),
     reload: () => undefined,
     close: () => storage.close(),

@@ -1,9 +1,12 @@
-/** `agent leave`: makes this machine's agent remove its node from the cluster and stop. */
+/** `agent leave`: moves everything off this machine's node, removes the node from its cluster, and stops it. */
 import { resolve } from "node:path";
-import { askAgent, defaultDataDirectory, type LeftPath, resetNode } from "#app/index.ts";
+import { askAgent, defaultDataDirectory, loadRemoval, loadStop, resetNode } from "#app/index.ts";
+import type { LeaveBlocker, LeavePlan } from "#cluster/membership/index.ts";
+import { errorMessage, sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { followMoves } from "../../changes/follow-moves.ts";
 import { UsageError } from "../../errors.ts";
+import { oneLine } from "../../output/text.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -14,75 +17,157 @@ const syntax = defineCommand(
   "leave",
   "remove this node from its cluster",
   "Remove this node from its cluster. Its local volumes and pods move to other nodes as disruption budgets allow, " +
-    "another server takes over its vote, and the agent stops. Its files are kept until you run `agent reset`.",
+    "another server takes over its vote, and the node stops. The command changes nothing if the cluster would lose " +
+    "quorum or data. If it is interrupted, run it again. The node's files are kept until you run `agent reset`.",
 )
   .with(dataDirFlag)
-  .option("--timeout <time>", "timeout for moving the pods that have no local volumes (default: 60s)")
+  .option(
+    "--timeout <time>",
+    "timeout for copying images, and for moving the pods that have no local volumes (default: 5m)",
+  )
   .option("--keep-volumes", "leave the volumes on this machine instead of moving them")
   .option("--delete-volumes", "reset the node and delete its volumes and backups instead of moving them")
+  .option("--force", "leave behind whatever cannot move, such as backups and host paths")
   .option("-y, --yes", "do not ask for confirmation")
-  .examples("sudo agent leave", "sudo agent leave --timeout 5m --yes")
+  .examples("sudo agent leave", "sudo agent leave --timeout 30m --yes")
   .needsLinux();
 
 type Options = OptionsOf<typeof syntax>;
 
 export const leaveCommand = syntax.runs(leave);
 
+interface Leaving extends Options {
+  readonly dataDirectory: string;
+  readonly timeoutMs: number;
+  readonly movesVolumes: boolean;
+}
+
+const pollMs = 500;
+
 /** Returns the exit code. */
 async function leave(io: Io, options: Options): Promise<number> {
   const { keepVolumes, deleteVolumes } = options;
-  const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
-  const drainTimeoutMs = parseDuration(options.timeout ?? "60s");
   if (keepVolumes && deleteVolumes)
     throw new UsageError("--keep-volumes and --delete-volumes contradict each other; use only one");
+  const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
+  const timeoutMs = parseDuration(options.timeout ?? "5m");
+  const leaving = { ...options, dataDirectory, timeoutMs, movesVolumes: !keepVolumes && !deleteVolumes };
+  const { isRemoved, recordRemoval } = await loadRemoval();
+  // A removed node's requests fail, whether an earlier run removed it or the last response of this run was lost.
+  const unlessRemoved = (state: string) => async (error: unknown) => {
+    if (!(error instanceof UsageError) && (await isRemoved(dataDirectory))) return undefined;
+    throw new UsageError(`${errorMessage(error)}\n${state}`);
+  };
+
+  const plan = await checkPreconditions(io, leaving).catch(
+    unlessRemoved("The node has not left. Nothing was changed."),
+  );
+  if (plan) io.error(describePlan(plan, leaving));
   if (deleteVolumes) await announceDeletion(io, dataDirectory);
   const question = `This removes the node in ${dataDirectory} from its cluster permanently. Continue?`;
   if (!options.yes && !(await isConfirmed(io, question))) return 1;
-  if (!keepVolumes && !deleteVolumes) await moveVolumes(io, dataDirectory);
-  const { left } = await withProgress(io, "moving its pods to other nodes", () =>
-    askAgent({ dataDirectory }, "leave", { drainTimeoutMs }),
-  );
-  if (left.length > 0) io.error(`These pods did not move before the timeout: ${left.join(", ")}\n`);
+  if (plan) {
+    await vacate(io, leaving).catch(
+      unlessRemoved(
+        'The node has not left, and stays cordoned. Run "agent leave" again, or keep the node with "agent uncordon".',
+      ),
+    );
+    await withProgress(io, "removing the node", () => askAgent({ dataDirectory }, "leave")).catch(
+      unlessRemoved('The node is drained, but its removal is not confirmed. Run "agent leave" again.'),
+    );
+  }
+  // The pods of DaemonSets are still running.
+  const { stopNode } = await loadStop();
+  await withProgress(io, "stopping the node", ({ update }) => stopNode(dataDirectory, update));
+  recordRemoval(dataDirectory);
   io.out("The node has left its cluster.\n");
+
   if (deleteVolumes) {
-    reportLeftPaths(io, await withProgress(io, "deleting its volumes", () => deleteWhenStopped(dataDirectory)));
+    const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes });
+    reportLeftPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
   } else await reportKeptData(io, dataDirectory);
   const reset = deleteVolumes ? "" : `  agent reset --data-dir ${dataDirectory}\n`;
   io.out(`Next:\n\n${reset}  agent uninstall    # if the node is a service\n`);
   return 0;
 }
 
-async function moveVolumes(io: Io, dataDirectory: string): Promise<void> {
-  const ask = (step: "startMoves" | "readMoves") => askAgent({ dataDirectory }, "moveVolumes", step);
-  const names = (await ask("startMoves")).map(({ metadata }) => metadata.name!);
-  const read = async () => (await ask("readMoves")).filter(({ metadata }) => names.includes(metadata.name!));
-  if (await followMoves(io, names, read)) return;
-  throw new UsageError(
-    "the node has not left, and stays cordoned; fix the cause and run this again, or pass --keep-volumes to leave " +
-      "without the remaining volumes",
+/** Waits for transient blockers. Throws if a blocker remains that the flags do not waive. */
+function checkPreconditions(io: Io, leaving: Leaving): Promise<LeavePlan> {
+  const { dataDirectory, timeoutMs, movesVolumes, force } = leaving;
+  const endMs = io.clock.monotonicMs() + timeoutMs;
+  return withProgress(io, "checking the cluster", async ({ update }) => {
+    for (; ; await sleep(io.clock, pollMs)) {
+      const plan = await askAgent({ dataDirectory }, "planLeave");
+      if (movesVolumes && plan.volumes.length > 0 && !plan.canMoveVolumes) {
+        throw new UsageError(
+          `no other node is ready and schedulable, so these volumes cannot move: ${plan.volumes.join(", ")}. ` +
+            "Start or uncordon a node, or pass --keep-volumes.",
+        );
+      }
+      const unwaived = plan.blockers.filter((blocker) => !isWaived(blocker, leaving));
+      const awaited = io.clock.monotonicMs() < endMs ? unwaived.filter(({ isTransient }) => isTransient) : [];
+      const refused = force ? [] : unwaived.filter((blocker) => !awaited.includes(blocker));
+      if (refused.length > 0) throw new UsageError(describeRefusal(refused));
+      if (awaited.length === 0) return plan;
+      update(`waiting: ${awaited[0]!.what}`);
+    }
+  });
+}
+
+const isWaived = ({ type }: LeaveBlocker, { movesVolumes, deleteVolumes }: Leaving): boolean =>
+  (type === "volume" && !movesVolumes) || (type === "backup" && deleteVolumes === true);
+
+function describeRefusal(blockers: readonly LeaveBlocker[]): string {
+  const groups = Array.from(
+    Map.groupBy(blockers, ({ remedy }) => remedy),
+    ([remedy, group]) => indented([...group.map(({ what }) => what), remedy]),
+  );
+  return `the cluster still depends on this node:\n\n${groups.join("\n")}\nTo leave these behind instead, pass --force.`;
+}
+
+function describePlan({ volumes, unmanagedPods, blockers }: LeavePlan, { movesVolumes }: Leaving): string {
+  const section = (title: string, lines: readonly string[]) =>
+    lines.length > 0 ? `${title}:\n${indented(lines)}` : "";
+  return (
+    section(movesVolumes ? "These volumes move to other nodes" : "The cluster loses these volumes", volumes) +
+    section("These pods have no controller, and are not recreated", unmanagedPods) +
+    section(
+      "Left behind",
+      blockers.map(({ what }) => what),
+    )
   );
 }
 
-const stopMsMax = 30_000;
-const stopPollMs = 100;
+/** Tenants choose the host paths in these lines. */
+const indented = (lines: readonly string[]): string => lines.map((line) => `  ${oneLine(line)}\n`).join("");
 
-/**
- * Waits for the agent, which exits shortly after responding. The node's containers may still be using the volumes, so
- * this resets the whole node instead of only deleting the volumes.
- */
-async function deleteWhenStopped(dataDirectory: string): Promise<readonly LeftPath[]> {
-  for (const endMs = performance.now() + stopMsMax; ; await Bun.sleep(stopPollMs)) {
-    const isStopped = await askAgent({ dataDirectory }, "status").then(
-      () => false,
-      () => true,
-    );
-    try {
-      if (isStopped) return (await resetNode({ dataDirectory, keepData: false, deleteVolumes: true })).left;
-      if (performance.now() >= endMs)
-        throw new UsageError('the agent did not stop; stop it, then run "agent reset --delete-volumes"');
-    } catch (error) {
-      // The store may still hold its lock.
-      if (performance.now() >= endMs) throw error;
+async function vacate(io: Io, leaving: Leaving): Promise<void> {
+  if (leaving.movesVolumes) await moveVolumes(io, leaving);
+  await evictPods(io, leaving);
+  // Moves can take hours, during which a backup may have been written here.
+  const { volumes } = await checkPreconditions(io, leaving);
+  if (leaving.movesVolumes && volumes.length > 0)
+    throw new UsageError(`these volumes have arrived on the node in the meantime: ${volumes.join(", ")}`);
+}
+
+async function moveVolumes(io: Io, { dataDirectory }: Leaving): Promise<void> {
+  const names = (await askAgent({ dataDirectory }, "startVolumeMoves")).map(({ metadata }) => metadata.name!);
+  if (await followMoves(io, names, () => askAgent({ dataDirectory }, "readVolumeMoves"))) return;
+  throw new UsageError("some volumes did not move; fix the cause, or pass --keep-volumes to leave without them");
+}
+
+function evictPods(io: Io, { dataDirectory, timeoutMs }: Leaving): Promise<void> {
+  const endMs = io.clock.monotonicMs() + timeoutMs;
+  return withProgress(io, "evicting its pods", async ({ update }) => {
+    for (; ; await sleep(io.clock, pollMs)) {
+      const pods = await askAgent({ dataDirectory }, "evictPods");
+      if (pods.length === 0) return;
+      update(`evicting ${pods[0]}${pods.length > 1 ? ` and ${pods.length - 1} more` : ""}`);
+      if (io.clock.monotonicMs() < endMs) continue;
+      throw new UsageError(
+        `these pods did not stop within --timeout: ${pods.join(", ")}. "agent drain" shows which disruption budget ` +
+          "holds them, and bypasses it with --disable-eviction.",
+      );
     }
-  }
+  });
 }

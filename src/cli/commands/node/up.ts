@@ -8,7 +8,9 @@ import {
   dataPaths,
   defaultDataDirectory,
   type EndReason,
+  exitCodes,
   isOnProbation,
+  NodeLeftError,
   kubernetesVersion,
   kubunVersion,
   loadProbation,
@@ -27,6 +29,7 @@ import { PR, signals } from "#lib/linux/index.ts";
 import { notifyService, processControl, resetProcess } from "#lib/linux/io.ts";
 import { asTyped } from "../../output/text.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
+import { describeError } from "../../errors.ts";
 import { defineCommand } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
@@ -57,6 +60,10 @@ export async function up(io: Io, settings: NodeSettings, peer?: string): Promise
     dataDirectory = config.dataDirectory;
     return await keepRunning(io, config, peer);
   } catch (error) {
+    if (error instanceof NodeLeftError) {
+      io.error(`${describeError(error)}\n`);
+      return exitCodes.removed;
+    }
     // Do not record the failure if another agent is running on this data directory. This second agent was rejected, and
     // that says nothing about the running agent's health.
     const status = askAgent({ dataDirectory, signal: AbortSignal.timeout(1_000) }, "status");

@@ -1,19 +1,24 @@
 /** Client for the store membership API. */
 import { type ConnectionOptions, requestJson } from "#cli/connection/session.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { withProgress } from "#cli/terminal/progress.ts";
+import type { MemberInfo } from "#cluster/membership/index.ts";
 
 export const membersPath = "/kubun/v1/members";
 
+export const memberPath = (name: string): string => `${membersPath}/${encodeURIComponent(name)}`;
+
+/** The server responds when the change is committed. */
 export async function changeMember(
   io: Io,
   name: string,
   wants: "voter" | "learner",
   options: ConnectionOptions,
 ): Promise<void> {
-  await requestJson(io, options, "PATCH", `${membersPath}/${encodeURIComponent(name)}`, { wants });
-  io.out(
-    wants === "voter"
-      ? `${name} becomes a voter when its replica is up to date; "agent member list" shows its role\n`
-      : `${name} no longer votes, but keeps its replica\n`,
+  const members = await withProgress(io, `making ${name} a ${wants}`, () =>
+    requestJson<readonly MemberInfo[]>(io, options, "PATCH", memberPath(name), { wants }),
   );
+  const voters = members.filter(({ role }) => role === "leader" || role === "voter").map((each) => each.name);
+  const outcome = wants === "voter" ? `${name} votes` : `${name} no longer votes, but keeps its replica`;
+  io.out(`${outcome}. ${voters.length === 1 ? "The only voter is" : "The voters are"} ${voters.join(", ")}.\n`);
 }

@@ -1,7 +1,8 @@
 import { requestJson } from "#cli/connection/session.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { membersPath } from "./members.ts";
+import { withProgress } from "#cli/terminal/progress.ts";
+import { memberPath } from "./members.ts";
 
 const syntax = defineCommand("remove <node>", "remove a node that is permanently lost")
   .connected()
@@ -12,6 +13,6 @@ type Options = OptionsOf<typeof syntax>;
 export const memberRemoveCommand = syntax.runs(removeMember);
 
 async function removeMember(io: Io, name: string, options: Options): Promise<void> {
-  await requestJson(io, options, "DELETE", `${membersPath}/${encodeURIComponent(name)}`);
+  await withProgress(io, `removing ${name}`, () => requestJson(io, options, "DELETE", memberPath(name)));
   io.out(`${name} was removed from the cluster; delete its Node with "agent delete node ${name}"\n`);
 }

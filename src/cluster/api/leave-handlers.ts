@@ -1,0 +1,80 @@
+/** Handlers for the steps in which a node leaves the cluster. See `Departure` in cluster/membership. */
+import * as v from "valibot";
+import { listIfServed, resourceReferences } from "#api/client/index.ts";
+import { badRequest, clusterImages, snapshotResources, type VolumeMove, volumeMoves } from "#api/index.ts";
+import {
+  cordon,
+  deleteNodeAndPods,
+  evictPods,
+  findMovableVolumes,
+  type LeaveFacts,
+  type LeavePlan,
+  type LeaveStep,
+  leaveStepSchema,
+  planLeave,
+  startMove,
+} from "#cluster/membership/index.ts";
+import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
+import { type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import { callerClient, callingNode, type ClusterCall, conflict, readJson } from "./cluster-call.ts";
+import { checkRemoval, findMember, removeRecord, resign } from "./member-handlers.ts";
+
+const steps: Readonly<Record<LeaveStep, (call: ClusterCall, node: NodeRecord) => Promise<unknown>>> = {
+  plan,
+  startMoves,
+  readMoves: async ({ client }, { name }) =>
+    (await client.list(volumeMoves)).items.filter(({ spec }) => spec.from === name),
+  evict: (call, { name }) => evictPods(callerClient(call), name),
+  resign,
+  forget,
+};
+
+/** A node calls this for itself. */
+export async function leaveNode(call: ClusterCall): Promise<Response> {
+  const name = callingNode(call);
+  if (name === undefined) throw badRequest("only nodes can leave; to remove another node, use agent member remove");
+  const { step } = await readJson(call);
+  if (!v.is(leaveStepSchema, step)) throw badRequest(`step must be one of ${leaveStepSchema.options.join(", ")}`);
+  return Response.json((await steps[step](call, await findMember(call, name))) ?? {});
+}
+
+async function plan(call: ClusterCall, node: NodeRecord): Promise<LeavePlan> {
+  const { client, storage } = call;
+  const nodeName = node.name;
+  await checkRemoval(call, node);
+  // The server may have the only copy of the new binary.
+  if (node.role === "server" && isUnderWay((await readUpgrade(storage)).upgrade))
+    throw conflict('an upgrade is in progress; wait for it, or run "agent upgrade --abort"');
+  const facts: LeaveFacts = {
+    nodeName,
+    records: await readNodes(storage),
+    nodes: (await client.list(resourceReferences.nodes)).items,
+    pods: (await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` })).items,
+    volumes: (await client.list(resourceReferences.persistentVolumes)).items,
+    movableVolumes: await findMovableVolumes(client, nodeName),
+    snapshots: await listIfServed(client, snapshotResources.contents),
+    images: await listIfServed(client, clusterImages),
+  };
+  const planned = planLeave(facts);
+  return { ...planned, blockers: [...planned.blockers, ...(await call.findLeaveBlockers(client, facts))] };
+}
+
+/**
+ * Cordons the node first, so that it gets no new volumes. The volume moves are forced, which deletes even pods that
+ * have no controller. Those pods would be lost with the node anyway.
+ */
+async function startMoves(call: ClusterCall, { name: from }: NodeRecord): Promise<readonly VolumeMove[]> {
+  const { client } = call;
+  await cordon(callerClient(call), from);
+  const volumes = await findMovableVolumes(client, from);
+  return Promise.all(
+    volumes.map(({ metadata }) => startMove(client, { volumeName: metadata.name!, from, force: true })),
+  );
+}
+
+/** The record goes last, because the node cannot repeat this request without it. */
+async function forget(call: ClusterCall, node: NodeRecord): Promise<void> {
+  await checkRemoval(call, node);
+  await deleteNodeAndPods(call.client, node.name);
+  await removeRecord(call, node);
+}

@@ -1,0 +1,125 @@
+/** Determines what exists only on a node that is about to leave, and whether other nodes can take it over. Pure. */
+import * as v from "valibot";
+import {
+  type ClusterImage,
+  controllerOf,
+  copyBlockerOf,
+  holdsImage,
+  isLocalVolume,
+  isNodeReady,
+  isPinned,
+  keyOf,
+  localNodeOf,
+  localNodeOfSnapshot,
+  type VolumeSnapshotContent,
+} from "#api/index.ts";
+import { serverPathsOf } from "#api/kubun/index.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import type { Infer } from "#lib/base/schema/index.ts";
+import type { NodeRecord } from "#store/cluster/index.ts";
+import { isEvictable } from "./drain.ts";
+import { canReceiveVolumes, volumeLabel } from "./volume-moves.ts";
+
+const leaveBlockerSchema = v.object({
+  type: v.picklist(["volume", "backup", "image", "worker"]),
+  /** A sentence that names the object. */
+  what: v.string(),
+  remedy: v.string(),
+  /** The cluster is expected to resolve this by itself, for example by finishing a copy. */
+  isTransient: v.optional(v.boolean()),
+});
+/** Something that the cluster would lose with the node. */
+export type LeaveBlocker = Infer<typeof leaveBlockerSchema>;
+
+export const leavePlanSchema = v.object({
+  /** The local volumes to move, by `volumeLabel`. */
+  volumes: v.array(v.string()),
+  /** Whether another node accepts these volumes. */
+  canMoveVolumes: v.boolean(),
+  /** Pods that no controller will recreate, as `NAMESPACE/NAME`. */
+  unmanagedPods: v.array(v.string()),
+  blockers: v.array(leaveBlockerSchema),
+});
+export type LeavePlan = Infer<typeof leavePlanSchema>;
+
+export interface LeaveFacts {
+  readonly nodeName: string;
+  readonly records: readonly NodeRecord[];
+  readonly nodes: readonly Node[];
+  /** The pods on the leaving node. */
+  readonly pods: readonly Pod[];
+  readonly volumes: readonly PersistentVolume[];
+  /** See `findMovableVolumes`. */
+  readonly movableVolumes: readonly PersistentVolume[];
+  readonly snapshots: readonly VolumeSnapshotContent[];
+  readonly images: readonly ClusterImage[];
+}
+
+export function planLeave(facts: LeaveFacts): LeavePlan {
+  return {
+    volumes: facts.movableVolumes.map(volumeLabel),
+    canMoveVolumes: otherNodes(facts).some(canReceiveVolumes),
+    unmanagedPods: facts.pods.filter((pod) => isEvictable(pod) && !controllerOf(pod)).map(keyOf),
+    blockers: [...immovableData(facts), ...pinnedPods(facts), ...lastImageCopies(facts), ...dependentWorkers(facts)],
+  };
+}
+
+function* immovableData({ nodeName, volumes, snapshots }: LeaveFacts): Iterable<LeaveBlocker> {
+  for (const volume of volumes) {
+    if (isLocalVolume(volume) || localNodeOf(volume) !== nodeName || !volume.spec?.claimRef) continue;
+    const what = `The volume ${volumeLabel(volume)} is on this node, and kubun cannot move volumes of its type.`;
+    yield { type: "volume", what, remedy: "Copy the files to a new volume, and delete the old volume." };
+  }
+  for (const { spec } of snapshots.filter((content) => localNodeOfSnapshot(content) === nodeName)) {
+    const { namespace, name } = spec.volumeSnapshotRef;
+    const what = `The VolumeSnapshot ${namespace}/${name} exists only on this node.`;
+    yield { type: "volume", what, remedy: "Restore the snapshot to a volume if you need it, and then delete it." };
+  }
+}
+
+function* pinnedPods(facts: LeaveFacts): Iterable<LeaveBlocker> {
+  const node = ownNode(facts);
+  for (const pod of facts.pods) {
+    // Volumes pin no pod here, because they move or are reported themselves.
+    if (!node || !isEvictable(pod) || !controllerOf(pod) || !isPinned(pod, node, () => undefined)) continue;
+    const remedy = "Remove the workload's node selector or bind mounts, or deploy it on another node.";
+    yield { type: "volume", what: `The pod ${keyOf(pod)} can run only on this node.`, remedy };
+  }
+}
+
+/** The image replicator is already making a second copy of each image, if any node can store it. */
+function* lastImageCopies(facts: LeaveFacts): Iterable<LeaveBlocker> {
+  const node = ownNode(facts);
+  const others = otherNodes(facts);
+  for (const image of facts.images) {
+    // The node that loaded the image may not have reported its copy yet.
+    const isHere = image.spec.nodeName === facts.nodeName || (node !== undefined && holdsImage(node, image));
+    if (!isHere || others.some((other) => isNodeReady(other) && holdsImage(other, image))) continue;
+    const { reference, architecture } = image.spec;
+    yield {
+      type: "image",
+      what: `No other ready node has a copy of the loaded image ${reference}.`,
+      remedy: `Start another ${architecture} node with free disk space, or remove the image with "agent image rm".`,
+      isTransient: others.some((other) => copyBlockerOf(other, image) === undefined),
+    };
+  }
+}
+
+/** A worker learns about servers only from other servers. */
+function* dependentWorkers(facts: LeaveFacts): Iterable<LeaveBlocker> {
+  const roles = new Map(facts.records.map(({ name, role }) => [name, role]));
+  for (const node of otherNodes(facts)) {
+    const name = node.metadata.name!;
+    const paths = serverPathsOf(node).filter(({ server }) => roles.get(server) === "server");
+    if (roles.get(name) !== "worker" || paths.length !== 1 || paths[0]!.server !== facts.nodeName) continue;
+    yield {
+      type: "worker",
+      what: `The worker ${name} has not connected to any other server.`,
+      remedy: `Start ${name} and let it reach the other servers, or run "agent member remove ${name}".`,
+      isTransient: isNodeReady(node),
+    };
+  }
+}
+
+const ownNode = ({ nodes, nodeName }: LeaveFacts) => nodes.find(({ metadata }) => metadata.name === nodeName);
+const otherNodes = ({ nodes, nodeName }: LeaveFacts) => nodes.filter(({ metadata }) => metadata.name !== nodeName);

@@ -1,0 +1,75 @@
+/** Finds the backups and host paths that the cluster would lose if a node left. */
+import { type Client, listIfServed } from "#api/client/index.ts";
+import { controllerOf, localNodeOf } from "#api/index.ts";
+import type { LeaveBlocker, LeaveFacts } from "#cluster/membership/index.ts";
+import { findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
+import { endedBackups, hasBackupEnded, isCopyLost, partsOfBackup, repositoryHostOf } from "../api/backups.ts";
+import { type BackupRule, backupRules } from "../api/kinds/backup-rule.ts";
+import { type Backup, type BackupSchedule, backups, backupSchedules } from "../api/kinds/backup.ts";
+
+export interface BackupLeaveFacts extends Pick<LeaveFacts, "nodeName" | "nodes" | "pods" | "volumes"> {
+  readonly backups: readonly Backup[];
+  readonly schedules: readonly BackupSchedule[];
+  readonly rules: readonly BackupRule[];
+}
+
+export async function findLeaveBlockers(client: Client, facts: LeaveFacts): Promise<readonly LeaveBlocker[]> {
+  return leaveBlockersOf({
+    ...facts,
+    backups: await listIfServed(client, backups),
+    schedules: await listIfServed(client, backupSchedules),
+    rules: await listIfServed(client, backupRules),
+  });
+}
+
+export const leaveBlockersOf = (facts: BackupLeaveFacts): readonly LeaveBlocker[] => [
+  ...hostPaths(facts),
+  ...hostedBackups(facts),
+];
+
+function* hostPaths(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
+  const nodeNames = facts.nodes.map(({ metadata }) => metadata.name!);
+  const sources = withoutSpecialFiles(findBackupSources({ ...facts, nodeNames, claims: [] }), facts.backups);
+  for (const { type, nodeName, path, decision, volume, pods } of sources) {
+    // The core reports the volumes that name their node.
+    if (type !== "HostPath" || nodeName !== facts.nodeName || (volume && localNodeOf(volume) === nodeName)) continue;
+    // The files of a DaemonSet belong to the node.
+    if (decision !== "Included" && pods.every((pod) => controllerOf(pod)?.kind === "DaemonSet")) continue;
+    const remedy =
+      'Copy the files to a volume or to another node, and then run "agent volume exclude" on the old path.';
+    yield { type: "volume", what: `The host path ${path} exists only on this node.`, remedy };
+  }
+}
+
+function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
+  const isHere = (target: string): boolean => repositoryHostOf(target)?.nodeName === facts.nodeName;
+  // The loss of another repository host may be too recent to show in a Backup's status.
+  const isOnFormerNode = (target: string): boolean => {
+    const host = repositoryHostOf(target);
+    return host !== undefined && !facts.nodes.some(({ metadata }) => metadata.name === host.nodeName);
+  };
+  for (const backup of endedBackups(facts.backups).filter(({ status }) => status!.phase !== "Failed")) {
+    const parts = partsOfBackup(backup).map((copies) =>
+      copies.filter((copy) => !isCopyLost(backup, copy) && !isOnFormerNode(copy.place)),
+    );
+    if (!parts.some((copies) => copies.length > 0 && copies.every(({ place }) => isHere(place)))) continue;
+    const remedy = 'Create a backup at another target, and then remove the old backups with "agent backup delete".';
+    yield {
+      type: "backup",
+      what: `This node has the only copy of data in the backup ${backup.metadata.name}.`,
+      remedy,
+    };
+  }
+  for (const { metadata } of facts.schedules.filter(({ spec }) => !spec.suspend && isHere(spec.target.location))) {
+    const remedy = 'Choose another target with "agent backup schedule".';
+    yield { type: "backup", what: `The backup schedule ${metadata.name} writes to this node.`, remedy };
+  }
+  for (const { metadata } of facts.backups.filter((backup) => !hasBackupEnded(backup) && !backup.spec.discard)) {
+    yield {
+      type: "backup",
+      what: `The backup ${metadata.name} is running.`,
+      remedy: "Wait until it has finished.",
+      isTransient: true,
+    };
+  }
+}
