@@ -1,6 +1,7 @@
 /** Decides which pods `drain` evicts, skips or is blocked by. The messages match kubectl's. */
-import { controllerOf, isMirrorPod, keyOf } from "#api/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import { controllerOf, isMirrorPod, keyOf, usesVolume } from "#api/index.ts";
+import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import { volumeLabel } from "#cluster/membership/index.ts";
 
 export interface DrainPermissions {
   readonly ignoreDaemonsets?: boolean;
@@ -9,8 +10,22 @@ export interface DrainPermissions {
   readonly keepVolumes?: boolean;
 }
 
+/** What ties pods to the drained node, and whether they have somewhere else to go. */
+export interface NodeTies {
+  /** Why a pod cannot run on another node, if its workload says so. */
+  readonly pins: ReadonlyMap<Pod, string>;
+  /** The node's local volumes that may be moved. */
+  readonly volumes: readonly PersistentVolume[];
+  readonly isOnlyNode: boolean;
+  readonly isReady: boolean;
+  /** Whether a node that is not being drained can receive volumes. */
+  readonly hasTarget: boolean;
+}
+
 export interface DrainPlan {
   readonly evicted: readonly Pod[];
+  /** The volumes that move with the evicted pods. */
+  readonly volumes: readonly PersistentVolume[];
   readonly warnings: readonly string[];
   /** If this is not empty, no pod is evicted. */
   readonly refusals: readonly string[];
@@ -19,11 +34,10 @@ export interface DrainPlan {
 const hasEnded = ({ status }: Pod) => status?.phase === "Succeeded" || status?.phase === "Failed";
 const isOfDaemonSet = (pod: Pod) => !hasEnded(pod) && controllerOf(pod)?.kind === "DaemonSet";
 
-/** `pins` explains why a pod cannot run on another node, if its workload says so. */
 export function planDrain(
   pods: readonly Pod[],
   permissions: DrainPermissions,
-  pins: ReadonlyMap<Pod, string>,
+  { pins, volumes: local, isOnlyNode, isReady, hasTarget }: NodeTies,
 ): DrainPlan {
   const evicted = pods.filter((pod) => !isOfDaemonSet(pod) && !isMirrorPod(pod));
   const running = evicted.filter((pod) => !hasEnded(pod));
@@ -54,9 +68,18 @@ export function planDrain(
   ];
   const warnings = blockers.filter((each) => each.isAllowed).map((each) => `${each.warning}: ${names(each.pods)}`);
   const refusals = blockers.filter((each) => !each.isAllowed).map((each) => `${each.refusal}: ${names(each.pods)}`);
-  if (permissions.keepVolumes) warnings.push(...pinned.map((text) => `down until the node is uncordoned: ${text}`));
-  else if (pinned.length > 0) {
-    refusals.push(...pinned, "To evict these pods anyway and have them wait for this node, pass --keep-volumes.");
+  if (permissions.keepVolumes || isOnlyNode) {
+    warnings.push(...pinned.map((text) => `down until the node is uncordoned: ${text}`));
+    return { evicted, volumes: [], warnings, refusals };
   }
-  return { evicted, warnings, refusals };
+  const volumes = local.filter((volume) => evicted.some((pod) => usesVolume(pod, volume)));
+  const obstacle = isReady ? "no other node is ready and schedulable" : "the node is not ready";
+  const stuck = isReady && hasTarget ? [] : volumes.map((volume) => `cannot move ${volumeLabel(volume)}: ${obstacle}`);
+  if (pinned.length + stuck.length > 0)
+    refusals.push(
+      ...pinned,
+      ...stuck,
+      "To evict these pods anyway and have them wait for this node, pass --keep-volumes.",
+    );
+  return { evicted, volumes, warnings, refusals };
 }

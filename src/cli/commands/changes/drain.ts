@@ -1,12 +1,12 @@
 /** `agent drain`: cordons a node and moves its pods to other nodes. */
 import { ifFound, resourceReferences } from "#api/client/index.ts";
-import { isReason, keyOf, parseTime, usesVolume, volumeMoves } from "#api/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
-import { findMovableVolumes, startMove } from "#cluster/membership/index.ts";
+import { isNodeReady, isReason, keyOf, parseTime, volumeMoves } from "#api/index.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import { canReceiveVolumes, findMovableVolumes, startMove, volumeLabel } from "#cluster/membership/index.ts";
 import { sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { parseWholeNumber } from "../../arguments/whole-number.ts";
-import { type DrainPermissions, planDrain } from "../../changes/drain-plan.ts";
+import { type DrainPermissions, type DrainPlan, planDrain } from "../../changes/drain-plan.ts";
 import { followMoves } from "../../changes/follow-moves.ts";
 import { findPins } from "../../changes/pins.ts";
 import { openSession, type Session } from "../../connection/session.ts";
@@ -44,7 +44,7 @@ type Options = OptionsOf<typeof syntax, keyof DrainPermissions>;
 
 export const drainCommand = syntax.runs(drain);
 
-/** All nodes are cordoned first, so that no pod moves twice. */
+/** All nodes are checked, and then all are cordoned, so that no pod moves twice. */
 async function drain(io: Io, words: readonly string[], options: Options): Promise<void> {
   const { gracePeriod = "-1", podSelector: labelSelector, dryRun = "none" } = options;
   const gracePeriodSeconds = gracePeriod === "-1" ? undefined : parseWholeNumber("--grace-period", gracePeriod);
@@ -55,51 +55,79 @@ async function drain(io: Io, words: readonly string[], options: Options): Promis
     io.clock.now() - (parseTime(metadata.deletionTimestamp) ?? Infinity) < skipMs;
   const session = await openSession(io, options);
   const nodes = await nodesOf(io, session, words, options);
-  await setUnschedulable(io, session, nodes, options, true);
-  for (const { name: node } of nodes.map(({ name }) => name)) {
+  const names = nodes.map(({ name }) => name.name);
+  const plan = async (node: string) => {
     const selection = { fieldSelector: `spec.nodeName=${node}`, labelSelector };
     const listPods = async () =>
       (await session.client.list(resourceReferences.pods, selection)).items.filter(isAwaited);
-    const pods = await listPods();
-    const { evicted, warnings, refusals } = planDrain(pods, options, await findPins(session.client, pods));
-    if (refusals.length > 0) {
-      throw new UsageError(`unable to drain node "${node}"; it stays cordoned:\n${refusals.join("\n")}`);
-    }
+    return { listPods, ...(await planNodeDrain(session, { node, drained: names, pods: await listPods() }, options)) };
+  };
+  const refuse = (node: string, state: string, refusals: readonly string[]): void => {
+    if (refusals.length > 0) throw new UsageError(`unable to drain node "${node}"; ${state}:\n${refusals.join("\n")}`);
+  };
+  for (const node of names) refuse(node, "nothing was changed", (await plan(node)).refusals);
+  await setUnschedulable(io, session, nodes, options, true);
+  for (const node of names) {
+    // More pods may have arrived before the cordon.
+    const { listPods, evicted, volumes, warnings, refusals } = await plan(node);
+    refuse(node, "it stays cordoned", refusals);
     if (warnings.length > 0) io.error(`Warning: ${warnings.join("; ")}\n`);
-    if (dryRun === "none" && !options.keepVolumes)
-      await moveVolumesOf(io, session, { node, pods: evicted, force: options.force });
+    const endMs = performance.now() + timeoutMs;
+    if (dryRun === "none") await moveVolumes(io, session, { node, volumes, endMs, force: options.force ?? false });
     for (const pod of evicted) io.out(`evicting pod ${keyOf(pod)}${dryRunNote(dryRun)}\n`);
     const evict = (pod: Pod) => evictPod(session, pod, { ...options, gracePeriodSeconds });
     if (dryRun === "server") for (const pod of evicted) await evict(pod);
     const verb = options.disableEviction ? "deleted" : "evicted";
-    if (dryRun === "none") await evictAll(io, { node, pods: evicted, listPods, evict, timeoutMs, verb });
+    if (dryRun === "none") await evictAll(io, { node, pods: evicted, listPods, evict, endMs, verb });
     io.out(`node/${node} drained${dryRunNote(dryRun)}\n`);
     if (io.interactive && dryRun === "none")
       io.error(`To schedule pods on it again: ${asTyped(`agent uncordon ${node}`)}\n`);
   }
 }
 
-/** Moves the pods' local volumes. Each move evicts its own pods; the remaining pods keep running if a move fails. */
-async function moveVolumesOf(
-  io: Io,
+/** `drained` names all nodes that this command drains. */
+async function planNodeDrain(
   { client }: Session,
   {
     node,
+    drained,
     pods,
-    force = false,
-  }: { readonly node: string; readonly pods: readonly Pod[]; readonly force: boolean | undefined },
-): Promise<void> {
-  if (!pods.some(({ spec }) => spec?.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim))) return;
-  const volumes = (await findMovableVolumes(client, node)).filter((volume) =>
-    pods.some((pod) => usesVolume(pod, volume)),
-  );
-  const names = volumes.map(({ metadata }) => metadata.name!);
-  for (const volumeName of names) await startMove(client, { volumeName, from: node, force });
-  const claimOf = (name: string) => {
-    const claim = volumes.find(({ metadata }) => metadata.name === name)?.spec?.claimRef;
-    return claim ? `${claim.namespace}/${claim.name}` : name;
+  }: { readonly node: string; readonly drained: readonly string[]; readonly pods: readonly Pod[] },
+  permissions: DrainPermissions,
+): Promise<DrainPlan> {
+  const hasClaims = pods.some(({ spec }) => spec?.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim));
+  const volumes = hasClaims && !permissions.keepVolumes ? await findMovableVolumes(client, node) : [];
+  const pins = await findPins(client, pods);
+  const nodes = volumes.length + pins.size > 0 ? (await client.list(resourceReferences.nodes)).items : [];
+  const isOwn = ({ metadata }: Node) => metadata.name === node;
+  const isTarget = (each: Node) => !drained.includes(each.metadata.name!) && canReceiveVolumes(each);
+  return planDrain(pods, permissions, {
+    pins,
+    volumes,
+    isOnlyNode: nodes.length === 1,
+    isReady: nodes.filter(isOwn).some(isNodeReady),
+    hasTarget: nodes.some(isTarget),
+  });
+}
+
+interface Moves {
+  readonly node: string;
+  readonly volumes: readonly PersistentVolume[];
+  readonly endMs: number;
+  readonly force: boolean;
+}
+
+/** Each move evicts its own pods. The remaining pods keep running if a move fails. */
+async function moveVolumes(io: Io, { client }: Session, { node, volumes, endMs, force }: Moves): Promise<void> {
+  const claims = new Map(volumes.map((volume) => [volume.metadata.name!, volumeLabel(volume)]));
+  for (const volumeName of claims.keys()) await startMove(client, { volumeName, from: node, force });
+  const readMoves = async () => {
+    if (performance.now() < endMs) return (await client.list(volumeMoves, {})).items;
+    throw new UsageError(
+      `drain did not complete within --timeout; ${node} stays cordoned, and its volumes are still moving`,
+    );
   };
-  if (await followMoves(io, names, async () => (await client.list(volumeMoves, {})).items, claimOf)) return;
+  if (await followMoves(io, [...claims.keys()], readMoves, (name) => claims.get(name)!)) return;
   throw new UsageError(
     `unable to drain node "${node}"; it stays cordoned. --keep-volumes evicts the pods without their volumes`,
   );
@@ -110,15 +138,14 @@ interface Evictions {
   readonly pods: readonly Pod[];
   readonly listPods: () => Promise<readonly Pod[]>;
   readonly evict: (pod: Pod) => Promise<void>;
-  readonly timeoutMs: number;
+  readonly endMs: number;
   readonly verb: string;
 }
 
 const roundMs = 500;
 
 /** Repeatedly evicts the pods that disruption budgets allow, and reports those that are gone. */
-async function evictAll(io: Io, { node, pods, listPods, evict, timeoutMs, verb }: Evictions): Promise<void> {
-  const endMs = performance.now() + timeoutMs;
+async function evictAll(io: Io, { node, pods, listPods, evict, endMs, verb }: Evictions): Promise<void> {
   const left = new Map(pods.map((pod) => [pod.metadata.uid, pod]));
   const blocked = new Set<string | undefined>();
   await withProgress(io, `draining ${node}`, async ({ out, error: warn, update }) => {
