@@ -12,6 +12,7 @@ const { values } = parseArgs({
     jobs: { type: "string" },
     messages: { type: "boolean" },
     cluster: { type: "boolean" },
+    membership: { type: "boolean" },
     worker: { type: "boolean" },
   },
 });

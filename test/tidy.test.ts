@@ -141,7 +141,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/base",
   ],
 
-  "lab/sim": ["store/member", "store/raft", "store/mvcc", "lib/base"],
+  "lab/sim": ["store/cluster", "store/member", "store/raft", "store/mvcc", "lib/base"],
   "lab/chaos": ["lab/sim", "store/etcd", "store/mvcc", "lib/linux", "lib/netlink", "lib/pack", "lib/base"],
   "lab/hollow": ["api/client", "api", "lib/base"],
   app: ["*"],

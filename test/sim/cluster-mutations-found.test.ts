@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { isLongRun } from "../support/long-run.ts";
 import { clusterMutations } from "./cluster-mutations.ts";
 import { findFailingSeed } from "./failing-seed.ts";
+import { membershipMutations } from "./membership-mutations.ts";
 
 /** Any source change alters every seed's run, so the limit is far above what is usually needed. */
 const seedsMax = 100;
@@ -13,3 +14,7 @@ test.each(clusterMutations.slice(0, isLongRun ? undefined : 1))(
   },
   1_200_000,
 );
+
+test.each([...membershipMutations])("the simulation of membership changes finds: $name", async (mutation) => {
+  expect((await findFailingSeed(mutation, seedsMax, ["--membership"]))?.error).toMatch(mutation.finding);
+});

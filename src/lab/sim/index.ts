@@ -1,10 +1,10 @@
 export { StoreModel } from "./checkers/store-model.ts";
 export { checkOperations } from "./checkers/operations.ts";
 export type { Answer, Asked, Operation } from "./checkers/operations.ts";
-export { Violation } from "./checkers/violation.ts";
+export { demand, Violation } from "./checkers/violation.ts";
 export { checkWatch } from "./checkers/watches.ts";
 export type { WatchRecord } from "./checkers/watches.ts";
-export { simulate } from "./simulate.ts";
+export { simulate, simulateMembership } from "./simulate.ts";
 export { readResults, runSimulations } from "./run.ts";
 export type { RunEnvironment, SimulationRun, Simulator } from "./run.ts";
 export type { Profile } from "./profile.ts";

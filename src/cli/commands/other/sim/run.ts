@@ -9,6 +9,7 @@ import {
   type RunEnvironment,
   runSimulations,
   simulate as simulateStore,
+  simulateMembership,
   type SimulationRun,
   type Simulator,
 } from "#lab/sim/index.ts";
@@ -20,6 +21,7 @@ const syntax = defineCommand(
     "partitions, broken disks and wrong clocks. The seed determines everything. All responses to clients are checked.",
 )
   .option("--cluster", "simulate whole clusters, with API servers, controllers, scheduler and kubelets")
+  .option("--membership", "simulate an administrator who adds, promotes, demotes and removes servers")
   .option("--seed <number>", "run this seed and print a log of events")
   .option("--messages", "also print the messages between members")
   .option("--seeds <number>", "number of seeds to run (default: 100)")
@@ -29,7 +31,7 @@ const syntax = defineCommand(
   .hiddenOption("--worker")
   .examples("agent sim run --seeds 500", "agent sim run --seed 7", "agent sim run --cluster --seeds 20");
 
-type Options = OptionsOf<typeof syntax, "cluster" | "messages" | "worker">;
+type Options = OptionsOf<typeof syntax, "cluster" | "membership" | "messages" | "worker">;
 
 export const simRunCommand = syntax.runs(runSim);
 
@@ -48,15 +50,18 @@ async function runSim(io: Io, options: Options): Promise<number> {
 /** Runs the simulator and returns the exit code. Also used by `npm run sim`. */
 export async function simulate(
   io: Io,
-  { cluster, ...run }: SimulationRun & { readonly cluster?: boolean },
+  { cluster, membership, ...run }: SimulationRun & { readonly cluster?: boolean; readonly membership?: boolean },
   program: Pick<RunEnvironment, "self" | "command" | "commit">,
 ): Promise<number> {
-  if (cluster && run.messages) throw new UsageError("--messages is for the simulation of the store; omit --cluster");
-  const subject = cluster
+  if (membership && (cluster || run.seconds))
+    throw new UsageError("--membership takes neither --cluster nor --seconds");
+  const flag = cluster ? "--cluster" : membership ? "--membership" : undefined;
+  if (flag && run.messages) throw new UsageError(`--messages is for the simulation of the store; omit ${flag}`);
+  const subject = flag
     ? {
-        simulate: await loadClusterSimulator(),
-        self: [...program.self, "--cluster"],
-        command: `${program.command} --cluster`,
+        simulate: cluster ? await loadClusterSimulator() : simulateMembership,
+        self: [...program.self, flag],
+        command: `${program.command} ${flag}`,
       }
     : { simulate: simulateStore };
   // Workers share the terminal with their parent, and one seed prints its trace.
