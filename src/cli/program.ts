@@ -156,6 +156,10 @@ const otherCommands: readonly CommandEntry[] = [
         name: "run",
         load: async () => (await import("./commands/other/chaos/run.ts")).chaosRunCommand(readStatusLine),
       },
+      {
+        name: "maintenance",
+        load: async () => (await import("./commands/other/chaos/maintenance.ts")).chaosMaintenanceCommand,
+      },
       { name: "parts", load: async () => (await import("./commands/other/chaos/parts.ts")).chaosPartsCommand },
       { name: "check", load: async () => (await import("./commands/other/chaos/check.ts")).chaosCheckCommand },
     ]),

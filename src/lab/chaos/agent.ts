@@ -283,14 +283,20 @@ export class Agent<Host extends Machine = SegmentMachine> {
 
   /** Runs a command on this machine and returns its output. Rejects if it fails. */
   async execute(command: readonly string[]): Promise<string> {
-    const { exitCode, stdout, stderr } = await runProgram(await this.#onMachine(command), {
+    const { exitCode, stdout, stderr } = await this.attempt(command);
+    if (exitCode !== 0) throw new Error(`${command.join(" ")}: ${stderr || stdout}`);
+    return stdout;
+  }
+
+  /** Like `execute`, but accepts any exit code. Rejects if `signal` kills the command. */
+  async attempt(command: readonly string[], signal?: AbortSignal): ReturnType<typeof runProgram> {
+    return runProgram(await this.#onMachine(command), {
+      signal,
       timeoutMs: programMsMax,
       env: { ...process.env, PATH: searchPath },
       isDetached: this.#options.isDetached ?? false,
       exitCodes: "any",
     });
-    if (exitCode !== 0) throw new Error(`${command.join(" ")}: ${stderr || stdout}`);
-    return stdout;
   }
 
   /** Returns a client of its etcd API. Rejects when the agent does not answer. */

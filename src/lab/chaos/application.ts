@@ -134,7 +134,6 @@ function objectsOf({
   readonly volumeNode: string;
 }): readonly object[] {
   const hostname = "kubernetes.io/hostname";
-  const readinessProbe = { httpGet: { path: "/", port: podPort }, periodSeconds: 2, timeoutSeconds: 2 };
   const ports = [{ port: 80, targetPort: podPort }];
   const spread = { maxSkew: 1, topologyKey: hostname, whenUnsatisfiable: "ScheduleAnyway" };
   return [
@@ -148,10 +147,7 @@ function objectsOf({
     object("networking.k8s.io/v1", "Ingress", "web", {
       defaultBackend: { service: { name: "web", port: { number: 80 } } },
     }),
-    object("v1", "PersistentVolumeClaim", "data", {
-      accessModes: ["ReadWriteOnce"],
-      resources: { requests: { storage: "10Mi" } },
-    }),
+    volumeClaim,
     object("apps/v1", "Deployment", "web", {
       replicas,
       ...podsOf("web", {
@@ -187,14 +183,21 @@ function objectsOf({
   ];
 }
 
-const object = (apiVersion: string, kind: string, name: string, spec: object) => ({
+export const object = (apiVersion: string, kind: string, name: string, spec: object) => ({
   apiVersion,
   kind,
   metadata: { name },
   spec,
 });
 
-function podsOf(app: string, { container, pod }: { readonly container: object; readonly pod: object }): object {
+export const readinessProbe = { httpGet: { path: "/", port: podPort }, periodSeconds: 2, timeoutSeconds: 2 };
+
+export const volumeClaim = object("v1", "PersistentVolumeClaim", "data", {
+  accessModes: ["ReadWriteOnce"],
+  resources: { requests: { storage: "10Mi" } },
+});
+
+export function podsOf(app: string, { container, pod }: { readonly container: object; readonly pod: object }): object {
   const containers = [
     { name: app, image: selfImage, imagePullPolicy: "IfNotPresent", args: ["chaos-pod"], ...container },
   ];

@@ -1,6 +1,8 @@
 export { Agent, startAll } from "./agent.ts";
 export { faults } from "./faults.ts";
 export { checkHistory } from "./history-file.ts";
+export { operations } from "./maintenance/operations.ts";
+export { type MaintenanceReport, runMaintenance, type StepReport } from "./maintenance/run.ts";
 export type { StatusLine } from "./observer.ts";
 export { runPartFaults } from "./part-faults.ts";
 export type { PartFaultsReport } from "./part-faults.ts";

@@ -26,6 +26,12 @@ export async function killProcessesOf({ clock }: Pick<World, "clock">, machine: 
   }
 }
 
+/** Returns the processes that have this argument. Call it early: an orphan no longer descends from its machine. */
+export function findProcessesOf(machine: SegmentMachine, argument: string) {
+  const hasArgument = (pid: number) => readOrEmpty(`/proc/${pid}/cmdline`).split("\0").includes(argument);
+  return processesIn(namespaceOf(machine)).filter(hasArgument).map(identifyProcess);
+}
+
 const namespaceOf = (machine: SegmentMachine): string => machine.run(() => readlinkSync("/proc/thread-self/ns/net"));
 
 /** Returns the freezer files of the process's cgroup and of its parent, which is the pod of a container. */

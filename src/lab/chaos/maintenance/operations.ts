@@ -1,0 +1,281 @@
+/** The administrator's commands, and the state that each of them promises when it exits with 0. */
+import { appendFileSync, copyFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { demand, type SeededRandom } from "#lab/sim/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { isAlive } from "#lib/linux/io.ts";
+import type { Agent } from "../agent.ts";
+import { findProcessesOf } from "../machine-processes.ts";
+import type { ClusterState, CommandResult, Fleet } from "./fleet.ts";
+import type { Ledger, RowRange } from "./ledger.ts";
+
+export interface Operation {
+  readonly name: string;
+  /** Relative frequency. */
+  readonly weight: number;
+  /** Returns undefined if the operation makes no sense in this state. */
+  readonly draw: (context: OperationContext) => Step | undefined | Promise<Step | undefined>;
+}
+
+export interface OperationContext {
+  readonly fleet: Fleet;
+  readonly ledger: Ledger;
+  readonly random: SeededRandom;
+  /** The state of the healthy cluster before the step. */
+  readonly state: ClusterState;
+  /** Two random members, which may be the same. */
+  readonly here: Agent;
+  readonly target: Agent;
+  readonly directory: string;
+  /** The backups that have reported success, by name. */
+  readonly backups: Map<string, RowRange>;
+}
+
+export interface Step {
+  readonly title: string;
+  /** The machine on which the command runs. */
+  readonly on: Agent;
+  /** `signal` kills the command. */
+  readonly run: (signal: AbortSignal) => Promise<CommandResult>;
+  /** The command must fail, even on a healthy cluster. */
+  readonly isImpossible?: boolean;
+  /** The step takes a node down, so it is not combined with another node's failure. */
+  readonly isOutage?: boolean;
+  /** Throws unless the first state observed after a success is the promised one. */
+  readonly verify: (state: ClusterState) => unknown;
+  /** Like `verify`, for a promise that holds once the cluster has settled. */
+  readonly verifySettled?: () => unknown;
+  /** What the administrator does next, whether or not the command has succeeded. */
+  readonly followUp?: () => Promise<unknown>;
+}
+
+export const operations: readonly Operation[] = [
+  { name: "join", weight: 3, draw: joinNode },
+  { name: "leave", weight: 4, draw: leave },
+  { name: "remove", weight: 2, draw: removeLostNode },
+  { name: "promote", weight: 3, draw: (context) => changeRole(context, "promote") },
+  { name: "demote", weight: 2, draw: (context) => changeRole(context, "demote") },
+  { name: "drain", weight: 2, draw: drain },
+  { name: "shutdown", weight: 2, draw: shutDown },
+  { name: "move", weight: 2, draw: moveVolume },
+  { name: "backup", weight: 1, draw: backUp },
+  { name: "restore", weight: 2, draw: restore },
+  { name: "renew", weight: 1, draw: renewCertificates },
+  { name: "rotate", weight: 1, draw: rotateCa },
+  { name: "upgrade", weight: 1, draw: upgrade },
+];
+
+function commandStep(fleet: Fleet, on: Agent, words: readonly string[]): Pick<Step, "title" | "on" | "run"> {
+  return { title: `agent ${words.join(" ")}`, on, run: (signal) => fleet.command(on, words, signal) };
+}
+
+const isMember = ({ members }: ClusterState, { name }: Agent): boolean => members.some((each) => each.name === name);
+
+/** No other server is willing to vote. */
+const isIndispensable = ({ members }: ClusterState, { name }: Agent): boolean =>
+  members.every((each) => each.name === name || each.wants === "learner");
+
+async function joinNode({ fleet, here }: OperationContext): Promise<Step | undefined> {
+  const agent = fleet.machines.find((each) => !fleet.members.has(each));
+  if (agent === undefined) return undefined;
+  const peer = { peer: here.machine.address, token: await here.createToken() };
+  fleet.installRelease(agent);
+  agent.powerOn();
+  return {
+    title: `agent join of ${agent.name}`,
+    on: here,
+    async run(signal) {
+      const kill = () => void agent.signal("SIGKILL");
+      signal.addEventListener("abort", kill);
+      try {
+        await agent.start(peer);
+        fleet.members.add(agent);
+        return { isSuccess: true, output: "" };
+      } catch (error) {
+        await agent.signal("SIGKILL");
+        return { isSuccess: false, output: errorMessage(error) };
+      } finally {
+        signal.removeEventListener("abort", kill);
+      }
+    },
+    verify: (state) => demand(isMember(state, agent), () => `${agent.name} is not a member`),
+  };
+}
+
+function leave({ fleet, state: before, target }: OperationContext): Step {
+  const step = commandStep(fleet, target, ["leave", "--yes", "--timeout", "30s", "--data-dir", target.dataDirectory]);
+  return {
+    ...step,
+    title: "agent leave",
+    isImpossible: isIndispensable(before, target),
+    async run(signal) {
+      let result = await step.run(signal);
+      // Follow the remedy for backups that exist only on this node.
+      const named = before.backups.filter(({ name }) => !result.isSuccess && result.output.includes(`backup ${name}.`));
+      if (named.length > 0 && fleet.running.length === fleet.members.size) {
+        for (const { name } of named) await fleet.command(target, ["backup", "delete", name, "--yes"], signal);
+        result = await step.run(signal);
+      }
+      if (result.isSuccess) await fleet.erase(target);
+      return result;
+    },
+    verify(state) {
+      const names = [...state.members, ...state.nodes].map(({ name }) => name);
+      const remains = [...names, ...state.pods.map(({ node }) => node), state.volumeNode].includes(target.name);
+      demand(!remains, () => `the cluster still refers to ${target.name}`);
+    },
+  };
+}
+
+/** Destroys a machine, and then runs the command that `agent status` prints as the remedy. */
+async function removeLostNode({ fleet, state: before, here, target }: OperationContext): Promise<Step | undefined> {
+  const keepsQuorum = !before.voters.includes(target.name) || before.voters.length > 1;
+  if (here === target || !keepsQuorum || before.volumeNode === target.name) return undefined;
+  await fleet.erase(target);
+  const step = commandStep(fleet, here, ["member", "remove", target.name]);
+  await fleet.eventually(`the status does not suggest "${step.title}"`, 60_000, async () => {
+    const problems = (await fleet.problems(here)).flatMap((root) => [root, ...(root.consequences ?? [])]);
+    demand(
+      problems.some(({ remedy }) => remedy.includes(`"${step.title}"`)),
+      () => JSON.stringify(problems),
+    );
+  });
+  return {
+    ...step,
+    isOutage: true,
+    verify: (state) => demand(!isMember(state, target), () => `${target.name} is still a member`),
+    followUp: () => fleet.must(here, ["delete", "node", target.name]),
+  };
+}
+
+function changeRole({ fleet, state, here, target }: OperationContext, verb: "promote" | "demote"): Step {
+  return {
+    ...commandStep(fleet, here, ["member", verb, target.name]),
+    isImpossible: verb === "demote" && isIndispensable(state, target),
+    verify: ({ voters }) =>
+      demand(voters.includes(target.name) === (verb === "promote"), () => `the voters are ${voters.join(", ")}`),
+  };
+}
+
+function drain({ fleet, here, target: { name } }: OperationContext): Step {
+  return {
+    ...commandStep(fleet, here, ["drain", name, "--timeout", "30s"]),
+    verify({ nodes, pods, volumeNode }) {
+      demand(
+        nodes.some((node) => node.name === name && node.isCordoned),
+        () => `${name} is not cordoned`,
+      );
+      demand(
+        pods.every(({ node }) => node !== name),
+        () => `${name} still has pods`,
+      );
+      demand(volumeNode !== name || nodes.length === 1, () => `${name} still has the volume`);
+    },
+    followUp: () => fleet.must(here, ["uncordon", name]),
+  };
+}
+
+/** `agent stop` does what a shutdown under systemd does. The machine then loses power, and boots again. */
+function shutDown({ fleet, state: before, target }: OperationContext): Step {
+  const step = commandStep(fleet, target, ["stop", "--data-dir", target.dataDirectory]);
+  const containers = findProcessesOf(target.machine, "chaos-pod");
+  return {
+    ...step,
+    title: "agent stop",
+    async run(signal) {
+      const result = await step.run(signal);
+      if (!result.isSuccess) return result;
+      demand(!containers.some(isAlive), () => "containers are still running");
+      await target.powerOff();
+      await fleet.startMembers();
+      return result;
+    },
+    verify({ members }) {
+      const roles = [before.members, members].map((each) => each.map(({ name, wants }) => `${name}=${wants}`).join());
+      demand(roles[0] === roles[1], () => `the assigned roles changed from ${roles.join(" to ")}`);
+    },
+  };
+}
+
+function moveVolume({ fleet, state, here, target: { name } }: OperationContext): Step | undefined {
+  if (state.volumeNode === name) return undefined;
+  return {
+    ...commandStep(fleet, here, ["volume", "move", "data", "--to", name]),
+    verify: ({ volumeNode }) => demand(volumeNode === name, () => `the volume is on ${volumeNode}`),
+  };
+}
+
+function backUp({ fleet, ledger, state: before, here, backups }: OperationContext): Step | undefined {
+  if (fleet.members.size < 2) return undefined;
+  const least = ledger.rows;
+  return {
+    ...commandStep(fleet, here, ["backup", "create", "--to", "nodes"]),
+    verify(state) {
+      const created = state.backups.findLast(
+        ({ name, isIntact }) => isIntact && before.backups.every((each) => each.name !== name),
+      );
+      demand(created !== undefined, () => "there is no new, complete backup");
+      // One write may be in flight.
+      backups.set(created!.name, { least, most: ledger.rows + 1 });
+    },
+  };
+}
+
+async function restore({ fleet, ledger, state, here, backups }: OperationContext): Promise<Step | undefined> {
+  const backup = state.backups.findLast(({ name, isIntact }) => isIntact && backups.has(name))?.name;
+  if (backup === undefined) return undefined;
+  const { least, most } = backups.get(backup)!;
+  await ledger.pause();
+  // Make the volume differ from the backup.
+  while (ledger.rows <= most) await ledger.write(here.machine.address);
+  return {
+    ...commandStep(fleet, here, ["volume", "restore", "data", "--backup", backup, "--yes"]),
+    async verify() {
+      ledger.rows = least;
+      const rows = await fleet.eventually("the restored volume accepts no write", 60_000, () =>
+        ledger.write(here.machine.address),
+      );
+      demand(rows - 1 <= most, () => `the volume has ${rows - 1} rows, but the backup had at most ${most}`);
+    },
+  };
+}
+
+function renewCertificates({ fleet, here }: OperationContext): Step {
+  const before = here.pem("admin.crt");
+  return {
+    ...commandStep(fleet, here, ["certs", "rotate"]),
+    verify: () => demand(here.pem("admin.crt") !== before, () => "the certificate is unchanged"),
+  };
+}
+
+function rotateCa({ fleet, random, here }: OperationContext): Step {
+  const ca = random.pick(["ca", "peer-ca", "kubelet-client-ca"]);
+  const old = here.pem(`${ca}.crt`).trim();
+  return {
+    ...commandStep(fleet, here, ["certs", "rotate", "--authority", ca, "--overlap", "1s"]),
+    verify: () => undefined,
+    verifySettled() {
+      for (const agent of fleet.members)
+        demand(!agent.pem(`${ca}.crt`).includes(old), () => `${agent.name} still trusts the old CA`);
+    },
+  };
+}
+
+/** The new release is the same code with one more byte. */
+function upgrade({ fleet, here, directory }: OperationContext): Step {
+  const release = join(directory, fleet.release.endsWith("release-a") ? "release-b" : "release-a");
+  copyFileSync(fleet.release, release);
+  appendFileSync(release, "\n");
+  return {
+    ...commandStep(fleet, here, ["upgrade", release, "--yes", "--settle", "500ms"]),
+    title: "agent upgrade",
+    verify() {
+      fleet.release = release;
+      for (const agent of fleet.members)
+        demand(
+          statSync(fleet.binaryOf(agent)).size === statSync(release).size,
+          () => `${agent.name} has the old binary`,
+        );
+    },
+  };
+}
