@@ -1,6 +1,6 @@
 /** How a kubelet and the controllers tell each other about a graceful node shutdown (decision 0197). */
 import { findCondition } from "../meta/conditions.ts";
-import type { Node } from "../types/core.v1.ts";
+import type { Node, Pod } from "../types/core.v1.ts";
 
 /** The message of the `Ready` condition while the kubelet stops its pods. Matches upstream. */
 export const shuttingDownMessage = "node is shutting down";
@@ -21,4 +21,13 @@ export const rebootMsMax = 10 * 60_000;
 export function isShutDown({ status }: Node): boolean {
   const ready = findCondition(status?.conditions, "Ready");
   return ready?.message === shuttingDownMessage || ready?.reason === shutdownReason;
+}
+
+/** Reports whether the kubelet has confirmed that a shutdown stopped the pod's containers and its sandbox. */
+export function isSuspended({ status }: Pod): boolean {
+  const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+  return (
+    findCondition(status?.conditions, "PodReadyToStartContainers")?.status === "False" &&
+    containers.some(({ state }) => state?.terminated?.reason === shutdownReason)
+  );
 }

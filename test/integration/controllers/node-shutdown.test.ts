@@ -5,7 +5,7 @@ import { isShutDown, rebootMsMax, shuttingDownMessage } from "#api/kubun/index.t
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { planHealth } from "#control/controllers/node/health.ts";
 import { withEffectiveTolerations } from "#control/controllers/node/pinned-pods.ts";
-import { evictionTimeMs } from "#control/controllers/node/taints.ts";
+import { evictionTimeMs, taintsInForce } from "#control/controllers/node/taints.ts";
 import { placeReplacements, takeSnapshot } from "#control/scheduler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { addNode, newDeployment, newNode, newPod, startCluster, type TestCluster } from "./cluster.ts";
@@ -81,4 +81,28 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
   expect(
     evictedAtMs(find("a", "bare")!, { ...off, spec: { taints: [{ key: outOfServiceTaint, effect: "NoExecute" }] } }),
   ).toBe(300_000);
+});
+
+test("the taint of a node that has just returned does not evict the pods that waited for it", () => {
+  expect(taintsInForce(newNode("a", { taints: [{ key: unreachableTaint, effect: "NoExecute" }] }))).toEqual([]);
+});
+
+test("a deleted pod is removed without its kubelet only if the shutdown has stopped it", async () => {
+  await using cluster = await startCluster({ controllers: true, controllerOptions: { nodeMonitorGraceMs: 100 } });
+  const { client } = cluster;
+  const states = { running: { running: {} }, stopped: { terminated: { exitCode: 0, reason: "NodeShutdown" } } };
+  const conditions = [{ type: "PodReadyToStartContainers", status: "False" }];
+  for (const [name, state] of Object.entries(states)) {
+    await client.create(pods, newPod(name, { nodeName: "a" }));
+    const status = { phase: "Running", conditions, containerStatuses: [{ name: "c", state }] };
+    await client.patch(pods, { name, namespace: "default" }, { status }, ofStatus);
+    await client.delete(pods, { name, namespace: "default" });
+  }
+  await cluster.until(() => cluster.pods.get("default/stopped"));
+  await client.create(nodes, {
+    ...newNode("a"),
+    status: { conditions: [{ type: "Ready", status: "False", message: shuttingDownMessage }] },
+  });
+  await cluster.until(() => !cluster.pods.get("default/stopped"));
+  expect((await client.list(pods, {})).items.map(({ metadata }) => metadata.name)).toEqual(["running"]);
 });

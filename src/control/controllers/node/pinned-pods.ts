@@ -26,11 +26,11 @@ import { absenceTaints } from "./taints.ts";
 export function withEffectiveTolerations(pod: Pod, node: Node, affinityOfClaim: AffinityOfClaim): Pod {
   if (isOutOfService(node)) return pod;
   const isKept = fenceAfterMs(pod) === undefined && isPinned(pod, node, affinityOfClaim);
-  const isSuspended = isShutDown(node) && !isLeaving(pod);
-  if (!isKept && !isSuspended) return pod;
+  const awaitsReboot = isShutDown(node) && !isLeaving(pod);
+  if (!isKept && !awaitsReboot) return pod;
   const tolerations = pod.spec!.tolerations?.map((each) => {
     if (isKept && isDefaultToleration(pod, each)) return { ...each, tolerationSeconds: undefined };
-    if (!isSuspended || each.tolerationSeconds === undefined || !absenceTaints.has(each.key ?? "")) return each;
+    if (!awaitsReboot || each.tolerationSeconds === undefined || !absenceTaints.has(each.key ?? "")) return each;
     // A pod that fits nowhere else is replaced in the end, so that an autoscaler sees it as pending.
     const seconds = Math.max(Number(each.tolerationSeconds), rebootMsMax / 1000);
     return { ...each, tolerationSeconds: controllerOf(pod) ? seconds : undefined };

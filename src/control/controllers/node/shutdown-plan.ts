@@ -8,7 +8,7 @@ import {
   singleWriterVolumesOf,
   type VolumeLookup,
 } from "#api/index.ts";
-import { keepsPods } from "#api/kubun/index.ts";
+import { isSuspended, keepsPods } from "#api/kubun/index.ts";
 import type { Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isPodActive } from "../shared/pods.ts";
 
@@ -39,7 +39,7 @@ export function isMovable(pod: Pod, node: Node, { affinityOfClaim, workloadOf }:
 
 /** Reports whether the pod's replacement may start only after the pod has stopped. Unknown controllers are assumed to need that. */
 export function mustStopFirst(pod: Pod, { storage, workloadOf }: ShutdownFacts): boolean {
-  if (!pod.status?.startTime) return false;
+  if (!pod.status?.startTime || isSuspended(pod)) return false;
   return (
     !["ReplicaSet", "ReplicationController"].includes(controllerOf(pod)!.kind) ||
     workloadOf(pod)?.strategy?.type === "Recreate" ||

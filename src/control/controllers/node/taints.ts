@@ -74,10 +74,16 @@ export function plannedTaints(node: Node, { isDeclaredLost, nowMs }: TaintRules)
 
 export const absenceTaints: ReadonlySet<string> = new Set([notReadyTaint, unreachableTaint, outOfServiceTaint]);
 
-/** A node in offline mode runs its pods without the servers, so taints that signal its absence do not evict them. */
+/**
+ * Returns the taints that may evict pods. A node in offline mode runs its pods without the servers, so taints that
+ * signal its absence do not count. Nor does a readiness taint that is outdated, and about to be removed.
+ */
 export function taintsInForce(node: Node): readonly Taint[] {
   const taints = node.spec?.taints ?? [];
-  return keepsPods(node) ? taints.filter(({ key }) => !absenceTaints.has(key)) : taints;
+  if (keepsPods(node)) return taints.filter(({ key }) => !absenceTaints.has(key));
+  return taints.filter(
+    ({ key }) => (key !== notReadyTaint && key !== unreachableTaint) || key === readinessTaint(node),
+  );
 }
 
 function isSameTaint(a: Taint, b: Taint): boolean {

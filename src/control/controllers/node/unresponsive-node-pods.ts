@@ -1,6 +1,6 @@
 /**
  * Handles the pods of an unresponsive node. Marks them as not ready after a delay, and replaces those known not to be
- * running: fenced pods past their timeout, and pods that never started.
+ * running: fenced pods past their timeout, pods that never started, and deleted pods that a shutdown has stopped.
  */
 import {
   createOwnWrites,
@@ -11,7 +11,7 @@ import {
   type OwnWrites,
 } from "#api/client/index.ts";
 import { type AffinityOfClaim, formatTime, isFenceable, singleWriterVolumesOf, type VolumeLookup } from "#api/index.ts";
-import { keepsPods } from "#api/kubun/index.ts";
+import { isShutDown, isSuspended, keepsPods } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
 import { disruptPod, evictPod } from "../shared/disruption.ts";
@@ -76,6 +76,9 @@ export class UnresponsiveNodePods {
     const present = node.spec?.taints ?? [];
     const taints = of.isDisrupted ? present : taintsOfSilence(present);
     const idle = this.#of.pods.byIndex(byNodeName, node.metadata.name!).flatMap((pod) => {
+      // The grace period is 0 if only finalizers remain.
+      if (pod.metadata.deletionGracePeriodSeconds && isShutDown(node) && isSuspended(pod))
+        return [{ inMs: 0, replace: () => this.#finishDeletion(node, pod) }];
       if (isPodTerminal(pod)) return [];
       const effective = withEffectiveTolerations(pod, node, this.#of.affinityOfClaim);
       const fencedMs = fencedPodGoesInMs({ pod: effective, taints, silentForMs: of.silentForMs, nowMs });
@@ -115,8 +118,17 @@ export class UnresponsiveNodePods {
       await disruptPod(client, pod, { reason: "DeletionByTaintManager", message, nowMs: clock.now() });
       await client.delete(podResource, { name, namespace }, { preconditions });
     }
+    await this.#finishDeletion(node, pod);
+  }
+
+  /**
+   * Removes a stopped pod that is marked for deletion, unless its node has returned and may have restarted it, or may
+   * still have its disk mounted.
+   */
+  async #finishDeletion(node: Node, pod: Pod): Promise<void> {
+    const { name = "", namespace, uid } = pod.metadata;
     if (!singleWriterVolumesOf(pod, this.#of.storage).every(isFenceable)) return;
-    if (!(await heartbeats.isStillSilent(node))) return;
-    await client.delete(podResource, { name, namespace }, { gracePeriodSeconds: 0, preconditions });
+    if (!(await this.#of.heartbeats.isStillSilent(node))) return;
+    await this.#of.client.delete(podResource, { name, namespace }, { gracePeriodSeconds: 0, preconditions: { uid } });
   }
 }
