@@ -691,6 +691,18 @@ test("a pod that waits for the volume of a lost node gets no advice about its re
   ]);
 });
 
+test.each([
+  [60, "warning"],
+  [700, "critical"],
+])("a server that shut down %d s ago has the severity %s", (seconds, severity) => {
+  const nodes = [node(condition("Ready", "Unknown", { reason: "NodeShutdown", lastTransitionTime: ago(seconds) }))];
+  const members = [leader, voter("b"), voter("n1", { isActive: false })];
+  expect(find({ nodes, members })).toMatchObject([
+    { code: "MemberDown", severity },
+    { code: "NodeShutDown", severity },
+  ]);
+});
+
 test("the browser bundle is small", async () => {
   const { outputs } = await Bun.build({
     entrypoints: [`${import.meta.dir}/problems.ts`],

@@ -5,7 +5,7 @@
 import { accessSync, constants } from "node:fs";
 import { hostname } from "node:os";
 import { formatHumanDuration, internalAddressOf, isConditionTrue, isReason, podSummary } from "#api/index.ts";
-import { type PodPath, podPathsOf, type ServerPath, serverPathsOf } from "#api/kubun/index.ts";
+import { type PodPath, podPathsOf, type ServerPath, serverPathsOf, isSuspended } from "#api/kubun/index.ts";
 import type { Problem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
@@ -343,7 +343,7 @@ export function summarisePods(pods: readonly Pod[]): ClusterStatus["pods"] {
     (pod) => !isConditionTrue(pod.status?.conditions, "Ready") && !pod.metadata.deletionTimestamp,
   );
   return {
-    running: live.filter((pod) => pod.status?.phase === "Running").length,
+    running: live.filter((pod) => pod.status?.phase === "Running" && !isSuspended(pod)).length,
     total: live.length,
     notReady: notReady.map((pod) => ({
       name: `${pod.metadata.namespace}/${pod.metadata.name}`,

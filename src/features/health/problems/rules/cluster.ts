@@ -5,11 +5,18 @@ import { awaitedAs } from "#api/kubun/nodes.ts";
 import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
 import { described, type RuleContext } from "#api/problems/problem.ts";
 import type { CoreState, LocalState } from "#api/problems/state.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 const nodeNamed = (name: string) => ({ kind: "Node", name });
 
-export function* storeProblems({ members = [], localNode }: CoreState & LocalState): Iterable<HealthFinding> {
+const mayBeRebooting = (node: Node, { ageMs }: RuleContext): boolean =>
+  isShutDown(node) && ageMs(findCondition(node.status?.conditions, "Ready")?.lastTransitionTime) <= rebootMsMax;
+
+export function* storeProblems(
+  { members = [], nodes = [], localNode }: CoreState & LocalState,
+  context: RuleContext,
+): Iterable<HealthFinding> {
   const voters = members.filter(({ role }) => role === "leader" || role === "voter");
   const needed = Math.floor(voters.length / 2) + 1;
   const command = "agent member list";
@@ -26,7 +33,8 @@ export function* storeProblems({ members = [], localNode }: CoreState & LocalSta
   for (const { name, role, isActive, lostEntries: entries } of members) {
     const object = nodeNamed(name);
     if (isActive === false) {
-      const severity = role === "voter" && spare === 0 ? "critical" : "warning";
+      const isPlanned = nodes.some((node) => node.metadata.name === name && mayBeRebooting(node, context));
+      const severity = role === "voter" && spare === 0 && !isPlanned ? "critical" : "warning";
       yield { code: "MemberDown", severity, object, parameters: { spare }, command };
     }
     if (entries) yield { code: "MemberLostWrites", object, parameters: { entries }, command };
@@ -55,7 +63,7 @@ export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: Rul
     }
     if (isShutDown(each)) {
       const since = ready?.lastTransitionTime;
-      const severity = context.ageMs(since) > rebootMsMax && !keepsPods(each) ? "critical" : undefined;
+      const severity = mayBeRebooting(each, context) || keepsPods(each) ? "warning" : "critical";
       yield { code: "NodeShutDown", ...node, since, severity, parameters: { pods: podCounts.get(metadata.name) ?? 0 } };
     } else if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
       const isReporting = ready?.status === "False";
