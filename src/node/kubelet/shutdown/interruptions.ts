@@ -4,6 +4,7 @@
  */
 import { shutdownReason } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { errorMessage, within } from "#lib/base/index.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { findContainer, shouldRestart } from "../pod/pod-spec.ts";
@@ -12,6 +13,7 @@ export type InterruptionsOptions = Pick<KubeletBase, "world" | "host" | "runtime
 
 /** The exit code of a process that SIGTERM has killed. */
 const terminatedExitCode = 143;
+const writeMsMax = 5_000;
 
 export class Interruptions {
   readonly #options: InterruptionsOptions;
@@ -31,7 +33,7 @@ export class Interruptions {
 
   /**
    * Call this before the containers are signaled, because the power may fail at any moment afterwards. A failed write is
-   * only logged: pods must stop even if the disk is full.
+   * only logged: pods must stop even if the disk is full or hangs.
    */
   async record(containers: readonly ContainerStatus[]): Promise<void> {
     const { world, host, runtime } = this.#options;
@@ -39,9 +41,9 @@ export class Interruptions {
     if (added.length === 0) return;
     const kept = (await runtime.listContainers()).map(({ id }) => id).filter((id) => this.#ids.has(id));
     this.#ids = new Set([...kept, ...added]);
-    await host.writeFile(this.#path, [...this.#ids].join("\n"), 0o600).catch((error: unknown) => {
-      world.log.error("failed to record which containers the shutdown interrupts", { error });
-    });
+    const result = host.writeFile(this.#path, [...this.#ids].join("\n"), 0o600).catch(errorMessage);
+    const error = await within(world.clock, writeMsMax, { result, late: "the disk did not respond in time" });
+    if (error !== undefined) world.log.error("failed to record which containers the shutdown interrupts", { error });
   }
 
   /** Gives interrupted containers the reason `NodeShutdown`, and a failing exit code where 0 would mean completion. */
