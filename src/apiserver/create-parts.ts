@@ -169,7 +169,11 @@ export function createParts(options: ApiServerOptions): ServerParts {
     messages: new MessageCache(world.clock),
     components: options.components ?? [],
     isAccepted: certificateCheck(storage, options.isAccepted),
-    disruptionBudgets: new DisruptionBudgets(storage, versions),
+    disruptionBudgets: new DisruptionBudgets(
+      storage,
+      versions,
+      () => objects.list({ group: "", resource: "nodes" }, "") as readonly Node[],
+    ),
     templateCache:
       options.templateCache === false
         ? undefined

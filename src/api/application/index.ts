@@ -1,1 +1,2 @@
 export { type Application, imageIdAnnotation, literalText, managedBy, manifestsOf } from "./manifests.ts";
+export { evictOneAtATimeAnnotation, withResilientReplicas } from "./replicas.ts";

@@ -4,6 +4,7 @@ import type { KubeObject } from "../meta/object.ts";
 import type { Deployment } from "../types/apps.v1.ts";
 import type { Container, PersistentVolumeClaim, Service } from "../types/core.v1.ts";
 import type { Ingress } from "../types/networking.v1.ts";
+import { withResilientReplicas } from "./replicas.ts";
 
 export interface Application {
   readonly name: string;
@@ -80,17 +81,20 @@ function deploymentOf(application: Application, imageId: string | undefined): De
           : { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } },
       // Without a probe, a process that exits immediately would count as ready.
       ...(port === undefined ? { minReadySeconds: 3 } : {}),
-      template: {
-        metadata: { labels: { app: name }, ...(imageId ? { annotations: { [imageIdAnnotation]: imageId } } : {}) },
-        spec: {
-          // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
-          enableServiceLinks: false,
-          // Same as `docker stop`. Many programs ignore SIGTERM when they run as PID 1.
-          terminationGracePeriodSeconds: 10,
-          containers: [containerOf(application)],
-          ...(volumes.length > 0 ? { volumes } : {}),
+      template: withResilientReplicas(
+        {
+          metadata: { labels: { app: name }, ...(imageId ? { annotations: { [imageIdAnnotation]: imageId } } : {}) },
+          spec: {
+            // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
+            enableServiceLinks: false,
+            // Same as `docker stop`. Many programs ignore SIGTERM when they run as PID 1.
+            terminationGracePeriodSeconds: 10,
+            containers: [containerOf(application)],
+            ...(volumes.length > 0 ? { volumes } : {}),
+          },
         },
-      },
+        { app: name },
+      ),
     },
   };
 }

@@ -1,5 +1,5 @@
 /** Builds a service's pod template and its Deployment, Job or DaemonSet. */
-import { imageIdAnnotation } from "#api/application/index.ts";
+import { imageIdAnnotation, withResilientReplicas } from "#api/application/index.ts";
 import {
   checkDns1123Label,
   checkDns1123Subdomain,
@@ -44,7 +44,10 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   const restart = restartOf(context);
   const replicas = replicasOf(context);
   const isExclusive = needsExclusion(context, parts);
-  const template = templateOf(context, parts, { isExclusive, restart: isOneShot(context) ? {} : restart });
+  const mode = service.deploy?.mode ?? "replicated";
+  const plain = templateOf(context, parts, { isExclusive, restart: isOneShot(context) ? {} : restart });
+  const canSpread = mode === "replicated" && !isOneShot(context) && parts.placement.node === undefined;
+  const template = canSpread ? withResilientReplicas(plain, selectorOf(context)) : plain;
   const copies = copiedFilesOf(template.spec);
   const volumes = template.spec!.volumes?.filter(({ name }) => !copies.has(name));
   const hashed = { ...template, spec: { ...template.spec, volumes } };
@@ -74,7 +77,6 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
     return { apiVersion: "batch/v1", kind: "Job", metadata, spec: { ...counts, template: { ...template, spec } } };
   }
   const common = { selector: { matchLabels: selectorOf(context) }, template };
-  const mode = service.deploy?.mode ?? "replicated";
   if (mode === "global") return { apiVersion: "apps/v1", kind: "DaemonSet", metadata, spec: common };
   if (mode !== "replicated") notes.reject(at("deploy", "mode"), "kubun supports only the modes replicated and global");
   const strategy: DeploymentStrategy = isExclusive
