@@ -3,6 +3,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFil
 import { dirname, join } from "node:path";
 import { createFileDisk } from "#store/member/index.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { startingNode } from "../admin-socket/methods.ts";
+import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { writeNodeFile } from "../config/data-directory/node-file.ts";
 import { surveyDataDirectory } from "../config/data-directory/ownership.ts";
 import { sampleNodeFile } from "../config/node-file.fixture.ts";
@@ -41,6 +43,17 @@ const filesIn = (root: string) =>
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name).slice(root.length + 1))
     .toSorted();
+
+test("a reset refuses a running worker, which holds no lock on a store", async () => {
+  const dataDirectory = dataDirectoryWith(["pki/kubelet.key"]);
+  const socket = serveAdminSocket(
+    dataDirectory,
+    startingNode(async () => []),
+  );
+  const reset = resetNode({ dataDirectory, keepData: false }).finally(() => socket.close());
+  await expect(reset).rejects.toThrow(`an agent (process ${process.pid}) is running`);
+  expect(filesIn(dataDirectory)).toEqual(["pki/kubelet.key"]);
+});
 
 test("a reset keeps volumes, snapshots, backups and their keys, also when it is repeated", async () => {
   const dataDirectory = dataDirectoryWith([...userFiles, ...nodeFiles]);
