@@ -215,6 +215,8 @@ describe.skipIf(cannotRun(skipReason))("a cluster that has lost its quorum for g
       for (let i = 0; i < 10; i++) await first.must(["create", "configmap", `c-${i}`]);
       const version = await first.must(["get", "configmap", "c-9", "-o", "jsonpath={.metadata.resourceVersion}"]);
       await second.crash();
+      const early = await first.cli(["recover", "--yes", "--data-dir", second.dataDirectory]);
+      expect([early.code, early.stderr]).toEqual([1, expect.stringContaining("still has a quorum")]);
       await third.crash();
       const recover = ["recover", "--data-dir", first.dataDirectory];
       const running = await first.cli([...recover, "--yes"]);

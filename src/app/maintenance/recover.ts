@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createSystemWorld, makeDirectorySync, readJsonFile, renameDurablySync } from "#lib/base/io.ts";
 import { createFileDisk, restoreMember } from "#store/member/index.ts";
+import { hasQuorumOf } from "../checks/ask-readyz.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { freeName } from "../config/data-directory/free-name.ts";
 import { keyFile, readKeys } from "../config/data-directory/key-file.ts";
@@ -49,6 +50,7 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
     throw new ConfigError("a worker has no replica to recover from; run this on a server, or restore a backup");
   }
   await refuseSecondAgent(paths);
+  await refuseLiveCluster(node);
   const { kvs, leases, revision, uncertainEntries, members, damage } = await findIntactState(paths, node);
   const others = otherNodes(kvs, node.nodeName, options);
   const contents = newClusterContents({ kvs, leases, info: { revision } }, node.nodeName, others.nodes);
@@ -79,6 +81,18 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
   writeNodeFile(paths.node, file);
   writeStoreRecord(paths, { node: file, revision: 0 });
   return { ...report, clusterId: identity.clusterId };
+}
+
+/** A second cluster beside a working one would run the same pods, and compete for the workers. */
+async function refuseLiveCluster({ nodeName, cluster: { clusterId, servers } }: NodeFile): Promise<void> {
+  const answers = await Promise.all(servers.map((server) => hasQuorumOf(clusterId, server)));
+  const live = servers.find((_, index) => answers[index]);
+  if (live === undefined) return;
+  throw new ConfigError(
+    `the cluster still has a quorum on ${live.name}, so a recovery would split it in two. Nothing was changed. If this ` +
+      `server does not start, run "agent member remove ${nodeName}" on ${live.name}, and then ` +
+      `"agent join ${live.address} --token-file FILE" here. To abandon that cluster, stop its servers first`,
+  );
 }
 
 /** Falls back to the copy in `store.json` if `node.json` is missing or corrupt. */
