@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { chmodSync, existsSync, readdirSync, statSync } from "node:fs";
+import { chmodSync, cpSync, existsSync, readdirSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
@@ -52,6 +52,18 @@ describe("data that has outlived a node", () => {
     const before = listing(dataDirectory);
     await expect(restoreNode(snapshotOf(["a"], "rubbish"), { dataDirectory })).rejects.toThrow("is damaged");
     expect(listing(dataDirectory)).toEqual(before);
+  });
+
+  test("survives a restore that is killed, and then repeated", async () => {
+    const dataDirectory = testFolder();
+    const killed = folderWithKeptData();
+    const before = listing(killed);
+    await restoreNode(snapshotOf(["a"]), {
+      dataDirectory,
+      writeMore: () => cpSync(dataDirectory, killed, { recursive: true }),
+    });
+    await restoreNode(snapshotOf(["a"]), { dataDirectory: killed });
+    expect(listing(killed)).toEqual([...before, ...listing(dataDirectory)].sort());
   });
 
   test("survives a first start that fails, and so do the keys with which the node has joined", async () => {
@@ -114,7 +126,12 @@ describe("a restored data directory", () => {
       dataDirectory,
       writeMore: ({ root }) => void early.push(...listing(root)),
     });
-    expect(early.filter((path) => !path.startsWith("member/"))).toEqual(["member", "pki", "pki/ca.key"]);
+    expect(early.filter((path) => !path.startsWith("member/"))).toEqual([
+      "member",
+      "node.json.part",
+      "pki",
+      "pki/ca.key",
+    ]);
     const { clusterId } = readNodeFile(join(dataDirectory, "node.json"))!.cluster;
     expect(outcome).toMatchObject({ dataDirectory, clusterId, nodeName: hostname().toLowerCase() });
 

@@ -1,12 +1,14 @@
 /** `agent snapshot restore`: creates the data directory of a new single-server cluster from a cluster snapshot. */
-import { chmodSync } from "node:fs";
+import { chmodSync, existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
-import { createSystemWorld, makeDirectorySync, replaceFileSync } from "#lib/base/io.ts";
+import { createSystemWorld, makeDirectorySync, renameDurablySync, replaceFileSync } from "#lib/base/io.ts";
+import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 import { apiAddressKey } from "#store/cluster/index.ts";
 import { createFileDisk, type Identity, restoreMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { startCommandOf } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, parseNodeFile, readMachineId, writeNodeFile } from "../config/data-directory/node-file.ts";
 import {
   hasTracesOfNode,
@@ -49,17 +51,23 @@ export function planRestore(
   }
   const root = resolve(options.dataDirectory);
   refuseCollisions(root);
-  if (hasTracesOfNode(root)) {
+  if (!isInterrupted(root) && hasTracesOfNode(root)) {
     throw new ConfigError(
       `${root} is not empty (it holds ${nameSome(root, surveyDataDirectory(root).state)}); choose another --data-dir, or remove the ` +
-        'node with "agent reset", which keeps its volumes and backups',
+        'node with "agent reset", which keeps its volumes and backups. If an earlier restore has created the node, ' +
+        `start it with "${startCommandOf(root)}"`,
     );
   }
   const nodeName = options.nodeName ?? hostname().toLowerCase();
   return { nodeName, ...otherNodes(snapshot.kvs, nodeName, options) };
 }
 
-/** On failure, removes only what it created. */
+/** Exists from the first write of a restore until it is renamed to `node.json`. */
+const pendingNodeFile = (root: string): string => `${dataPaths(root).node}.part`;
+
+const isInterrupted = (root: string): boolean => existsSync(pendingNodeFile(root)) && !existsSync(dataPaths(root).node);
+
+/** On failure, removes only what it created. After a crash, the next attempt does that. */
 export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOptions): Promise<RestoreOutcome> {
   const { nodeName, nodes, isDecided } = planRestore(snapshot, options);
   if (!isDecided) {
@@ -71,11 +79,15 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
   const settings = snapshot.files.get("node.json");
   if (settings === undefined) throw new ConfigError("the backup contains no node settings (node.json)");
   const root = resolve(options.dataDirectory);
+  const pending = pendingNodeFile(root);
+  const leftovers = isInterrupted(root) ? surveyDataDirectory(root).state.filter((path) => path !== pending) : [];
+  for (const path of leftovers) await removeTreeExceptMounts(path);
   const found = surveyDataDirectory(root);
   const made = makeDirectorySync(root);
   if (found.foreign.length === 0) chmodSync(root, 0o700);
   try {
     const paths = dataPaths(root);
+    replaceFileSync(pending, "");
     for (const [path, bytes] of snapshot.files) if (path.startsWith("pki/")) replaceFileSync(join(root, path), bytes);
     // The original cluster may still be running, and must keep its floating address.
     const restored = snapshot.kvs.filter(({ key }) => key !== apiAddressKey);
@@ -85,7 +97,8 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
     options.writeMore?.(paths);
     // Written last, so that an incomplete directory is not mistaken for a node.
     const node = parseNodeFile(paths.node, new TextDecoder().decode(settings));
-    writeNodeFile(paths.node, restoredNodeFile(node, identity, nodeName));
+    writeNodeFile(pending, restoredNodeFile(node, identity, nodeName));
+    renameDurablySync(pending, paths.node);
     const { revision, kvs } = contents;
     return { dataDirectory: root, nodeName, clusterId: identity.clusterId, revision, keys: kvs.length, nodes };
   } catch (error) {

@@ -42,7 +42,7 @@ const rules: readonly (readonly [RegExp, Ownership])[] = [
 const declared = new Set(Object.values(dataPaths("/")).map((path) => relative("/", path)));
 
 /** Suffixes of temporary files during a replace, and of the directories that `agent recover` sets aside. */
-const siblingSuffix = /\.(new|part|(new|lost)-\d+)$/;
+const siblingSuffix = /\.(new|part(\.new)?|(new|lost)-\d+)$/;
 
 /** Each machine of the autoscaler's local provider has its own nested data directory. */
 const machineDirectory = /^providers\/local\/[^/]+\/data(\/|$)/;
@@ -86,6 +86,7 @@ export function surveyDataDirectory(root: string): Survey {
 const tracesOfNode = [
   "node.json",
   "node.json.new",
+  "node.json.part",
   "member/lock",
   "pki/kubelet.key",
   "pki/kubelet-client-ca.key",
