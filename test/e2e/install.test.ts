@@ -138,6 +138,15 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
       const flags = ["--data-dir", "/var/lib/link", "--bind", "127.0.0.1", "--runtime", "simulated"];
       expect(await install(...flags)).toMatchObject(installed);
       await agent("create", "namespace", "kept");
+      // This systemctl kills the installation after it has saved the settings, and before it restarts the service.
+      writeFileSync(join(folder, "systemctl"), '#!/bin/sh\n[ "$1" != daemon-reload ] || kill -9 $PPID\n', {
+        mode: 0o755,
+      });
+      const change = ["install", "--no-check", "--tls-san", "api.example"];
+      await machine.run("env", `PATH=${folder}:/usr/local/bin`, "agent", ...change);
+      expect(await machine.must("cat", "/etc/kubun/config.yaml")).toContain("api.example");
+      await agent(...change);
+      expect(await agent("kubeconfig")).toContain("api.example");
       expect((await machine.run("agent", "reset", "--yes")).stderr).toContain('"systemctl stop kubun"');
       await machine.must("systemctl", "stop", "kubun");
       expect((await machine.run("agent", "status")).stdout).toContain("no agent is running on /var/lib/link");

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
 import { copyProgram, sha256OfFile } from "#cluster/upgrade/io.ts";
-import { equalJson } from "#lib/base/index.ts";
+import { equalJson, errorMessage } from "#lib/base/index.ts";
 import { makeDirectorySync, removeDurablySync, replaceFileSync, syncDirectorySync } from "#lib/base/io.ts";
 import { keepReachedAddresses } from "#store/cluster/index.ts";
 import { askAgent } from "../admin-socket/client.ts";
@@ -165,7 +165,8 @@ export async function install(
 ): Promise<boolean> {
   const { config, program, isNewNode } = installation;
   process.umask(0o022);
-  let isChanged = false;
+  let isChanged = existsSync(unfinishedMarker);
+  replaceFileSync(unfinishedMarker, "");
   if (!existsSync(program) || (await sha256OfFile(program)) !== (await sha256OfFile(process.execPath))) {
     onStep(`copying the binary to ${program}`);
     makeDirectorySync(dirname(program), 0o755);
@@ -180,24 +181,32 @@ export async function install(
     replaceFileSync(path, text, { mode: path === installedFiles.unit ? unitMode : 0o600 });
     isChanged = true;
   }
-  if (!isChanged && !installation.joining && (await isServiceActive())) return false;
+  const mustRestart = isChanged || installation.joining !== undefined || !(await isServiceActive());
   onStep(`starting ${unitName}`);
   const startedMs = Date.now();
   try {
-    await start(installation);
-    return true;
+    await start(installation, mustRestart);
+    removeDurablySync(unfinishedMarker);
+    return mustRestart;
   } catch (error) {
     const output = await readJournal(startedMs);
     if (isNewNode && !existsSync(dataPaths(config.dataDirectory).node)) await systemctl("disable", "--now", unitName);
     const advice = 'Fix the error and run this command again. "journalctl -u kubun" shows the full log.';
-    throw new ConfigError(`the node did not start:\n${output || String(error)}\n${advice}`, { cause: error });
+    throw new ConfigError(
+      `the node did not start:\n${[output, errorMessage(error)].filter(Boolean).join("\n")}\n${advice}`,
+      { cause: error },
+    );
   }
 }
 
+/** Tells the next run that the service may not use the installed files yet. A reboot applies them, and removes it. */
+const unfinishedMarker = "/run/kubun/installing";
 const startMsMax = 120_000;
 const enabledUnits = join(dirname(installedFiles.unit), "multi-user.target.wants");
 
-async function start({ config, program, joining }: Installation): Promise<void> {
+async function start({ config, program, joining }: Installation, mustRestart: boolean): Promise<void> {
+  // An interrupted join leaves these files behind.
+  removeJoinFiles();
   try {
     if (joining) {
       replaceFileSync(joinFiles.token, joining.token ?? "");
@@ -207,17 +216,23 @@ async function start({ config, program, joining }: Installation): Promise<void> 
     await systemctl("enable", unitName);
     // systemctl does not fsync the symlink that starts the service at boot.
     if (existsSync(enabledUnits)) syncDirectorySync(enabledUnits);
-    await systemctl("restart", unitName);
+    if (mustRestart) await systemctl("restart", unitName);
     // The service eventually reports itself as started even if it is still waiting for other servers.
     for (const endMs = performance.now() + startMsMax; !(await isAnswering(config)); await Bun.sleep(200)) {
-      if (performance.now() > endMs || !(await isServiceActive())) throw new Error("the agent is not responding");
+      if (!(await isServiceActive())) throw new Error("The service has stopped.");
+      if (performance.now() > endMs)
+        throw new Error('The service is still starting; "agent status" shows what it is waiting for.');
     }
   } finally {
     if (joining) {
-      for (const path of Object.values(joinFiles)) removeDurablySync(path);
+      removeJoinFiles();
       await systemctl("daemon-reload");
     }
   }
+}
+
+function removeJoinFiles(): void {
+  for (const path of Object.values(joinFiles).filter(existsSync)) removeDurablySync(path);
 }
 
 /** systemd warns about units that other users cannot read. */

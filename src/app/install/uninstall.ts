@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { removeDurablySync } from "#lib/base/io.ts";
+import { askAgent } from "../admin-socket/client.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { defaultDataDirectory } from "../config/data-directory/data-disk.ts";
 import { readNodeFile } from "../config/data-directory/node-file.ts";
@@ -15,11 +16,11 @@ import { installedFiles, programOfUnit } from "./unit.ts";
 export interface Installed {
   readonly program: string;
   readonly dataDirectory: string;
-  /** Present if the node is still a cluster member and knows other servers. */
-  readonly membership: { readonly nodeName: string; readonly servers: readonly string[] } | undefined;
+  /** Present if the node is still a cluster member and knows other nodes. */
+  readonly membership: { readonly nodeName: string; readonly others: readonly string[] } | undefined;
 }
 
-export function findInstalled(): Installed {
+export async function findInstalled(): Promise<Installed> {
   if (process.getuid?.() !== 0) throw new ConfigError("this needs root; run it with sudo");
   const program = existsSync(installedFiles.unit) && programOfUnit(readFileSync(installedFiles.unit, "utf8"));
   if (!program)
@@ -28,8 +29,16 @@ export function findInstalled(): Installed {
     );
   const dataDirectory = defaultDataDirectory();
   const node = readNodeFile(dataPaths(dataDirectory).node);
-  const servers = node === undefined || node.cluster.hasLeft ? [] : node.cluster.servers.map(({ name }) => name);
-  return { program, dataDirectory, membership: servers.length > 0 ? { nodeName: node!.nodeName, servers } : undefined };
+  if (node === undefined || node.cluster.hasLeft) return { program, dataDirectory, membership: undefined };
+  const { nodeName, cluster } = node;
+  // Only a running server knows its workers.
+  const status = await askAgent({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").catch(
+    () => undefined,
+  );
+  const others = (status?.replica?.members ?? cluster.servers)
+    .map(({ name }) => name)
+    .filter((name) => name !== nodeName);
+  return { program, dataDirectory, membership: others.length > 0 ? { nodeName, others } : undefined };
 }
 
 /** The unit and the binary are removed last, so that a failed run can be repeated. */

@@ -26,12 +26,12 @@ export const uninstallCommand = syntax.runs(uninstall);
 async function uninstall(io: Io, options: Options): Promise<number> {
   const { keepData = false, deleteVolumes = false, force } = options;
   const installer = await loadUninstall();
-  const installed = installer.findInstalled();
+  const installed = await installer.findInstalled();
   const { program, dataDirectory, membership } = installed;
   if (membership && !force) {
     throw new UsageError(
-      `this node is in a cluster with ${membership.servers.join(", ")}; run "agent leave" first, which moves its pods ` +
-        "and its vote, or pass --force",
+      `this node is in a cluster with ${membership.others.join(", ")}; run "agent leave" first, which moves its pods ` +
+        "and its vote (on the workers, if this is the only server), or pass --force",
     );
   }
   if (!(await isRemovalConfirmed(io, dataDirectory, options))) return 1;
