@@ -75,7 +75,7 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
         else failures.push(made.stderr);
       }
     })();
-    const started = await first.cli(["certs", "rotate", "--authority", "all", "--overlap", "30s"]);
+    const started = await first.cli(["certs", "rotate", "--authority", "all", "--overlap", "30s", "--no-wait"]);
     expect([started.code, started.stdout]).toEqual([0, expect.stringContaining("peer-ca is being replaced")]);
     await eventually(
       "a step is taken",
@@ -93,7 +93,11 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
     await writer;
     expect(failures).toEqual([]);
     expect(written.length).toBeGreaterThan(0);
-    await eventually("all is replaced", async () => (await list()).replacements.length === 0, 180_000);
+    await eventually(
+      "the command is accepted",
+      async () => (await first.cli(["certs", "rotate", "--finish"])).code === 0,
+    );
+    expect((await list()).replacements).toEqual([]);
 
     for (const each of nodes) {
       const trusted = read(each, "ca.crt");

@@ -27,19 +27,30 @@ export interface RenewingServer {
 
 /** Renews what is due, and reports the certificates to the cluster. A failed renewal becomes part of that report. */
 export function renewCertificates(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<void> {
-  return server.certificates.exclusively(() => renew(server, nodes));
+  return server.certificates.exclusively(async () => report(server, await renew(server, nodes)));
 }
 
-/** Reissues all of this server's certificates, for `agent certs rotate`. */
+/**
+ * Reissues all of this server's certificates, for `agent certs rotate`. Rejects if that fails. It needs no quorum,
+ * because a bad certificate may be why there is none.
+ */
 export function renewAllCertificates(server: RenewingServer): Promise<void> {
   return server.certificates.exclusively(async () => {
+    const nodes = await readNodes(server.storage, true);
     for (const name of Object.keys(purposes)) server.folder.remove(`${name}.crt`);
-    await renew(server, await readNodes(server.storage, true));
+    const problem = await renew(server, nodes);
+    // The next periodic renewal repeats the report.
+    await report(server, problem).catch((error: unknown) =>
+      server.world.log.warn("failed to report the certificates", { error }),
+    );
+    if (problem !== undefined)
+      throw new Error(`failed to renew the certificates: ${problem}. The old ones stay in use`);
   });
 }
 
-async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<void> {
-  const { world, nodeName, storage, folder, certificates } = server;
+/** Returns why the renewal failed, if it did. */
+async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<string | undefined> {
+  const { world, folder, certificates } = server;
   const problem = await attempt(world, async () => {
     if (restoreCaFiles(folder, certificates.pki)) {
       world.log.warn("restored missing CA files", { directory: folder.path });
@@ -49,11 +60,15 @@ async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Prom
     certificates.replace(await server.load(nodes));
   });
   if (problem !== undefined) certificates.failedRenewals++;
-  // The components use the certificates now, so the cluster may rely on the report.
-  const report = { ...describeNode(folder, nodeName), ...(problem === undefined ? {} : { problem }) };
-  const { kvs } = await storage.range({ key: certificatesKey(report.node), serializable: true });
-  const isKnown = kvs[0] !== undefined && Buffer.from(kvs[0].value).equals(encodeRecord(report));
-  if (!isKnown) await putCertificates(storage, report);
+  return problem;
+}
+
+/** Call this only once the components use the certificates, because the cluster relies on the report. */
+async function report({ nodeName, storage, folder }: RenewingServer, problem: string | undefined): Promise<void> {
+  const own = { ...describeNode(folder, nodeName), ...(problem === undefined ? {} : { problem }) };
+  const { kvs } = await storage.range({ key: certificatesKey(own.node), serializable: true });
+  const isKnown = kvs[0] !== undefined && Buffer.from(kvs[0].value).equals(encodeRecord(own));
+  if (!isKnown) await putCertificates(storage, own);
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Tests CA rotation with all nodes online, and with some offline. */
 import { expect, test } from "bun:test";
+import { LiveCertificates, renewAllCertificates } from "#cluster/certificates/index.ts";
 import { authorities, readCaRecords } from "#store/cluster/index.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { CertificateCluster } from "./cluster.ts";
@@ -69,4 +70,14 @@ test("a server and a worker that were off during two replacements find back with
   await worker!.check();
   expect(cluster.failures()).toEqual([]);
   expect(server!.pki.tokenKeys).toEqual(cluster.servers[0]!.pki.tokenKeys);
+});
+
+test("a requested renewal that fails is an error", async () => {
+  const cluster = new CertificateCluster(1);
+  const { world, name: nodeName, folder, pki } = await cluster.addServer();
+  const fail = (): never => {
+    throw new Error("the disk is full");
+  };
+  const server = { world, nodeName, folder, storage: cluster.storage, certificates: new LiveCertificates(pki) };
+  await expect(renewAllCertificates({ ...server, load: fail, sourceAt: fail })).rejects.toThrow("the disk is full");
 });

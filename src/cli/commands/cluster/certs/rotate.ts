@@ -1,9 +1,11 @@
 import { askAgent } from "#app/index.ts";
+import { awaitResult } from "#cli/changes/await-result.ts";
 import { findDataDirectory } from "#cli/connection/local-node.ts";
 import { requestJson } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import type { UpgradeStatus } from "#cluster/api/index.ts";
 import type { CertificateList } from "#cluster/certificates/index.ts";
 import { connectionOf, describeRotation, parseDays } from "./certificates.ts";
 
@@ -11,7 +13,8 @@ const syntax = defineCommand(
   "rotate",
   "renew certificates, or rotate certificate authorities",
   "Renew this node's certificates now. With --authority, rotate the cluster's certificate authorities (CAs) without " +
-    "downtime: all nodes first trust the new CA, then switch to it, and finally the old CA is removed.",
+    "downtime: all nodes first trust the new CA, then switch to it, and finally the old CA is removed. The command " +
+    "returns when the old CA is gone, or when only its overlap is left.",
 )
   .repeatable(
     "--authority <name>",
@@ -20,6 +23,7 @@ const syntax = defineCommand(
   .option("--overlap <time>", "how long the old CA stays trusted (default: 25h for CAs that clients use)")
   .option("--finish", "end the overlap of all running rotations now")
   .repeatable("--without <node>", "do not wait for this node, which must then fetch the new CAs itself")
+  .option("--no-wait", "return as soon as the rotation has started")
   .connected()
   .examples("sudo agent certs rotate", "agent certs rotate --authority ca", "agent certs rotate --finish --without m3");
 
@@ -28,30 +32,82 @@ type Options = OptionsOf<typeof syntax>;
 export const certsRotateCommand = syntax.runs(rotateCertificates);
 
 const authoritiesPath = "/kubun/v1/authorities";
+const listPath = "/kubun/v1/certificates/nodes";
+/** A longer overlap is not awaited. */
+const overlapMsMax = 60_000;
+/** Longer than the interval at which a remote worker checks its certificates. */
+const stallMsMax = 180_000;
+
+/** Reads the kubeconfig for each request, because a rotation replaces the credentials in it. */
+type Request = <T = CertificateList>(method: string, path: string, body?: unknown) => Promise<T>;
 
 async function rotateCertificates(io: Io, options: Options): Promise<void> {
   const { overlap, finish = false } = options;
-  const names = wordsOf(options.authority);
+  const names = authoritiesOf(wordsOf(options.authority));
   const without = wordsOf(options.without);
-  if (names.length > 0) {
-    const unknown = names.find((name) => name !== "all" && !allAuthorities.includes(name));
-    if (unknown !== undefined) {
-      const words = [...allAuthorities, "all"].join(", ");
-      throw new UsageError(`--authority takes ${words}, not ${JSON.stringify(unknown)}`);
-    }
-    if (finish || without.length > 0)
-      throw new UsageError("--finish and --without apply only to a rotation in progress");
-    const body = { names: names.includes("all") ? allAuthorities : names, ...overlapOf(overlap) };
-    return printRotations(io, await requestJson(io, connectionOf(options), "POST", authoritiesPath, body));
+  if (names.length === 0 && overlap !== undefined) throw new UsageError("--overlap needs --authority");
+  if (names.length > 0 && finish) throw new UsageError("--finish applies only to a rotation in progress");
+  if (names.length === 0 && !finish && without.length === 0) {
+    await askAgent({ dataDirectory: findDataDirectory(options), signal: io.signal }, "rotateCertificates");
+    return io.out("the certificates of this node were renewed\n");
   }
+  const settings = overlapOf(overlap);
+  const request: Request = (...words) => requestJson(io, connectionOf(options), ...words);
+  let { replacements } = await request("GET", listPath);
+  const running = replacements.filter(({ authority }) => names.length === 0 || names.includes(authority));
+  const fresh = names.filter((name) => !running.some(({ authority }) => authority === name));
+  await refuseDownNodes(request, without, fresh.length === 0 ? running.flatMap((each) => each.without) : []);
+  for (const { authority, started } of running)
+    io.error(`Continuing the rotation of ${authority} that began at ${started}.\n`);
+  if (fresh.length > 0) ({ replacements } = await request("POST", authoritiesPath, { names: fresh, ...settings }));
   if (finish || without.length > 0) {
-    const body = { without, ...(finish ? { overlapMs: 0 } : {}) };
-    return printRotations(io, await requestJson(io, connectionOf(options), "PATCH", authoritiesPath, body));
+    ({ replacements } = await request("PATCH", authoritiesPath, { without, ...(finish && { overlapMs: 0 }) }));
   }
-  if (overlap !== undefined) throw new UsageError("--overlap needs --authority");
-  const dataDirectory = findDataDirectory(options);
-  await askAgent({ dataDirectory, signal: io.signal }, "rotateCertificates");
-  io.out("the certificates of this node were renewed\n");
+  const own = [...fresh, ...running.map(({ authority }) => authority)];
+  if (options.wait) ({ replacements } = await awaitRotations(io, request, own));
+  for (const name of own) {
+    const rotation = replacements.find(({ authority }) => authority === name);
+    io.out(`${rotation ? describeRotation(rotation) : `${name} was replaced`}\n`);
+  }
+  if (replacements.length > 0) io.error(`${continues}\n`);
+}
+
+const continues = 'The rotation continues automatically. Run "agent certs show --all" to see its progress.';
+
+/** A rotation would wait for such a node indefinitely. `skipped` are the nodes that it already ignores. */
+async function refuseDownNodes(
+  request: Request,
+  without: readonly string[],
+  skipped: readonly string[],
+): Promise<void> {
+  const { nodes } = await request<UpgradeStatus>("GET", "/kubun/v1/upgrade");
+  const unknown = without.find((name) => !nodes.some((node) => node.name === name));
+  if (unknown !== undefined) throw new UsageError(`there is no node ${JSON.stringify(unknown)} in the cluster`);
+  const down = nodes.find(({ name, trouble }) => trouble !== undefined && ![...without, ...skipped].includes(name));
+  if (down === undefined) return;
+  throw new UsageError(
+    `cannot rotate a CA, because ${down.name} ${down.trouble}. Nothing was changed. Start that node, or pass --without ${down.name}`,
+  );
+}
+
+function awaitRotations(io: Io, request: Request, names: readonly string[]): Promise<CertificateList> {
+  const isPending = ({ authority, overlapEnds, waitingFor }: CertificateList["replacements"][number]): boolean => {
+    const isInOverlap = waitingFor.length === 0 && Date.parse(overlapEnds) - io.clock.now() > overlapMsMax;
+    return names.includes(authority) && !isInOverlap;
+  };
+  return awaitResult(io, {
+    activity: "rotating",
+    read: () => request("GET", listPath),
+    pendingOf: ({ replacements }) => replacements.filter(isPending).map(describeRotation)[0],
+    stallMsMax,
+    advice: `${continues} To skip a node, run "agent certs rotate --without NODE".`,
+  });
+}
+
+function authoritiesOf(words: readonly string[]): readonly string[] {
+  const unknown = words.find((name) => name !== "all" && !allAuthorities.includes(name));
+  if (unknown === undefined) return words.includes("all") ? allAuthorities : [...new Set(words)];
+  throw new UsageError(`--authority takes ${[...allAuthorities, "all"].join(", ")}, not ${JSON.stringify(unknown)}`);
 }
 
 const wordsOf = (lists: readonly string[] = []): readonly string[] =>
@@ -67,8 +123,3 @@ const allAuthorities: readonly string[] = [
 ];
 
 const overlapOf = (overlap: string | undefined) => (overlap === undefined ? {} : { overlapMs: parseDays(overlap) });
-
-function printRotations(io: Io, { replacements }: CertificateList): void {
-  for (const each of replacements) io.out(`${describeRotation(each)}\n`);
-  io.error('The rotation continues automatically. Run "agent certs show --all" to see its progress.\n');
-}
