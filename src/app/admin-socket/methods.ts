@@ -18,6 +18,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import { readKeys } from "../config/data-directory/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
+import { startKeyRotation } from "./encryption.ts";
 
 export interface AdministeredNode {
   /** While starting, a node serves only `status`, `useServers` and `stopPods`. */
@@ -97,7 +98,8 @@ export const adminMethods = {
     return encryptionOf(node).status();
   },
   /** Returns the name of the new key. */
-  rotateEncryptionKey: async (node: AdministeredNode) => encryptionOf(node).rotate(),
+  rotateEncryptionKey: async (node: AdministeredNode) =>
+    startKeyRotation(encryptionOf(node), await readMemberInfos(node.storage!, node.member)),
   /** Returns the key names. */
   importEncryptionKeys: async (node: AdministeredNode, { path }: { readonly path: string }) =>
     encryptionOf(node).import(readKeys(path)),

@@ -1,9 +1,10 @@
 import { resolve } from "node:path";
 import { askAgent } from "#app/index.ts";
+import { awaitResult } from "#cli/changes/await-result.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { dataDirectoryOf } from "./key-status.ts";
+import { askStatus, dataDirectoryOf } from "./key-status.ts";
 
 const syntax = defineCommand(
   "import <file>",
@@ -22,6 +23,16 @@ export const encryptionImportCommand = syntax.runs(importKeys);
 async function importKeys(io: Io, file: string, options: Options): Promise<void> {
   const request = { path: resolve(file) };
   const keys = await askAgent({ dataDirectory: dataDirectoryOf(options) }, "importEncryptionKeys", request);
+  await awaitResult(io, {
+    activity: "distributing the keys",
+    read: () => askStatus(options),
+    pendingOf(status) {
+      const missing = new Set(status.keys.flatMap(({ name, missingOn }) => (keys.includes(name) ? missingOn : [])));
+      return missing.size === 0 ? undefined : `they are missing on ${[...missing].join(", ")}`;
+    },
+    stallMsMax: 30_000,
+    advice: "This server uses the keys already. A server that is down receives them when it returns.",
+  });
   if (isDataFormat(options.output)) return io.out(formatData({ keys }, options.output));
   io.out(`added ${keys.join(", ")}\n`);
 }

@@ -1,9 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { askAgent, type EncryptionStatus } from "#app/index.ts";
+import { awaitResult } from "#cli/changes/await-result.ts";
+import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { withProgress } from "#cli/terminal/progress.ts";
 import { askStatus, dataDirectoryOf, documentOf, summaryOf } from "./key-status.ts";
 
 const syntax = defineCommand(
@@ -20,32 +20,26 @@ type Options = OptionsOf<typeof syntax>;
 
 export const encryptionRotateCommand = syntax.runs(rotateKey);
 
-const pollMs = 500;
-const quietPolls = 6;
-
 /**
  * Waits until every value is encrypted with the new key. The rotation continues even if this command is interrupted.
  */
 async function rotateKey(io: Io, options: Options): Promise<void> {
   const dataDirectory = dataDirectoryOf(options);
   const name = await askAgent({ dataDirectory }, "rotateEncryptionKey");
-  io.error(`created the key ${name}\n`);
+  io.error(`rotating to the key ${name}\n`);
   if (options.wait === false) return io.error('See "agent encryption status" for the progress.\n');
-  const text = "encrypting the store with the new key (Ctrl-C does not stop it)";
-  const status = await withProgress(io, text, async ({ update }) => {
-    let shown = text;
-    for (let polls = 1; ; polls++) {
-      const now = await askStatus(options);
-      if (isRotationDone(now, name)) return now;
-      // A healthy server picks up the key in less than a second.
-      const missing = polls < quietPolls ? "" : (now.keys.at(-1)?.missingOn.join(", ") ?? "");
-      const next =
-        missing === "" ? text : `waiting for ${missing}; if it is permanently lost, run "agent member remove"`;
-      if (next !== shown && !io.interactive) io.error(`${next}\n`);
-      update((shown = next));
-      await sleep(pollMs);
-    }
+  const status = await awaitResult(io, {
+    activity: "encrypting the store with the new key",
+    read: () => askStatus(options),
+    pendingOf: (now) => (isRotationDone(now, name) ? undefined : summaryOf({ ...now, unreadable: [] })),
+    stallMsMax: 120_000,
+    advice: 'The rotation continues in the cluster. Start the servers that are down, or run "agent member remove".',
   });
+  if (status.unreadable.length > 0) {
+    throw new UsageError(
+      `the new key is in use, but not for all values. ${summaryOf(status)}\nAdd their key with "agent encryption import".`,
+    );
+  }
   if (isDataFormat(options.output)) io.out(formatData(documentOf(status), options.output));
   else io.out(`${summaryOf(status)}\n`);
 }
