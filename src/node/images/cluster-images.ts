@@ -59,6 +59,8 @@ export interface Loaded<Result> {
   readonly result: Result;
   /** One warning for each name that could not be published to other nodes. */
   readonly warnings: readonly string[];
+  /** A name does not have the effect that it should. A worker's image that is merely not shared is no failure. */
+  readonly hasFailed?: boolean;
 }
 
 export interface LoadedImage extends Pick<OwnImage, "reference" | "id"> {
@@ -327,15 +329,21 @@ export class ClusterImages {
   /** Runs `load`, which calls one of the loading methods of `OwnImages`, and publishes each loaded image. */
   async publishing<Result>(load: (options: LoadOptions) => Promise<Result>): Promise<Loaded<Result>> {
     const warnings: string[] = [];
+    let hasFailed: true | undefined;
     const onLoaded = (image: OwnImage) =>
       this.#names.run(image.reference, async () => {
-        await this.#publish(image).catch((error: unknown) => warnings.push(...this.#explain(image, error)));
+        await this.#publish(image).catch((error: unknown) => {
+          const reasons = this.#explain(image, error);
+          const isLocalByDesign = isReason(error, "Forbidden") && this.#stateOf(image.reference) !== "missing";
+          if (reasons.length > 0 && !isLocalByDesign) hasFailed = true;
+          warnings.push(...reasons);
+        });
         // A concurrent copy of the previous version may have reclaimed the name.
         if (this.#entryOf(image.reference)?.spec.id === image.id) await this.#copyIfMissing(image.reference);
       });
     const result = await load({ onLoaded });
     this.#replicator?.check();
-    return { result, warnings };
+    return { result, warnings, hasFailed };
   }
 
   /**

@@ -66,9 +66,10 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
 
     await node("s2").load("kubun.local/tool:1", "third");
     await until(() => [...nodes.values()].every((each) => each.textOf("kubun.local/tool:1") === "third"));
-    expect((await node("w1").load("kubun.local/tool:1", "back")).warnings[0]).toContain(
-      "still refers to the image from node s2",
-    );
+    expect(await node("w1").load("kubun.local/tool:1", "back")).toMatchObject({
+      warnings: [expect.stringContaining("still refers to the image from node s2")],
+      hasFailed: true,
+    });
   });
 
   test("a stolen worker cannot forge or delete entries", async () => {

@@ -34,8 +34,13 @@ export function deployAdvice(reference: string, images: readonly Pick<ImageStatu
 
 export function resultOf<T>(
   io: Io,
-  { result, warnings }: { readonly result: T; readonly warnings: readonly string[] },
+  {
+    result,
+    warnings,
+    hasFailed,
+  }: { readonly result: T; readonly warnings: readonly string[]; readonly hasFailed?: boolean },
 ): T {
+  if (hasFailed) throw new UsageError(warnings.join("\n"));
   for (const warning of warnings) io.error(`Warning: ${warning}\n`);
   return result;
 }
