@@ -101,6 +101,11 @@ async function start({ io, client, options }: Command, release: string, status: 
       readRelease(release, { ...trust, architectures, folder, signal: io.signal, onProgress: update }),
     );
     const binaries = local.map((binary) => ({ ...binary, path: undefined }));
+    const running = isUnderWay(status.upgrade) && !options.dryRun ? status.upgrade : undefined;
+    if (running && binaries.every((own) => running.binaries.some((each) => each.sha256 === own.sha256))) {
+      io.out(`${running.user} started the upgrade to this release at ${running.started}.\n`);
+      return "started";
+    }
     const body = JSON.stringify({ binaries, without, ...times });
     await client.raw(`${upgradePath}?dryRun=All`, { method: "POST", body });
     for (const binary of local) io.out(`${await describeBinary(binary)}\n`);

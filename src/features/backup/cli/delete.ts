@@ -16,6 +16,7 @@ type Options = OptionsOf<typeof syntax>;
 export const backupDeleteCommand = syntax.runs(deleteBackup);
 
 const merge = { type: "merge" } as const;
+const retryMsMax = 90_000;
 
 /** Returns the exit code. */
 async function deleteBackup(io: Io, name: string, options: Options): Promise<number> {
@@ -32,9 +33,11 @@ async function deleteBackup(io: Io, name: string, options: Options): Promise<num
     { metadata: { uid: metadata.uid }, spec: { discard: true } },
     merge,
   );
+  // The error of an earlier attempt stays in the status, so wait for the next attempt.
+  const retriedMs = io.clock.monotonicMs() + (asked.status?.discardError === undefined ? 0 : retryMsMax);
   const left = await awaitObject(io, client, backups, asked, {
     activity: `deleting ${name}`,
-    isDone: ({ status }) => status?.discardError !== undefined,
+    isDone: ({ status }) => status?.discardError !== undefined && io.clock.monotonicMs() >= retriedMs,
   });
   if (left === undefined) io.out(`backup/${name} deleted\n`);
   else io.error(`error: ${oneLine(left.status!.discardError!)}. The cluster retries every minute.\n`);

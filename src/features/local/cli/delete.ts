@@ -23,8 +23,9 @@ async function deleteLocal(io: Io, given: string | undefined, options: Options):
     throw new UsageError(`there is no cluster ${name}; "${asTyped("agent local list")}" shows those that exist`);
   const question = `Delete the cluster ${name}, with all of its volumes and images?`;
   if (!options.yes && !(await isConfirmed(io, question))) return 1;
-  await withProgress(io, `deleting ${name}`, () => docker.remove(name));
+  // The cluster goes last, so that an interrupted run still finds it.
   removeFromKubeconfig(kubeconfigPathOf(options), name);
+  await withProgress(io, `deleting ${name}`, () => docker.remove(name));
   io.out(`The cluster ${name} is deleted.\n`);
   return 0;
 }
