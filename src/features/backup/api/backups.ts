@@ -257,3 +257,8 @@ export interface RestoreJob {
   readonly capacityBytes: number;
   readonly sizeBytes: number;
 }
+
+/** Returns the warning of a Restore that failed to create an object. `object` is a kind and a name. */
+export const omissionOf = (object: string, cause: string): string => `${object} was not restored: ${cause}`;
+
+export const isOmission = (warning: string): boolean => /^\S+ \S+ was not restored: /.test(warning);

@@ -7,6 +7,7 @@ import {
   isConditionTrue,
   keyOf,
   localAnnotations,
+  localFolderOf,
   localNodeOf,
   type LocalVolumeLocation,
   mustRestartFor,
@@ -16,6 +17,8 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
+import { awaitStoppedPods } from "#cli/changes/await-stopped-pods.ts";
 import { localVolumeOf } from "#cli/commands/cluster/volume/local-volume.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -73,10 +76,13 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   const { client, namespace } = await openSession(io, options);
   if (options.empty && (await acceptEmptyHostPath(io, client, sourceIdOf(claimName, namespace, options)))) return 0;
   const surveyed = await survey(client);
-  const folder = options.folder === undefined ? undefined : findUnknown(surveyed, options.folder);
-  if (folder?.kind === "localSnapshots") throw new UsageError(`${options.folder} holds a snapshot, not a volume`);
   const claim = await ifFound(client.get(claimResource, { namespace, name: claimName }));
   const volume = claim && (await localVolumeOf(client, claim));
+  // An interrupted run may have switched the volume already, without restarting its pods.
+  const isSwitched = volume !== undefined && options.folder === `${localNodeOf(volume)}/${localFolderOf(volume)}`;
+  const folder = options.folder === undefined || isSwitched ? undefined : findUnknown(surveyed, options.folder);
+  if (folder?.kind === "localSnapshots") throw new UsageError(`${options.folder} holds a snapshot, not a volume`);
+  await checkNodeIsReady(client, isSwitched ? localNodeOf(volume) : folder?.nodeName);
   if (volume === undefined) {
     if (folder === undefined)
       throw new UsageError(`there is no claim ${claimName} with a volume in the namespace ${namespace}`);
@@ -96,7 +102,8 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
   if (volume.metadata.annotations?.[localAnnotations.moving])
     throw new UsageError("the volume is being moved; wait until the move finishes");
-  const location = folder ? locationOfDirectory(folder) : await emptyLocation(client, volume, options.node);
+  const directory = isSwitched ? { nodeName: oldNode, name: oldFolder } : folder;
+  const location = directory ? locationOfDirectory(directory) : await emptyLocation(client, volume, options.node);
   const podsToReplace = async () =>
     (await client.list(podResource, { namespace })).items.filter(
       (pod) => usesVolume(pod, volume) && mustRestartFor(pod, location.nodeName),
@@ -107,7 +114,9 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
       `no controller would create the pod ${keyOf(bare)} again; delete it first, or allow that with --force`,
     );
   }
-  const question = `The claim ${claimName} has files. They will be set aside, and its pods restarted with the new ones. Continue?`;
+  const question = isSwitched
+    ? `The claim ${claimName} has these files already. Restart its pods?`
+    : `The claim ${claimName} has files. They will be set aside, and its pods restarted with the new ones. Continue?`;
   if (state === "Present" && !options.yes && !(await isConfirmed(io, question))) return 1;
 
   await client.patch(volumeResource, { name: volume.metadata.name! }, locationPatchOf(volume, location), merge);
@@ -123,10 +132,11 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
       client.delete(podResource, { namespace, name: metadata.name! }, { preconditions: { uid: metadata.uid } }),
     );
   }
+  await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
   io.out(
-    `persistentvolumeclaim/${claimName} ${folder ? `has the files of ${options.folder}` : `is empty, on ${location.nodeName}`}\n`,
+    `persistentvolumeclaim/${claimName} ${directory ? `has the files of ${options.folder}` : `is empty, on ${location.nodeName}`}\n`,
   );
-  if (state === "Present") io.out(`Its former files are kept in ${oldNode}/${oldFolder}.\n`);
+  if (state === "Present" && !isSwitched) io.out(`Its former files are kept in ${oldNode}/${oldFolder}.\n`);
   if (state === "NodeLost") {
     io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldFolder}, and are not mounted.\n`);
     if (pods.some(({ spec }) => spec?.nodeName === oldNode)) {
@@ -148,7 +158,7 @@ async function acceptEmptyHostPath(io: Io, client: Client, id: string): Promise<
   return true;
 }
 
-const locationOfDirectory = ({ nodeName, name }: UnknownFolder): LocalVolumeLocation => ({
+const locationOfDirectory = ({ nodeName, name }: Pick<UnknownFolder, "nodeName" | "name">): LocalVolumeLocation => ({
   nodeName,
   folder: name,
   annotations: { [localAnnotations.used]: formatTime(Date.now()) },

@@ -1,6 +1,6 @@
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import { localNodeOf, volumeMoves } from "#api/index.ts";
-import { checkNodeName } from "#cli/arguments/node-name.ts";
+import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
 import { followMoves } from "#cli/changes/follow-moves.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -35,7 +35,7 @@ async function moveVolume(io: Io, claimName: string, options: Options): Promise<
   if (volume === undefined)
     throw new UsageError(`the claim ${claimName} has no volume yet, so there is nothing to move`);
   const { to, force, output } = options;
-  await checkNodeName(client, to);
+  await checkNodeIsReady(client, to);
   const name = volume.metadata.name!;
   const move = await startMove(client, {
     volumeName: name,
@@ -50,6 +50,11 @@ async function moveVolume(io: Io, claimName: string, options: Options): Promise<
   }
   const read = async () => [await ifFound(client.get(volumeMoves, { name }))].filter((each) => each !== undefined);
   const hasSucceeded = await followMoves(isDataFormat(output) ? { ...io, out() {} } : io, [name], read);
-  if (isDataFormat(output)) io.out(formatData((await read())[0] ?? {}, output));
+  const [ended] = await read();
+  if (isDataFormat(output)) io.out(formatData(ended ?? {}, output));
+  // A move that was refused before it chose a node has changed nothing, and must not remain as a problem.
+  if (ended?.status?.phase === "Failed" && ended.status.to === undefined) {
+    await ifFound(client.delete(volumeMoves, { name }, { preconditions: { uid: ended.metadata.uid } }));
+  }
   return hasSucceeded ? 0 : 1;
 }

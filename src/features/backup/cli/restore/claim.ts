@@ -1,8 +1,9 @@
 /** Restores one PersistentVolumeClaim into the running cluster. */
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
-import { controllerOf, groupOf, isConditionTrue, keyOf, localNodeOf, mustRestartFor } from "#api/index.ts";
+import { controllerOf, groupOf, isConditionTrue, keyOf, localNodeOf, mustRestartFor, usesVolume } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { checkNodeName } from "#cli/arguments/node-name.ts";
+import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
+import { awaitStoppedPods } from "#cli/changes/await-stopped-pods.ts";
 import { localVolumeOf } from "#cli/commands/cluster/volume/local-volume.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -24,7 +25,7 @@ export async function restoreClaim(
   options: PartOptions,
 ): Promise<number> {
   const { client, namespace: sourceNamespace } = await openSession(io, options);
-  await checkNodeName(client, options.node);
+  await checkNodeIsReady(client, options.node);
   const source = `${sourceNamespace}/${claimName}`;
   const [name = "", namespace = sourceNamespace] = (options.as ?? claimName).split("/").reverse();
   const claim = await ifFound(client.get(claims, { namespace, name }));
@@ -59,7 +60,10 @@ export async function restoreClaim(
   const kept = isLost
     ? `If ${localNodeOf(volume)} comes back, its files are kept but not mounted.`
     : "Its previous files are kept.";
-  return done(await runRestore(io, client, { ...spec, volumes: wanted }), `${kept} "agent volume list" shows them.\n`);
+  const restore = await runRestore(io, client, { ...spec, volumes: wanted });
+  if (restore.status!.phase === "Succeeded")
+    await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
+  return done(restore, `${kept} "agent volume list" shows them.\n`);
 }
 
 /**

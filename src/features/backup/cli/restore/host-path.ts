@@ -5,6 +5,7 @@ import {
   hostMountsOf,
   hostPathId,
   hostPathOfVolume,
+  isNodeReady,
   isSystemPath,
   keyOf,
   localNodeOf,
@@ -14,7 +15,8 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { checkNodeName } from "#cli/arguments/node-name.ts";
+import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
+import { awaitStoppedPods } from "#cli/changes/await-stopped-pods.ts";
 import { UsageError } from "#cli/errors.ts";
 import { isConfirmed } from "#cli/terminal/confirm.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -35,9 +37,10 @@ export async function restoreToHostPath(
   }: { readonly id: string; readonly backupName: string | undefined; readonly volume?: PersistentVolume },
   options: PartOptions,
 ): Promise<number> {
-  await checkNodeName(client, options.node);
+  await checkNodeIsReady(client, options.node);
   const named = parseHostPathId(id);
-  const nodeNames = new Set((await client.list(nodes, {})).items.map(({ metadata }) => metadata.name));
+  const { items: allNodes } = await client.list(nodes, {});
+  const nodeNames = new Set(allNodes.map(({ metadata }) => metadata.name));
   const savedIn = (from: Backup) => {
     const all = restorableVolumes(from);
     if (volume !== undefined) return all.find(({ name }) => name === volume.metadata.name);
@@ -55,6 +58,9 @@ export async function restoreToHostPath(
   if (isSystemPath(path)) throw new UsageError(`${path} is a system path; specify another directory with --path`);
   const ofVolume = volume && nodeNames.has(localNodeOf(volume)) ? localNodeOf(volume) : undefined;
   const node = options.node ?? named?.nodeName ?? ofVolume ?? saved.node;
+  if (!isNodeReady(allNodes.find(({ metadata }) => metadata.name === node))) {
+    throw new UsageError(`the node ${node} is not ready; choose another with --node`);
+  }
 
   const usesPath = (pod: Pod) =>
     hostMountsOf(pod.spec).some((mount) => pathsOverlap(mount.path, path)) ||
@@ -69,5 +75,6 @@ export async function restoreToHostPath(
   if (!options.yes && !(await isConfirmed(io, question))) return 1;
   const spec = { backupName: backup.metadata.name!, node, hostPath: { source: saved.name, path } };
   const restore = await runRestore(io, client, spec);
+  if (restore.status!.phase === "Succeeded") await awaitStoppedPods(io, client, usesPath);
   return reportRestores(io, [restore], options, `restored ${describeBackup(backup)}: ${restore.status!.message}\n`);
 }

@@ -7,7 +7,8 @@ import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { oneLine } from "#cli/output/text.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { endedBackups, hasRestoreEnded, isBackupDamaged, timeOfBackup } from "../../api/backups.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { endedBackups, hasRestoreEnded, isBackupDamaged, isOmission, timeOfBackup } from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import { findBackup } from "../backups.ts";
@@ -46,8 +47,15 @@ export async function chooseBackup(
 export const describeBackup = (backup: Backup): string =>
   `${backup.metadata.name} (${formatAge(timeOfBackup(backup), Date.now())} old)`;
 
+/** Follows the same restore instead of starting another, if an interrupted command has left it running. */
 export async function runRestore(io: Io, client: Client, spec: Restore["spec"]): Promise<Restore> {
-  return followRestore(io, client, await client.create(restores, { metadata: { generateName: "restore-" }, spec }));
+  const isSame = (each: Restore) => equalJson({ when: "Always", ...each.spec }, { when: "Always", ...spec });
+  const running = (await client.list(restores, {})).items.find((each) => !hasRestoreEnded(each) && isSame(each));
+  return followRestore(
+    io,
+    client,
+    running ?? (await client.create(restores, { metadata: { generateName: "restore-" }, spec })),
+  );
 }
 
 export async function followRestore(io: Io, client: Client, restore: Restore): Promise<Restore> {
@@ -67,10 +75,14 @@ export async function followRestore(io: Io, client: Client, restore: Restore): P
 /** Returns the exit code. */
 export function reportRestores(io: Io, all: readonly Restore[], { output }: PartOptions, success: string): number {
   const failed = all.filter(({ status }) => status!.phase === "Failed");
+  const warnings = all.flatMap(({ status }) => status!.warnings ?? []);
+  const isComplete = failed.length === 0 && !warnings.some(isOmission);
   if (isDataFormat(output)) io.out(formatData(all, output));
-  else if (failed.length === 0) io.out(success);
-  for (const warning of all.flatMap(({ status }) => status!.warnings ?? [])) io.error(`Warning: ${oneLine(warning)}\n`);
+  else if (isComplete) io.out(success);
+  for (const warning of warnings) io.error(`Warning: ${oneLine(warning)}\n`);
   for (const { metadata, status } of failed)
     io.error(`error: restore/${metadata.name} failed: ${oneLine(status!.error!)}\n`);
-  return failed.length === 0 ? 0 : 1;
+  if (warnings.some(isOmission))
+    io.error("error: some objects were not restored. Fix the causes, and run this command again to add them.\n");
+  return isComplete ? 0 : 1;
 }

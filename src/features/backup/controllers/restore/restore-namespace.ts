@@ -10,7 +10,7 @@ import { isReason, type KubeObject } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent } from "#control/controllers/shared/writes.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
-import { snapshotContents } from "../../api/backups.ts";
+import { omissionOf, snapshotContents } from "../../api/backups.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import type { BackupContext } from "../engine.ts";
@@ -59,11 +59,12 @@ export async function restoreNamespace(
     const { saved, wanted, volume, warning } = each;
     try {
       const resource = resourceOf(wanted);
-      const isNew = await createIfAbsent(administrator, resource, wanted);
-      const object = await administrator.get(resource, {
-        name: wanted.metadata.name!,
-        namespace: wanted.metadata.namespace,
-      });
+      const read = () =>
+        administrator.get(resource, { name: wanted.metadata.name!, namespace: wanted.metadata.namespace });
+      // Read first, because a quota or a webhook may deny the creation of an object that already exists.
+      const existing = await ifFound(read());
+      const isNew = existing === undefined && (await createIfAbsent(administrator, resource, wanted));
+      const object = existing ?? (await read());
       uids.set(saved.metadata.uid!, object.metadata.uid!);
       if (isNew) created.push(each);
       if (isNew && warning) warnings.push(warning);
@@ -74,7 +75,8 @@ export async function restoreNamespace(
         );
     } catch (error) {
       if (wanted.kind === "Namespace" || isReason(error, "ServiceUnavailable", "Timeout")) throw error;
-      warnings.push(`${wanted.kind} ${wanted.metadata.name} was not restored: ${errorMessage(error)}`);
+      // These come first, because the list may be truncated.
+      warnings.unshift(omissionOf(`${wanted.kind} ${wanted.metadata.name}`, errorMessage(error)));
     }
   }
 

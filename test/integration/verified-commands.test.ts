@@ -1,0 +1,133 @@
+/** Commands check the cluster first, and exit with 0 only after they have seen the result. The API is scripted. */
+import { describe, expect, test } from "bun:test";
+import { newLocalVolume } from "#api/index.ts";
+import { createProgram } from "#cli/program.ts";
+import { runProgram } from "#cli/program/root.ts";
+import { bufferIo } from "#cli/terminal/test-io.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { statusResponse } from "../support/status-response.ts";
+
+/** Responses by method and last path segment. The last response repeats, and `null` is NotFound. */
+type Script = Readonly<Record<string, readonly unknown[]>>;
+
+async function run(line: string, script: Script) {
+  const world = createFakeWorld();
+  const requests: string[] = [];
+  const transport = async ({ method, url }: Request) => {
+    const key = `${method} ${new URL(url).pathname.split("/").at(-1)}`;
+    const responses = script[key] ?? [{ items: [] }];
+    const response = responses[Math.min(requests.filter((each) => each === key).length, responses.length - 1)];
+    requests.push(key);
+    return response === null ? statusResponse(404, "NotFound") : Response.json(response);
+  };
+  const connection = {
+    server: "https://api",
+    kubeconfig: "",
+    credentials: {},
+    namespace: undefined,
+    userAgent: "test",
+  };
+  const connect = async () => ({ ...connection, transport, openSocket: () => Promise.reject(new Error("unused")) });
+  const { io, text, errors } = bufferIo({ clock: world.clock, connect });
+  const words = line.split(" ");
+  const exit = runProgram(io, await createProgram(io, words), words);
+  while (Bun.peek.status(exit) === "pending") await new Promise(setImmediate).then(() => world.advance(500));
+  return { code: await exit, output: text() + errors(), writes: requests.filter((each) => !each.startsWith("GET")) };
+}
+
+const outcome = (code: number, output: string, ...writes: string[]) => ({
+  code,
+  output: expect.stringContaining(output),
+  writes,
+});
+
+describe("certs rotate --authority", () => {
+  const none = { replacements: [] };
+  const signing = (waitingFor: string[]) => ({
+    replacements: [{ authority: "ca", step: "sign", overlapEnds: "2030-01-01T00:00:00Z", waitingFor, without: [] }],
+  });
+  const rotate = (states: object[], trouble?: string, flags = "") =>
+    run(`certs rotate --authority ca${flags}`, {
+      "GET upgrade": [{ nodes: [{ name: "m2", trouble }] }],
+      "GET nodes": states,
+    });
+
+  test("refuses while a node is down, unless that node is skipped", async () => {
+    expect(await rotate([none], "is not ready")).toEqual(outcome(1, "pass --without m2"));
+    expect(await rotate([none], "is not ready", " --without m2")).toEqual(
+      outcome(0, "ca was replaced", "POST authorities", "PATCH authorities"),
+    );
+  });
+
+  test("fails with the state if a node never follows", async () => {
+    expect(await rotate([none, signing(["m2"])])).toEqual(outcome(1, "waiting for m2", "POST authorities"));
+  });
+
+  test("continues an interrupted run, until only the overlap is left", async () => {
+    expect(await rotate([signing(["m2"]), signing(["m2"]), signing([])])).toEqual(
+      outcome(0, "until 2030-01-01T00:00:00Z\n"),
+    );
+  });
+});
+
+describe("volumes", () => {
+  const node = (name: string, status: string) => ({
+    metadata: { name },
+    status: { conditions: [{ type: "Ready", status }] },
+  });
+  const claim = {
+    metadata: { namespace: "default", name: "data", uid: "1" },
+    spec: { volumeName: "pv", resources: { requests: { storage: "1Gi" } } },
+  };
+  const volume = newLocalVolume(claim, { name: "pv", nodeName: "m1", reclaimPolicy: "Retain", annotations: {} });
+  const cluster: Script = {
+    "GET data": [claim],
+    "GET pv": [volume],
+    "GET persistentvolumes": [{ items: [volume] }],
+    "GET nodes": [{ items: [node("m1", "True")] }],
+    "GET m1": [node("m1", "True")],
+    "GET m2": [node("m2", "Unknown")],
+  };
+
+  test.each(["move data --to m2", "restore data --node m2 --yes"])(
+    "volume %s refuses a node that is down",
+    async (line) => {
+      expect(await run(`volume ${line}`, cluster)).toEqual(outcome(1, "m2 is not ready"));
+    },
+  );
+
+  test("a refused move leaves no VolumeMove behind", async () => {
+    const refused = { metadata: { name: "pv" }, status: { phase: "Failed", message: "no space" } };
+    expect(await run("volume move data", { ...cluster, "GET pv": [volume, null, refused] })).toEqual(
+      outcome(1, "no space", "POST volumemoves", "DELETE pv"),
+    );
+  });
+
+  test("a repeated restore from a directory restarts the pods, and fails if they keep the old files", async () => {
+    const pod = {
+      metadata: { namespace: "default", name: "db", deletionGracePeriodSeconds: 1 },
+      spec: { nodeName: "m1", volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] },
+      status: { phase: "Running" },
+    };
+    const restore = (...later: object[]) =>
+      run("volume restore data --folder m1/pv --force --yes", {
+        ...cluster,
+        "GET pods": [...Array.from({ length: 4 }, () => ({ items: [pod] })), ...later],
+      });
+    const writes = ["PATCH pv", "PATCH data", "DELETE db"];
+    expect(await restore({ items: [] })).toEqual(outcome(0, "has the files of m1/pv", ...writes));
+    expect(await restore()).toEqual(outcome(1, "the old files: default/db", ...writes));
+  });
+});
+
+test("a repeated namespace restore follows the running one, and fails if an object was not restored", async () => {
+  const status = { phase: "Completed", objects: [{ place: "/b", snapshotId: "1" }] };
+  const backup = { metadata: { name: "b" }, spec: { target: { location: "/b" } }, status };
+  const restore = { metadata: { name: "r" }, spec: { backupName: "b", namespace: { source: "shop", name: "shop" } } };
+  const script = {
+    "GET backups": [{ items: [backup] }],
+    "GET restores": [{ items: [restore] }],
+    "GET r": [{ ...restore, status: { phase: "Succeeded", warnings: ["Secret s was not restored: denied"] } }],
+  };
+  expect(await run("backup restore -n shop", script)).toEqual(outcome(1, "some objects were not restored"));
+});
