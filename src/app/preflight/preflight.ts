@@ -5,9 +5,8 @@
 import { chmodSync, existsSync, lstatSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeDirectorySync } from "#lib/base/io.ts";
+import { listenerOf } from "#lib/linux/io.ts";
 import { createFileDisk, DiskError } from "#store/member/index.ts";
-import { askAgent } from "../admin-socket/client.ts";
-import { tryConnect } from "../checks/try-connect.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isService, refuseMissingDisk, refuseSecondNode } from "../config/data-directory/data-disk.ts";
 import { checkNodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
@@ -154,13 +153,12 @@ function whyNot(error: unknown): string {
  * never stale.
  */
 export async function refuseSecondAgent(paths: DataPaths): Promise<void> {
-  const agent = (await findLockHolder(paths)) ?? (await findListener(paths));
+  // Workers, and servers with an external etcd, hold no lock.
+  const agent = (await findLockHolder(paths)) ?? listenerOf(paths.adminSocket);
   if (agent === undefined) return;
-  const { pid } = agent;
-  const stop = isService(paths.root) && (await isServiceActive()) ? "systemctl stop kubun" : pid && `kill ${pid}`;
+  const stop = isService(paths.root) && (await isServiceActive()) ? "systemctl stop kubun" : `kill ${agent.pid}`;
   throw new ConfigError(
-    `an agent (${pid ? `process ${pid}` : "not responding"}) is running on ${paths.root}; ` +
-      `stop it first${stop ? ` with "${stop}"` : ""}, or choose another --data-dir`,
+    `an agent (process ${agent.pid}) is running on ${paths.root}; stop it first with "${stop}", or choose another --data-dir`,
   );
 }
 
@@ -174,17 +172,6 @@ async function findLockHolder({ member }: DataPaths): Promise<{ readonly pid: nu
     if (!(error instanceof DiskError) || error.type !== "Locked") throw error;
     return { pid: Number(readFileSync(file, "utf8")) };
   }
-}
-
-/** Finds the agents that hold no lock: workers, and servers with an external etcd. */
-async function findListener({ root, adminSocket }: DataPaths): Promise<{ readonly pid?: number } | undefined> {
-  if (!existsSync(adminSocket)) return undefined;
-  if ((await tryConnect({ address: "", port: 0, socketPath: adminSocket })) !== "accepted") return undefined;
-  const status = askAgent({ dataDirectory: root, signal: AbortSignal.timeout(5_000) }, "status");
-  return status.then(
-    ({ agent }) => agent,
-    () => ({}),
-  );
 }
 
 /** Returns the ports that must be free for the node to start. */
