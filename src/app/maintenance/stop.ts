@@ -1,6 +1,6 @@
 /** `agent stop`: stops a node together with its pods. systemd also runs it at the start of a shutdown. */
 import { readFileSync, statSync } from "node:fs";
-import { errorMessage, within } from "#lib/base/index.ts";
+import { errorMessage, quietWorld, within } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { identifyProcess, listenerOf, mountPointsBelow, type ProcessIdentity } from "#lib/linux/io.ts";
 import { createLinuxHost, stopRemainingPods } from "#node/kubelet/io.ts";
@@ -17,6 +17,7 @@ import { defaultShutdownMs } from "../config/flags/pod-flags.ts";
 import { hasSystemd, systemctl, unitName } from "../config/systemd.ts";
 import { terminateProcesses } from "../preflight/stray-processes.ts";
 import { probationVariable } from "../probation/probation-protocol.ts";
+import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { unmountVolumes, volumeMountDirectories } from "./volume-mounts.ts";
 
 /** An agent that takes longer to answer its first request counts as hung. */
@@ -50,6 +51,8 @@ export async function stopNode(dataDirectory: string, onStep: (what: string) => 
   await stopRuntime(paths, node, Math.max(0, endMs - performance.now()));
   await terminateProcesses(findDetachedProcesses(paths), drainMsMax);
   await unmountVolumes(paths, node);
+  // A killed agent leaves this rule behind, which would keep local clients from reaching the next holder.
+  if (node.cluster.apiAddress) removeApiRedirect(node.cluster.apiAddress.address, quietWorld.log);
 
   const processes = [...findAgent(paths), ...findDetachedProcesses(paths)].map(({ pid }) => `process ${pid}`);
   const mounts = await Promise.all(volumeMountDirectories(paths).map(mountPointsBelow));
