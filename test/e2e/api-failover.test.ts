@@ -16,7 +16,13 @@ describe.skipIf(cannotRun(skipReason))("API failover", () => {
   function startCommand(...words: string[]) {
     const child = Bun.spawn([agentPath, ...words], { env: cluster.env });
     let output = "";
-    void child.stdout.pipeTo(new WritableStream({ write: (chunk) => void (output += Buffer.from(chunk).toString()) }));
+    void child.stdout.pipeTo(
+      new WritableStream({
+        write(chunk) {
+          output += Buffer.from(chunk).toString();
+        },
+      }),
+    );
     return {
       prints: (pattern: RegExp) =>
         eventually(`${pattern} in the output`, async () => pattern.exec(output) ?? undefined),

@@ -46,7 +46,7 @@ function startServers(states: Record<string, State>) {
         if (states[name] === "without NAT") throw new Error("no NAT");
         return states[name] === "in another subnet" ? undefined : deviceOf(name);
       },
-      setAccepting: (isAccepting) => void (isAccepting ? accepting.add(name) : accepting.delete(name)),
+      setAccepting: (isAccepting) => (isAccepting ? accepting.add(name) : accepting.delete(name)),
       isServing: async (other) => hasQuorum(other),
     });
   });

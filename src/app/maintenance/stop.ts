@@ -1,6 +1,6 @@
 /** `agent stop`: stops a node together with its pods. systemd also runs it at the start of a shutdown. */
 import { readFileSync, statSync } from "node:fs";
-import { errorMessage, quietWorld, within } from "#lib/base/index.ts";
+import { errorMessage, within } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { identifyProcess, listenerOf, mountPointsBelow, type ProcessIdentity } from "#lib/linux/io.ts";
 import { createLinuxHost, stopRemainingPods } from "#node/kubelet/io.ts";
@@ -52,7 +52,8 @@ export async function stopNode(dataDirectory: string, onStep: (what: string) => 
   await terminateProcesses(findDetachedProcesses(paths), drainMsMax);
   await unmountVolumes(paths, node);
   // A killed agent leaves this rule behind, which would keep local clients from reaching the next holder.
-  if (node.cluster.apiAddress) removeApiRedirect(node.cluster.apiAddress.address, quietWorld.log);
+  if (node.cluster.apiAddress)
+    removeApiRedirect(node.cluster.apiAddress.address, createSystemWorld({ level: "warn" }).log);
 
   const processes = [...findAgent(paths), ...findDetachedProcesses(paths)].map(({ pid }) => `process ${pid}`);
   const mounts = await Promise.all(volumeMountDirectories(paths).map(mountPointsBelow));

@@ -154,7 +154,8 @@ function whyNot(error: unknown): string {
  */
 export async function refuseSecondAgent(paths: DataPaths): Promise<void> {
   // Workers, and servers with an external etcd, hold no lock.
-  const agent = (await findLockHolder(paths)) ?? listenerOf(paths.adminSocket);
+  const agent =
+    (await findLockHolder(paths)) ?? (existsSync(paths.adminSocket) ? listenerOf(paths.adminSocket) : undefined);
   if (agent === undefined) return;
   const stop = isService(paths.root) && (await isServiceActive()) ? "systemctl stop kubun" : `kill ${agent.pid}`;
   throw new ConfigError(

@@ -51,7 +51,8 @@ test("a read is repeated on another server", async () => {
 });
 
 test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied is not repeated", async (method) => {
-  const [first, second] = [await crashing(), await echoing()];
+  const first = await crashing();
+  const second = await echoing();
   const client = clientOf(first, second);
   await expect(client.raw("/a", { method, body: "1" })).rejects.toThrow("may or may not have been applied");
   expect(await (await client.raw("/b", { method, body: "2" })).text()).toBe("2");

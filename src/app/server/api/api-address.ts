@@ -19,7 +19,9 @@ export const apiAddress = defineHostComponent({
   async start({ world, config, print, identity, store: { storage }, network }, { restart }) {
     await using stack = new AsyncDisposableStack();
     let cancelRetry: Cancel | undefined;
-    const retry = (): void => void (cancelRetry ??= world.clock.after(retryMs, restart));
+    const retry = (): void => {
+      cancelRetry ??= world.clock.after(retryMs, restart);
+    };
     stack.defer(() => cancelRetry?.());
     const lease = new ApiAddressLease(storage);
     await lease.refresh(true);
