@@ -55,7 +55,7 @@ test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied i
   const second = await echoing();
   const client = clientOf(first, second);
   await expect(client.raw("/a", { method, body: "1" })).rejects.toThrow("may or may not have been applied");
-  expect(await (await client.raw("/b", { method, body: "2" })).text()).toBe("2");
+  expect(await (await client.raw("/b", { method, body: new Response("2").body })).text()).toBe("2");
   expect([first.requests, second.requests]).toEqual([[`${method} /a`], [`${method} /b`]]);
 });
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { putRecord, readRecord, serverRecord, workerRecord } from "#test/support/node-records.ts";
+import { ApiAddressLease } from "./api-address.ts";
 import { JoinRejection, JoinService, type JoinOptions, serverAddresses } from "./join.ts";
 import { type JoinRequest, type MembershipRequest, membershipText, rejoinText } from "./protocol.ts";
 import { encodeRecord, formerMemberKey, nodeKey, type NodeRecord, putNode, readNodes } from "./records.ts";
@@ -131,12 +132,14 @@ describe("joining", () => {
   test.each([
     ["in the network of the servers", {}, "server"],
     ["that calls in the other IP family", { seenAs: "2001:db8::9", dialled: "2001:db8::1" }, "server"],
+    ["that calls the floating API address", { dialled: "10.0.0.50" }, "server"],
     ["behind NAT", { seenAs: "203.0.113.7" }, "worker"],
     ["that reaches its server through NAT", { dialled: "203.0.113.1" }, "worker"],
     ["whose firewall drops the connections of Raft", { answers: false }, "worker"],
   ] as const)("a node %s starts with the right role", async (_where, facts, role) => {
     const { seenAs, dialled, answers } = { seenAs: "10.0.0.9", dialled: "10.0.0.1", answers: true, ...facts };
-    const { service, request } = await setUp({ answersAt: async () => answers });
+    const { service, storage, request } = await setUp({ answersAt: async () => answers });
+    await new ApiAddressLease(storage).configure({ node: "first", value: "10.0.0.50", port: 6443 });
     await service.join(request("first", { address: "10.0.0.1" }), "127.0.0.1");
     const answer = await service.join(request("second", { address: "10.0.0.9", dialled, wants: "voter" }), seenAs);
     expect(answer).toMatchObject({ role, files: { role }, awaitsPeering: role === "worker" || undefined });

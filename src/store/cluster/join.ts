@@ -4,6 +4,7 @@
  */
 import { familyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
+import { readApiAddress } from "./api-address.ts";
 import {
   type ClusterSettings,
   type JoinAnswer,
@@ -119,7 +120,10 @@ export class JoinService {
     const servers = (await this.#records()).filter(({ role }) => role === "server");
     // NAT is only expected with IPv4. An IPv6 or dual-stack machine has several addresses anyway.
     const mayBeSame = (a: string, b: string): boolean => a === b || [a, b].some((each) => familyOf(each) === "IPv6");
-    const isOfServer = servers.some((each) => mayBeSame(each.address, dialled) || each.endpoint === dialled);
+    const { endpoint: floating } = (await readApiAddress(this.#options.storage, true)).record;
+    const isOfServer =
+      dialled === floating?.address ||
+      servers.some((each) => mayBeSame(each.address, dialled) || each.endpoint === dialled);
     const mayHaveSites = servers.length > 1 && servers.some(({ externalAddresses }) => externalAddresses !== undefined);
     return mayBeSame(seenAs, address) && isOfServer && !mayHaveSites && this.#options.answersAt(peerAddress);
   }
