@@ -3,7 +3,7 @@
  * terminated pods.
  */
 import { resourceReferences } from "#api/client/index.ts";
-import { isReason } from "#api/index.ts";
+import { formatTime, isReason } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { sleep } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
@@ -61,7 +61,7 @@ export class PodReporter {
 
   #publish(pod: Pod, observed: PodStatus): void {
     const { statuses, staticPods, podsApi, onStatus } = this.#options;
-    const status = this.#isStalled ? withoutReadiness(observed) : observed;
+    const status = this.#isStalled ? withoutReadiness(observed, formatTime(this.#base.world.clock.now())) : observed;
     onStatus(pod, status);
     podsApi.set(pod, status);
     if (isStaticPod(pod)) staticPods.report(pod, status);
@@ -102,11 +102,11 @@ export class PodReporter {
   }
 }
 
-const withoutReadiness = (status: PodStatus): PodStatus => ({
+const withoutReadiness = (status: PodStatus, lastTransitionTime: string): PodStatus => ({
   ...status,
   conditions: status.conditions?.map((each) =>
     ["Ready", "ContainersReady"].includes(each.type) && each.status === "True"
-      ? { ...each, status: "False", reason: "KubeletStalled" }
+      ? { ...each, status: "False", reason: "KubeletStalled", lastTransitionTime }
       : each,
   ),
   containerStatuses: status.containerStatuses?.map((each) => ({ ...each, ready: false })),

@@ -81,9 +81,13 @@ export class MountedDirectories {
     const running = (await runtime.listContainers()).filter(({ state }) => state === "running");
     return running.flatMap(({ id: containerId, labels, annotations }) => {
       const pod = {
-        metadata: { namespace: labels["io.kubernetes.pod.namespace"], name: labels["io.kubernetes.pod.name"] },
+        metadata: {
+          namespace: labels["io.kubernetes.pod.namespace"],
+          name: labels["io.kubernetes.pod.name"],
+          uid: labels["io.kubernetes.pod.uid"],
+        },
       };
-      const entries = tryDecodeJson(annotationSchema, new TextEncoder().encode(annotations[annotation] ?? "[]")) ?? [];
+      const entries = tryDecodeJson(annotationSchema, annotations[annotation]) ?? [];
       return entries.map((entry) => ({ ...entry, containerId, pod, path: resolve(directory, entry.path) }));
     });
   }

@@ -122,6 +122,8 @@ export class PathGuard {
 
   forget(podUid: string): void {
     this.#pods.delete(podUid);
+    for (const [key, { mount }] of this.#unverified)
+      if (mount.pod.metadata.uid === podUid) this.#unverified.delete(key);
   }
 
   stop(): void {
