@@ -80,6 +80,7 @@ export const downloads = {
   curl: installed("curl", "curl"),
   iproute2: installed("tc", "iproute2"),
   skopeo: installed("skopeo", "skopeo"),
+  bindfs: installed("bindfs", "bindfs"),
   restic: installed("restic", "restic"),
   docker: installed("dockerd", "docker.io"),
   "programs of hosts": programsOfHosts,

@@ -65,6 +65,7 @@ export const table: readonly Row[] = [
   ["test/e2e/backup/disaster", "full", "binary", "restic", "faketime"],
   ["test/e2e/{backup,power}/*", "full", "binary", "restic"],
   ["test/e2e/{faults,local-volumes,node-loss,upgrade,install}", "full", "binary"],
+  ["test/e2e/disks", "full", "binary", "restic", "bindfs"],
   ["test/e2e/upgrade-paths", "full", "binary", "future releases"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
   ["test/e2e/acme", "full", "binary", "pebble", "knot"],
