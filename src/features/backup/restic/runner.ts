@@ -6,7 +6,7 @@ import { basename, dirname, join } from "node:path";
 import * as v from "valibot";
 import { type DiskReserve, errorMessage, isJsonObject, linesOf } from "#lib/base/index.ts";
 import { decodeJson } from "#lib/base/schema/index.ts";
-import { removeTreeSync } from "#lib/linux/io.ts";
+import { pathsOnRemoteFileSystems, removeTreeSync } from "#lib/linux/io.ts";
 import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
 import { findDiskShortage, makeDirectorySync } from "#lib/base/io.ts";
 import { explainFailure, installAdvice, reasonOf } from "./failures.ts";
@@ -184,7 +184,10 @@ class ResticRepository implements OpenRepository {
   async *#run(run: Run): AsyncGenerator<Uint8Array> {
     const signal = this.#signal;
     signal.throwIfAborted();
-    const findShortage = this.#diskGuardOf(run);
+    // Only restic may access a share, because a share that hangs would block this whole process.
+    const { url } = this.#repository;
+    const localPath = url.startsWith("/") && (await pathsOnRemoteFileSystems([url])).length === 0 ? url : undefined;
+    const findShortage = this.#diskGuardOf(run, localPath);
     let shortage = findShortage?.();
     if (shortage !== undefined) throw new ResticError("Full", shortage);
     await using stack = new AsyncDisposableStack();
@@ -211,7 +214,7 @@ class ResticRepository implements OpenRepository {
       stall = complaint;
       stop();
     };
-    stack.defer(watchForStall(child.pid, run.args[0] === "backup" ? this.#repository.url : undefined, onStall));
+    stack.defer(watchForStall(child.pid, run.args[0] === "backup" ? localPath : undefined, onStall));
     const onFull = (complaint: string): void => {
       shortage = complaint;
       stop();
@@ -231,8 +234,8 @@ class ResticRepository implements OpenRepository {
   /**
    * Returns a check that reports when the run must stop to avoid pod evictions, or undefined if the run writes little.
    */
-  #diskGuardOf({ args, directory }: Run): (() => string | undefined) | undefined {
-    const { url, label } = this.#repository;
+  #diskGuardOf({ args, directory }: Run, localPath: string | undefined): (() => string | undefined) | undefined {
+    const { label } = this.#repository;
     const reserves = this.#options.diskReserves?.() ?? [];
     const guard = (path: string, marginShare: number, complaint: string) => (): string | undefined => {
       const shortage = findDiskShortage(path, reserves, { marginShare });
@@ -244,7 +247,7 @@ class ResticRepository implements OpenRepository {
     const isBackup = args[0] === "backup";
     const isRepacking = args[0] === "prune" && !args.includes("--max-repack-size=0");
     if (!isBackup && !isRepacking) return undefined;
-    const guards = url.startsWith("/") ? [guard(url, isBackup ? 1 : 0.25, `${label} has too little free space`)] : [];
+    const guards = localPath ? [guard(localPath, isBackup ? 1 : 0.25, `${label} has too little free space`)] : [];
     // restic builds its packs in temporary files. A node that is already under disk pressure can still be backed up.
     const { folder } = this.#options;
     if (findDiskShortage(folder, reserves, { marginShare: 0 }) === undefined)

@@ -10,16 +10,16 @@ const idleMsMax = 5 * 60_000;
 const packBytes = 20 * 2 ** 20;
 
 /**
- * @param uploadUrl the repository, if restic is uploading a backup
+ * @param uploadPath the repository, if restic is writing a backup to a local disk
  * @param onStall receives the error message to use in place of restic's stderr
  */
 export function watchForStall(
   pid: number,
-  uploadUrl: string | undefined,
+  uploadPath: string | undefined,
   onStall: (complaint: string) => void,
 ): Cancel {
   return watchIdleness(pid, (idleMs) => {
-    if (uploadUrl?.startsWith("/") && isFull(uploadUrl)) onStall("no space left on device");
+    if (uploadPath !== undefined && isFull(uploadPath)) onStall("no space left on device");
     else if (idleMs >= idleMsMax)
       onStall(`restic has been idle for ${idleMsMax / 60_000} minutes; check whether the target is full`);
   });
