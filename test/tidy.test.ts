@@ -329,7 +329,7 @@ const filesWithIo: readonly string[] = [
   "lab/library/platforms/**",
   "lab/sim/{run,simulate}.ts",
   "features/ingress/acme/dns-update.ts",
-  "lib/base/{crc32,disk-reserve,files,io,proxy-option,quiet-world,reopen-listener,run-program}.ts",
+  "lib/base/{crc32,disk-reserve,files,io,owner,proxy-option,quiet-world,reopen-listener,run-program}.ts",
   "lib/grpc/sockets/**",
   "lib/http/gzip.ts",
   "lib/http/sockets/**",

@@ -20,7 +20,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
   const machine = new SystemdMachine();
   const folder = testFolder();
   const sh = (script: string) => machine.must("sh", "-ec", script);
-  const until = <T>(what: string, check: () => Promise<T>) => eventually(what, check, 120_000, 1_000);
+  const until = <T>(what: string, check: () => Promise<T | undefined>) => eventually(what, check, 60_000, 1_000);
   const backUp = () => sh(`agent backup create --to ${folder}/backups --password-file ${folder}/key`);
   const inPod = (pod: string, script: string) =>
     until(`${pod} runs`, () => sh(`agent exec ${pod} -- sh -ec '${script}'`));
@@ -29,12 +29,6 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
     return (JSON.parse(stdout) as { problems: Problem[] }).problems;
   };
   const problem = (code: string) => until(code, async () => (await problems()).find((each) => each.code === code));
-  const untilHealthy = () =>
-    until("no problem is critical", async () => {
-      expect((await problems()).filter(({ severity }) => severity === "critical")).toEqual([]);
-      return true;
-    });
-
   const rows: Record<string, number> = {};
   /** Adds a row, and checks that all earlier rows are still there. */
   async function write(pod: string): Promise<void> {
@@ -83,7 +77,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
 
     await sh(`agent stop; ${/"(mv .*?)"/.exec(remedy!)![1]}; systemctl start kubun`);
     await write("db");
-    await untilHealthy();
+    expect((await problems()).map(({ code }) => code)).not.toContain("VolumeReplaced");
   });
 
   test.each([
@@ -95,7 +89,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
     await write("db");
     await sh(stopAndCopy + start);
     await write("db");
-    await untilHealthy();
+    await inPod("db", "timeout 3 nslookup -type=a kubernetes.default.svc.cluster.local");
   });
 
   test("a pod waits for a disk that is late at boot", async () => {

@@ -9,6 +9,7 @@ import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
 export { findDiskShortage, statFileSystem } from "./disk-reserve.ts";
 export * from "./files.ts";
+export { ownerDigestOf, pinOwner } from "./owner.ts";
 export { createTextLogger, type LogLevel };
 export { lookupAddresses } from "./lookup.ts";
 export { isProxied, proxyOptionFor } from "./proxy-option.ts";

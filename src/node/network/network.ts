@@ -13,9 +13,8 @@ import {
   type IpFamily,
   type World,
 } from "#lib/base/index.ts";
-import { createHash } from "node:crypto";
+import { ownerDigestOf } from "#lib/base/io.ts";
 import { existsSync, readFileSync } from "node:fs";
-import { resolve } from "node:path";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import {
   isErrno,
@@ -115,10 +114,8 @@ const ethernetMtu = 1_500;
  */
 const reapDelayMs = 2000;
 
-const hashOf = (directory: string) => createHash("sha256").update(resolve(directory)).digest();
-
 /** Returns the part of interface and namespace names that tells the agents on one host apart. */
-export const ownerIdOf = (directory: string): string => hashOf(directory).toString("hex").slice(0, 5);
+export const ownerIdOf = (directory: string): string => ownerDigestOf(directory).toString("hex").slice(0, 5);
 
 export function createPodNetwork(options: PodNetworkOptions): NodePodNetwork {
   return new RoutedPodNetwork(options);
@@ -150,7 +147,7 @@ class RoutedPodNetwork implements NodePodNetwork {
 
   constructor(options: PodNetworkOptions) {
     const { world, directory, ownPorts = [], routedNetworks = [] } = options;
-    const hash = hashOf(directory);
+    const hash = ownerDigestOf(directory);
     const devicePrefix = `kub${ownerIdOf(directory)}`;
     const reserved = options.reserved && { ...options.reserved, serviceCidrs: cidrsOf(options.reserved.serviceCidr) };
     const podCidrs = cidrsOf(options.podCidr);

@@ -1,5 +1,6 @@
 /** A node's container runtime and, if the runtime needs one, the pod network. */
 import { cidrsOf, type World } from "#lib/base/index.ts";
+import { pinOwner } from "#lib/base/io.ts";
 import { CniNetwork, ConfigurationMonitor, createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
@@ -37,6 +38,7 @@ export const containerRuntime = defineComponent({
   needs: { podCidr: ownPodCidr },
   async start({ world, config, paths, podCidr }) {
     const created = await createNodeRuntime({ world, config, paths, podCidr });
+    if (config.runtime !== "simulated") for (const directory of [paths.runtime, paths.network]) pinOwner(directory);
     await created.cni?.monitor.refresh({ asksPlugins: false });
     return started({ ...created, findFaults: () => inheritedFaults(config) }, () => created.runtime.close());
   },

@@ -1,12 +1,11 @@
 /** Runs pods on a CRI runtime such as containerd, which must be on the same host. */
-import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { type Cancel, KeyedLock, repeat, sleep, timerMsMax, within, type World } from "#lib/base/index.ts";
 import { kill } from "#lib/linux/io.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
-import { readJsonFile, replaceFileSync } from "#lib/base/io.ts";
+import { ownerDigestOf, readJsonFile, replaceFileSync } from "#lib/base/io.ts";
 import {
   type CniDirectories,
   installLoopbackStub,
@@ -57,7 +56,7 @@ import { bufferedSession, openSession } from "./streams.ts";
 export interface CriRuntimeOptions {
   readonly world: World;
   /**
-   * Holds sockets and mounts. The directory's path also distinguishes this node's pods from other pods in the same
+   * Holds sockets and mounts. The directory also distinguishes this node's pods from other pods in the same
    * runtime.
    */
   readonly directory: string;
@@ -550,7 +549,6 @@ const exitReportMsMax = 3_000;
 
 const installationPath = (directory: string): string => join(directory, "cri.json");
 
-const ownerOf = (directory: string): string =>
-  createHash("sha256").update(resolve(directory)).digest("hex").slice(0, 12);
+const ownerOf = (directory: string): string => ownerDigestOf(directory).toString("hex").slice(0, 12);
 
 const unsupported = (what: string): RuntimeError => new RuntimeError("Unsupported", `the CRI runtime ${what}`);

@@ -2,12 +2,12 @@
  * Runs pods on a Docker daemon. A sandbox is a pause container whose namespaces the pod's containers join. kubun's pod
  * network attaches the sandbox, so the daemon can run without a bridge or iptables.
  */
-import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path/posix";
 import type Docker from "dockerode";
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { ownerDigestOf } from "#lib/base/io.ts";
 import { removeTree } from "#lib/linux/io.ts";
 import type { PodNetwork } from "#node/network/index.ts";
 import { attachRequestOf, type NetworkConfig } from "../attach-request.ts";
@@ -56,7 +56,7 @@ const repairMs = 10_000;
 export interface DockerRuntimeOptions {
   readonly world: World;
   /**
-   * Holds sandbox files. The directory's path also distinguishes this runtime's containers from other containers on the
+   * Holds sandbox files. The directory also distinguishes this runtime's containers from other containers on the
    * same daemon.
    */
   readonly directory: string;
@@ -408,7 +408,7 @@ export async function destroyDockerRuntime(directory: string, socketPath?: strin
   await removeTree(directory);
 }
 
-const ownerOf = (directory: string): string => createHash("sha256").update(directory).digest("hex").slice(0, 12);
+const ownerOf = (directory: string): string => ownerDigestOf(directory).toString("hex").slice(0, 12);
 
 /** A fence must work without the agent, and no kubun process runs alongside Docker's containers to enforce a fence. */
 const cannotFence = (): RuntimeError => new RuntimeError("Unsupported", "the docker runtime cannot fence pods");
