@@ -158,7 +158,7 @@ class Shop implements AsyncDisposable {
   async cutPower(): Promise<void> {
     const { machine, node } = this.edge;
     machine.setConnected(false);
-    await killProcessesOf({ clock: systemClock }, machine);
+    await killProcessesOf({ clock: systemClock }, { machine, dataDirectory: node.dataDirectory });
     for (const path of await mountPointsBelow(node.dataDirectory)) await unmountTree(path);
     machine.reset();
     this.server.machine.setDeaf([]);

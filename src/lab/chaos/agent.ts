@@ -163,7 +163,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
     for (const agent of agents) {
       agent.hasPower = false;
       agent.machine.setConnected(false);
-      stopProcessesOf(agent.machine);
+      stopProcessesOf(agent);
     }
     // Cut the disks first, because a container's exit unmounts its overlay, which syncs the disk.
     for (const { disk } of agents) disk?.cut();
@@ -172,7 +172,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
 
   async #endProcesses(this: Agent): Promise<void> {
     const { world } = this.#options;
-    await killProcessesOf(world, this.machine);
+    await killProcessesOf(world, this);
     await this.#process?.exited;
     await unmountTree(this.dataDirectory);
     await this.disk?.remount(world.clock);
@@ -186,7 +186,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
     const { world } = this.#options;
     await this.powerOff();
     await this.loseDisk();
-    await killProcessesOf(world, this.machine);
+    await killProcessesOf(world, this);
     await this.disk?.destroy(world.clock);
   }
 

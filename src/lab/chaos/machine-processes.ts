@@ -6,16 +6,20 @@ import { identifyProcess, isAlive, signalProcess } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import type { SegmentMachine } from "./segment.ts";
 
+interface ProcessHost {
+  readonly machine: SegmentMachine;
+  readonly dataDirectory: string;
+}
+
 /** Sends SIGSTOP to all of them. */
-export function stopProcessesOf(machine: SegmentMachine): void {
-  for (const pid of processesIn(namespaceOf(machine))) signalProcess(identifyProcess(pid), signals.SIGSTOP);
+export function stopProcessesOf(host: ProcessHost): void {
+  for (const pid of processesOf(host)) signalProcess(identifyProcess(pid), signals.SIGSTOP);
 }
 
 /** Resolves when all of them have ended. */
-export async function killProcessesOf({ clock }: Pick<World, "clock">, machine: SegmentMachine): Promise<void> {
-  const namespace = namespaceOf(machine);
+export async function killProcessesOf({ clock }: Pick<World, "clock">, host: ProcessHost): Promise<void> {
   // A process can fork between the search and its death.
-  for (let pids = processesIn(namespace); pids.length > 0; pids = processesIn(namespace)) {
+  for (let pids = processesOf(host); pids.length > 0; pids = processesOf(host)) {
     const processes = pids.map(identifyProcess);
     const freezers = new Set(pids.flatMap(freezersOf));
     for (const each of processes) signalProcess(each);
@@ -26,11 +30,13 @@ export async function killProcessesOf({ clock }: Pick<World, "clock">, machine: 
   }
 }
 
-/** Returns the processes that have this argument. Call it early: an orphan no longer descends from its machine. */
-export function findProcessesOf(machine: SegmentMachine, argument: string) {
-  const hasArgument = (pid: number) => readOrEmpty(`/proc/${pid}/cmdline`).split("\0").includes(argument);
-  return processesIn(namespaceOf(machine)).filter(hasArgument).map(identifyProcess);
-}
+/** Returns the processes that have this argument. */
+export const findProcessesOf = (host: ProcessHost, argument: string) =>
+  processesOf(host)
+    .filter((pid) => argumentsOf(pid).includes(argument))
+    .map(identifyProcess);
+
+const argumentsOf = (pid: number): readonly string[] => readOrEmpty(`/proc/${pid}/cmdline`).split("\0");
 
 const namespaceOf = (machine: SegmentMachine): string => machine.run(() => readlinkSync("/proc/thread-self/ns/net"));
 
@@ -62,11 +68,16 @@ function readOrEmpty(path: string): string {
   }
 }
 
-function processesIn(namespace: string): readonly number[] {
+function processesOf({ machine, dataDirectory }: ProcessHost): readonly number[] {
+  const namespace = namespaceOf(machine);
+  // Pause processes and container monitors are orphans after an upgrade has replaced their shim.
+  const isOfRuntime = (pid: number) => argumentsOf(pid)[1]?.startsWith(`${dataDirectory}/runtime/`);
   const all = readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
     .flatMap(describeProcess);
-  const found = new Set(all.filter((each) => each.namespace === namespace).map(({ pid }) => pid));
+  const found = new Set(
+    all.filter((each) => each.namespace === namespace || isOfRuntime(each.pid)).map(({ pid }) => pid),
+  );
   // The loop also visits the processes that it adds.
   for (const parent of found) for (const each of all) if (each.parent === parent) found.add(each.pid);
   return [...found];

@@ -40,6 +40,7 @@ export interface ReportedProblem {
   readonly code: string;
   readonly what: string;
   readonly remedy: string;
+  readonly command?: string;
   readonly consequences?: readonly ReportedProblem[];
 }
 

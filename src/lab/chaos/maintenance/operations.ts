@@ -178,7 +178,7 @@ function drain({ fleet, here, target: { name } }: OperationContext): Step {
 /** `agent stop` does what a shutdown under systemd does. The machine then loses power, and boots again. */
 function shutDown({ fleet, state: before, target }: OperationContext): Step {
   const step = commandStep(fleet, target, ["stop", "--data-dir", target.dataDirectory]);
-  const containers = findProcessesOf(target.machine, "chaos-pod");
+  const containers = findProcessesOf(target, "chaos-pod");
   return {
     ...step,
     title: "agent stop",

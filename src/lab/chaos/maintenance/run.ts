@@ -108,7 +108,7 @@ class Run {
   }
 
   async carryOut(): Promise<MaintenanceReport> {
-    const { world, ledger, seed, signal, steps: stepsMax } = this.#options;
+    const { world, ledger, seed, signal, onProgress, steps: stepsMax } = this.#options;
     await this.#settle();
     const startedMs = world.clock.monotonicMs();
     const steps: StepReport[] = [];
@@ -117,6 +117,7 @@ class Run {
       while (steps.length < stepsMax && !signal.aborted) steps.push(await this.#takeStep(steps.length + 1));
     } catch (error) {
       violations.push(`step ${steps.length + 1}: ${errorMessage(error)}`);
+      onProgress(`   FAILED: ${errorMessage(error)}`);
     }
     const seconds = Math.round((world.clock.monotonicMs() - startedMs) / 1000);
     return {
@@ -328,7 +329,7 @@ class Run {
       return;
     for (const problem of await fleet.problems(agent)) {
       const isSame = ({ id }: ReportedProblem) => id === problem.id;
-      for (const words of commandsIn(problem.remedy)) {
+      for (const words of commandsOf(problem)) {
         if (!(await fleet.problems(agent)).some(isSame)) break;
         onProgress(`   ${problem.code}: agent ${words.join(" ")}`);
         const { output } = await fleet.command(agent, words);
@@ -341,9 +342,9 @@ class Run {
   }
 }
 
-/** Returns the arguments of the quoted commands that have no placeholder. */
-const commandsIn = (remedy: string): readonly (readonly string[])[] =>
-  Array.from(remedy.matchAll(/"(?:sudo )?agent ([^"A-Z]+)"/g), ([, words]) => words!.split(" "));
+/** Returns the arguments of the problem's command, and of those in its remedy that have no placeholder. */
+const commandsOf = ({ command = "", remedy }: ReportedProblem): readonly (readonly string[])[] =>
+  Array.from(`"${command}" ${remedy}`.matchAll(/"(?:sudo )?agent ([^"A-Z]+)"/g), ([, words]) => words!.split(" "));
 
 /** Compares what only commands change. The leader, the voters and the pods also change by themselves. */
 function hasChanged(before: ClusterState, after: ClusterState): boolean {
