@@ -119,6 +119,16 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
     rounds * 400_000,
   );
 
+  test("agent stop ends the pods of a dead agent, and they return with it", async () => {
+    await cluster.crash();
+    expect(await cluster.cli(["stop", "--data-dir", cluster.dataDirectory])).toMatchObject({ code: 0 });
+    expect(await containerd.ctr("tasks", "ls", "-q")).toBe("");
+    await cluster.start();
+    const reason = () => valueOf("pod web", "{.status.containerStatuses[0].lastState.terminated.reason}");
+    await eventually("the pod restarts", async () => (await reason()) === "NodeShutdown", 100_000, 250);
+    await untilReady("web");
+  });
+
   test("agent reset removes the pods and the CNI plugin", async () => {
     await cluster.stop();
     expect(await cluster.cli(["reset", "--yes", "--data-dir", cluster.dataDirectory])).toMatchObject({
