@@ -169,6 +169,21 @@ export const benchmarks: readonly Benchmark[] = [
     },
   },
   {
+    name: "reboot",
+    title: "A reboot beside a crash",
+    about:
+      "The leader of three nodes goes down under systemd. It runs one of two replicas of one application, and the only replica of another. Each gets 20 requests a second, and exits on SIGTERM at once.",
+    goals: [
+      { title: "shutdown, s", figure: ["shutdownSeconds"], atMost: 5 },
+      { title: "reboot: failed requests with two replicas", figure: ["rebootFailedRequests"], atMost: 0 },
+      { title: "reboot: outage of a single replica, s", figure: ["rebootOutageSeconds"], atMost: 5 },
+    ],
+    measurements: {
+      "crash: failed requests with two replicas": "crashFailedRequests",
+      "crash: outage of a single replica, s": "crashOutageSeconds",
+    },
+  },
+  {
     name: "outages",
     title: "Failing registries and a full disk",
     about:
