@@ -91,6 +91,7 @@ test("an address that another host uses is reported, and taken only when it is f
 test.each<[State, State, string[], number]>([
   ["in another subnet", "healthy", ["b"], 0],
   ["in another subnet", "in another subnet", [], 2],
+  ["without quorum", "without quorum", [], 0],
   ["without NAT", "healthy", ["b"], 1],
   ["unheard", "healthy", ["a"], 1],
 ])("with a server %s and a server %s, %j holds the address and %d report it", async (a, b, holders, count) => {

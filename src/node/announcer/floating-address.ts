@@ -33,7 +33,7 @@ export interface FloatingAddressOptions {
 
 const answerMs = 50;
 const probeIntervalMs = 200;
-/** Unanswered probes after which the address counts as unused. */
+/** Unanswered probes after which the address counts as unused. With a holder, one is enough to ask that server. */
 const unansweredMax = 2;
 /** Interval at which the holder confirms its role, and at which a server retries after a failure. */
 const renewalMs = 1_000;
@@ -56,7 +56,7 @@ export class FloatingAddress {
   /** Present while this server holds the address. */
   #tenure: { confirmedMs: number; announced: number } | undefined;
   #unanswered = 0;
-  /** When the address was last known to work. */
+  /** When there was last nothing to report. */
   #servedMs: number;
   #whyUnserved = "no server has taken it";
   /** Why this machine cannot hold the address. */
@@ -140,7 +140,7 @@ export class FloatingAddress {
     const { address, lease, nodeName } = this.#options;
     const { holder } = lease;
     this.#endTenure();
-    const isSilent = this.#unanswered++ >= unansweredMax;
+    const isSilent = this.#unanswered++ >= (holder ? 1 : unansweredMax);
     const to = holder && !isSilent ? Uint8Array.fromHex(holder.hardwareAddress) : undefined;
     device.send(probeFor(address, device.hardwareAddress), to);
     if (!isSilent) return;
@@ -151,7 +151,8 @@ export class FloatingAddress {
     }
     this.#receive();
     if (this.#unanswered === 0 || this.#isStopped) return;
-    this.#whyUnserved = "this server cannot take it over, because the store accepts no writes";
+    // If this fails, the store has a problem, which is reported with its own remedy.
+    this.#servedMs = this.#nowMs;
     await this.#briefly(lease.transfer(holder, { name: nodeName, hardwareAddress: device.hardwareAddress.toHex() }));
   }
 
