@@ -114,7 +114,7 @@ export const table: readonly Row[] = [
     "default",
     "root",
   ],
-  ["src/node/kubelet/linux/storage/broken-mounts", "full", "root"],
+  ["src/{node/kubelet/linux/storage/broken-mounts,features/backup/restic/hung-share}", "full", "root"],
   ["scripts/mutation/sandbox", "full", "root", "bubblewrap"],
   ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "default", "root"],
 

@@ -1,8 +1,10 @@
 /** Serves a directory over version 2 of restic's REST backend protocol. restic can also open the directory directly. */
 import { createHash, randomUUID } from "node:crypto";
 import { link, open, readdir, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
+import { Semaphore } from "#lib/base/index.ts";
 import { findDiskShortage, makeDirectorySync, removeDurablySync, syncDirectory } from "#lib/base/io.ts";
+import { pathsOnRemoteFileSystems } from "#lib/linux/io.ts";
 import type { ListRepository, RepositoryAccess, ServedRepository, ServeRepository } from "./types.ts";
 
 const listType = "application/vnd.x.restic.rest.v2";
@@ -20,7 +22,7 @@ const answer = (status: number): Response => new Response(null, { status });
 
 export const serveRepository: ServeRepository = async (request, path, repository) => {
   try {
-    return await route(request, path, repository);
+    return await inTurn(repository.folder, () => route(request, path, repository));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") return answer(404);
@@ -30,17 +32,39 @@ export const serveRepository: ServeRepository = async (request, path, repository
 };
 
 /** A repository without a config file or keys cannot be opened, so it is reported as having no snapshots. */
-export const listRepository: ListRepository = async (folder) => {
-  const entriesOf = (type: string, recursive = false): Promise<readonly string[]> =>
-    readdir(join(folder, type), { recursive }).catch((error: NodeJS.ErrnoException) => {
+export const listRepository: ListRepository = (folder) =>
+  inTurn(folder, async () => {
+    const noneIfMissing = (error: NodeJS.ErrnoException): string[] => {
       if (error.code === "ENOENT" || error.code === "ENOTDIR") return [];
       throw error;
-    });
-  const filesOf = async (type: string) => (await entriesOf(type, true)).filter((name) => /[0-9a-f]{64}$/.test(name));
-  if (!(await entriesOf("")).includes("config") || (await filesOf("keys")).length === 0) return { snapshotIds: [] };
-  const dataFileCount = (await filesOf("data")).length + (await filesOf("index")).length;
-  return { snapshotIds: await filesOf("snapshots"), dataFileCount };
-};
+    };
+    const filesOf = async (type: string) =>
+      (await filesBelow(join(folder, type)).catch(noneIfMissing))
+        .map((path) => basename(path))
+        .filter((name) => /[0-9a-f]{64}$/.test(name));
+    const hasConfig = (await readdir(folder).catch(noneIfMissing)).includes("config");
+    if (!hasConfig || (await filesOf("keys")).length === 0) return { snapshotIds: [] };
+    const dataFileCount = (await filesOf("data")).length + (await filesOf("index")).length;
+    return { snapshotIds: await filesOf("snapshots"), dataFileCount };
+  });
+
+const shareTurn = new Semaphore(1);
+
+/** Runs one request at a time on network shares, so that a share that hangs cannot block the whole thread pool. */
+async function inTurn<T>(folder: string, work: () => Promise<T>): Promise<T> {
+  return (await pathsOnRemoteFileSystems([folder])).length > 0 ? shareTurn.run(work) : work();
+}
+
+/** Reads one directory at a time. A recursive `readdir` would occupy every thread of the pool. */
+async function filesBelow(directory: string): Promise<string[]> {
+  const groups: string[][] = [];
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) groups.push(await filesBelow(path));
+    else if (entry.isFile()) groups.push([path]);
+  }
+  return groups.flat();
+}
 
 async function route(request: Request, path: string, repository: ServedRepository): Promise<Response> {
   const { folder, access } = repository;
@@ -70,10 +94,10 @@ function create(folder: string): Response {
 
 async function list(folder: string): Promise<Response> {
   const files: { name: string; size: number }[] = [];
-  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+  for (const path of await filesBelow(folder)) {
     // A lock may be removed concurrently.
-    const found = entry.isFile() && (await stat(join(entry.parentPath, entry.name)).catch(() => undefined));
-    if (found) files.push({ name: entry.name, size: found.size });
+    const found = await stat(path).catch(() => undefined);
+    if (found) files.push({ name: basename(path), size: found.size });
   }
   return Response.json(files, { headers: { "Content-Type": listType } });
 }
