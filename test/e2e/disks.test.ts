@@ -113,6 +113,17 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
     await backUp();
   });
 
+  test("a shutdown notices a directory that was replaced under its pod", async () => {
+    for (const before of ["true", "systemctl stop kubun"]) {
+      await sh("cd /mnt/usb; rm -rf original files_stale; mv files original; cp -a original files");
+      await write("files");
+      await sh(`${before}; agent stop; systemctl start kubun`);
+      const { remedy } = await problem("VolumeReplaced");
+      await sh(`agent stop; ${/"(mv .*?)"/.exec(remedy!)![1]}; systemctl start kubun`);
+      await write("files");
+    }
+  });
+
   test("a hung mount blocks only its own pods", async () => {
     await sh("mkdir /root/nas /mnt/nas; systemd-run --unit nas --property Type=forking bindfs /root/nas /mnt/nas");
     await createPod("nas", { hostPath: { path: "/mnt/nas/first" } });

@@ -1,5 +1,5 @@
 /** `agent stop`: stops a node together with its pods. systemd also runs it at the start of a shutdown. */
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { errorMessage, within } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { identifyProcess, listenerOf, mountPointsBelow, type ProcessIdentity } from "#lib/linux/io.ts";
@@ -18,6 +18,7 @@ import { hasSystemd, systemctl, unitName } from "../config/systemd.ts";
 import { terminateProcesses } from "../preflight/stray-processes.ts";
 import { probationVariable } from "../probation/probation-protocol.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
+import { isSameDirectory } from "./same-directory.ts";
 import { unmountVolumes, volumeMountDirectories } from "./volume-mounts.ts";
 
 /** An agent that takes longer to answer its first request counts as hung. */
@@ -65,11 +66,6 @@ export async function stopNode(dataDirectory: string, onStep: (what: string) => 
   );
 }
 
-function isSameDirectory(...paths: readonly [string, string]): boolean {
-  const [one, other] = paths.map((path) => statSync(path, { throwIfNoEntry: false }));
-  return one !== undefined && one.dev === other?.dev && one.ino === other.ino;
-}
-
 /** Waits until the kubelet has done what it can. Returns false if the agent or its kubelet hangs. */
 async function askToStopPods({ root }: DataPaths, endMs: number): Promise<boolean> {
   for (let limitMs = firstAnswerMsMax; performance.now() < endMs; limitMs = answerMsMax) {
@@ -103,13 +99,13 @@ async function stopService(): Promise<void> {
   if (main) await terminateProcesses([main], exitMsMax);
 }
 
-async function stopRuntime(paths: DataPaths, { runtime: name }: NodeFile, periodMs: number): Promise<void> {
+async function stopRuntime(paths: DataPaths, { runtime: name, nodeName }: NodeFile, periodMs: number): Promise<void> {
   const world = createSystemWorld({ level: "warn" });
   const directory = paths.kubelet;
   const host = createLinuxHost({ directory });
   const result = withRuntimeForStopping(
     { name, world, directory: paths.runtime, networkDirectory: paths.network, agentCommand: agentCommand() },
-    (runtime) => stopRemainingPods({ world, host, runtime, directory }, periodMs),
+    (runtime) => stopRemainingPods({ world, host, runtime, nodeName, directory }, periodMs),
   ).catch(errorMessage);
   const late = "a container did not exit after SIGKILL, as happens when its disk or NFS server hangs";
   const failure = await within(world.clock, periodMs + overheadMsMax, { result, late });

@@ -185,7 +185,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       recorder.stop();
       await runtime.close();
     },
-    shutDown: (periods) => shutDownNode({ world, client, events, node, pods, periods }),
+    shutDown: (periods) => shutDownNode({ ...base, node, pods, periods }),
     api: createKubeletApi({
       world,
       client,

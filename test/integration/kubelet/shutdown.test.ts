@@ -80,7 +80,7 @@ const ways: Readonly<Record<string, (t: TestKubelet) => Promise<void>>> = {
   async "without the kubelet"(t) {
     await t.kubelet.stop();
     await t.runtime.start();
-    await stopRemainingPods({ ...t, directory: "/var/lib/kubelet" }, 4_000);
+    await stopRemainingPods({ ...t, nodeName: "n1", directory: "/var/lib/kubelet" }, 4_000);
   },
 };
 

@@ -9,8 +9,9 @@ import { graceSecondsOf } from "../pod/pod-spec.ts";
 import type { PodWorker } from "../pod/pod-worker.ts";
 import type { PodsPart } from "../pod/pods-part.ts";
 import { shutdownGroups, type ShutdownPeriod } from "./plan.ts";
+import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
 
-export interface NodeShutdownOptions extends Pick<KubeletBase, "world" | "client" | "events"> {
+export interface NodeShutdownOptions extends StaleCopiesOptions, Pick<KubeletBase, "client" | "events"> {
   readonly node: NodePart;
   readonly pods: PodsPart;
   readonly periods: readonly ShutdownPeriod[];
@@ -33,8 +34,10 @@ export async function shutDownNode(options: NodeShutdownOptions): Promise<void> 
   node.follow({ isShuttingDown: () => true });
   const workers = pods.workers.all;
   for (const worker of workers) worker.shutDown({ stage: "announced" });
+  const recorded = recordStaleCopies(options);
   const isWithdrawn = (await announce(options)) && (await withdraw(options, workers));
   if (!isWithdrawn) world.log.warn("failed to announce the shutdown to the cluster; stopping pods anyway");
+  await recorded;
   for (const { periodMs, members } of shutdownGroups(periods, workers)) await stopPods(options, members, periodMs);
   if (isWithdrawn) await flush(options, workers);
 }

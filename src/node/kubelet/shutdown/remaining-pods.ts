@@ -2,7 +2,8 @@
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import { graceSecondsMin, isLive } from "../pod/plan.ts";
 import { type Handler, runHandler } from "../probes/handlers.ts";
-import { Interruptions, type InterruptionsOptions } from "./interruptions.ts";
+import { Interruptions } from "./interruptions.ts";
+import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
 import { stopInstructionsOf } from "./stop-annotation.ts";
 
 /**
@@ -11,12 +12,13 @@ import { stopInstructionsOf } from "./stop-annotation.ts";
  * @param periodMs the upper limit of each pod's grace period
  * @throws if the runtime still lists a running container afterwards
  */
-export async function stopRemainingPods(options: InterruptionsOptions, periodMs: number): Promise<void> {
+export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: number): Promise<void> {
   const { world, runtime } = options;
   const live = (await runtime.listContainers()).filter(isLive);
   const interruptions = new Interruptions(options);
   await interruptions.load();
   await interruptions.record(live);
+  await recordStaleCopies(options);
   const beganMs = world.clock.monotonicMs();
 
   async function stopContainer(container: ContainerStatus): Promise<void> {
