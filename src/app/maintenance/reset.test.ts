@@ -55,6 +55,17 @@ test("a reset refuses a running worker, which holds no lock on a store", async (
   expect(filesIn(dataDirectory)).toEqual(["pki/kubelet.key"]);
 });
 
+test("a reset of a copied data directory leaves the containers of the original alone", async () => {
+  const original = dataDirectoryWith(["pki/ca.key"]);
+  const copy = dataDirectoryWith(["pki/ca.key"]);
+  const node = { ...sampleNodeFile, runtime: "simulated", dataplane: false, startedAs: original };
+  for (const directory of [original, copy]) writeNodeFile(join(directory, "node.json"), node);
+  const steps: string[] = [];
+  for (const dataDirectory of [copy, original])
+    await resetNode({ dataDirectory, keepData: false, onStep: (step) => steps.push(step) });
+  expect(steps).toEqual(["data", "containers", "data"]);
+});
+
 test("a reset keeps volumes, snapshots, backups and their keys, also when it is repeated", async () => {
   const dataDirectory = dataDirectoryWith([...userFiles, ...nodeFiles]);
   for (let round = 0; round < 2; round++) {

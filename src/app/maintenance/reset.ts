@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { removeLocalMachines } from "#features/autoscaler/controllers/providers/index.ts";
 import { cidrsOf } from "#lib/base/index.ts";
-import { createSystemWorld, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
+import { createSystemWorld, readJsonFile, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
 import { destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
@@ -16,7 +16,7 @@ import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#
 import { removeShutdownUnit } from "../common/shutdown-unit.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import { resolveConfig } from "../config/config.ts";
-import { forgetInstalledNode } from "../config/data-directory/data-disk.ts";
+import { defaultDataDirectory, forgetInstalledNode } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import {
   type Before,
@@ -35,6 +35,7 @@ import { refuseSecondAgent } from "../preflight/preflight.ts";
 import { endProcesses } from "../preflight/stray-processes.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { createCniNetwork, createNetwork } from "../subprocesses/kubelet/runtime.ts";
+import { isSameDirectory } from "./same-directory.ts";
 import { keptKeysPrefix } from "./user-data.ts";
 import { unmountVolumes } from "./volume-mounts.ts";
 
@@ -68,7 +69,7 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   const node = readNodeFile(paths.node) ?? readStoreRecord(paths)?.node;
   const hadNode = hasTracesOfNode(paths.root);
   await refuseSecondAgent(paths);
-  if (node) await removeTraces(paths, node, options.onStep ?? (() => undefined));
+  if (node && !isLeftoverCopy(paths, node)) await removeTraces(paths, node, options.onStep ?? (() => undefined));
   if (options.keepData) return { hadNode, isChanged: hadNode, left: [] };
   options.onStep?.("data");
   if (hadNode && !options.deleteVolumes) keepKeysOfBackups(paths);
@@ -81,6 +82,17 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   if (node) removeDurablySync(paths.node);
   if (hadNode || doomed.length > 0) for (const path of [...shared, paths.root]) removeIfEmpty(path);
   return { hadNode, isChanged: hadNode || doomed.length > 0 || wasRecorded, left };
+}
+
+/** A copy that remains after a move names the same containers, devices and sockets as the node that now uses them. */
+function isLeftoverCopy({ root }: DataPaths, { startedAs = root, nodeName, cluster }: NodeFile): boolean {
+  if (isSameDirectory(root, defaultDataDirectory())) return false;
+  return [defaultDataDirectory(), startedAs].some((directory) => {
+    const other = isSameDirectory(root, directory)
+      ? undefined
+      : readJsonFile<Partial<NodeFile>>(dataPaths(directory).node);
+    return other?.nodeName === nodeName && other.cluster?.clusterId === cluster.clusterId;
+  });
 }
 
 async function removeOwned(path: string): Promise<readonly LeftPath[]> {
