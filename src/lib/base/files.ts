@@ -94,12 +94,21 @@ async function renameIfFree(from: string, to: string): Promise<void> {
  */
 export function makeDirectorySync(path: string, mode = 0o700): string | undefined {
   const first = fs.mkdirSync(path, { recursive: true, mode });
-  if (first === undefined) return undefined;
-  const top = dirname(resolve(first));
-  for (let each = resolve(path); each !== top && each !== dirname(each); each = dirname(each)) {
-    syncDirectorySync(dirname(each));
-  }
+  for (const parent of parentsOfNew(path, first)) syncDirectorySync(parent);
   return first;
+}
+
+/** Like `makeDirectorySync`, for a file system that may hang. */
+export async function makeDirectory(path: string, mode = 0o700): Promise<void> {
+  const first = await fs.promises.mkdir(path, { recursive: true, mode });
+  for (const parent of parentsOfNew(path, first)) await syncDirectory(parent);
+}
+
+/** Yields the directories that have gained an entry. `first` is the topmost directory that was created, if any. */
+function* parentsOfNew(path: string, first: string | undefined): Iterable<string> {
+  if (first === undefined) return;
+  const top = dirname(resolve(first));
+  for (let each = resolve(path); each !== top && each !== dirname(each); each = dirname(each)) yield dirname(each);
 }
 
 /** Renames a file or directory whose content is already durable. */

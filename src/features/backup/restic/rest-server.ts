@@ -3,7 +3,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { link, open, readdir, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { Semaphore } from "#lib/base/index.ts";
-import { findDiskShortage, makeDirectorySync, removeDurablySync, syncDirectory } from "#lib/base/io.ts";
+import { findDiskShortage, makeDirectory, syncDirectory } from "#lib/base/io.ts";
 import { pathsOnRemoteFileSystems } from "#lib/linux/io.ts";
 import type { ListRepository, RepositoryAccess, ServedRepository, ServeRepository } from "./types.ts";
 
@@ -50,9 +50,14 @@ export const listRepository: ListRepository = (folder) =>
 
 const shareTurn = new Semaphore(1);
 
-/** Runs one request at a time on network shares, so that a share that hangs cannot block the whole thread pool. */
+const isOnShare = async (path: string): Promise<boolean> => (await pathsOnRemoteFileSystems([path])).length > 0;
+
+/**
+ * Runs one request at a time on network shares, so that a share that hangs cannot block the whole thread pool. `work`
+ * must make no synchronous call on the share.
+ */
 async function inTurn<T>(folder: string, work: () => Promise<T>): Promise<T> {
-  return (await pathsOnRemoteFileSystems([folder])).length > 0 ? shareTurn.run(work) : work();
+  return (await isOnShare(folder)) ? shareTurn.run(work) : work();
 }
 
 /** Reads one directory at a time. A recursive `readdir` would occupy every thread of the pool. */
@@ -78,7 +83,8 @@ async function route(request: Request, path: string, repository: ServedRepositor
   if (!mayChange(access, method, type)) return answer(403);
   if (method === "POST") return write(request, { file, type, name }, repository);
   // restic removes an index before the packs that it references, and relies on that order.
-  removeDurablySync(file);
+  await rm(file, { force: true });
+  await syncDirectory(dirname(file));
   return answer(200);
 }
 
@@ -87,8 +93,8 @@ function mayChange(access: RepositoryAccess, method: string, type: string): bool
   return access === "full" || type === "locks" || (method === "POST" && type !== "keys" && type !== "config");
 }
 
-function create(folder: string): Response {
-  for (const type of types) makeDirectorySync(join(folder, type));
+async function create(folder: string): Promise<Response> {
+  for (const type of types) await makeDirectory(join(folder, type));
   return answer(200);
 }
 
@@ -107,8 +113,11 @@ async function read({ method, headers }: Request, file: string): Promise<Respons
   const [range, first = "0", last = ""] = /^bytes=(\d+)-(\d*)$/.exec(headers.get("Range") ?? "") ?? [];
   const start = Number(first);
   const end = last === "" ? size : Math.min(size, Number(last) + 1);
-  if (start > end) return answer(416);
-  return new Response(method === "HEAD" ? null : Bun.file(file).slice(start, end).stream(), {
+  if (start > end || end - start > fileBytesMax) return answer(416);
+  const part = Bun.file(file).slice(start, end);
+  // A stream would read after the request's turn has ended.
+  const readBody = async () => ((await isOnShare(file)) ? part.bytes() : part.stream());
+  return new Response(method === "HEAD" ? null : await readBody(), {
     status: range ? 206 : 200,
     headers: {
       "Content-Length": String(end - start),
@@ -133,13 +142,13 @@ async function write(request: Request, { file, type, name }: Upload, repository:
     return answer(507);
   }
   const uploads = join(repository.folder, "uploads");
-  makeDirectorySync(uploads);
+  await makeDirectory(uploads);
   if (type === "locks") await removeStaleUploads(uploads);
   const upload = join(uploads, randomUUID());
   try {
     const digest = await receive(request, upload);
     if (name !== undefined && digest !== name) return answer(400);
-    makeDirectorySync(dirname(file));
+    await makeDirectory(dirname(file));
     await link(upload, file);
     await syncDirectory(dirname(file));
     return answer(200);
@@ -165,6 +174,8 @@ async function receive({ body }: Request, path: string): Promise<string> {
 
 async function hasSpace({ folder, access, diskReserves = [] }: ServedRepository, type: string, bytes: number) {
   if (type === "locks") return (await readdir(join(folder, type))).length < locksMax;
+  // A full share evicts no pod, and fails the write by itself.
+  if (await isOnShare(folder)) return true;
   // Pruning frees space, but must be able to write its new index first.
   const isPruning = access === "full";
   const reserves = isPruning && type !== "data" ? [] : diskReserves;
