@@ -1,6 +1,7 @@
 /** Shows the progress of VolumeMoves. The moves run in the cluster, so Ctrl-C only stops the display. */
 import { hasMoveEnded, type VolumeMove, type VolumeMoveStatus } from "#api/index.ts";
 import { sleep } from "#lib/base/index.ts";
+import { UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
@@ -14,15 +15,27 @@ const activities: Readonly<Partial<Record<VolumeMoveStatus["phase"], string>>> =
   RollingBack: "rolling back",
 };
 
-/** Waits for the named moves and prints each outcome. Returns true if all succeeded. `labelOf` names a volume in messages. */
+export interface FollowOptions {
+  /** Names a volume in messages. */
+  readonly labelOf?: (name: string) => string;
+  /** How long a move may wait for the same disruption budget or pod. Copying has no limit. Defaults to five minutes. */
+  readonly blockedMsMax?: number;
+}
+
+/**
+ * Waits for the named moves and prints each outcome. Returns true if all succeeded.
+ *
+ * @throws UsageError if a move stays blocked
+ */
 export function followMoves(
   io: Io,
   names: readonly string[],
   read: () => Promise<readonly VolumeMove[]>,
-  labelOf: (name: string) => string = (name) => name,
+  { labelOf = (name) => name, blockedMsMax = 5 * 60_000 }: FollowOptions = {},
 ): Promise<boolean> {
   const left = new Set(names);
   let haveSucceeded = true;
+  let blocked: { readonly message: string | undefined; readonly sinceMs: number } | undefined;
   return withProgress(io, "moving volumes", async ({ out, error, update }) => {
     while (left.size > 0) {
       const moves = new Map((await read()).map((move) => [move.metadata.name, move]));
@@ -42,6 +55,15 @@ export function followMoves(
       const active = waiting.find(({ status }) => activities[status?.phase ?? "Pending"]) ?? waiting[0];
       if (active === undefined) break;
       const { phase = "Pending", message } = active.status ?? {};
+      const nowMs = io.clock.monotonicMs();
+      if (!blocked || blocked.message !== message) blocked = { message, sinceMs: nowMs };
+      // A pending move waits for another move, which may be copying.
+      if (message !== undefined && phase !== "Pending" && nowMs - blocked.sinceMs > blockedMsMax) {
+        throw new UsageError(
+          `the move of ${labelOf(active.spec.volumeName)} is blocked: ${oneLine(message)}. It continues once that is ` +
+            `resolved; to cancel it, run "agent delete volumemove ${active.metadata.name}"`,
+        );
+      }
       update(
         `moving ${labelOf(active.spec.volumeName)}: ${oneLine(message ?? activities[phase] ?? "choosing a node")}`,
       );

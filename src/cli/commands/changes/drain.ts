@@ -127,7 +127,7 @@ async function moveVolumes(io: Io, { client }: Session, { node, volumes, endMs, 
       `drain did not complete within --timeout; ${node} stays cordoned, and its volumes are still moving`,
     );
   };
-  if (await followMoves(io, [...claims.keys()], readMoves, (name) => claims.get(name)!)) return;
+  if (await followMoves(io, [...claims.keys()], readMoves, { labelOf: (name) => claims.get(name)! })) return;
   throw new UsageError(
     `unable to drain node "${node}"; it stays cordoned. --keep-volumes evicts the pods without their volumes`,
   );

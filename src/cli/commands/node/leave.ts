@@ -21,10 +21,7 @@ const syntax = defineCommand(
     "quorum or data. If it is interrupted, run it again. The node's files are kept until you run `agent reset`.",
 )
   .with(dataDirFlag)
-  .option(
-    "--timeout <time>",
-    "timeout for copying images, and for moving the pods that have no local volumes (default: 5m)",
-  )
+  .option("--timeout <time>", "how long to wait for pods to stop and for images to be copied (default: 5m)")
   .option("--keep-volumes", "leave the volumes on this machine instead of moving them")
   .option("--delete-volumes", "reset the node and delete its volumes and backups instead of moving them")
   .option("--force", "leave behind whatever cannot move, such as backups and host paths")
@@ -55,7 +52,9 @@ async function leave(io: Io, options: Options): Promise<number> {
   const { isRemoved, recordRemoval } = await loadRemoval();
   // A removed node's requests fail, whether an earlier run removed it or the last response of this run was lost.
   const unlessRemoved = (state: string) => async (error: unknown) => {
-    if (!(error instanceof UsageError) && (await isRemoved(dataDirectory))) return undefined;
+    // After Ctrl-C, no error is printed.
+    if (io.signal.aborted) io.error(`${state}\n`);
+    else if (!(error instanceof UsageError) && (await isRemoved(dataDirectory))) return undefined;
     throw new UsageError(`${errorMessage(error)}\n${state}`);
   };
 
@@ -72,6 +71,7 @@ async function leave(io: Io, options: Options): Promise<number> {
         'The node has not left, and stays cordoned. Run "agent leave" again, or keep the node with "agent uncordon".',
       ),
     );
+    // From here on, Ctrl-C does not stop the agent from leaving, so the command waits for the result.
     await withProgress(io, "removing the node", () => askAgent({ dataDirectory }, "leave")).catch(
       unlessRemoved('The node is drained, but its removal is not confirmed. Run "agent leave" again.'),
     );
@@ -87,7 +87,7 @@ async function leave(io: Io, options: Options): Promise<number> {
     reportLeftPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
   } else await reportKeptData(io, dataDirectory);
   const reset = deleteVolumes ? "" : `  agent reset --data-dir ${dataDirectory}\n`;
-  io.out(`Next:\n\n${reset}  agent uninstall    # if the node is a service\n`);
+  io.out(`Next:\n\n${reset}  agent uninstall    # is enough if the node is a service\n`);
   return 0;
 }
 
@@ -97,7 +97,7 @@ function checkPreconditions(io: Io, leaving: Leaving): Promise<LeavePlan> {
   const endMs = io.clock.monotonicMs() + timeoutMs;
   return withProgress(io, "checking the cluster", async ({ update }) => {
     for (; ; await sleep(io.clock, pollMs)) {
-      const plan = await askAgent({ dataDirectory }, "planLeave");
+      const plan = await askAgent({ dataDirectory, signal: io.signal }, "planLeave");
       if (movesVolumes && plan.volumes.length > 0 && !plan.canMoveVolumes) {
         throw new UsageError(
           `no other node is ready and schedulable, so these volumes cannot move: ${plan.volumes.join(", ")}. ` +
@@ -150,9 +150,16 @@ async function vacate(io: Io, leaving: Leaving): Promise<void> {
     throw new UsageError(`these volumes have arrived on the node in the meantime: ${volumes.join(", ")}`);
 }
 
-async function moveVolumes(io: Io, { dataDirectory }: Leaving): Promise<void> {
-  const names = (await askAgent({ dataDirectory }, "startVolumeMoves")).map(({ metadata }) => metadata.name!);
-  if (await followMoves(io, names, () => askAgent({ dataDirectory }, "readVolumeMoves"))) return;
+async function moveVolumes(io: Io, { dataDirectory, timeoutMs }: Leaving): Promise<void> {
+  const names = (await askAgent({ dataDirectory, signal: io.signal }, "startVolumeMoves")).map(
+    ({ metadata }) => metadata.name!,
+  );
+  if (
+    await followMoves(io, names, () => askAgent({ dataDirectory, signal: io.signal }, "readVolumeMoves"), {
+      blockedMsMax: timeoutMs,
+    })
+  )
+    return;
   throw new UsageError("some volumes did not move; fix the cause, or pass --keep-volumes to leave without them");
 }
 
@@ -160,7 +167,7 @@ function evictPods(io: Io, { dataDirectory, timeoutMs }: Leaving): Promise<void>
   const endMs = io.clock.monotonicMs() + timeoutMs;
   return withProgress(io, "evicting its pods", async ({ update }) => {
     for (; ; await sleep(io.clock, pollMs)) {
-      const pods = await askAgent({ dataDirectory }, "evictPods");
+      const pods = await askAgent({ dataDirectory, signal: io.signal }, "evictPods");
       if (pods.length === 0) return;
       update(`evicting ${pods[0]}${pods.length > 1 ? ` and ${pods.length - 1} more` : ""}`);
       if (io.clock.monotonicMs() < endMs) continue;

@@ -53,7 +53,9 @@ function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
       copies.filter((copy) => !isCopyLost(backup, copy) && !isOnFormerNode(copy.place)),
     );
     if (!parts.some((copies) => copies.length > 0 && copies.every(({ place }) => isHere(place)))) continue;
-    const remedy = 'Create a backup at another target, and then remove the old backups with "agent backup delete".';
+    const remedy =
+      'Create and verify a backup elsewhere, as with "agent backup create --to node:NODE:/DIRECTORY". Then keep the ' +
+      'files of the old backups here with --force, or remove them with "agent backup delete".';
     yield {
       type: "backup",
       what: `This node has the only copy of data in the backup ${backup.metadata.name}.`,
