@@ -43,8 +43,6 @@ export interface Step {
   readonly isOutage?: boolean;
   /** Throws unless the first state observed after a success is the promised one. */
   readonly verify: (state: ClusterState) => unknown;
-  /** Like `verify`, for a promise that holds once the cluster has settled. */
-  readonly verifySettled?: () => unknown;
   /** What the administrator does next, whether or not the command has succeeded. */
   readonly followUp?: () => Promise<unknown>;
 }
@@ -58,7 +56,7 @@ export const operations: readonly Operation[] = [
   { name: "drain", weight: 2, draw: drain },
   { name: "shutdown", weight: 2, draw: shutDown },
   { name: "move", weight: 2, draw: moveVolume },
-  { name: "backup", weight: 1, draw: backUp },
+  { name: "backup", weight: 2, draw: backUp },
   { name: "restore", weight: 2, draw: restore },
   { name: "renew", weight: 1, draw: renewCertificates },
   { name: "rotate", weight: 1, draw: rotateCa },
@@ -253,8 +251,7 @@ function rotateCa({ fleet, random, here }: OperationContext): Step {
   const old = here.pem(`${ca}.crt`).trim();
   return {
     ...commandStep(fleet, here, ["certs", "rotate", "--authority", ca, "--overlap", "1s"]),
-    verify: () => undefined,
-    verifySettled() {
+    verify() {
       for (const agent of fleet.members)
         demand(!agent.pem(`${ca}.crt`).includes(old), () => `${agent.name} still trusts the old CA`);
     },

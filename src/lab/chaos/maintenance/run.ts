@@ -156,8 +156,6 @@ class Run {
         : this.#runInterrupted(step, before, { condition, afterMs: random.skewed(100, 4_000) }));
     await step.followUp?.();
     await this.#settle();
-    if (outcome !== "refused")
-      await fleet.eventually("the promise was not kept", alarmMsMax, async () => step.verifySettled?.());
     await this.#checkStatus(random);
     for (const agent of fleet.members) agent.trimLog();
     onProgress(`   ${outcome} (${Math.round((world.clock.monotonicMs() - startedMs) / 1000)} s)`);
