@@ -3,7 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import type { MemberInfo } from "#cluster/membership/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { Cluster, skipReason } from "./harness.ts";
+import { agentPath, Cluster, skipReason } from "./harness.ts";
 
 describe.skipIf(cannotRun(skipReason))("agent leave", () => {
   const flags = ["--runtime", "simulated", "--disable", "proxy,dns"];
@@ -27,6 +27,11 @@ describe.skipIf(cannotRun(skipReason))("agent leave", () => {
     await n1.must(["wait", "deployment/web", "--for=condition=Available", "--timeout=120s"]);
     await n2.join("127.0.0.1", await token(n1));
     expect(await leave(n1, "--timeout", "1s")).toMatchObject(failure("The node has not left"));
+    await n1.must(["uncordon", "n1"]);
+    const interrupted = Bun.spawn([agentPath, "leave", "--yes", "--data-dir", n1.dataDirectory], { stderr: "pipe" });
+    await n1.must(["wait", "node/n1", "--for=jsonpath={.spec.unschedulable}=true", "--timeout=120s"]);
+    interrupted.kill("SIGINT");
+    expect(await interrupted.stderr.text()).toStartWith("The node has not left, and stays cordoned");
     expect(await n1.must(["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"])).toBe("n1");
     expect(await voters(n1)).toBe("n1");
     await n1.must(["delete", "pdb", "web"]);
@@ -43,6 +48,7 @@ describe.skipIf(cannotRun(skipReason))("agent leave", () => {
     expect(await leave(n1)).toMatchObject({ code: 0 });
     await expect(n1.start()).rejects.toThrow("this node has left its cluster");
     expect(await n1.agent!.exited).toBe(77);
+    expect((await n1.cli(["status"])).stdout).toContain("it has left its cluster");
   });
 
   test("changes nothing if the quorum needs the node, and names a remedy that works", async () => {

@@ -8,7 +8,7 @@ describe("messages for a server that does not answer", () => {
 
   test("each cause has its own message", () => {
     expect(words("ECONNREFUSED")).toContain(
-      'nothing listens on https://host:6443 (from /kc); start the node with "agent up"',
+      'nothing listens on https://host:6443 (from /kc); run "agent status" on that machine',
     );
     expect(words("EAI_AGAIN")).toContain("cannot be resolved");
     expect(words("EHOSTUNREACH")).toContain("cannot be reached");

@@ -1,6 +1,6 @@
 /** Actionable error messages for servers that are unreachable or reject the credentials. */
 import { X509Certificate } from "node:crypto";
-import { defaultDataDirectory, startCommandOf } from "#app/index.ts";
+import { startCommandOf } from "#app/index.ts";
 import type { HttpsTransportOptions } from "#api/client/index.ts";
 import { ConnectionError } from "../errors.ts";
 import { writerOf } from "./local-node.ts";
@@ -31,7 +31,7 @@ function unreachableReason(code: string, endpoint: Endpoint): string | undefined
   switch (code) {
     case "ECONNREFUSED":
     case "ConnectionRefused":
-      return `nothing listens on ${server} (from ${kubeconfig}); start the node with "${startCommandOf(writerOf(kubeconfig) ?? defaultDataDirectory())}", or run "agent status"`;
+      return `nothing listens on ${server} (from ${kubeconfig}); ${startAdviceFor(kubeconfig)}`;
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return `the host name in ${server} (from ${kubeconfig}) cannot be resolved; check its spelling and the DNS settings`;
@@ -102,4 +102,12 @@ function parseCertificate(pem: string): X509Certificate | undefined {
   } catch {
     return undefined; // the caller only needs to know that the certificate is invalid
   }
+}
+
+/** On any other machine than the server's, `agent up` would create a second cluster. */
+function startAdviceFor(kubeconfig: string): string {
+  const dataDirectory = writerOf(kubeconfig);
+  return dataDirectory === undefined
+    ? 'run "agent status" on that machine, or get a new kubeconfig if that server has left the cluster'
+    : `start the node with "${startCommandOf(dataDirectory)}"`;
 }

@@ -204,7 +204,7 @@ async function findReadyServers({ cluster: { servers } }: NodeFile): Promise<rea
 /** Reports only node problems. Pod problems are attributed to workloads, which a worker is not allowed to read. */
 async function workerStatus(dataDirectory: string, file: NodeFile): Promise<Status> {
   const [node, { servers, connection }] = await Promise.all([
-    askLocalAgent(dataDirectory, file),
+    askKnownNode(dataDirectory, file),
     readWorkerState(dataDirectory, file),
   ]);
   const known = "node" in connection ? connection : undefined;
@@ -246,11 +246,17 @@ async function nodeStatus(
   file: NodeFile | undefined,
   damage: string | undefined,
 ): Promise<NodeStatus | undefined> {
-  if (file) return askLocalAgent(dataDirectory, file);
+  if (file) return askKnownNode(dataDirectory, file);
   // An agent has no node.json while it joins, or after the file was deleted.
   const node = await askLocalAgent(dataDirectory, { nodeName: hostname(), runtime: "", server: "" });
   if (node.agent) return node;
   return damage === undefined ? undefined : { ...node, problem: damage };
+}
+
+async function askKnownNode(dataDirectory: string, file: NodeFile): Promise<NodeStatus> {
+  const node = await askLocalAgent(dataDirectory, file);
+  const problem = 'it has left its cluster; remove it with "agent uninstall" or "agent reset"';
+  return file.cluster.hasLeft ? { ...node, problem } : node;
 }
 
 async function askLocalAgent(

@@ -62,7 +62,7 @@ export const healthProblemDefinitions = {
   ServersUnreachable: {
     severity: "critical",
     dependsOn: ["AgentDown", "NodeRemoved", "NodeCloned", "ConntrackFull"],
-    what: "Worker {name} cannot use the API servers. Its existing pods keep running.",
+    what: "Worker {name} cannot use the API servers. This does not stop the pods that are running.",
     remedy: 'Check the network between this machine and the servers, and run "agent status" on a server.',
   },
   NodeSilent: {
