@@ -118,6 +118,9 @@ export class RoleChanger {
   /** Returns the transaction that requests the role, or undefined while another change is in progress. */
   async #plan({ name, memberId }: ServerIdentity, role: RaftRole): Promise<TxnRequest | undefined> {
     const { records, unchanged } = await this.#readServers();
+    // The request of an interrupted command keeps running, and may have removed the server by now.
+    if (role === "learner" && records.every((record) => record.name !== name))
+      return { compare: [], success: [], failure: [] };
     const live = await this.#probe(records);
     if (live === undefined) return undefined;
     const server = live.servers.find((each) => each.memberId === memberId);

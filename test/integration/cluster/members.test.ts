@@ -14,9 +14,16 @@ import {
   requestPodCidr,
   startMove,
 } from "#cluster/membership/index.ts";
-import { formerMemberKey, putNode, readNode, readNodes, registerServer } from "#store/cluster/index.ts";
+import { formerMemberKey, nodeKey, putNode, readNode, readNodes, registerServer } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
-import { electLeader, putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
+import {
+  deleteRecord,
+  electLeader,
+  putRecord,
+  readRecord,
+  serverRecord,
+  workerRecord,
+} from "../../support/node-records.ts";
 import { statusResponse } from "../../support/status-response.ts";
 import { establish } from "../apiserver/establish.ts";
 import { admin } from "../apiserver/harness.ts";
@@ -116,6 +123,14 @@ describe("members", () => {
     await addNode(serverRecord(2));
     expect(failureOf(await call("DELETE", "members/m1"))).toStartWith("409 m1 is the only server that is ready");
     expect(failureOf(await call("PATCH", "members/m2", { wants: "voter" }))).toContain("external etcd");
+    expect((await call("DELETE", "members/m2")).code).toBe(200);
+  });
+
+  test("can be removed again while an interrupted removal is still running", async () => {
+    const { call, storage, update, beforeNextWrite } = await newCluster();
+    await putNode(storage, serverRecord(2));
+    update({ followers: [acknowledging(2)] });
+    beforeNextWrite(() => deleteRecord(storage, nodeKey("m2")));
     expect((await call("DELETE", "members/m2")).code).toBe(200);
   });
 

@@ -57,7 +57,7 @@ export const operations: readonly Operation[] = [
   { name: "shutdown", weight: 2, draw: shutDown },
   { name: "move", weight: 2, draw: moveVolume },
   { name: "backup", weight: 2, draw: backUp },
-  { name: "restore", weight: 2, draw: restore },
+  { name: "restore", weight: 4, draw: restore },
   { name: "renew", weight: 1, draw: renewCertificates },
   { name: "rotate", weight: 1, draw: rotateCa },
   { name: "upgrade", weight: 1, draw: upgrade },
