@@ -5,7 +5,7 @@
 import type { Machine } from "./segment.ts";
 
 const script = `
-  mkdir -p /run/kubun
+  mkdir -p -m 700 /run/kubun
   mount -t tmpfs -o mode=755 tmpfs /run/kubun
   cat /proc/sys/kernel/random/uuid > /run/kubun/boot_id
   mount --bind /run/kubun/boot_id /proc/sys/kernel/random/boot_id
