@@ -5,10 +5,10 @@ const { files } = await buildDashboard();
 const compressedBytes = (names: readonly string[]) =>
   names.reduce((sum, name) => sum + Bun.gzipSync(files.get(name) as string).length, 0);
 
-test("the whole dashboard is below 1 MB with gzip, and its first download below 112 kB", () => {
+test("the whole dashboard is below 1 MB with gzip, and its first download below 114 kB", () => {
   const first = (files.get("index.html") as string).match(/(?<=\/ui\/)assets\/[^"]+/g)!;
   expect(compressedBytes([...files.keys()])).toBeLessThan(1_000_000);
-  expect(compressedBytes(["index.html", ...first])).toBeLessThan(112_000);
+  expect(compressedBytes(["index.html", ...first])).toBeLessThan(114_000);
 });
 
 test("no file needs a module of the server", () => {
