@@ -198,7 +198,7 @@ export class MembershipSimulation {
       if (!records.some(({ memberId }) => memberId === machine.id)) this.#discard(machine);
     const willing = records.filter(({ wants }) => wants !== "learner").map(({ memberId }) => memberId);
     const voterCount = [5, 3, 1].find((count) => count <= willing.length);
-    const volunteers = records.filter(({ wants }) => wants === "voter").map(({ memberId }) => memberId);
+    const volunteers = records.filter(({ wants }) => wants === "promoted").map(({ memberId }) => memberId);
     this.#waitUntil("the members do not match the records", () => {
       const { voters: [voters = [], outgoing] = [], learners = [] } = this.#cluster.configuration ?? {};
       const statuses = Array.from(this.#servers, ({ member }) => member?.status());

@@ -137,7 +137,9 @@ test("random changes: each step keeps a live majority, and planning terminates",
     for (let round = 0; round < 30; round++) {
       const isJoining = random() < 0.5 || servers.length < 2;
       if (isJoining)
-        servers.push(server(nextId++, { zone: pick("a", "b", "c"), wants: pick("auto", "voter", "learner") }));
+        servers.push(
+          server(nextId++, { zone: pick("a", "b", "c"), wants: pick("auto", "voter", "promoted", "learner") }),
+        );
       else if (random() < 0.4)
         servers = servers.filter(({ memberId }) => memberId === 1 || memberId !== pick(...servers).memberId);
       else servers = servers.map((each) => ({ ...each, silentMs: each.memberId === 1 ? 0 : pick(0, 0, 0, 100_000) }));
@@ -167,6 +169,7 @@ describe("with at most three voters", () => {
   const dead = { silentMs: 60_000 };
   const silent = { silentMs: 4_000 };
   const voter = { wants: "voter" } as const;
+  const promoted = { wants: "promoted" } as const;
   const learner = { wants: "learner" } as const;
 
   // Each row has the states of the servers 1, 2 and so on, the voters, the learners, and the next step.
@@ -199,10 +202,11 @@ describe("with at most three voters", () => {
       "1,2,3|4: 3 voters are enough",
     ],
     ["volunteers are demoted last", [{}, voter, {}, voter, {}], [1, 2, 3, 4, 5], [], "1,2,4|3,5"],
-    ["a volunteer replaces no volunteer", [voter, voter, voter, voter], [1, 2, 3], [4], "nothing"],
-    ["a volunteer replaces the leader last", [{}, voter, voter, voter], [1, 2, 3], [4], "2,3,4|1"],
+    ["a volunteer replaces neither the leader nor a volunteer", [{}, voter, voter, voter], [1, 2, 3], [4], "nothing"],
+    ["a promoted server replaces the leader last", [{}, promoted, promoted, promoted], [1, 2, 3], [4], "2,3,4|1"],
     ["a volunteer replaces a silent voter first", [{}, {}, silent, voter], [1, 2, 3], [4], "1,2,4|3"],
-    ["a volunteer replaces the only voter", [{}, voter], [1], [2], "2|1"],
+    ["a volunteer does not replace the only voter", [{}, voter], [1], [2], "nothing"],
+    ["a promoted server replaces the only voter", [voter, promoted], [1], [2], "2|1"],
     ["the only voter hands its vote over", [learner, {}], [1], [2], "2|1"],
     ["the only voter hands its vote over if it has left", [{}], [9], [1], "1|:"],
     ["the only voter waits for a silent learner", [learner, silent], [1], [2], "nothing"],

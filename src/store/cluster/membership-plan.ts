@@ -15,7 +15,7 @@ export interface ServerState {
   readonly memberId: number;
   readonly address: string;
   readonly zone: string;
-  readonly wants: "auto" | "voter" | "learner";
+  readonly wants: "auto" | "voter" | "promoted" | "learner";
   /** Time since the server last responded, or 0 while it is responsive. */
   readonly silentMs: number;
   /** Whether the server has replicated nearly all of the log. */
@@ -70,6 +70,7 @@ const rules: readonly Rule[] = [
   demoteUnwillingVoters,
   addVoters,
   removeSurplusVoters,
+  preferPromoted,
   preferVolunteer,
 ];
 
@@ -158,12 +159,25 @@ function removeSurplusVoters(input: MembershipInput): Change | undefined {
   return withVoters(input, voters, `${needed} ${needed === 1 ? "voter is" : "voters are"} enough`);
 }
 
-/** A learner that asked to vote replaces a voter that did not. */
+/** A learner that an administrator promoted replaces any other voter, even the only one. */
+function preferPromoted(input: MembershipInput): Change | undefined {
+  return swapVoter(input, "promoted", ({ wants }) => wants !== "promoted");
+}
+
+/** A learner that asked to vote replaces a follower that did not. A join never moves the leadership. */
 function preferVolunteer(input: MembershipInput): Change | undefined {
+  return swapVoter(input, "voter", ({ memberId, wants }) => wants === "auto" && memberId !== input.self);
+}
+
+function swapVoter(
+  input: MembershipInput,
+  wanted: ServerState["wants"],
+  mayYield: (voter: ServerState) => boolean,
+): Change | undefined {
   const { servers, voters } = input;
   if (voters.length !== votersNeeded(input)) return undefined;
-  const volunteer = candidates(input).find(({ wants }) => wants === "voter")?.memberId;
-  const replaced = inDemotionOrder(input, voters).find((id) => stateOf(servers, id)?.wants === "auto");
+  const volunteer = candidates(input).find(({ wants }) => wants === wanted)?.memberId;
+  const replaced = inDemotionOrder(input, voters).find((id) => stateOf(servers.filter(mayYield), id));
   if (volunteer === undefined || replaced === undefined) return undefined;
   return withVoters(input, [...without(voters, replaced), volunteer], `member ${volunteer} asked to vote`);
 }
@@ -194,7 +208,7 @@ export function inDemotionOrder({ servers, self }: MembershipInput, voters: read
   const rank = (id: number): number => {
     if (silentMs(id) > aliveMs) return 0;
     if (id === self) return 3;
-    return stateOf(servers, id)!.wants === "voter" ? 2 : 1;
+    return isVolunteer(stateOf(servers, id)!) ? 2 : 1;
   };
   return voters.toSorted((left, right) => rank(left) - rank(right) || silentMs(right) - silentMs(left));
 }
@@ -208,6 +222,8 @@ function withVoters(input: MembershipInput, voters: readonly number[], why: stri
 function hasLiveQuorum({ servers }: MembershipInput, voters: readonly number[]): boolean {
   return servers.filter((server) => voters.includes(server.memberId) && isAlive(server)).length > voters.length / 2;
 }
+
+const isVolunteer = ({ wants }: ServerState): boolean => wants === "voter" || wants === "promoted";
 
 export const isAlive = ({ silentMs }: ServerState): boolean => silentMs <= aliveMs;
 
@@ -230,7 +246,7 @@ function candidates({ servers, learners }: MembershipInput): readonly ServerStat
 function bestCandidate(input: MembershipInput, voters: readonly number[]): number | undefined {
   const votersIn = (zone: string): number =>
     input.servers.filter((server) => server.zone === zone && voters.includes(server.memberId)).length;
-  const cost = ({ wants, zone }: ServerState): number => (wants === "voter" ? 0 : 1000) + votersIn(zone);
+  const cost = (server: ServerState): number => (isVolunteer(server) ? 0 : 1000) + votersIn(server.zone);
   return candidates(input)
     .filter(({ memberId }) => !voters.includes(memberId))
     .toSorted((left, right) => cost(left) - cost(right) || left.memberId - right.memberId)[0]?.memberId;

@@ -18,10 +18,10 @@ export const nodeRecordSchema = v.object({
   /** A `server` holds a replica and serves the API. */
   role: tokenRoleSchema,
   /**
-   * The node's `--role`, or the value set with `agent member`. A `voter` is preferred for promotion, and a `learner`
-   * never votes.
+   * The node's `--role`, where a `voter` is preferred for promotion. `agent member` overrides it with `promoted`, which
+   * votes whenever possible, or `learner`, which never votes.
    */
-  wants: v.picklist(["auto", "voter", "learner", "worker"]),
+  wants: v.picklist(["auto", "voter", "worker", "promoted", "learner"]),
   /** The server's Raft member ID. 0 for workers and with an external etcd. */
   memberId: v.number(),
   /** `host:port` of the Raft peer listener of a server or promotable worker. Otherwise empty. */
@@ -93,7 +93,8 @@ export async function putNode(storage: Storage, record: NodeRecord): Promise<voi
 /** Writes a starting server's record, but keeps the Raft role that `agent member` has assigned to that member. */
 export async function registerServer(storage: Storage, record: NodeRecord): Promise<void> {
   const stored = await readNode(storage, record.name);
-  const isAssigned = stored?.memberId === record.memberId && (stored.wants === "voter" || stored.wants === "learner");
+  const isAssigned =
+    stored?.memberId === record.memberId && (stored.wants === "promoted" || stored.wants === "learner");
   await putNode(storage, isAssigned ? { ...record, wants: stored.wants } : record);
 }
 

@@ -3,7 +3,7 @@ import { type NamedServer, planRoleChange, type RaftRole } from "./role-change-p
 
 const down = { silentMs: 10_000 };
 const demoted = { wants: "learner" } as const;
-const promoted = { wants: "voter" } as const;
+const promoted = { wants: "promoted" } as const;
 
 // Each row has the states of m1, m2 and so on, the voters, the role that m1 should get, and the plan.
 test.each<[string, Partial<NamedServer>[], number[], RaftRole, string]>([
@@ -17,8 +17,8 @@ test.each<[string, Partial<NamedServer>[], number[], RaftRole, string]>([
   ["a dead voter can go", [down, {}, {}], [2, 1, 3], "learner", "1=learner"],
   ["one of four live voters can go", [{}, {}, {}, {}, down], [1, 2, 3, 4, 5], "learner", "1=learner"],
   ["one of three live voters must stay", [{}, {}, {}, down, down], [1, 2, 3, 4, 5], "learner", "m4 is not responding"],
-  ["a promotion takes the only vote", [{}, {}], [2], "voter", "1=voter"],
-  ["the latest promotion wins", [{}, promoted], [2], "voter", "2=auto 1=voter"],
+  ["a promotion takes the only vote", [{}, {}], [2], "voter", "1=promoted"],
+  ["the latest promotion wins", [{}, promoted], [2], "voter", "2=auto 1=promoted"],
   ["a dead server is not promoted", [down, {}], [2], "voter", "m1 cannot vote now, because m1 is not responding"],
 ])("%s", (_title, states, voters, role, expected) => {
   const servers = states.map((state, at): NamedServer => {

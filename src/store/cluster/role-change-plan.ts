@@ -28,10 +28,10 @@ function planPromotion(live: LiveMembership, { name, memberId }: NamedServer): R
   // If every voter was promoted too, the latest promotion wins.
   const [displaced] = inDemotionOrder(live, live.voters);
   const attempts: readonly Preferences[] = [
-    new Map([[memberId, "voter"]]),
+    new Map([[memberId, "promoted"]]),
     new Map([
       [displaced!, "auto"],
-      [memberId, "voter"],
+      [memberId, "promoted"],
     ]),
   ];
   const preferences = attempts.find((each) => predictVoters(live, each).includes(memberId));

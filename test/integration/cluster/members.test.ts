@@ -109,7 +109,7 @@ describe("members", () => {
 
   test("keep their assigned role when they restart, but not when they rejoin", async () => {
     const { storage } = await newCluster();
-    for (const wants of ["voter", "learner"] as const) {
+    for (const wants of ["promoted", "learner"] as const) {
       await putNode(storage, serverRecord(2, { wants }));
       await registerServer(storage, serverRecord(2, { zone: "new" }));
       expect(await readNode(storage, "m2")).toEqual(serverRecord(2, { wants, zone: "new" }));
