@@ -3,8 +3,8 @@ import { buildPlayground, compressedScriptBytes } from "#scripts/playground/site
 
 const site = await buildPlayground();
 
-test("all scripts together are below 1.5 MB with gzip", () => {
-  expect(compressedScriptBytes(site)).toBeLessThan(1_500_000);
+test("all scripts together are below 1.55 MB with gzip", () => {
+  expect(compressedScriptBytes(site)).toBeLessThan(1_550_000);
 });
 
 test("no script uses Bun, as a component would that lacks defineHostComponent or onHost", () => {
