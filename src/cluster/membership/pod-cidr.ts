@@ -1,6 +1,6 @@
 /** Obtains the pod CIDR that a newly joined node needs before its kubelet can start. */
 import { type Client, ifAbsent, resourceReferences } from "#api/client/index.ts";
-import { isReason } from "#api/index.ts";
+import { ApiError, isReason } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 
@@ -11,6 +11,9 @@ export interface NewNode {
 }
 
 const pollMs = 50;
+/** A lossy link or a change of leader must not fail the join. */
+const failuresMax = 10;
+const retryMs = 500;
 
 /** Creates the Node object and waits until it has pod CIDRs. Returns them separated by a comma. */
 export async function requestPodCidr(
@@ -22,11 +25,15 @@ export async function requestPodCidr(
   // Keeps pods away until the kubelet reports that the node is ready.
   const notReady: Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
   const fresh: Node = { metadata: { name: nodeName, labels }, spec: { taints: [...taints, notReady] } };
-  for (;;) {
+  for (let failures = 0; ;) {
     signal?.throwIfAborted();
-    const node = await findOrCreateNode(client, fresh);
-    if (node.spec?.podCIDR) return node.spec.podCIDRs?.join() ?? node.spec.podCIDR;
-    await sleep(world.clock, pollMs);
+    const node = await findOrCreateNode(client, fresh).catch((error: unknown) => {
+      const isRefusal = error instanceof ApiError && error.code < 500;
+      if (isRefusal || ++failures > failuresMax) throw error;
+      return undefined;
+    });
+    if (node?.spec?.podCIDR) return node.spec.podCIDRs?.join() ?? node.spec.podCIDR;
+    await sleep(world.clock, node ? pollMs : retryMs);
   }
 }
 

@@ -374,6 +374,18 @@ test("a new node creates a tainted Node, and waits for its pod CIDRs", async () 
   expect(await requests).toEqual([podCIDRs.join(), podCIDRs.join()]);
 });
 
+test("a joining node repeats a broken request for its pod CIDR, but neither forever nor after a refusal", async () => {
+  const { world, clientOf, addNode, tick } = await newCluster();
+  await addNode(workerRecord("w1"), { spec: { podCIDR: "10.42.1.0/24" } });
+  const request = (intercept: () => Promise<Response | undefined>) =>
+    requestPodCidr(world, clientOf(admin, intercept), { nodeName: "w1", labels: {}, taints: [] }).catch(String);
+  const brokenFor = (count: number) =>
+    request(async () => (count-- > 0 ? Promise.reject(new Error("ECONNRESET")) : undefined));
+  expect((await Promise.all([brokenFor(1), tick(1_000)]))[0]).toBe("10.42.1.0/24");
+  expect((await Promise.all([brokenFor(Infinity), tick(60_000)]))[0]).toContain("ECONNRESET");
+  expect(await request(async () => statusResponse(403, "Forbidden"))).toContain("Forbidden");
+});
+
 test("each loss of log entries is reported in one Event, as soon as the Node exists", async () => {
   const cluster = await newCluster();
   const { world, api, update, addNode } = cluster;
