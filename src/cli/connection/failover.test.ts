@@ -18,6 +18,7 @@ afterEach(() => {
 async function startServer(respond: (response: ServerResponse, crash: () => void) => void, id = "ours") {
   const requests: string[] = [];
   let hasCrashed = false;
+  const readiness = { code: 200 };
   const crash = (): void => {
     hasCrashed = true;
     listener.closeAllConnections();
@@ -26,18 +27,20 @@ async function startServer(respond: (response: ServerResponse, crash: () => void
     const isProbe = url === "/readyz" || url === "/livez";
     if (!isProbe) requests.push(`${method} ${decodeURIComponent(url!)}`);
     if (hasCrashed) socket.destroy();
-    else if (isProbe) response.setHeader(clusterIdHeader, id).end("ok");
+    else if (isProbe) response.writeHead(readiness.code, { [clusterIdHeader]: id }).end();
     else respond(response, crash);
   });
   listeners.push(listener);
   await once(listener.listen(0, "127.0.0.1"), "listening");
-  return { url: `http://127.0.0.1:${(listener.address() as AddressInfo).port}`, requests, crash };
+  return { url: `http://127.0.0.1:${(listener.address() as AddressInfo).port}`, requests, crash, readiness };
 }
+
+const clientWorld = createFakeWorld();
 
 function clientOf(...all: readonly { readonly url: string }[]) {
   const servers = all.map(({ url }) => url);
   const endpoint = { server: servers[0]!, kubeconfig: "/kc", credentials: {}, cluster: { id: "ours", servers } };
-  const upstream = new FailoverUpstream(endpoint, createFakeWorld().clock);
+  const upstream = new FailoverUpstream(endpoint, clientWorld.clock);
   return createClient({ transport: (request) => upstream.fetch(request), baseUrl: servers[0], userAgent: "test" });
 }
 
@@ -58,6 +61,22 @@ test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied i
   expect(await (await client.raw("/b", { method, body: new Response("2").body })).text()).toBe("2");
   expect([first.requests, second.requests]).toEqual([[`${method} /a`], [`${method} /b`]]);
 });
+
+test.each(["/kubun/v1/upgrade/binaries/1", "/v2/loads/blobs/uploads/1"])(
+  "requests stay for a while on the server that has received %s",
+  async (path) => {
+    const busy = await echoing();
+    const other = await echoing();
+    const client = clientOf(busy, other);
+    await (await client.raw(path, { method: "PUT", body: "1" })).text();
+    busy.readiness.code = 500;
+    for (const laterMs of [5_000, 60_000]) {
+      await clientWorld.advance(laterMs);
+      await (await client.raw(`/after-${laterMs}`)).text();
+    }
+    expect(other.requests).toEqual(["GET /after-60000"]);
+  },
+);
 
 test("a server that now belongs to another cluster gets no request", async () => {
   const restored = await echoing("restored");

@@ -113,6 +113,7 @@ export class FailoverUpstream implements Upstream {
         throw error;
       },
     );
+    if (isUpload(url)) this.#pool.hold(server);
     isRepeatable &&= isResumable(url);
     const reader = response.body?.getReader();
     if (reader === undefined) {
@@ -171,6 +172,9 @@ export class FailoverUpstream implements Upstream {
 const floatingDelayMs = 750;
 
 const baseOf = (server: string): string => new URL(server).href.replace(/\/+$/, "");
+
+/** Binaries and images are uploaded in pieces, which exist only on the server that has received them. */
+const isUpload = ({ pathname }: URL): boolean => /^\/(v2|kubun\/v1\/upgrade\/binaries)\//.test(pathname);
 
 const isWatch = ({ searchParams }: URL): boolean => searchParams.get("watch") === "true";
 

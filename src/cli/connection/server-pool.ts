@@ -20,12 +20,14 @@ const roundMs = 500;
 /** After this time, a server without a quorum is good enough. It serves stale reads, and explains what is wrong. */
 const readyMsMax = 2_500;
 const answerMsMax = 10_000;
+const holdMs = 10_000;
 const monitorMs = 250;
 
 export class ServerPool {
   readonly #options: ServerPoolOptions;
   #current: string;
   #freshUntilMs = -Infinity;
+  #held: { readonly server: string; readonly untilMs: number } | undefined;
   #choosing: Promise<string> | undefined;
 
   constructor(options: ServerPoolOptions) {
@@ -40,12 +42,19 @@ export class ServerPool {
   /** Returns a server that has just responded. A pool of one server sends no probes. */
   async choose(): Promise<string> {
     const { clock, servers } = this.#options;
+    if (this.#held && clock.monotonicMs() < this.#held.untilMs) return this.#held.server;
     if (servers.length === 1 || clock.monotonicMs() < this.#freshUntilMs) return this.#current;
     return (this.#choosing ??= this.#race().finally(() => (this.#choosing = undefined)));
   }
 
+  /** Keeps choosing `server` for a while, even if it is too busy to answer probes quickly. */
+  hold(server: string): void {
+    this.#held = { server, untilMs: this.#options.clock.monotonicMs() + holdMs };
+  }
+
   /** Makes the next choice probe again. */
   distrust(): void {
+    this.#held = undefined;
     this.#freshUntilMs = -Infinity;
   }
 
