@@ -212,10 +212,18 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
   test("stay with their running pod when no node fits, or when the move is cancelled", async () => {
     const uid = await podField(".metadata.uid");
     await server.must(["cordon", "m1", "m2"]);
+    expect(await server.cli(["drain", "m3"])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("nothing was changed"),
+    });
+    expect(await server.must(["get", "node", "m3"])).not.toContain("SchedulingDisabled");
+    await server.must(["taint", "nodes", "m1", "m2", "full:NoSchedule"]);
+    await server.must(["uncordon", "m1", "m2"]);
     const refused = await server.cli(["drain", "m3"]);
     expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("no other node can take it")]);
     await problem("VolumeMoveFailed");
-    await server.must(["uncordon", "m1", "m2", "m3"]);
+    await server.must(["taint", "nodes", "m1", "m2", "full-"]);
+    await server.must(["uncordon", "m3"]);
 
     await server.must(["create", "pdb", "db", "--selector=app=db", "--min-available=1"]);
     const moving = server.cli(["volume", "move", "data-db-0", "--to", "m2"]);
