@@ -94,7 +94,12 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
       { method: "POST", body: { role: "server" } },
     ],
     ["the list of members", denied("get", clusterPaths.members), clusterPaths.members, { method: "GET" }],
-    ["to decide who votes", denied("patch", member("n2")), member("n2"), { method: "PATCH", body: { wants: "voter" } }],
+    [
+      "to decide who votes",
+      denied("patch", member("n2")),
+      member("n2"),
+      { method: "PATCH", body: { wants: "learner" } },
+    ],
     ["rid of another node", denied("delete", member("voter")), member("voter"), { method: "DELETE" }],
     ["the Secrets", denied("list", "secrets"), "/api/v1/secrets", { method: "GET" }],
     ["the Node of a server", [403, "only its own Node object"], "/api/v1/nodes/n1", { method: "GET" }],
