@@ -13,8 +13,13 @@ export async function buildSelf(cluster: Cluster): Promise<void> {
   await must([agentPath, "image", "build-self", "--data-dir", cluster.dataDirectory]);
 }
 
+/** Built once, because newer timestamps would make a different image, which a worker may not load under the same name. */
+let busyboxArchive: ReturnType<typeof busyboxTar> | undefined;
+
 export const importBusybox = (cluster: Cluster): Promise<void> =>
-  importImage(cluster, busyboxImage, async (archive) => writeFileSync(archive, await busyboxTar()));
+  importImage(cluster, busyboxImage, async (archive) =>
+    writeFileSync(archive, await (busyboxArchive ??= busyboxTar())),
+  );
 
 /** Imports busybox as `name`, with additional symlinks. `symlinks` maps paths to targets. */
 export const importWithSymlinks = (cluster: Cluster, name: string, symlinks: Readonly<Record<string, string>>) =>
