@@ -269,7 +269,7 @@ export const benchmarks: readonly Benchmark[] = [
       figure: [{ client }, "max"],
       atMost: 3_000,
     })),
-    tables: [{ list: [], columns: { client: "client", "median, ms": "median", "slowest, ms": "max" } }],
+    tables: [{ list: [], columns: { client: "client", median: "median, ms", max: "slowest, ms" } }],
   },
   {
     name: "lossy-links",
