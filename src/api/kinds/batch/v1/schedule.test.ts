@@ -35,3 +35,8 @@ test.each([
   ["0 0 1 4 *", "2026-03-01T00:00:00Z", "Europe/Berlin", "2026-03-31T22:00"],
   ["59 23 30 11 *", "2026-09-30T21:59:00Z", "America/New_York", "2026-12-01T04:59"],
 ])("%s after %s in %s", (text, after, zone, expected) => expect(next(text, after, zone)).toBe(expected));
+
+test.each(["0 0 * constructor *", "0 0 * * __proto__", "0 0 * __proto__-constructor *"])(
+  "an inherited property is not the name of a month or a day: %s",
+  (schedule) => expect(parseSchedule(schedule)).toStartWith("failed to parse int from "),
+);

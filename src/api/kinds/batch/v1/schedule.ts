@@ -4,11 +4,11 @@ import { parseDuration } from "#lib/base/index.ts";
 interface FieldRules {
   readonly min: number;
   readonly max: number;
-  readonly names?: Readonly<Record<string, number>>;
+  readonly names?: ReadonlyMap<string, number>;
 }
 
-const numbered = (names: string, first: number): Record<string, number> =>
-  Object.fromEntries(names.split(" ").map((name, index) => [name, index + first]));
+const numbered = (names: string, first: number): Map<string, number> =>
+  new Map(names.split(" ").map((name, index) => [name, index + first]));
 
 const fields: readonly FieldRules[] = [
   { min: 0, max: 59 },
@@ -135,7 +135,7 @@ function parseRange(text: string, rules: FieldRules) {
 }
 
 function numberOf(text: string, names: FieldRules["names"]): number | string {
-  const named = names?.[text.toLowerCase()];
+  const named = names?.get(text.toLowerCase());
   if (named !== undefined) return named;
   if (!/^[+-]?\d+$/.test(text)) {
     return `failed to parse int from ${text}: strconv.Atoi: parsing ${JSON.stringify(text)}: invalid syntax`;
