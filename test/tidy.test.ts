@@ -340,7 +340,7 @@ const filesWithIo: readonly string[] = [
   "features/backup/restic/{entry,node-proxy,passwords,rest-server,runner,stall}.ts",
   "lib/rpc/io.ts",
   "lib/web-assets/io.ts",
-  "lib/socket/{byte-stream-of,socket-writer}.ts",
+  "lib/socket/{byte-stream-of,is-issued-by,socket-writer}.ts",
   "node/announcer/neighbor-device.ts",
   "node/offline-mode/cache-directory.ts",
   "node/dns/{tcp-listener,udp-listener,upstream}.ts",

@@ -10,7 +10,8 @@ import {
   TunnelClient,
   upgradeAt,
 } from "#cluster/reverse-tunnel/index.ts";
-import { type ByteStream, type Cancel, cidrHas, cidrsOf, errorMessage, type World } from "#lib/base/index.ts";
+import { type ByteStream, cidrHas, cidrsOf, errorMessage, type World } from "#lib/base/index.ts";
+import { splitPem } from "#lib/pki/index.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
 import { reachedAt } from "#store/cluster/index.ts";
 import { defineHostComponent, type Live, started, whileRunning } from "../components/component.ts";
@@ -49,22 +50,38 @@ export class ReverseTunnels {
   /** Why this worker cannot listen on the peer port that it would need as a server. */
   peerPortFailure: string | undefined;
   readonly #context: Context;
-  readonly #unfollow: Cancel;
+  readonly #subscriptions = new DisposableStack();
   readonly #nonce: string;
+  #trustedCas: ReadonlySet<string>;
   #peerPort: Promise<Disposable | undefined> | undefined;
 
   constructor(context: Context) {
     this.#context = context;
     this.#nonce = context.world.random.uuid();
-    this.#unfollow = context.identity.followServers(() => this.#followServers());
+    this.#trustedCas = new Set(splitPem(context.access.clientTls().ca));
+    this.#subscriptions.defer(context.identity.followServers(() => this.#followServers()));
+    this.#subscriptions.defer(context.access.followKubeletTls(() => this.#followCas()));
     this.#followServers();
   }
 
   async stop(): Promise<void> {
-    this.#unfollow();
+    this.#subscriptions.dispose();
+    this.#closeAll();
+    (await this.#peerPort)?.[Symbol.dispose]();
+  }
+
+  #closeAll(): void {
     for (const client of this.clients.values()) client.stop();
     this.clients.clear();
-    (await this.#peerPort)?.[Symbol.dispose]();
+  }
+
+  /** Reconnects when a CA is dropped, because the other end of a tunnel may have proved its identity with that CA. */
+  #followCas(): void {
+    const before = this.#trustedCas;
+    this.#trustedCas = new Set(splitPem(this.#context.access.clientTls().ca));
+    if (before.isSubsetOf(this.#trustedCas)) return;
+    this.#closeAll();
+    this.#followServers();
   }
 
   #followServers(): void {

@@ -447,21 +447,33 @@ describe("a snapshot", () => {
   });
 });
 
-test("new certificates are used for new connections, without interruption", async () => {
+test("a CA rotation cuts off a peer with an old certificate, and does not interrupt the others", async () => {
   const [a, b] = await pair();
-  b.transport.reload(await peerTls({ clusterId, memberId: 2, authority: "next" }));
-  await a.reach(b, 2);
-  expect(a.unreachable).toEqual([]);
-  // A third member that trusts only the new CA.
-  const c = await End.open(3, { authority: "next" });
-  c.knows([2, b.address]);
-  await c.reach(b, 2);
-  const { port } = b.transport;
-  await b.transport.close();
-  const again = await End.open(2, { port, authority: "next" });
-  await until(() => a.reasons().some((reason) => reason.includes("certificate")));
-  a.transport.reload(await peerTls({ clusterId, memberId: 1, authority: "next" }));
-  await a.reach(again, 2);
+  const thief = await End.open(3);
+  thief.knows([1, a.address]);
+  a.knows([2, b.address], [3, thief.address]);
+  await Promise.all([thief.reach(a, 1), a.reach(thief, 3)]);
+  const { ca: oldCa } = await peerTls({ clusterId, memberId: 1 });
+  const { ca: newCa } = await peerTls({ clusterId, memberId: 1, authority: "next" });
+  const dialsOf = ({ records }: End) =>
+    records.filter(({ message, fields }) => message === "connected to a member" && fields?.["member"] !== 3).length;
+  for (const [authority, ca, dials] of [
+    ["peers", oldCa + newCa, 2],
+    ["next", oldCa + newCa, 2],
+    ["next", newCa + oldCa, 3],
+    ["next", newCa, 4],
+  ] as const) {
+    a.transport.reload({ ...(await peerTls({ clusterId, memberId: 1, authority })), ca });
+    b.transport.reload({ ...(await peerTls({ clusterId, memberId: 2, authority })), ca });
+    await until(() => dialsOf(a) === dials && dialsOf(b) === dials);
+  }
+  a.messages.length = thief.messages.length = 0;
+  thief.transport.send(1, Uint8Array.of(1));
+  a.transport.send(3, Uint8Array.of(1));
+  await until(() => thief.unreachable.includes(1));
+  await Promise.all([a.reach(b, 2), b.reach(a, 1)]);
+  expect([...thief.messages, ...a.messages.filter(({ from }) => from === 3)]).toEqual([]);
+  expect([...a.unreachable, ...b.unreachable].filter((member) => member !== 3)).toEqual([]);
 });
 
 interface RawMember extends Disposable {

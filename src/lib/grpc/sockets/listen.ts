@@ -1,8 +1,9 @@
 /** Accepts gRPC connections on a Unix socket or a TCP port. TCP is either plaintext or mutual TLS. */
 import type { Socket } from "bun";
-import { clientAddressOf, Connections, type Logger, tlsCiphers } from "#lib/base/index.ts";
+import type { X509Certificate } from "node:crypto";
+import { type Cancel, clientAddressOf, type Clock, Connections, type Logger, tlsCiphers } from "#lib/base/index.ts";
 import { type ListenAddress, openFilesMax, reopenListener, systemClock } from "#lib/base/io.ts";
-import { alpnList, SocketWriter } from "#lib/socket/io.ts";
+import { alpnList, isIssuedBy, SocketWriter } from "#lib/socket/io.ts";
 import type { Method } from "../method.ts";
 import { ServerConnection } from "../server-connection.ts";
 import { RpcError } from "../status.ts";
@@ -17,11 +18,13 @@ export interface GrpcServerOptions {
   readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string } | undefined;
   readonly methods: ReadonlyMap<string, Method>;
   readonly log: Logger;
+  /** Defaults to the system clock. */
+  readonly clock?: Clock;
 }
 
 export interface GrpcServer {
   readonly port: number;
-  /** New connections use these certificates; existing ones are not affected. */
+  /** New connections use these certificates. Closes the connections of clients whose CA was dropped. */
   reload(tls: GrpcServerOptions["tls"]): void;
   /** Lets unary calls finish, ends streams, and closes all connections. Idempotent. */
   close(): Promise<void>;
@@ -38,11 +41,17 @@ const keepAliveMs = 30_000;
 const closeMs = 3_000;
 /** Grace period for a client to read the final output and close. */
 const lingerMs = 300;
+/** Maximum time between checks of a silent client's expiry, because the wall clock may jump. */
+const expiryCheckMsMax = 60_000;
 
 interface Client {
   readonly connection: ServerConnection;
   readonly writer: SocketWriter;
   isSecure: boolean;
+  /** Set after a successful TLS handshake. */
+  certificate?: X509Certificate;
+  expiresAtMs: number;
+  cancelExpiry?: Cancel;
   /** Bytes that arrived before Bun reported the handshake. */
   early: Uint8Array[];
   isPaused: boolean;
@@ -50,9 +59,11 @@ interface Client {
 
 /** Throws if the address cannot be bound. */
 export function listenGrpc(options: GrpcServerOptions): GrpcServer {
+  const { clock = systemClock } = options;
+  let clientCa = options.tls?.clientCa ?? "";
   const clients = new Set<Socket<Client>>();
   const handshakes = new Connections<Socket<Client>>({
-    clock: systemClock,
+    clock,
     close: (socket) => socket.terminate(),
     firstRequestMs: handshakeMs,
     newMax: handshakesMax,
@@ -74,14 +85,19 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
     },
     handshake(socket) {
       const { data } = socket;
-      // Bun accepts the handshake with any client certificate, so it is checked here.
-      if (!socket.authorized || socket.getPeerCertificate() === null) {
+      // Bun accepts the handshake with any client certificate, so it is checked here. The handshake's own result
+      // may be outdated: it can come from a resumed session, or from the CAs before a reload.
+      const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;
+      data.expiresAtMs = certificate ? Date.parse(certificate.validTo) : 0;
+      if (!certificate || !isIssuedBy(certificate, clientCa) || clock.now() >= data.expiresAtMs) {
         options.log.info("rejected a gRPC client without a valid certificate", {
           address: socket.remoteAddress,
         });
         return socket.terminate();
       }
       handshakes.delete(socket);
+      data.certificate = certificate;
+      closeAtExpiry(socket, clock);
       data.isSecure = true;
       const early = data.early;
       data.early = [];
@@ -94,6 +110,7 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
         data.early.push(chunk.slice());
         return;
       }
+      if (clock.now() >= data.expiresAtMs) return socket.terminate();
       data.connection.receive(chunk);
       data.writer.flush();
       // Stop reading requests from a client that does not read its responses.
@@ -115,6 +132,7 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
     close(socket) {
       clients.delete(socket);
       handshakes.delete(socket);
+      socket.data.cancelExpiry?.();
       socket.data.writer.closed();
       socket.data.connection.closed();
       if (clients.size === 0) onEmpty?.();
@@ -146,9 +164,20 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
     reload(tls) {
       if (closing !== undefined || listener === undefined) return;
       listener = reopenListener(listener, { hostname, port }, (address) => listen(address, tls));
+      clientCa = tls?.clientCa ?? "";
+      for (const socket of clients) {
+        const { certificate } = socket.data;
+        if (certificate && !isIssuedBy(certificate, clientCa)) socket.terminate();
+      }
     },
     close: () => (closing ??= close()),
   };
+}
+
+function closeAtExpiry(socket: Socket<Client>, clock: Clock): void {
+  const leftMs = socket.data.expiresAtMs - clock.now();
+  if (leftMs <= 0) socket.terminate();
+  else socket.data.cancelExpiry = clock.after(Math.min(leftMs, expiryCheckMsMax), () => closeAtExpiry(socket, clock));
 }
 
 const tlsOptions = ({ key, cert, clientCa }: NonNullable<GrpcServerOptions["tls"]>) => ({
@@ -170,5 +199,5 @@ function newClient(socket: Socket<Client>, options: GrpcServerOptions): Client {
   });
   const writer = new SocketWriter(connection, { lingerMs });
   writer.open(socket);
-  return { connection, writer, isSecure: false, early: [], isPaused: false };
+  return { connection, writer, isSecure: false, expiresAtMs: Infinity, early: [], isPaused: false };
 }

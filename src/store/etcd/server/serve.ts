@@ -16,7 +16,7 @@ export interface EtcdServerOptions extends EtcdApiOptions {
 
 export interface EtcdServer {
   readonly port: number;
-  /** New connections use these certificates; existing ones are not affected. */
+  /** New connections use these certificates. Closes the connections of clients whose CA was dropped. */
   reload(tls: EtcdServerOptions["tls"]): void;
   /** Lets unary calls finish and ends streams. Idempotent. */
   close(): Promise<void>;

@@ -123,7 +123,8 @@ export class LocalConsensus implements ConsensusHost {
     this.#isStarted = true;
     peers?.start({
       onMessage: (from, bytes) => this.#receive(from, bytes),
-      onSnapshot: (from, chunks) => events.onSnapshot(from, chunks),
+      onSnapshot: (from, chunks) =>
+        this.#isRemoved(from) ? Promise.reject(new Error(`${from} is not a member`)) : events.onSnapshot(from, chunks),
       onUnreachable: (member) => this.#consensus.unreachable(member),
     });
     this.#consensus.start();
@@ -259,7 +260,7 @@ export class LocalConsensus implements ConsensusHost {
     const received = decodePeerMessage(bytes);
     if (received === undefined) return;
     if (received.type === "raft") this.#step(from, received.message);
-    else this.#events.onMessage(from, received);
+    else if (!this.#isRemoved(from)) this.#events.onMessage(from, received);
   }
 
   #step(from: MemberId, message: Message): void {

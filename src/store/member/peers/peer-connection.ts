@@ -10,14 +10,16 @@
  * certificate, so the certificate is verified here before any data is read or written.
  */
 import type { Socket, SocketHandler } from "bun";
+import type { X509Certificate } from "node:crypto";
 import { type Cancel, formats, type World } from "#lib/base/index.ts";
-import { SocketWriter } from "#lib/socket/io.ts";
+import { isIssuedBy, SocketWriter } from "#lib/socket/io.ts";
 import type { MemberId } from "#store/raft/index.ts";
 import { PeerFrameQueue, PeerFrameReader } from "./peer-frame.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 
 /** Close reason when another node only probed whether the port is reachable. */
 export const endedInHandshake = "the peer closed the connection during the handshake";
+const untrusted = "the CA of the peer's certificate is no longer trusted";
 
 export interface PeerTls {
   /** The peer CA certificate, in PEM. This CA signs only member certificates. */
@@ -37,6 +39,8 @@ export interface PeerConnectionOptions {
   readonly expected: MemberId | undefined;
   /** Undefined for inbound connections, where the peer chooses. */
   readonly purpose: PeerPurpose | undefined;
+  /** Returns the CAs that are trusted now, in PEM. */
+  readonly trustedCas: () => string;
   readonly onOpen: (connection: PeerConnection) => void;
   /** The payload is valid only during the call. */
   readonly onFrame: (connection: PeerConnection, kind: PeerFrameKind, payload: Uint8Array) => void;
@@ -87,6 +91,7 @@ export class PeerConnection {
   #state: "connecting" | "securing" | "greeting" | "open" | "closed" = "connecting";
   #socket: Socket<PeerConnection> | undefined;
   #member: MemberId = 0;
+  #certificate: X509Certificate | undefined;
   #purpose: PeerPurpose;
   /** Data received before the certificate was verified. */
   #early: Uint8Array[] = [];
@@ -145,6 +150,11 @@ export class PeerConnection {
     const { writtenBytes, isBlocked } = this.#writer;
     if (writtenBytes === this.#writtenBytesAtBeat && !isBlocked) this.send("ping", new Uint8Array(0));
     this.#writtenBytesAtBeat = writtenBytes;
+  }
+
+  /** Call after the trusted CAs have changed. A pending handshake is checked when it completes. */
+  closeIfUntrusted(): void {
+    if (this.#certificate && !isIssuedBy(this.#certificate, this.#options.trustedCas())) this.fail(untrusted);
   }
 
   /** Closes the connection gracefully, allowing the peer `lingerMs` to receive what was sent. */
@@ -240,6 +250,8 @@ export class PeerConnection {
     if (authorizationError !== null) return `the peer's certificate is not valid: ${authorizationError.message}`;
     const subject = socket.authorized ? socket.getPeerCertificate()?.subject : undefined;
     if (subject === undefined) return "the peer has no valid certificate";
+    this.#certificate = socket.getPeerX509Certificate();
+    if (!isIssuedBy(this.#certificate, this.#options.trustedCas())) return untrusted;
     const { O: cluster, CN: name } = subject as { readonly O?: unknown; readonly CN?: unknown };
     const member = typeof name === "string" ? Number(/^member:([1-9]\d{0,15})$/.exec(name)?.[1]) : Number.NaN;
     if (!Number.isSafeInteger(member)) return "the peer's certificate is not a member certificate";

@@ -37,7 +37,7 @@ export interface PeerTraffic {
 export interface TlsPeers extends PeerTransport {
   readonly traffic: Readonly<PeerTraffic>;
   readonly port: number;
-  /** New connections use these certificates. Existing connections are not reverified. */
+  /** New connections use these certificates. Closes the connections of peers whose CA was dropped. */
   reload(tls: PeerTls): void;
   /**
    * Sets a second `host:port` per member, tried alternately with the address in the Raft configuration. This is needed
@@ -119,9 +119,17 @@ class Transport implements TlsPeers {
 
   reload(tls: PeerTls): void {
     if (this.#isClosed) return;
+    const hasSameCas = tls.ca === this.#tls.ca;
     this.#tls = tls;
     const { hostname } = this.#options.listen;
     this.#listener = reopenListener(this.#listener, { hostname, port: this.port }, (address) => this.#listen(address));
+    if (hasSameCas) return;
+    // Replace the connections at each step of a rotation, so that none depends on the old CA when it is dropped. Losing
+    // them all at once would cause an election. The peer closes the old connection when the new one is open.
+    for (const peer of this.#peers.values()) {
+      if (peer.connection.isOpen) peer.connection = this.#dial(peer.member, peer.dialled, "messages");
+    }
+    for (const connection of this.#connections) connection.closeIfUntrusted();
   }
 
   setAlternatives(addresses: ReadonlyMap<MemberId, string>): void {
@@ -252,6 +260,7 @@ class Transport implements TlsPeers {
       world,
       clusterId,
       memberId,
+      trustedCas: () => this.#tls.ca,
       onOpen: (connection) => this.#opened(connection),
       onFrame: (connection, kind, payload) => this.#take(connection, kind, payload),
       onClosed: (connection, reason) => this.#closed(connection, reason),
