@@ -105,7 +105,7 @@ export const table: readonly Row[] = [
   ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "default", "root"],
   ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "default", "root"],
   [
-    "src/node/{network/network,network/cni/cni-network,network/dual-stack,network/router,policy/nft-policy-table,dns/address}",
+    "src/node/{network/{network,cni/cni-network,docker-dns,dual-stack,router},policy/nft-policy-table,dns/address}",
     "default",
     "root",
   ],

@@ -1,6 +1,6 @@
 /** Makes cluster DNS answer at 127.0.0.11, the address that configuration files written for Docker use. */
 import { closeSync, openSync } from "node:fs";
-import { familyOf, ipBytes } from "#lib/base/index.ts";
+import { familyOf, ipBytes, loopbackNetworks } from "#lib/base/index.ts";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { nft, NftBatch, NftSocket, writeSysctl } from "#lib/netlink/index.ts";
 
@@ -17,10 +17,9 @@ export function redirectDockerDns(netnsPath: string, server: string): void {
   try {
     inNetworkNamespace(netnsFd, () => {
       using socket = new NftSocket("IPv4");
-      if (socket.table(table) !== undefined) return;
-      // The query leaves through eth0 while its source is still 127.0.0.1. Only the node is on that link.
+      if (socket.table(table) === undefined) socket.commit(tableFor(server));
+      // The query leaves through eth0 while its source is still 127.0.0.1.
       writeSysctl("net/ipv4/conf/all/route_localnet", "1");
-      socket.commit(tableFor(server));
     });
   } finally {
     closeSync(netnsFd);
@@ -34,6 +33,17 @@ function tableFor(server: string): NftBatch {
     nft.compare(first, "==", ipBytes(address)),
   ];
   const batch = new NftBatch("IPv4").addTable(table);
+  // With route_localnet, a neighbor on any interface could reach or impersonate the pod's loopback (CVE-2020-8558).
+  // This chain runs before NAT, where DNS responses do not have loopback addresses yet.
+  batch.addChain(table, "guard", { type: "filter", hook: "prerouting", priority: -300 });
+  batch.addRule(table, "guard", [
+    nft.loadMeta("iifname", first),
+    nft.nameMatches(first, "lo", { exact: true }),
+    nft.verdict({ type: "accept" }),
+  ]);
+  for (const side of ["source", "destination"] as const) {
+    batch.addRule(table, "guard", [...nft.inNetwork(side, "==", loopbackNetworks.IPv4), nft.verdict({ type: "drop" })]);
+  }
   batch.addChain(table, "output", { type: "nat", hook: "output", priority: -100 });
   for (const protocol of ["udp", "tcp"] as const) {
     batch.addRule(table, "output", [
