@@ -12,7 +12,8 @@ export interface ClientCertificate {
   /** The `authority` from the connection's `TlsChoice`. */
   readonly authority: string;
   /** Undefined if the client sent no certificate. `toString` returns PEM. */
-  readonly presented: { readonly subject: string; readonly issuer: string; toString(): string } | undefined;
+  readonly presented:
+    { readonly subject: string; readonly issuer: string; readonly validTo: string; toString(): string } | undefined;
   /** Why verification against the CA failed, or undefined if it succeeded. */
   readonly failure: string | undefined;
 }

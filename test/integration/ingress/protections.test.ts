@@ -1,6 +1,7 @@
 /** A route's access restrictions must be enforced, or the route must not be served. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { createPrivateKey } from "node:crypto";
+import { systemClock } from "#lib/base/io.ts";
 import { loadX509 } from "#lib/pki/load-x509.ts";
 import { signingAlgorithm } from "#lib/pki/x509.ts";
 import { until } from "../../support/eventually.ts";
@@ -271,6 +272,12 @@ describe("forward authentication", () => {
   });
 });
 
+test("a request with two Authorization headers reaches no backend", async () => {
+  await using front = await start({});
+  expect(await front.status({ headers: { authorization: "a", Authorization: "b" } })).toBe(400);
+  expect(await front.status({ headers: { authorization: "a, b" } })).toBe(200);
+});
+
 describe("client certificates", () => {
   test("only those from the CA pass, on a connection that was made for the host", async () => {
     const authority = await makeAuthority("staff");
@@ -288,6 +295,17 @@ describe("client certificates", () => {
     expect(await front.status({ tls: ada })).toBe(400);
     front.data("Secret", "ca", { "ca.crt": authority.certificate, "ca.crl": "unreadable" });
     expect(await front.status({ tls: ada })).toBe(503);
+  });
+
+  test("one that has expired since the handshake is refused", async () => {
+    const authority = await makeAuthority("staff");
+    const ada = await makePair("ada", authority);
+    await using front = await start({ "auth-tls-secret": "default/ca" });
+    front.data("Secret", "ca", { "ca.crt": authority.certificate });
+    expect(await front.status({ tls: ada })).toBe(200);
+    // The handshake uses the real time, and still succeeds.
+    using _later = spyOn(systemClock, "now").mockReturnValue(Date.now() + 2 * 86_400_000);
+    expect(await front.ask({ tls: ada })).toMatchObject({ status: 400, text: expect.stringContaining("has expired") });
   });
 
   test("one that the CA has revoked is refused", async () => {

@@ -218,6 +218,9 @@ export class IngressProxy {
     const host = hostOf(head.authority);
     // A backend may ignore extra trailing dots and serve a host that has a different owner.
     if (host.endsWith(".")) return failure(head, 400, "The host is not valid.");
+    // An auth service and the backend might each read a different line. nginx rejects such a request too.
+    if (head.headers.filter(([name]) => name === "authorization").length > 1)
+      return failure(head, 400, "The request has more than one Authorization header.");
     const parsed = parseTarget(head.target);
     if (parsed === undefined) return failure(head, 400, "The path is not valid.");
     const { path, query, otherReadings } = parsed;

@@ -98,9 +98,10 @@ export class RequestFilters {
   #checkCertificate(request: ProxyRequest): ProxyRequest | LocalReply {
     const wanted = request.route.filters?.clientCertificates;
     if (wanted === undefined) return request;
-    const { data } = this.#options;
+    const { data, clock } = this.#options;
     if (data.tlsContext(undefined, wanted.authorities) === undefined) return failure(request.head, 503, notServed);
-    const result = checkCertificate(request, wanted, data.identityOf(wanted.authorities));
+    const authority = data.identityOf(wanted.authorities);
+    const result = checkCertificate(request, wanted, { authority, nowMs: clock.now() });
     return "status" in result
       ? result
       : { ...request, head: { ...request.head, headers: [...request.head.headers, ...result] } };

@@ -11,11 +11,14 @@ import type { ProxyRequest } from "../request/request.ts";
 export function checkCertificate(
   { head, client: { certificate } }: ProxyRequest,
   { mode, subject: wanted, errorPage, isPassedOn }: ClientCertificates,
-  authority: string,
+  { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
 ): LocalReply | readonly Header[] {
   // The handshake was for another host, or the CA has changed since. On 421, the client opens a new connection.
   if (certificate?.authority !== authority) return failure(head, 421, "This host requires a separate TLS connection.");
-  const { presented, failure: why } = certificate;
+  const { presented } = certificate;
+  // Open connections and resumed sessions outlive the handshake's check.
+  const hasExpired = presented !== undefined && Date.parse(presented.validTo) < nowMs;
+  const why = certificate.failure ?? (hasExpired ? "certificate has expired" : undefined);
   const isTolerated = mode === "unverified" || (mode === "optional" && presented === undefined);
   if (why !== undefined && !isTolerated) {
     return errorPage
