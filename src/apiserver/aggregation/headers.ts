@@ -1,4 +1,6 @@
 /** Filters the headers passed between clients and extension servers, and adds the user headers. Pure. */
+import { badRequest } from "#api/index.ts";
+import { encodeHeaderText, headerValues } from "#lib/http/index.ts";
 import type { HeaderList } from "../outbound/http-transport.ts";
 import type { UserInfo } from "../types.ts";
 
@@ -26,9 +28,14 @@ const notForwarded: ReadonlySet<string> = new Set(["authorization", "content-len
 
 /** Returns the client's headers without credentials, hop-by-hop headers and identity headers. */
 export function forwardedHeaders(client: Headers): HeaderList {
-  return [...client].filter(
-    ([name]) => !/^(x-remote|impersonate)-/.test(name) && !hopByHop.has(name) && !notForwarded.has(name),
-  );
+  const names = [...new Set(client.keys())].filter(isForwarded);
+  return names.flatMap((name) => headerValues(client, name).map((value) => [name, value] as const));
+}
+
+function isForwarded(given: string): boolean {
+  // CGI and its descendants treat `X_Remote_User` and `X-Remote-User` as the same header.
+  const name = given.replace(/[_.]/g, "-");
+  return !/^(x-remote|impersonate)-/.test(name) && !hopByHop.has(name) && !notForwarded.has(name);
 }
 
 /** Returns the forwarded headers plus the identity of the user that this server authenticated. */
@@ -36,13 +43,21 @@ export function requestHeaders(client: Headers, user: UserInfo): HeaderList {
   const extra = Object.entries(user.extra ?? {}).flatMap(([key, values]) =>
     values.map((value) => [`${extraHeaderPrefix}${escapeKey(key)}`, value] as const),
   );
-  return [
-    ...forwardedHeaders(client),
+  const identity: HeaderList = [
     [userHeader, user.username],
     ...(user.uid ? [[uidHeader, user.uid] as const] : []),
     ...user.groups.map((group) => [groupHeader, group] as const),
     ...extra,
   ];
+  return [...forwardedHeaders(client), ...identity.map(([name, value]) => [name, encodeIdentity(value)] as const)];
+}
+
+/** Throws BadRequest for text that the receiver would read as another name, or as further headers. */
+function encodeIdentity(text: string): string {
+  if (/^ | $|[\0-\x1f\x7f]/.test(text)) {
+    throw badRequest(`cannot pass the identity ${JSON.stringify(text)} to an extension server in a header`);
+  }
+  return encodeHeaderText(text);
 }
 
 export function responseHeaders(server: Headers): Headers {

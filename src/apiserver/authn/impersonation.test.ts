@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { keepHeaderLines } from "#lib/http/index.ts";
 import type { Attributes, ResourceAttributes } from "../authz/attributes.ts";
 import { createAuthorizer } from "../authz/authorizer.ts";
 import { impersonate } from "./impersonation.ts";
@@ -71,8 +72,9 @@ test.each(["first", "second", "third"])(
   "the %s of several groups or extra values needs its own permission",
   async (name) => {
     for (const header of ["group", "extra-scope"]) {
-      const headers = new Headers({ "impersonate-user": "bob" });
-      for (const value of ["first", "second", "third"]) headers.append(`impersonate-${header}`, value);
+      const lines = ["first", "second", "third"].map((value): [string, string] => [`impersonate-${header}`, value]);
+      const headers = new Headers([["impersonate-user", "bob"], ...lines]);
+      keepHeaderLines(headers, lines);
       const authorizer = createAuthorizer(() => [
         {
           authorize: (_, asked) => ({ allowed: asked.type === "resource" && asked.name !== name, reason: "" }),

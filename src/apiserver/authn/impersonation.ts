@@ -1,8 +1,9 @@
 /**
- * Handles the `Impersonate-*` headers (`kubectl --as`), which let an authorized user act as another user. Repeated
- * headers arrive joined by commas, so names that contain commas cannot be impersonated.
+ * Handles the `Impersonate-*` headers (`kubectl --as`), which let an authorized user act as another user. Each
+ * header line holds exactly one value, which may contain commas.
  */
 import { badRequest } from "#api/index.ts";
+import { decodeHeaderText, headerValues } from "#lib/http/index.ts";
 import { denial, type Attributes } from "../authz/attributes.ts";
 import { type Authorizer } from "../authz/authorizer.ts";
 import { anonymous } from "../context.ts";
@@ -38,12 +39,13 @@ interface Wanted {
 const extraPrefix = "impersonate-extra-";
 
 function readWanted(headers: Headers): Wanted | undefined {
-  const username = headers.get("impersonate-user") ?? "";
-  const uid = headers.get("impersonate-uid") ?? "";
-  const groups = split(headers.get("impersonate-group"));
+  const valuesOf = (name: string) => headerValues(headers, name).map(decodeHeaderText);
+  const [username = ""] = valuesOf("impersonate-user");
+  const [uid = ""] = valuesOf("impersonate-uid");
+  const groups = valuesOf("impersonate-group");
   const extra: [string, string[]][] = [];
-  headers.forEach((value, name) => {
-    if (name.startsWith(extraPrefix)) extra.push([decodeKey(name.slice(extraPrefix.length)), split(value)]);
+  headers.forEach((_, name) => {
+    if (name.startsWith(extraPrefix)) extra.push([decodeKey(name.slice(extraPrefix.length)), valuesOf(name)]);
   });
   if (username !== "") return { username, uid, groups, extra };
   if (uid !== "" || groups.length > 0 || extra.length > 0) {
@@ -51,12 +53,6 @@ function readWanted(headers: Headers): Wanted | undefined {
   }
   return undefined;
 }
-
-const split = (value: string | null): string[] =>
-  (value ?? "")
-    .split(",")
-    .map((each) => each.trim())
-    .filter(Boolean);
 
 /** Clients percent-encode characters of a key that a header name cannot have. */
 function decodeKey(name: string): string {

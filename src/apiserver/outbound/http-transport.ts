@@ -90,7 +90,10 @@ export const httpTransport: Transport = {
         Readable.fromWeb(body as never)
           .on("error", (error) => sending.destroy(error))
           .pipe(sending);
-      } else sending.end(body);
+      } else {
+        // With a string, Node would encode the headers as UTF-8 too, although they already are bytes.
+        sending.end(typeof body === "string" ? Buffer.from(body) : body);
+      }
     });
   },
   upgrade(request) {

@@ -1,4 +1,5 @@
 export { ClientLimits, type LimitedConnection } from "./client-limits.ts";
+export { decodeHeaderText, encodeHeaderText, headerValues, keepHeaderLines } from "./header-lines.ts";
 export { Http2Connection } from "./http2/connection.ts";
 export type { Http2Limits } from "./http2/limits.ts";
 export { uint32At } from "./http2/frames.ts";

@@ -4,9 +4,12 @@ import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import { connect as connectTcp } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { constants, createGunzip } from "node:zlib";
+import { json } from "node:stream/consumers";
 import { once } from "node:events";
 import type { KubeletTarget, Listener, Tunnel } from "#apiserver/index.ts";
+import { httpTransport } from "#apiserver/outbound/http-transport.ts";
 import type { ByteStream } from "#lib/base/index.ts";
+import { encodeHeaderText } from "#lib/http/index.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import { issue, listenLocally, testPki, type TestPki } from "./certificates.ts";
 import { configMap, configMaps, pod, pods, serviceAccount } from "./fixtures.ts";
@@ -56,6 +59,38 @@ test("clients with TLS 1.2 must offer a strong cipher", async () => {
 });
 
 describe("identity", () => {
+  test.each(["HTTP/1.1", "HTTP/2"])("has one impersonated group per header line, with %s", async (protocol) => {
+    const groups = ["oidc:x,system:masters", "CN=devs, OU=eng", "개발"];
+    const path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+    const host = `127.0.0.1:${listener.port}`;
+    const client = { cert: pki.admin.certificate, key: pki.admin.key };
+    const headers = {
+      "content-type": ["application/json"],
+      "impersonate-user": ["jane"],
+      "impersonate-group": groups.map(encodeHeaderText),
+    };
+    let body: unknown;
+    if (protocol === "HTTP/2") {
+      const session = connectHttp2(`https://${host}`, { ...client, ca: pki.ca.certificate });
+      body = await json(session.request({ ":method": "POST", ":path": path, ...headers }).end("{}"));
+      session.close();
+    } else {
+      // This transport also sends the groups to extension servers.
+      const response = await httpTransport.send({
+        address: host,
+        target: { host, serverName: "127.0.0.1", path },
+        query: "",
+        method: "POST",
+        headers: Object.entries(headers).flatMap(([name, values]) => values.map((value) => [name, value] as const)),
+        body: "{}",
+        trust: { isInsecure: true, client },
+        signal: new AbortController().signal,
+      });
+      body = await response.json();
+    }
+    expect(body).toMatchObject({ status: { userInfo: { groups: [...groups, "system:authenticated"] } } });
+  });
+
   test("is read from CN and O of the certificate", async () => {
     const { body } = await whoAmI(pki.admin);
     expect(body.status.userInfo).toEqual({

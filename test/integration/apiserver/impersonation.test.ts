@@ -14,7 +14,7 @@ test("an administrator can act as another user", async () => {
   await using api = await startServer();
   expect(await as(api, { "impersonate-user": "jane", "impersonate-group": "developers, testers" })).toEqual({
     username: "jane",
-    groups: ["developers", "testers", "system:authenticated"],
+    groups: ["developers, testers", "system:authenticated"],
   });
   expect(await as(api, { "impersonate-user": "system:serviceaccount:shop:web" })).toEqual({
     username: "system:serviceaccount:shop:web",
@@ -25,7 +25,7 @@ test("an administrator can act as another user", async () => {
     username: "jane",
     uid: "u-1",
     groups: ["system:authenticated"],
-    extra: { "example.com/team": ["a", "b"] },
+    extra: { "example.com/team": ["a,b"] },
   });
 });
 

@@ -15,6 +15,7 @@ import { dumpYaml } from "#api/index.ts";
 import { administrator } from "#api/kubun/index.ts";
 import type { ApiServer, Tunnel } from "#apiserver/index.ts";
 import { type ByteStream, joinStreams, streamOf } from "#lib/base/index.ts";
+import { keepHeaderLines } from "#lib/http/index.ts";
 import { issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import type { Listener } from "../types.ts";
 
@@ -86,12 +87,14 @@ export async function listenWithTls(
 
 function requestOf(message: IncomingMessage, connection: Duplex | ServerResponse): Request {
   const { method = "GET", url, rawHeaders } = message;
-  const headers = new Headers();
-  for (let at = 0; at < rawHeaders.length; at += 2) headers.append(rawHeaders[at]!, rawHeaders[at + 1]!);
+  const lines: [string, string][] = [];
+  for (let at = 0; at < rawHeaders.length; at += 2) lines.push([rawHeaders[at]!.toLowerCase(), rawHeaders[at + 1]!]);
+  const headers = new Headers(lines);
   const hasBody = method !== "GET" && method !== "HEAD" && !headers.has("upgrade");
   const closing = new AbortController();
   const init = { method, headers, body: hasBody ? streamOf(message) : null, duplex: "half", signal: closing.signal };
   const request = new Request(`https://${host}${url}`, init as RequestInit);
+  keepHeaderLines(request.headers, lines);
   // Node.js propagates the abort only while the request is still referenced.
   connection.once("close", () => closing.abort(new Error(`the client disconnected from ${request.url}`)));
   return request;
