@@ -31,6 +31,8 @@ export interface RequestContext {
   authenticatedUser: UserInfo | undefined;
   /** Undefined if the request is not audited. */
   audit: AuditRecord | undefined;
+  /** An audit annotation from authentication, which runs before `audit` is set. */
+  tokenAnnotation?: { readonly key: string; readonly value: string };
   /** Set once flow control has dispatched the request. */
   seat: { readonly schema: string; readonly level: string } | undefined;
   /** Texts for `Warning` headers, in order and deduplicated. */

@@ -52,6 +52,7 @@ export function auditMiddleware(log: AuditLog | undefined, clock: Pick<Clock, "m
       const record = journal.recordFor(context);
       if (record === undefined) return next(context);
       context.audit = record;
+      if (context.tokenAnnotation) record.annotate(context.tokenAnnotation.key, context.tokenAnnotation.value);
       const written = journal.reached(context, record, "RequestReceived");
       if (written === undefined) return next(context);
       return written.then((isWritten) => {

@@ -4,7 +4,7 @@ import type { Logger } from "#lib/base/index.ts";
 import { anonymous, type RequestContext } from "../context.ts";
 import type { UserInfo } from "../types.ts";
 import type { AnonymousAccess } from "./configuration.ts";
-import { TokenError, withAuthenticated } from "./token-authenticator.ts";
+import { type Authenticated, TokenError, withAuthenticated } from "./token-authenticator.ts";
 import type { Tokens } from "./tokens.ts";
 
 export interface Credentials {
@@ -20,7 +20,7 @@ export function authenticate(credentials: Credentials, context: RequestContext):
   const { connectionUser, request } = context;
   if (connectionUser !== undefined) return connected(connectionUser);
   const token = bearerToken(request.headers) ?? context.mountedApi?.tokenOf(request.headers);
-  if (token !== undefined) return ownerOf(credentials, token);
+  if (token !== undefined) return ownerOf(credentials, token, context);
   // An `authorization` header that is not a bearer token is invalid.
   const isAnonymous = !request.headers.has("authorization") && mayBeAnonymous(credentials.anonymous, context.url);
   if (!isAnonymous) throw unauthorized();
@@ -43,7 +43,15 @@ function connected(connectionUser: NonNullable<RequestContext["connectionUser"]>
 
 const authenticated = new WeakMap<UserInfo, UserInfo>();
 
-function ownerOf({ tokens, audience, log }: Credentials, token: string): UserInfo | Promise<UserInfo> {
+function ownerOf(
+  { tokens, audience, log }: Credentials,
+  token: string,
+  context: RequestContext,
+): UserInfo | Promise<UserInfo> {
+  const accept = ({ user, auditAnnotation }: Authenticated): UserInfo => {
+    if (auditAnnotation) context.tokenAnnotation = auditAnnotation;
+    return user;
+  };
   const refuse = (error: unknown): never => {
     if (!(error instanceof TokenError)) throw error;
     log.info("rejected a bearer token", { why: error.message });
@@ -51,7 +59,7 @@ function ownerOf({ tokens, audience, log }: Credentials, token: string): UserInf
   };
   try {
     const answer = tokens.authenticate(token, [audience]);
-    return answer instanceof Promise ? answer.then(({ user }) => user, refuse) : answer.user;
+    return answer instanceof Promise ? answer.then(accept, refuse) : accept(answer);
   } catch (error) {
     return refuse(error);
   }

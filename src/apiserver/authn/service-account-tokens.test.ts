@@ -33,13 +33,17 @@ function start(pair: KeyPair = newPair()) {
     ["secrets/shop/key", "s"],
     ["nodes//n1", "n"],
   ]);
+  const deleted = new Map<string, string>();
+  const secretFields = { type: "Opaque", data: { token: "" } };
   const tokens = new ServiceAccountTokens({
     world,
     issuer,
     signature,
     find(plural, { namespace, name }) {
       const uid = uids.get(`${plural}/${namespace}/${name}`);
-      return uid === undefined ? undefined : { metadata: { uid } };
+      return uid === undefined
+        ? undefined
+        : { metadata: { uid, deletionTimestamp: deleted.get(plural) }, ...secretFields };
     },
   });
   const issue = (claims: Partial<TokenClaims> = {}, nowMs = 100_000) =>
@@ -49,6 +53,8 @@ function start(pair: KeyPair = newPair()) {
     keys,
     signature,
     uids,
+    deleted,
+    secretFields,
     tokens,
     issue,
     review: (token: string) => tokens.authenticate(token, ["api", "vault"]),
@@ -189,4 +195,53 @@ test("the browser's signatures are interchangeable with the server's", () => {
   for (let round = 0; round < 8; round++) expect(browser.verify(data, signature.sign(data))).toBe(true);
   expect(browser.verify(Buffer.from("other"), signature.sign(data))).toBe(false);
   expect(browser.verify(data, new Uint8Array(3))).toBe(false);
+});
+
+test.each([
+  ["serviceaccounts", {}],
+  ["pods", { pod }],
+  ["secrets", { secret }],
+  ["nodes", { node }],
+])("a finalizer keeps a token valid for only a minute: %s", async (plural, bound) => {
+  const { world, deleted, issue, review } = start();
+  const { token } = issue({ ...bound, expirationSeconds: 600 });
+  deleted.set(plural, new Date(100_000).toISOString());
+  await world.advance(60_000);
+  expect(review(token)).toBeDefined();
+  await world.advance(1_000);
+  expect(() => review(token)).toThrow(rejection("invalidated"));
+});
+
+test("a legacy token is valid only while its Secret holds it and is not being deleted", () => {
+  const { deleted, secretFields, issue, review } = start();
+  const legacy = { secret, expirationSeconds: 2 ** 32 };
+  const { token } = issue(legacy);
+  secretFields.type = "kubernetes.io/service-account-token";
+  for (const replacement of ["", issue(legacy).token]) {
+    secretFields.data.token = btoa(replacement);
+    expect(() => review(token)).toThrow(rejection("invalidated"));
+  }
+  const ofNextKey = start().issue(legacy).token;
+  for (const stored of [ofNextKey, token]) {
+    secretFields.data.token = btoa(stored);
+    expect(review(token)).toBeDefined();
+  }
+  deleted.set("serviceaccounts", new Date(100_000).toISOString());
+  expect(() => review(token)).toThrow(rejection("invalidated"));
+});
+
+test("only an automounted token lasts a year, and is marked as stale after an hour", async () => {
+  const { world, tokens, issue } = start();
+  const automounted = { pod, audiences: [issuer], expirationSeconds: 3607 };
+  const changes = [{}, { pod: undefined }, { audiences: [issuer, "vault"] }, { expirationSeconds: 3600 }];
+  const lifetimes = changes.map((change) => decodeJwt(issue({ ...automounted, ...change }).token).exp! - 100);
+  expect(lifetimes).toEqual([31_536_000, 3607, 3607, 3600]);
+  const { token, expiresMs } = issue(automounted);
+  expect(expiresMs).toBe(3_707_000);
+  expect(tokens.authenticate(token, [issuer])!.auditAnnotation).toBeUndefined();
+  await world.advance(3_612_000);
+  expect(tokens.authenticate(token, [issuer])!.auditAnnotation).toEqual({
+    key: "authentication.k8s.io/stale-token",
+    value: "subject: system:serviceaccount:shop:web, seconds after warning threshold: 5",
+  });
 });

@@ -1,5 +1,6 @@
 /** ServiceAccount tokens: JWTs that are bound to a ServiceAccount and often to a pod. */
-import type { KubeObject } from "#api/index.ts";
+import { type KubeObject, parseTime } from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
 import type { DeepReadonly, World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
@@ -43,6 +44,7 @@ interface Payload {
   readonly sub: string;
   readonly aud: readonly string[];
   readonly exp: number;
+  readonly iat: number;
   readonly nbf: number;
   readonly jti: string;
   readonly "kubernetes.io": {
@@ -51,8 +53,19 @@ interface Payload {
     readonly pod?: ObjectRef;
     readonly secret?: ObjectRef;
     readonly node?: ObjectRef;
+    /** When the token would have expired, had its lifetime not been extended. */
+    readonly warnafter?: number;
   };
 }
+
+/** Admission requests this odd lifetime, one hour and seven seconds, to mark automounted tokens. */
+export const automountedSeconds = 3607;
+/** The real lifetime of automounted tokens, because many applications read theirs only once (KEP-1205). */
+const extendedSeconds = 365 * 24 * 3600;
+/** The longest lifetime. The tokens in `kubernetes.io/service-account-token` Secrets have it. */
+export const expirationMaxSeconds = 2 ** 32;
+/** How long after its object's `deletionTimestamp` a token stays valid, if a finalizer keeps the object. */
+const deletionLeewayMs = 60_000;
 
 export class ServiceAccountTokens implements TokenAuthenticator {
   readonly #options: ServiceAccountTokensOptions;
@@ -88,13 +101,18 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     };
   }
 
+  /** `expiresMs` is the requested expiry even for an extended token, so that kubelets still refresh it hourly. */
   issue(claims: TokenClaims, nowMs: number): { readonly token: string; readonly expiresMs: number } {
     const { world, issuer, signature } = this.#options;
     const now = Math.floor(nowMs / 1000);
-    const { namespace, account, pod, secret, node } = claims;
-    const payload: Payload & { readonly iat: number } = {
-      aud: claims.audiences,
-      exp: now + claims.expirationSeconds,
+    const { namespace, account, audiences, expirationSeconds, pod, secret, node } = claims;
+    const requestedExpiry = now + expirationSeconds;
+    // Other audiences may verify a token offline, and would not notice that its pod is gone.
+    const isExtended =
+      pod !== undefined && expirationSeconds === automountedSeconds && audiences.every((each) => each === issuer);
+    const payload: Payload = {
+      aud: audiences,
+      exp: isExtended ? now + extendedSeconds : requestedExpiry,
       iat: now,
       iss: issuer,
       jti: world.random.uuid(),
@@ -104,6 +122,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
         ...(pod ? { pod } : {}),
         ...(secret ? { secret } : {}),
         serviceaccount: account,
+        ...(isExtended ? { warnafter: requestedExpiry } : {}),
       },
       nbf: now,
       sub: `system:serviceaccount:${namespace}:${account.name}`,
@@ -111,7 +130,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     const header = { alg: signature.algorithm, kid: signature.keyId };
     const signed = `${encodeJson(header)}.${encodeJson(payload)}`;
     const token = `${signed}.${signature.sign(utf8(signed)).toBase64({ alphabet: "base64url", omitPadding: true })}`;
-    return { token, expiresMs: payload.exp * 1000 };
+    return { token, expiresMs: requestedExpiry * 1000 };
   }
 
   /** Throws TokenError when the token is expired, for other audiences, or bound to a deleted object. */
@@ -129,16 +148,23 @@ export class ServiceAccountTokens implements TokenAuthenticator {
       const why = `token audiences ${JSON.stringify(payload.aud)} is invalid for the target audiences`;
       throw new TokenError(`${why} ${JSON.stringify(audiences)}`, "own");
     }
-    if (this.#isBindingAlive(payload)) return { user: userOf(payload), audiences: accepted };
-    throw new TokenError("service account token has been invalidated", "own");
+    if (!this.#isBindingAlive(payload, token))
+      throw new TokenError("service account token has been invalidated", "own");
+    return { user: userOf(payload), audiences: accepted, auditAnnotation: staleAnnotation(payload, now) };
   }
 
-  #isBindingAlive({ "kubernetes.io": bound }: Payload): boolean {
+  #isBindingAlive({ "kubernetes.io": bound, iat, exp }: Payload, token: string): boolean {
     const { namespace, serviceaccount, pod, secret, node } = bound;
-    const { find } = this.#options;
+    const { find, world } = this.#options;
+    const holder = secret && (find("secrets", { namespace, name: secret.name }) as Secret | undefined);
+    const isLegacy = holder?.type === "kubernetes.io/service-account-token" && exp - iat === expirationMaxSeconds;
+    if (isLegacy && !holdsToken(holder, token)) return false;
     const lives = (plural: Parameters<typeof find>[0], ref: ObjectRef | undefined) => {
-      const key = { namespace: plural === "nodes" ? "" : namespace, name: ref?.name ?? "" };
-      return ref === undefined || find(plural, key)?.metadata.uid === ref.uid;
+      if (ref === undefined) return true;
+      const metadata = find(plural, { namespace: plural === "nodes" ? "" : namespace, name: ref.name })?.metadata;
+      if (metadata?.uid !== ref.uid) return false;
+      const deletedMs = parseTime(metadata.deletionTimestamp);
+      return deletedMs === undefined || (!isLegacy && world.clock.now() <= deletedMs + deletionLeewayMs);
     };
     const isOwnAlive = lives("serviceaccounts", serviceaccount) && lives("pods", pod) && lives("secrets", secret);
     if (pod === undefined || node === undefined) return isOwnAlive && lives("nodes", node);
@@ -169,6 +195,23 @@ export class ServiceAccountTokens implements TokenAuthenticator {
 }
 
 const clockSkewSeconds = 10;
+
+/**
+ * A legacy token is revoked by removing it from its Secret. A key rotation replaces it too, with a token that has
+ * another header. In that case, clients may use the old token until the old key is dropped.
+ */
+function holdsToken({ data }: Secret, token: string): boolean {
+  const stored = atob(data?.["token"] ?? "");
+  const keyIdOf = (jwt: string) => (decodeJson(jwt.split(".", 1)[0]!) as { kid?: unknown } | undefined)?.kid;
+  return stored === token || (keyIdOf(stored) !== undefined && keyIdOf(stored) !== keyIdOf(token));
+}
+
+function staleAnnotation(payload: Payload, nowSeconds: number): Authenticated["auditAnnotation"] {
+  const lateSeconds = Math.floor(nowSeconds - (payload["kubernetes.io"].warnafter ?? Infinity));
+  if (lateSeconds < 0) return undefined;
+  const value = `subject: ${payload.sub}, seconds after warning threshold: ${lateSeconds}`;
+  return { key: "authentication.k8s.io/stale-token", value };
+}
 
 export function serviceAccountUser(of: { namespace: string; name: string; uid: string }): UserInfo {
   return {

@@ -16,6 +16,7 @@ export interface Authenticated {
   readonly user: UserInfo;
   /** The requested audiences that the token is valid for. */
   readonly audiences: readonly string[];
+  readonly auditAnnotation?: { readonly key: string; readonly value: string } | undefined;
 }
 
 const authenticatedGroup = "system:authenticated";

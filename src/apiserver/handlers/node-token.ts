@@ -1,9 +1,11 @@
 /** Restricts a kubelet to requesting the ServiceAccount tokens that pods on its node use. */
 import { forbidden } from "#api/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";
 import { nodeNameOf } from "../authz/node-authorizer.ts";
 import type { ResourceRequest } from "./request.ts";
+
+const csiDrivers = { group: "storage.k8s.io", resource: "csidrivers" };
 
 /** `pod` is the pod that the token is bound to. Rejects with Forbidden. */
 export async function checkNodeToken(
@@ -35,12 +37,20 @@ function audiencesOf({ spec }: Pod): ReadonlySet<string> {
   return new Set(sources.flatMap(({ serviceAccountToken: token }) => (token ? [token.audience ?? ""] : [])));
 }
 
-/** Returns the audiences of the tokens that CSI drivers request for each pod. */
-function audiencesOfDrivers({ parts }: ResourceRequest, { spec }: Pod): ReadonlySet<string> {
-  const hasDrivers = (spec?.volumes ?? []).some(
-    (volume) => volume.csi ?? volume.ephemeral ?? volume.persistentVolumeClaim,
+/** Returns the audiences of the tokens that the CSI drivers of the pod's own volumes request. */
+function audiencesOfDrivers(request: ResourceRequest, pod: Pod): ReadonlySet<string> {
+  const names = (pod.spec?.volumes ?? []).flatMap((volume) => driverOf(request, pod, volume) ?? []);
+  const drivers = names.map(
+    (name) => request.parts.objects.get(csiDrivers, { namespace: "", name }) as CSIDriver | undefined,
   );
-  if (!hasDrivers) return new Set();
-  const drivers = parts.objects.list({ group: "storage.k8s.io", resource: "csidrivers" }, "") as readonly CSIDriver[];
-  return new Set(drivers.flatMap(({ spec: { tokenRequests = [] } }) => tokenRequests.map(({ audience }) => audience)));
+  return new Set(drivers.flatMap((driver) => driver?.spec.tokenRequests ?? []).map(({ audience }) => audience));
+}
+
+function driverOf({ parts }: ResourceRequest, { metadata }: Pod, volume: Volume): string | undefined {
+  if (volume.csi) return volume.csi.driver;
+  const find = <T>(resource: string, namespace: string, name: string | undefined) =>
+    name ? (parts.objects.get({ group: "", resource }, { namespace, name }) as T | undefined) : undefined;
+  const claimName = volume.ephemeral ? `${metadata.name}-${volume.name}` : volume.persistentVolumeClaim?.claimName;
+  const claim = find<PersistentVolumeClaim>("persistentvolumeclaims", metadata.namespace!, claimName);
+  return find<PersistentVolume>("persistentvolumes", "", claim?.spec?.volumeName)?.spec?.csi?.driver;
 }

@@ -13,7 +13,7 @@ import {
 } from "#api/index.ts";
 import type { TokenRequest } from "#api/types/authentication.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { ObjectRef } from "../authn/service-account-tokens.ts";
+import { expirationMaxSeconds, type ObjectRef } from "../authn/service-account-tokens.ts";
 import { checkNodeToken } from "./node-token.ts";
 import { decodeKind, isDryRun } from "./write/decode.ts";
 import { admitOwnKind, checkName, setNamespace, type ResourceRequest } from "./request.ts";
@@ -21,7 +21,7 @@ import { jsonResponse } from "./response/responses.ts";
 
 const expirationDefaultSeconds = 3600;
 const expirationMinSeconds = 600;
-const expirationMaxSeconds = 2 ** 32;
+const bindableKinds = new Map(Object.entries({ Node: "nodes", Pod: "pods", Secret: "secrets" }));
 
 export async function handleTokenRequest(request: ResourceRequest): Promise<Response> {
   const { parts, context, info, definition } = request;
@@ -87,7 +87,7 @@ async function boundObject(
     return {};
   }
   const { kind = "", name = "", uid } = ref;
-  const plural = { Node: "nodes", Pod: "pods", Secret: "secrets" }[kind];
+  const plural = bindableKinds.get(kind);
   if (plural === undefined || (ref.apiVersion ?? "v1") !== "v1") {
     const detail = `cannot bind token for serviceaccount ${JSON.stringify(request.info.name)} to object of type ${ref.apiVersion ?? ""}, Kind=${kind}`;
     const error = invalidValue("spec.boundObjectRef", ref, detail);

@@ -1,26 +1,29 @@
 /**
  * ServiceAccount: assigns every pod a ServiceAccount from its namespace and, unless disabled, mounts the account's
- * token.
+ * token. If the account asks for it, restricts the pod to the Secrets that the account lists.
  */
 import { mirrorAnnotation, forbidden } from "#api/index.ts";
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
+import { automountedSeconds } from "../../authn/service-account-tokens.ts";
 import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
 
 const mountPath = "/var/run/secrets/kubernetes.io/serviceaccount";
 const volumePrefix = "kube-api-access-";
-/** Upstream uses this odd value, one hour and seven seconds, to mark automounted tokens. */
-const tokenExpirationSeconds = 3607;
+const enforceAnnotation = "kubernetes.io/enforce-mountable-secrets";
 const fileMode = 0o644;
 const podResource = { group: "", resource: "pods" };
+const isPod = forResource(podResource);
+const isEphemeralContainers = forResource(podResource, "ephemeralcontainers");
 
 export function serviceAccount(context: PluginContext): AdmissionPlugin {
   return {
     name: "ServiceAccount",
     isReusable: true,
-    operations: ["CREATE"],
-    matches: forResource(podResource),
-    async admit({ object, namespace, name }) {
+    operations: ["CREATE", "UPDATE"],
+    matches: (request) => (request.operation === "CREATE" ? isPod : isEphemeralContainers)(request),
+    async admit({ operation, object, namespace, name }) {
+      if (operation !== "CREATE") return;
       const pod = object as Pod;
       const { spec } = pod;
       if (spec === undefined || pod.metadata.annotations?.[mirrorAnnotation] !== undefined) return;
@@ -37,7 +40,56 @@ export function serviceAccount(context: PluginContext): AdmissionPlugin {
         spec.imagePullSecrets = cloneJson(account.imagePullSecrets);
       }
     },
+    async validate({ operation, object, namespace, name }) {
+      const { spec } = object as Pod;
+      if (!spec?.serviceAccountName) return;
+      const account = (await context.serviceAccount(namespace, spec.serviceAccountName)) as ServiceAccount | undefined;
+      if (!account || !/^(1|t|T|true|True|TRUE)$/.test(account.metadata.annotations?.[enforceAnnotation] ?? "")) return;
+      const [why] = unlistedSecrets(
+        operation === "CREATE" ? spec : { ephemeralContainers: spec.ephemeralContainers },
+        account,
+      );
+      if (why !== undefined) throw forbidden(podResource, name, why);
+    },
   };
+}
+
+/** Yields upstream's message for each reference to a Secret that the account does not list. */
+function* unlistedSecrets(spec: Partial<PodSpec>, account: ServiceAccount): Generator<string> {
+  const because = `is not allowed because service account ${account.metadata.name} does not reference that`;
+  const mountable = new Set(account.secrets?.map(({ name }) => name));
+  for (const { where, name } of secretReferences(spec)) {
+    if (!mountable.has(name)) yield `${where} secret.secretName="${name}" ${because} secret`;
+  }
+  const pullable = new Set(account.imagePullSecrets?.map(({ name }) => name));
+  for (const [index, { name }] of (spec.imagePullSecrets ?? []).entries()) {
+    if (!pullable.has(name)) yield `imagePullSecrets[${index}].name="${name}" ${because} imagePullSecret`;
+  }
+}
+
+/** Unlike upstream, includes projected volumes, which would otherwise bypass the restriction. */
+function* secretReferences(spec: Partial<PodSpec>): Generator<{ where: string; name: string | undefined }> {
+  for (const volume of spec.volumes ?? []) {
+    if (volume.secret) yield { where: "volume with", name: volume.secret.secretName };
+    for (const { secret } of volume.projected?.sources ?? [])
+      if (secret) yield { where: "volume with", name: secret.name };
+  }
+  const lists = {
+    "init container": spec.initContainers,
+    container: spec.containers,
+    "ephemeral container": spec.ephemeralContainers,
+  };
+  for (const [role, containers = []] of Object.entries(lists)) {
+    for (const { name, env = [], envFrom = [] } of containers) {
+      for (const { name: variable, valueFrom } of env) {
+        const where = `${role} ${name} with envVar ${variable} referencing`;
+        if (valueFrom?.secretKeyRef) yield { where, name: valueFrom.secretKeyRef.name };
+      }
+      for (const { secretRef } of envFrom) {
+        if (secretRef) yield { where: `${role} ${name} with envFrom referencing`, name: secretRef.name };
+      }
+    }
+  }
 }
 
 /** The suffix is the same for all pods of an account, so that pods of one template differ only in their names. */
@@ -70,7 +122,7 @@ function tokenVolume(name: string): Volume {
     projected: {
       defaultMode: fileMode,
       sources: [
-        { serviceAccountToken: { expirationSeconds: tokenExpirationSeconds, path: "token" } },
+        { serviceAccountToken: { expirationSeconds: automountedSeconds, path: "token" } },
         { configMap: { name: "kube-root-ca.crt", items: [{ key: "ca.crt", path: "ca.crt" }] } },
         {
           downwardAPI: {
