@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { debianSkipReason } from "../debian.ts";
 import { ensureFutureReleases, gitSkipReason } from "../other-versions.ts";
 import { ensureGoModule, ensureGoProgram, findGo } from "../go-programs.ts";
-import { ensurePythonClients } from "../python-clients.ts";
+import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
 import { ensureInstalled, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
 
 interface Source {
@@ -13,6 +13,11 @@ interface Source {
 }
 
 const fromDebian = (tool: ToolName): Source => ({ skipReason: debianSkipReason, ensure: () => ensureTool(tool) });
+
+const fromPyPi = (name: PythonPackages): Source => ({
+  skipReason: () => (Bun.which("python3") ? undefined : "python3 is not installed"),
+  ensure: () => ensurePythonPackages(name),
+});
 
 const installed = (program: string, debianPackage: string): Source => ({
   skipReason: () => {
@@ -99,10 +104,8 @@ export const downloads = {
   "etcd-robustness": { skipReason: goSkipReason, ensure: () => ensureGoProgram("etcd-robustness") },
   "slow-server": { skipReason: goSkipReason, ensure: () => ensureGoProgram("slow-server") },
   "future releases": { skipReason: gitSkipReason, ensure: ensureFutureReleases },
-  python: {
-    skipReason: () => (Bun.which("python3") ? undefined : "python3 is not installed"),
-    ensure: ensurePythonClients,
-  },
+  python: fromPyPi("clients"),
+  "python servers": fromPyPi("servers"),
 } as const satisfies Record<string, Source>;
 
 export type Download = keyof typeof downloads;

@@ -122,6 +122,7 @@ export const table: readonly Row[] = [
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
   ["test/peers/slow-grpc", "full", "shared", "slow-server"],
   ["test/peers/proxy-labels", "full", "shared", "caddy", "curl"],
+  ["test/peers/smuggling", "full", "shared", "go", "python servers"],
   ["test/peers/*", "full", "shared", "nginx", "go", "python"],
   ["src/features/backup/restic/restic", "default", "shared", "restic"],
   ["test/{docs,playground,support}/browser", "full", "shared", "chromium"],

@@ -4,14 +4,14 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { builtGoProgram } from "#scripts/go-programs.ts";
-import { installedPythonClients } from "#scripts/python-clients.ts";
+import { installedPythonPackages } from "#scripts/python-packages.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { importBusybox } from "./images.ts";
 import { cannotRun } from "../support/skip.ts";
 
 const clientGo = skipReason ? undefined : builtGoProgram("client-go");
 const node = Bun.which("node");
-const python = skipReason ? undefined : installedPythonClients();
+const python = skipReason ? undefined : installedPythonPackages("clients");
 
 let cluster: Cluster;
 

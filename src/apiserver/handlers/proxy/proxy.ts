@@ -101,9 +101,11 @@ async function send(request: ResourceRequest, outbound: Outbound): Promise<Respo
   const addresses = request.context.request.body ? outbound.addresses.slice(0, 1) : outbound.addresses;
   const target = { host: "", serverName: "", path: outbound.path };
   try {
-    const answer = await sendToOne({ random: world.random, target, addresses }, (address) =>
-      transport.send(outboundRequest(request, outbound, address)),
-    );
+    const answer = await sendToOne({ random: world.random, target, addresses }, (address) => {
+      const asked = outboundRequest(request, outbound, address);
+      // Users do not share a connection, because the pod's server may disagree about where a request ends.
+      return transport.send({ ...asked, headers: [...asked.headers, ["connection", "close"]] });
+    });
     return new Response(answer.body, { status: answer.status, headers: responseHeaders(answer.headers) });
   } catch (error) {
     return unavailable(`error trying to reach service: ${errorMessage(error)}`);

@@ -112,10 +112,12 @@ export class Http1ClientConnection implements ClientConnection {
   receive(bytes: Uint8Array): void {
     if (this.#isOver) return;
     const all = this.#rest.length === 0 ? bytes : concatBytes([this.#rest, bytes]);
+    // The end of a response can start the next exchange at once. These bytes cannot be meant for that exchange.
+    const exchange = this.#exchange;
     let at = 0;
     try {
       while (at < all.length && !this.#isOver) {
-        const count = this.#readSome(at === 0 ? all : all.subarray(at));
+        const count = this.#readSome(exchange, at === 0 ? all : all.subarray(at));
         if (count === 0) break;
         at += count;
       }
@@ -126,9 +128,9 @@ export class Http1ClientConnection implements ClientConnection {
     this.#rest = at === all.length || this.#isOver ? nothing : new Uint8Array(all.subarray(at));
   }
 
-  #readSome(bytes: Uint8Array): number {
-    const exchange = this.#exchange;
-    if (exchange === undefined) throw new HttpError(502, "the server sent data without a request");
+  #readSome(exchange: ClientExchange | undefined, bytes: Uint8Array): number {
+    if (exchange === undefined || exchange !== this.#exchange)
+      throw new HttpError(502, "the server sent data without a request");
     if (exchange.isTunnel) {
       if (exchange.body === undefined) {
         exchange.body = new BodyReader({ type: "untilClose" }, this.#limits);
@@ -160,6 +162,10 @@ export class Http1ClientConnection implements ClientConnection {
     }
     if (head.status === 101 && !exchange.wantsUpgrade) {
       throw new HttpError(502, "the server switched protocols without an upgrade request");
+    }
+    // An application that only passes on another server's status still speaks HTTP, and would serve the tunnel's bytes.
+    if (head.status === 101 && head.upgrade === undefined) {
+      throw new HttpError(502, "the server switched protocols without an Upgrade header");
     }
     exchange.isKept = isKept;
     exchange.body = new BodyReader(framing, this.#limits);

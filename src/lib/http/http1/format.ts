@@ -71,6 +71,8 @@ export function formatInterim(out: OutputBuffer, { status, headers }: InterimHea
 
 /** Methods that usually have a body. Without one they send `Content-Length: 0`, which a server may expect. */
 const withBody: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
+/** Methods whose body has no defined meaning (RFC 9110 §9.3). Some servers read it as the next request. */
+const withoutBody: ReadonlySet<string> = new Set(["GET", "HEAD", "DELETE", "OPTIONS", "TRACE"]);
 
 export function formatRequest(out: OutputBuffer, head: RequestHead): BodyFormat {
   const { method, target, authority, headers, hasBody, upgrade } = head;
@@ -78,9 +80,13 @@ export function formatRequest(out: OutputBuffer, head: RequestHead): BodyFormat 
   const body = bodyOf(hasBody, length, true);
   const needsLength = !hasBody && length === undefined && withBody.has(method);
   const start = `${method} ${target} HTTP/1.1\r\nhost: ${authority}\r\n${linesOf(headers)}`;
+  const isLast = hasBody && withoutBody.has(method.toUpperCase());
   const change = upgrade === undefined ? "" : `connection: upgrade\r\nupgrade: ${upgrade}\r\n`;
-  out.text(`${start}${needsLength ? "content-length: 0\r\n" : ""}${linesOfBody(body)}${change}\r\n`);
-  return new BodyFormat(body, true);
+  out.text(
+    `${start}${needsLength ? "content-length: 0\r\n" : ""}${linesOfBody(body)}${change}${isLast ? "connection: close\r\n" : ""}\r\n`,
+  );
+  // A server that declines an upgrade may have stopped parsing HTTP.
+  return new BodyFormat(body, !isLast && upgrade === undefined);
 }
 
 function bodyOf(hasBody: boolean, length: number | undefined, canChunk: boolean): Body {
@@ -98,7 +104,8 @@ function lengthOf(headers: readonly Header[]): number | undefined {
 
 function linesOf(headers: readonly Header[]): string {
   let text = "";
-  for (const [name, value] of headers) text += `${name}: ${value}\r\n`;
+  // Some parsers read a length with leading zeros as octal.
+  for (const [name, value] of headers) text += `${name}: ${name === "content-length" ? Number(value) : value}\r\n`;
   return text;
 }
 

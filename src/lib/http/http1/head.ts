@@ -39,7 +39,9 @@ export function parseRequest(bytes: Uint8Array, length: number, limits: HeadLimi
       target: target.path,
       headers: fields.headers,
       hasBody: framing.type !== "none",
-      upgrade: minor === 1 && fields.connection.has("upgrade") ? upgradeOf(fields) : undefined,
+      // Some servers skip the body of an upgrade request, and would read it as the next request.
+      upgrade:
+        minor === 1 && framing.type === "none" && fields.connection.has("upgrade") ? upgradeOf(fields) : undefined,
       expectsContinue: minor === 1 && fields.expectsContinue && framing.type !== "none" ? true : undefined,
     },
     framing,
@@ -59,6 +61,8 @@ export function parseResponse(
   const fields = sortFields(received);
   const hasNone = method === "HEAD" || status < 200 || status === 204 || status === 304;
   const framing: Framing = hasNone ? { type: "none" } : (sentFraming(fields) ?? { type: "untilClose" });
+  // Some servers send the application's body even where none is allowed. It would be read as the next response.
+  const mayHaveStrayBody = hasNone && (method === "HEAD" || (fields.transferEncoding ?? fields.length ?? "0") !== "0");
   const isPersistent = minor === 1 ? !fields.connection.has("close") : fields.connection.has("keep-alive");
   return {
     head: {
@@ -69,7 +73,7 @@ export function parseResponse(
     },
     framing,
     minor,
-    isKept: isPersistent && framing.type !== "untilClose",
+    isKept: isPersistent && !mayHaveStrayBody && framing.type !== "untilClose",
   };
 }
 
@@ -157,9 +161,9 @@ function optionsOf(list: string): ReadonlySet<string> {
   return new Set(options.filter((option) => option !== "" && !optionsKept.has(option)));
 }
 
-/** Ignores upgrades to HTTP/2, as RFC 9113 allows, because tunneled HTTP/2 would bypass the proxy's rules. */
+/** Ignores upgrades to HTTP/2 and TLS (RFC 2817), because requests in the tunnel would bypass the proxy's rules. */
 function upgradeOf({ upgrade = "" }: Fields): string | undefined {
-  return /^[\w./-]+$/.test(upgrade) && !/^h2c?$/i.test(upgrade) ? upgrade : undefined;
+  return /^[\w./-]+$/.test(upgrade) && !/^(h2c?|http|tls)\b/i.test(upgrade) ? upgrade : undefined;
 }
 
 function requestFraming(fields: Fields, minor: 0 | 1): Framing {

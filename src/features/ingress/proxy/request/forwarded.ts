@@ -41,6 +41,8 @@ const neverFromPeer =
   /^(x-forwarded-(for|port|proto|scheme)|x-real-ip|x-scheme|x-original-forwarded-.*|ssl-client-.*|proxy)$/;
 const onlyFromProxy = /^(x-forwarded-.*|forwarded)$/;
 const framing = /^(content-length|transfer-encoding)$/;
+/** From an early WebSocket draft. With these, Netty and older gunicorn read eight bytes of the next request as a body. */
+const impliesBody = /^sec-websocket-key[12]$/;
 
 export interface Cleaning {
   readonly isFromTrustedProxy: boolean;
@@ -57,7 +59,7 @@ export function forwardedHeaders(
   const headers = head.headers.filter(([given]) => {
     const name = withDashes(given);
     if (name !== given && (isStrict || framing.test(name) || onlyFromProxy.test(name))) return false;
-    return !neverFromPeer.test(name) && (isFromTrustedProxy || !onlyFromProxy.test(name));
+    return !neverFromPeer.test(name) && !impliesBody.test(name) && (isFromTrustedProxy || !onlyFromProxy.test(name));
   });
   if (!isFromTrustedProxy || headerOf(headers, "x-forwarded-host") === undefined) {
     headers.push(["x-forwarded-host", head.authority]);
