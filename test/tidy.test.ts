@@ -12,7 +12,7 @@ const layers: Record<string, readonly string[]> = {
   "lib/metrics": ["lib/protobuf", "lib/base"],
   "lib/cache": ["lib/metrics", "lib/base"],
   "lib/pack": ["lib/base"],
-  "lib/tar": [],
+  "lib/tar": ["lib/base"],
   "lib/web-assets": [],
   "lib/socket": ["lib/base"],
   "lib/websocket": ["lib/base"],
@@ -618,6 +618,17 @@ describe("tidy", () => {
     expect(effects("/** setTimeout(f) */ export const at = new Date(0);")).toEqual([]);
     expect(effects("export const at = new Date();")).toEqual(["new Date (use world.clock.now())"]);
     expect(effects("export const after = setTimeout;")).toEqual(["setTimeout (use world.clock.after)"]);
+  });
+
+  test("a module's table that is indexed by any string is a Map or a `lookupTable`, which inherit no keys", () => {
+    const declaration =
+      /^(export )?const (\w+): (?:Readonly<|Partial<|\s)*(?:Record<\s*string,|\{ (?:readonly )?\[\w+: string\])/gm;
+    const wrong = production.flatMap(({ path, text }) =>
+      [...text.matchAll(declaration)]
+        .filter(([, isExported, name]) => isExported || new RegExp(`\\b${name}\\[| in ${name}\\b`).test(text))
+        .map(([, , name]) => `${path}: ${name}`),
+    );
+    expect(wrong).toEqual([]);
   });
 
   test("no code depends on the text of an error", () => {

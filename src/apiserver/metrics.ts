@@ -1,5 +1,6 @@
 /** The API server's metrics in Prometheus text format. Metrics that exist upstream have the same name. */
 import type { ResourceDefinition } from "#api/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import {
   type FindNative,
   formatLabels,
@@ -154,7 +155,7 @@ export class Metrics {
 const newHistogram = (): Histogram => new Histogram(latencyBounds);
 const newNativeHistogram = (): NativeHistogram => new NativeHistogram(latencyBounds);
 
-const verbs: Readonly<Record<string, string>> = {
+const verbs = lookupTable<string>({
   create: "POST",
   delete: "DELETE",
   deletecollection: "DELETECOLLECTION",
@@ -165,7 +166,7 @@ const verbs: Readonly<Record<string, string>> = {
   put: "PUT",
   update: "PUT",
   watch: "WATCH",
-};
+});
 
 /**
  * Reports whether the names are short enough for metric labels. Clients control these names, and an extension server

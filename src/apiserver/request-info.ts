@@ -1,5 +1,6 @@
 /** The verb, resource, namespace and name of a request, from its method and URL. */
 import { badRequest, type GroupVersionResource } from "#api/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 
 export type RequestInfo = ResourceRequestInfo | PathRequestInfo;
 
@@ -25,14 +26,14 @@ export interface PathRequestInfo {
   readonly isMounted?: true;
 }
 
-const verbOfMethod: Readonly<Record<string, string>> = {
+const verbOfMethod = lookupTable<string>({
   POST: "create",
   GET: "get",
   HEAD: "get",
   PUT: "update",
   PATCH: "patch",
   DELETE: "delete",
-};
+});
 
 /** Subresources of a Namespace, as opposed to resources in it: `/namespaces/x/status`. */
 const namespaceSubresources: ReadonlySet<string> = new Set(["status", "finalize"]);

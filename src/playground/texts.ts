@@ -1,6 +1,7 @@
 /** The page's texts in each language. Lesson texts are in `lessons/pages`. */
 import type { Language } from "#dashboard/model/index.ts";
 import type { Message, Party } from "#lab/library/public.ts";
+import { lookupTable } from "#lib/base/index.ts";
 
 /** Describes a message, given the names of its sender, receiver and object. */
 type Sentence = (from: string, to: string, object: string) => string;
@@ -184,7 +185,7 @@ const korean: Texts = {
 export type Texts = typeof english;
 export const texts: Readonly<Record<Language, Texts>> = { en: english, ko: korean };
 
-const kinds: Readonly<Record<string, string>> = {
+const kinds = lookupTable<string>({
   pods: "Pod",
   replicasets: "ReplicaSet",
   deployments: "Deployment",
@@ -193,14 +194,14 @@ const kinds: Readonly<Record<string, string>> = {
   jobs: "Job",
   services: "Service",
   endpointslices: "EndpointSlice",
-};
+});
 
-const sentenceNames: Readonly<Record<string, string>> = {
+const sentenceNames = lookupTable<string>({
   binding: "bind",
   status: "status",
   eviction: "delete",
   deletecollection: "delete",
-};
+});
 
 /** Describes a message in one sentence. */
 export function sentenceOf({ from, to, verb, resource, name }: Message, { parties, sentences }: Texts): string {

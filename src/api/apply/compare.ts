@@ -182,12 +182,9 @@ function eachMember(old: JsonMap | undefined, next: JsonMap | undefined, shape: 
   }
 }
 
-/**
- * Returns the field's value, or its zero value if unset. A function counts as unset, because it is inherited from
- * Object.prototype.
- */
+/** Returns the field's value, or its zero value if unset. */
 function fieldValue(struct: JsonMap | undefined, { name, zero }: StructField): unknown {
   if (struct === undefined) return undefined;
-  const value = struct[name];
-  return value === undefined || typeof value === "function" ? zero : value;
+  const value = getKey(struct, name);
+  return value === undefined ? zero : value;
 }

@@ -2,7 +2,7 @@
  * How values merge, derived from types and their markers: atomically, by field, by key or by element. Shapes are cached
  * per type.
  */
-import { isJsonObject } from "#lib/base/index.ts";
+import { isJsonObject, setKey } from "#lib/base/index.ts";
 import { zeroScalar } from "../codec/scalars.ts";
 import type { Field, ListType, StructType, Type } from "../schema/index.ts";
 import { type PathElement, fieldElement, keyedElement, valueElement } from "./path-element.ts";
@@ -238,7 +238,7 @@ function elementByKeys(keys: readonly ListKey[], item: unknown): Indexed {
   for (const { name, default: fallback } of keys) {
     const value = Object.hasOwn(item, name) ? item[name] : fallback;
     if (value === undefined) continue;
-    found[name] = value;
+    setKey(found, name, value);
     count++;
   }
   if (count > 0) return { element: keyedElement(found) };

@@ -2,6 +2,7 @@
  * Resolves names, determines types and collects type errors. Messages are the same as cel-go's, because clients see
  * them when a policy or schema is rejected.
  */
+import { lookupTable } from "#lib/base/index.ts";
 import type { CallExpr, Expr, MacroExpr, SelectExpr, StructExpr } from "./ast.ts";
 import type { Environment, StructDeclaration } from "./environment.ts";
 import { EvaluationError, type Issue } from "./errors.ts";
@@ -53,7 +54,7 @@ export type Reference =
   | { readonly kind: "type"; readonly value: TypeValue }
   | { readonly kind: "local"; readonly slot: number };
 
-const types: Readonly<Record<string, CelType>> = {
+const types = lookupTable<CelType>({
   bool: boolType,
   int: intType,
   uint: uintType,
@@ -69,16 +70,16 @@ const types: Readonly<Record<string, CelType>> = {
   "google.protobuf.Duration": durationType,
   // `net.IP` is the only library type that expressions can name, as in `type(x) == net.IP`.
   "net.IP": opaqueType("net.IP"),
-};
+});
 
 /** Functions whose first or last argument is checked at compile time if it is a literal. */
-const literalArguments: Readonly<Record<string, "last" | "first">> = {
+const literalArguments = lookupTable<"last" | "first">({
   matches: "last",
   duration: "last",
   timestamp: "last",
   find: "first",
   findAll: "first",
-};
+});
 
 /** `nodeTypes` is filled with the type of each node. Programs do not need it, so it is not part of the result. */
 export function check(expr: Expr, environment: Environment, nodeTypes?: Map<Expr, CelType>): Checked {

@@ -1,5 +1,6 @@
 /** The CEL environment for device selectors (KEP-4381), such as `device.attributes["gpu.example.com"].model == "a"`. */
 import type { Device, DeviceAttribute } from "#api/types/resource.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { Environment } from "./environment.ts";
 import { EvaluationError } from "./errors.ts";
 import { kubernetesFunctions } from "./library/index.ts";
@@ -73,7 +74,7 @@ class DeviceValue extends StructValue {
   }
 
   get(field: string): Value | undefined {
-    return this.#fields[field];
+    return getKey(this.#fields, field);
   }
 
   fields(): readonly string[] {

@@ -2,7 +2,7 @@
  * Definitions of functions, methods and operators by signature, in the notation of CEL's documentation. A name can have
  * several signatures (overloads). The types of the arguments choose the overload, or their values if the type is `dyn`.
  */
-import { assert } from "#lib/base/index.ts";
+import { assert, lookupTable } from "#lib/base/index.ts";
 import {
   boolType,
   bytesType,
@@ -78,7 +78,7 @@ function splitTypes(text: string): readonly string[] {
   return parts.filter((part) => part !== "");
 }
 
-const named: Readonly<Record<string, CelType>> = {
+const named = lookupTable<CelType>({
   dyn: dynType,
   null: nullType,
   bool: boolType,
@@ -89,7 +89,7 @@ const named: Readonly<Record<string, CelType>> = {
   bytes: bytesType,
   timestamp: timestampType,
   duration: durationType,
-};
+});
 
 /** A single capital letter is a type parameter. Names other than CEL's types are types of a library. */
 function readType(text: string): CelType {

@@ -1,4 +1,5 @@
 /** Splits an expression into tokens. */
+import { lookupTable } from "#lib/base/index.ts";
 import { CelSyntaxError } from "./errors.ts";
 import { type Scalar, Uint } from "./values.ts";
 
@@ -14,8 +15,8 @@ const quote = /([rR]?[bB]?|[bB][rR])("""|'''|"|')/y;
 const escape = /\\(?:[abfnrtv\\?"'`]|x[0-9a-fA-F]{2}|X[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|[0-3][0-7]{2})/y;
 
 const uint64Max = 2n ** 64n - 1n;
-const keywords: Readonly<Record<string, Scalar>> = { true: true, false: false, null: null };
-const controls: Readonly<Record<string, number>> = { a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 };
+const keywords = lookupTable<Scalar>({ true: true, false: false, null: null });
+const controls = lookupTable<number>({ a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 });
 
 export function tokenize(source: string): readonly Token[] {
   const tokens: Token[] = [];

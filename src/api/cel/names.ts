@@ -2,8 +2,9 @@
  * Escapes for field names that are not valid in CEL (KEP-2876): `a__dash__b` for `a-b`, `__namespace__` for the keyword
  * `namespace`.
  */
+import { lookupTable } from "#lib/base/index.ts";
 
-const signs: Readonly<Record<string, string>> = { underscores: "__", dot: ".", dash: "-", slash: "/" };
+const signs = lookupTable<string>({ underscores: "__", dot: ".", dash: "-", slash: "/" });
 
 const words: ReadonlySet<string> = new Set(
   (

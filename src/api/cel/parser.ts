@@ -1,4 +1,5 @@
 /** A recursive descent parser for CEL. As in cel-go, the parser recognizes macros by name and number of arguments. */
+import { lookupTable } from "#lib/base/index.ts";
 import type { Element, Expr, Macro, StructExpr } from "./ast.ts";
 import { CelSyntaxError } from "./errors.ts";
 import { type Token, tokenize } from "./lexer.ts";
@@ -16,7 +17,7 @@ const reserved: ReadonlySet<string> = new Set(
 const relations: ReadonlySet<string> = new Set(["<", "<=", ">=", ">", "==", "!=", "in"]);
 
 /** Each macro has one or more forms, which specify how many names it binds and how many expressions follow them. */
-const macros: Readonly<Record<string, readonly { macro: Macro; names: number; args: number }[]>> = {
+const macros = lookupTable<readonly { macro: Macro; names: number; args: number }[]>({
   all: [
     { macro: "all", names: 1, args: 1 },
     { macro: "all", names: 2, args: 1 },
@@ -47,7 +48,7 @@ const macros: Readonly<Record<string, readonly { macro: Macro; names: number; ar
   sortBy: [{ macro: "sortBy", names: 1, args: 1 }],
   optMap: [{ macro: "optMap", names: 1, args: 1 }],
   optFlatMap: [{ macro: "optFlatMap", names: 1, args: 1 }],
-};
+});
 
 /** Throws CelSyntaxError. */
 export function parse(expression: string): Expr {

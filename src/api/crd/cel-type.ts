@@ -12,6 +12,7 @@ import {
   stringType,
   timestampType,
 } from "#api/cel/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { isEmbedded, isIntOrString, itemsOf, type Schema, valuesOf } from "./schema.ts";
 
 /** `isResource` is true for the schema of a whole object, which always has a kind and a name. */
@@ -48,12 +49,12 @@ function keysOf(schema: Schema): readonly string[] | undefined {
   return type === "set" ? [] : type === "map" ? schema["x-kubernetes-list-map-keys"] : undefined;
 }
 
-const formats: Readonly<Record<string, CelType>> = {
+const formats = lookupTable<CelType>({
   byte: bytesType,
   duration: durationType,
   date: timestampType,
   "date-time": timestampType,
-};
+});
 
 const nameLengthMax = 253;
 

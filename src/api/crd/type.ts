@@ -3,6 +3,7 @@
  * kinds.
  */
 import { type Field, type KindName, type ScalarType, StructType, type Type, typeOf } from "#api/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { isEmbedded, isIntOrString, itemsOf, preservesUnknown, type Schema, valuesOf } from "./schema.ts";
 
 export function typeOfSchema(of: KindName, schema: Schema): StructType {
@@ -74,11 +75,11 @@ function typeOfObject(schema: Schema, name: string): Type {
 }
 
 /** String formats that have their own type. */
-const stringFormats: Readonly<Record<string, ScalarType["scalar"]>> = {
+const stringFormats = lookupTable<ScalarType["scalar"]>({
   byte: "bytes",
   "date-time": "time",
   duration: "duration",
-};
+});
 
 const scalar = (of: ScalarType["scalar"]): ScalarType => ({ kind: "scalar", scalar: of, name: of, values: undefined });
 const anyType = scalar("any");

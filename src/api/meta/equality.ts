@@ -3,7 +3,7 @@
  * write an object back. That is not a change. Fields for which zero and absent have different meanings (pointers
  * upstream) are listed here. `test/conformance/kinds` compares the list with the type data.
  */
-import { isJsonObject } from "#lib/base/index.ts";
+import { getKey, isJsonObject } from "#lib/base/index.ts";
 
 export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
   "activeDeadlineSeconds",
@@ -203,7 +203,7 @@ export function semanticallyEqual(a: unknown, b: unknown, field = ""): boolean {
   const right = b as Readonly<Record<string, unknown>>;
   const isMap = mapFields.has(field);
   for (const key of Object.keys(left)) {
-    if (!semanticallyEqual(left[key], right[key], isMap ? "{}" : key)) return false;
+    if (!semanticallyEqual(left[key], getKey(right, key), isMap ? "{}" : key)) return false;
   }
   for (const key of Object.keys(right)) {
     if (!Object.hasOwn(left, key) && !isUnset(right[key], isMap ? "{}" : key)) return false;
@@ -229,7 +229,8 @@ function collectDifferences(before: unknown, after: unknown, path: string, lines
     }
   } else if (isJsonObject(before) && isJsonObject(after)) {
     const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
-    for (const key of [...keys].sort()) collectDifferences(before[key], after[key], `${path}.${key}`, lines);
+    for (const key of [...keys].sort())
+      collectDifferences(getKey(before, key), getKey(after, key), `${path}.${key}`, lines);
   } else {
     lines.push(`${path}: ${JSON.stringify(before) ?? "unset"} → ${JSON.stringify(after) ?? "unset"}`);
   }

@@ -1,4 +1,5 @@
 /** Field selectors, `?fieldSelector=a.b=c,d!=e`. Values may escape `\`, `,` and `=` with a backslash. */
+import { getKey } from "#lib/base/index.ts";
 import { badRequest } from "./status.ts";
 
 export interface FieldRequirement {
@@ -27,7 +28,7 @@ export function parseFieldSelector(text: string): FieldSelector {
 /** `fields` are the result of ResourceDefinition.selectableFields, metadata.name and metadata.namespace. */
 export function fieldsMatch(selector: FieldSelector, fields: Readonly<Record<string, string>>): boolean {
   for (const { field, operator, value } of selector) {
-    const equal = (fields[field] ?? "") === value;
+    const equal = (getKey(fields, field) ?? "") === value;
     if (equal !== (operator === "=")) return false;
   }
   return true;

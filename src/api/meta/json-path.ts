@@ -2,7 +2,7 @@
  * JSONPath in kubectl's syntax, for printer columns and `-o jsonpath`: `.status.conditions[?(@.type=="Ready")].status`,
  * `.spec.ports[*].name`, `.metadata.annotations.example\.com/owner`, `.items[-1:]`.
  */
-import { isJsonObject } from "#lib/base/index.ts";
+import { isJsonObject, lookupTable } from "#lib/base/index.ts";
 
 type Step = (values: readonly unknown[]) => unknown[];
 
@@ -91,14 +91,14 @@ function readQuoted(text: string): string | undefined {
   return match ? match[2]!.replaceAll(/\\(.)/g, "$1") : undefined;
 }
 
-const comparisons: Readonly<Record<string, (a: unknown, b: unknown) => boolean>> = {
+const comparisons = lookupTable<(a: unknown, b: unknown) => boolean>({
   "==": (a, b) => a === b,
   "!=": (a, b) => a !== b,
   "<": (a, b) => typeof a === typeof b && (a as number) < (b as number),
   "<=": (a, b) => typeof a === typeof b && (a as number) <= (b as number),
   ">": (a, b) => typeof a === typeof b && (a as number) > (b as number),
   ">=": (a, b) => typeof a === typeof b && (a as number) >= (b as number),
-};
+});
 
 /** Reads a comparison such as `@.type=="Ready"`, or `@.port`, which means that the field exists. */
 function readFilter(text: string): Step | undefined {

@@ -2,6 +2,7 @@
  * Label selectors in both forms: the text of `?labelSelector=` and `kubectl -l` (`a=b,c!=d,e in (f,g),!h`), and the
  * object with `matchLabels` and `matchExpressions` in specs.
  */
+import { lookupTable } from "#lib/base/index.ts";
 import type { LabelSelector, LabelSelectorRequirement } from "../types/meta.v1.ts";
 import { checkLabelValue, checkQualifiedName } from "./names.ts";
 import { badRequest, fieldErrorBody, forbiddenField, invalidValue, required } from "./status.ts";
@@ -123,14 +124,14 @@ export function selectorFromLabelSelector(selector: LabelSelector | undefined): 
   ]);
 }
 
-const expressionOperators: Readonly<Record<string, SelectorOperator>> = {
+const expressionOperators = lookupTable<SelectorOperator>({
   In: "in",
   NotIn: "notin",
   Exists: "exists",
   DoesNotExist: "!",
   Gt: "gt",
   Lt: "lt",
-};
+});
 
 /**
  * Converts `{key, operator, values}`. Also supports the node affinity operators Gt and Lt. Unknown operators match

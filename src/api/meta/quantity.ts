@@ -2,6 +2,7 @@
  * Resource quantities: `250m`, `1.5`, `128Mi`, `1e3`. They are stored exactly, as bigints in billionths. The canonical
  * form, which the API stores, uses the largest suffix that needs no fraction.
  */
+import { lookupTable } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
 export type QuantityFormat = "DecimalSI" | "BinarySI" | "DecimalExponent";
@@ -26,7 +27,7 @@ const nanosPerMilli = 1_000_000n;
 const nanosMax = (2n ** 63n - 1n) * nanosPerUnit;
 
 /** The power of ten for each decimal suffix. */
-const decimalSuffixes: Readonly<Record<string, number>> = {
+const decimalSuffixes = lookupTable<number>({
   n: -9,
   u: -6,
   m: -3,
@@ -37,8 +38,8 @@ const decimalSuffixes: Readonly<Record<string, number>> = {
   T: 12,
   P: 15,
   E: 18,
-};
-const binarySuffixes: Readonly<Record<string, number>> = { Ki: 10, Mi: 20, Gi: 30, Ti: 40, Pi: 50, Ei: 60 };
+});
+const binarySuffixes = lookupTable<number>({ Ki: 10, Mi: 20, Gi: 30, Ti: 40, Pi: 50, Ei: 60 });
 const decimalSuffixByExponent = new Map(Object.entries(decimalSuffixes).map(([suffix, power]) => [power, suffix]));
 const binarySuffixByShift = new Map(Object.entries(binarySuffixes).map(([suffix, shift]) => [shift, suffix]));
 

@@ -2,7 +2,7 @@
  * OpenAPI schemas for custom resources: the CRD's schema plus apiVersion, kind and metadata. Schemas with keywords that
  * OpenAPI v2 lacks are published in simplified form, so that clients do not reject valid objects.
  */
-import { equalJson } from "#lib/base/index.ts";
+import { equalJson, getKey } from "#lib/base/index.ts";
 import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { Dialect, Schema } from "./dialect.ts";
 
@@ -77,7 +77,7 @@ function forVersion2(own: JSONSchemaProps): JSONSchemaProps {
   if (nullable || isBareArray || isOpenObject) delete schema.type;
   // kubectl treats a null field as missing.
   const values = typeof schema.additionalProperties === "object" ? schema.additionalProperties : undefined;
-  const neverNull = required.filter((name) => !(schema.properties?.[name] ?? values)?.nullable);
+  const neverNull = required.filter((name) => !(getKey(schema.properties, name) ?? values)?.nullable);
   return neverNull.length > 0 ? { ...schema, required: neverNull } : schema;
 }
 

@@ -1,4 +1,5 @@
 /** Merges the v2 document of this API server with those of extension API servers. */
+import { getKey } from "#lib/base/index.ts";
 import { fnv1a32 } from "../meta/hash.ts";
 import { joinOpenApiV2, type OpenApiV2, OpenApiV2Part, type Sections, withoutKnown } from "./parts.ts";
 import { encodeOpenApiV2 } from "./protobuf.ts";
@@ -58,7 +59,7 @@ function referredTo(start: unknown, { definitions = {}, parameters = {} }: Secti
     for (const [, name] of JSON.stringify(waiting.pop()).matchAll(/"#\/(?:definitions|parameters)\/([^"]+)"/g)) {
       if (names.has(name!)) continue;
       names.add(name!);
-      waiting.push(definitions[name!] ?? parameters[name!] ?? null);
+      waiting.push(getKey(definitions, name!) ?? getKey(parameters, name!) ?? null);
     }
   }
   return names;

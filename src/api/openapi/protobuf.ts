@@ -3,7 +3,7 @@
  * request it, because they parse it faster. Only fields that our documents use are defined here. Values without a fixed
  * type (extensions, enumerations) are YAML text in that message; JSON is valid YAML.
  */
-import { assert, type Int64 } from "#lib/base/index.ts";
+import { assert, getKey, type Int64 } from "#lib/base/index.ts";
 import { WireWriter } from "#lib/protobuf/index.ts";
 import type { Schema } from "./dialect.ts";
 
@@ -29,7 +29,7 @@ function writeFields(out: WireWriter, { fields, extensions }: Message, object: S
   if (extensions !== undefined) {
     for (const name of own.toReversed()) named(any)(out, extensions, [name, object[name]]);
   }
-  const unknown = names.find((name) => !fields[name] && !own.includes(name));
+  const unknown = names.find((name) => !getKey(fields, name) && !own.includes(name));
   assert(unknown === undefined, `OpenAPI v2 as protobuf has no field for ${unknown}`);
   for (const [name, [number, write]] of Object.entries(fields).toReversed()) {
     if (object[name] !== undefined) write(out, number, object[name]);

@@ -1,4 +1,5 @@
 /** The schemas of an OpenAPI document: every type that its paths reference, directly or indirectly. */
+import { lookupTable } from "#lib/base/index.ts";
 import { zeroScalar } from "../codec/scalars.ts";
 import type { GroupVersionKind } from "../types/meta.v1.ts";
 import {
@@ -254,7 +255,7 @@ export function componentName(typeName: string): string {
   return `${HOMES[home] ?? `io.k8s.api.${home.replace("/", ".")}`}.${kind}`;
 }
 
-const HOMES: Readonly<Record<string, string>> = {
+const HOMES = lookupTable<string>({
   "meta/v1": "io.k8s.apimachinery.pkg.apis.meta.v1",
   resource: "io.k8s.apimachinery.pkg.api.resource",
   intstr: "io.k8s.apimachinery.pkg.util.intstr",
@@ -263,4 +264,4 @@ const HOMES: Readonly<Record<string, string>> = {
   "apiextensions/v1": "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1",
   "apiregistration/v1": "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1",
   "metrics/v1beta1": "io.k8s.metrics.pkg.apis.metrics.v1beta1",
-};
+});

@@ -5,6 +5,7 @@ import type {
   ValidatingAdmissionPolicy,
   ValidatingWebhookConfiguration,
 } from "#api/types/admissionregistration.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { environmentOf } from "./environment.ts";
 import { compileMatchConditions } from "./match-conditions.ts";
 import { compileMutatingPolicy, mutatingPolicyProblems } from "./mutating.ts";
@@ -44,7 +45,7 @@ const webhooks = rulesFrom<ValidatingWebhookConfiguration & KubeObject>(({ webho
 );
 
 /** The key is the plural name in the group `admissionregistration.k8s.io`. */
-export const configurationRules: Readonly<Record<string, Rules>> = {
+export const configurationRules = lookupTable<Rules>({
   validatingwebhookconfigurations: webhooks,
   mutatingwebhookconfigurations: webhooks,
   validatingadmissionpolicybindings: { validateCreate: validateName },
@@ -55,4 +56,4 @@ export const configurationRules: Readonly<Record<string, Rules>> = {
   mutatingadmissionpolicies: rulesFrom<MutatingAdmissionPolicy & KubeObject>(({ spec }) =>
     mutatingPolicyProblems(compileMutatingPolicy(spec ?? {})),
   ),
-};
+});

@@ -1,4 +1,5 @@
 /** Groups problems by root cause. */
+import { getKey } from "#lib/base/index.ts";
 import type { ProblemDefinition } from "./definition.ts";
 import { bySeverity, type Problem } from "./problem.ts";
 
@@ -17,7 +18,7 @@ export function nestByCause(
 ): readonly RootProblem[] {
   const byNode = Map.groupBy(problems, nodeOf);
   const rootOf = (problem: Problem): Problem => {
-    const dependsOn = definitions[problem.code]?.dependsOn ?? [];
+    const dependsOn = getKey(definitions, problem.code)?.dependsOn ?? [];
     const node = nodeOf(problem);
     if (node === undefined || dependsOn.length === 0) return problem;
     const cause = byNode.get(node)!.find(({ code }) => dependsOn.includes(code));

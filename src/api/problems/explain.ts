@@ -1,4 +1,5 @@
 /** Renders a problem as text. */
+import { getKey } from "#lib/base/index.ts";
 import type { ProblemText } from "./definition.ts";
 import type { Problem } from "./problem.ts";
 
@@ -8,6 +9,6 @@ export type Explainable = Pick<Problem, "code" | "object" | "parameters" | "reme
 export function fillText({ object, parameters, remedy }: Explainable, text: ProblemText): ProblemText {
   const values: Readonly<Record<string, unknown>> = { ...object, ...parameters };
   const fill = (template: string) =>
-    template.replace(/\{(\w+)\}/g, (whole, name: string) => String(values[name] ?? whole));
+    template.replace(/\{(\w+)\}/g, (whole, name: string) => String(getKey(values, name) ?? whole));
   return { what: fill(text.what), remedy: remedy ?? fill(text.remedy) };
 }

@@ -2,7 +2,7 @@
  * The types of the API at run time, for code that walks an object by its type: decoding, patches, OpenAPI, protobuf.
  * Types are built when first used and refer to each other lazily, so that they may be recursive (JSONSchemaProps).
  */
-import { assert } from "#lib/base/index.ts";
+import { assert, lookupTable } from "#lib/base/index.ts";
 import { type FieldData, packages, typeData, typeNames } from "./type-data.ts";
 
 export type Type = ScalarType | ListType | MapType | EitherType | StructType;
@@ -197,7 +197,7 @@ export const typeNamesOf = (packageName: string): string[] =>
 /** Returns the name in Go's error messages: `v1.PodSpec`, `[]v1.Container`, `map[string]string`. */
 export const goName = (type: Type): string => type.name.replaceAll(/\w+\/(?=v\d)/g, "").replaceAll("bytes", "[]uint8");
 
-const SCALARS: Readonly<Record<string, Scalar>> = {
+const SCALARS = lookupTable<Scalar>({
   string: "string",
   bool: "bool",
   int: "int64",
@@ -218,15 +218,15 @@ const SCALARS: Readonly<Record<string, Scalar>> = {
   "intstr.IntOrString": "intOrString",
   "runtime.RawExtension": "rawExtension",
   "apiextensions/v1.JSON": "json",
-};
+});
 
 const JSON_SCHEMA = "apiextensions/v1.JSONSchemaProps";
 /** Types that are either a schema or `other`, with the protobuf field numbers of both. */
-const EITHERS: Readonly<Record<string, readonly [other: string, objectNumber: number, otherNumber: number]>> = {
+const EITHERS = lookupTable<readonly [other: string, objectNumber: number, otherNumber: number]>({
   [`${JSON_SCHEMA}OrArray`]: [`[]${JSON_SCHEMA}`, 1, 2],
   [`${JSON_SCHEMA}OrBool`]: ["bool", 2, 1],
   [`${JSON_SCHEMA}OrStringArray`]: ["[]string", 1, 2],
-};
+});
 
 const built = new Map<string, Type>();
 

@@ -1,5 +1,6 @@
 /** Converts a request's objects to the version that a webhook or policy matched. */
 import { groupVersion, type KindName, type KubeObject, type ResourceDefinition } from "#api/index.ts";
+import { replaceMembers } from "#lib/base/index.ts";
 import { isStoredKind, kindOf } from "./kinds.ts";
 import type { AdmissionRequest, PluginContext } from "./plugin.ts";
 
@@ -40,6 +41,5 @@ function withKind(object: KubeObject, { kind, ...of }: KindName): KubeObject {
 
 /** Changes the object in place: the handler and other plugins hold a reference to it. */
 export function replaceContent(object: KubeObject, next: KubeObject): void {
-  for (const key of Object.keys(object)) delete (object as unknown as Record<string, unknown>)[key];
-  Object.assign(object, next);
+  replaceMembers(object, next);
 }

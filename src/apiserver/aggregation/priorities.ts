@@ -2,6 +2,7 @@
  * The order of groups and versions in discovery. If two groups have a resource with the same name, `kubectl` uses the
  * first.
  */
+import { lookupTable } from "#lib/base/index.ts";
 
 export interface Priority {
   readonly group: number;
@@ -12,7 +13,7 @@ export interface Priority {
  * Group priorities, with upstream's values. The first entry is the exception: upstream lists that group first without
  * assigning it a number.
  */
-const groups: Readonly<Record<string, number>> = {
+const groups = lookupTable<number>({
   "apiregistration.k8s.io": 20_000,
   "": 18000,
   apps: 17800,
@@ -35,13 +36,13 @@ const groups: Readonly<Record<string, number>> = {
   "resource.k8s.io": 16200,
   "flowcontrol.apiserver.k8s.io": 16100,
   "storagemigration.k8s.io": 15800,
-};
+});
 
-const versions: Readonly<Record<string, number>> = {
+const versions = lookupTable<number>({
   "/v1": 1,
   "autoscaling/v2": 30,
   "flowcontrol.apiserver.k8s.io/v1": 21,
-};
+});
 const versionDefault = 15;
 /** Custom resources have this priority. */
 const custom: Priority = { group: 1000, version: 100 };

@@ -2,6 +2,7 @@
 import { type FieldSelector, parseFieldSelector, parseLabelSelector, type Selector } from "#api/index.ts";
 import { type Environment, kubernetesFunctions, listType, mapType, objectType, stringType } from "#api/cel/index.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
 
@@ -47,7 +48,7 @@ const fieldRequirement = ({ field, operator, value }: FieldSelector[number]) => 
   values: [value],
 });
 
-const labelOperators: Readonly<Record<string, string>> = {
+const labelOperators = lookupTable<string>({
   "=": "In",
   "==": "In",
   in: "In",
@@ -55,7 +56,7 @@ const labelOperators: Readonly<Record<string, string>> = {
   notin: "NotIn",
   exists: "Exists",
   "!": "DoesNotExist",
-};
+});
 
 function labelRequirement({ key, operator, values }: Selector[number]) {
   const known = labelOperators[operator];

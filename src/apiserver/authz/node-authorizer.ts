@@ -4,6 +4,7 @@
  */
 import { nodeLeaseNamespace } from "#api/kubun/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
 import type { AuthorizerMode, Decision } from "./authorizer.ts";
@@ -206,7 +207,7 @@ const checkClusterImage: Check = (_relations, _node, { verb, name }) => {
 const csiNodeVerbs: ReadonlySet<string> = new Set(["get", "create", "update", "patch", "delete"]);
 const inventoryVerbs: ReadonlySet<string> = new Set(["get", "create", "update"]);
 
-const checks: Readonly<Record<string, Check>> = {
+const checks = lookupTable<Check>({
   "clusterimages.kubun.dev": checkClusterImage,
   configmaps: readReferred("configmaps"),
   "csinodes.storage.k8s.io": ownNamed(csiNodeVerbs, "CSINode"),
@@ -222,4 +223,4 @@ const checks: Readonly<Record<string, Check>> = {
   secrets: readReferred("secrets"),
   serviceaccounts: checkToken,
   "volumeattachments.storage.k8s.io": getReferred("volumeattachments"),
-};
+});

@@ -3,6 +3,7 @@
  * cannot express that.
  */
 import type { ResourceName } from "#api/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { AuthorizerMode } from "./authorizer.ts";
 
 export interface NamedData {
@@ -16,7 +17,7 @@ export type IsReferenced = (data: NamedData) => boolean;
 /** `list` reads the objects of one namespace from the watch cache, or those of all namespaces if it is empty. */
 export type NodeReferences = (list: (of: ResourceName, namespace: string) => readonly unknown[]) => IsReferenced;
 
-const kinds: Readonly<Record<string, NamedData["kind"]>> = { secrets: "Secret", configmaps: "ConfigMap" };
+const kinds = lookupTable<NamedData["kind"]>({ secrets: "Secret", configmaps: "ConfigMap" });
 
 export const createProxyAuthorizer = (isReferenced: IsReferenced): AuthorizerMode => ({
   authorize({ username }, attributes) {

@@ -8,6 +8,7 @@ import {
   type Subresource,
   badRequest,
 } from "#api/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { AuditRecord } from "../audit/record.ts";
 import { addWarning, type RequestContext } from "../context.ts";
 import type { Metrics } from "../metrics.ts";
@@ -121,7 +122,7 @@ function handleMain(request: ResourceRequest): Promise<Response> {
 const handlerOf = ({ group, plural }: ResourceDefinition, verb: string) =>
   group === "" && plural === "componentstatuses" ? readComponentStatuses : mainHandlers[verb];
 
-const mainHandlers: Readonly<Record<string, (request: ResourceRequest) => Promise<Response>>> = {
+const mainHandlers = lookupTable<(request: ResourceRequest) => Promise<Response>>({
   create,
   get,
   list: listObjects,
@@ -130,7 +131,7 @@ const mainHandlers: Readonly<Record<string, (request: ResourceRequest) => Promis
   patch: (request) => patch(request, mainStrategy),
   delete: deleteObject,
   deletecollection: deleteCollection,
-};
+});
 
 function handleSubresource(request: ResourceRequest): Promise<Response> {
   const { context, info, definition } = request;

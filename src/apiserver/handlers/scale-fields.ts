@@ -12,6 +12,7 @@ import {
   type ScalePaths,
 } from "#api/index.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
+import { getKey, setKey } from "#lib/base/index.ts";
 
 export interface ScaleFields {
   read(object: KubeObject): { readonly wanted: number; readonly present: number; readonly selector: string };
@@ -56,7 +57,7 @@ function customFields({ specReplicasPath, statusReplicasPath, labelSelectorPath 
     path
       .slice(1)
       .split(".")
-      .reduce<unknown>((value, key) => (isFields(value) ? value[key] : undefined), object);
+      .reduce<unknown>((value, key) => (isFields(value) ? getKey(value, key) : undefined), object);
   return {
     read(object) {
       const wanted = at(object, specReplicasPath);
@@ -75,8 +76,11 @@ function customFields({ specReplicasPath, statusReplicasPath, labelSelectorPath 
       const keys = specReplicasPath.slice(1).split(".");
       const last = keys.pop()!;
       let fields = object as unknown as Fields;
-      for (const key of keys) fields = (fields[key] ??= {}) as Fields;
-      fields[last] = replicas;
+      for (const key of keys) {
+        setKey(fields, key, getKey(fields, key) ?? {});
+        fields = fields[key] as Fields;
+      }
+      setKey(fields, last, replicas);
     },
   };
 }

@@ -1,5 +1,6 @@
 /** The handlers of subresources that do not return their parent, by name. */
 import type { Subresource } from "#api/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { handleBinding } from "./pods/binding.ts";
 import { handleEviction } from "./pods/eviction.ts";
 import { handleExec, handleLog, handlePortForward } from "./pods/logs-and-exec.ts";
@@ -10,7 +11,7 @@ import { handleTokenRequest } from "./token-request.ts";
 
 export type SubresourceHandler = (request: ResourceRequest, subresource: Subresource) => Promise<Response>;
 
-export const ownSubresources: Readonly<Record<string, SubresourceHandler>> = {
+export const ownSubresources = lookupTable<SubresourceHandler>({
   attach: handleExec,
   binding: handleBinding,
   eviction: handleEviction,
@@ -20,4 +21,4 @@ export const ownSubresources: Readonly<Record<string, SubresourceHandler>> = {
   proxy: handleProxy,
   scale: handleScale,
   token: handleTokenRequest,
-};
+});

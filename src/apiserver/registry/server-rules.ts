@@ -2,14 +2,15 @@
 import { configurationRules } from "#api/policies/index.ts";
 import { definitionRules } from "#api/crd/index.ts";
 import type { ResourceDefinition } from "#api/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { registrationRules } from "../aggregation/registrations.ts";
 import { definitionLifecycle } from "../custom-resources/lifecycle.ts";
 
-const serverRules: Readonly<Record<string, Partial<ResourceDefinition>>> = {
+const serverRules = lookupTable<Partial<ResourceDefinition>>({
   ...configurationRules,
   [definitionLifecycle.plural]: definitionRules,
   apiservices: registrationRules,
-};
+});
 
 /** The kind's own create and update validation still applies. */
 export function withServerRules(definition: ResourceDefinition): ResourceDefinition {

@@ -14,7 +14,7 @@ import {
   type StrategyContext,
   type Subresource,
 } from "#api/index.ts";
-import { equalJson, type DeepReadonly } from "#lib/base/index.ts";
+import { type DeepReadonly, equalJson, replaceMembers } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import { copyOf } from "./copy.ts";
 import { resourceName } from "./keys.ts";
@@ -48,8 +48,7 @@ export const statusStrategy: UpdateStrategy = {
   prepare(definition, next, old, context) {
     if (definition.prepareForStatusUpdate) return definition.prepareForStatusUpdate(next, old, context);
     const { status, metadata } = next as WithStatus;
-    for (const field of Object.keys(next)) delete (next as unknown as Record<string, unknown>)[field];
-    Object.assign(next, copyOf(old), status === undefined ? {} : { status });
+    replaceMembers(next, { ...copyOf(old), ...(status !== undefined && { status }) });
     keepOld(next.metadata, metadata, "managedFields");
   },
   validation: "status",

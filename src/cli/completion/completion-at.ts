@@ -1,5 +1,6 @@
 /** Determines which kind of word can come next on a command line, without contacting the cluster. */
 import type { Command, Option } from "commander";
+import { lookupTable } from "#lib/base/index.ts";
 import { choicesOf } from "../program/command.ts";
 
 export type CandidateSource =
@@ -136,7 +137,7 @@ function valueOf(option: Option): CandidateSource {
 }
 
 /** Keyed by the argument name in the command's declaration. */
-const argumentValues: Readonly<Record<string, CandidateSource>> = {
+const argumentValues = lookupTable<CandidateSource>({
   archive: { type: "files" },
   image: { type: "images" },
   "kind/name": { type: "resources" },
@@ -145,7 +146,7 @@ const argumentValues: Readonly<Record<string, CandidateSource>> = {
   shell: { type: "words", words: ["bash", "zsh", "fish"] },
   snapshot: { type: "files" },
   tar: { type: "files" },
-};
+});
 
 function operandOf({ registeredArguments }: Command, operands: readonly string[]): CandidateSource {
   const argument = registeredArguments[operands.length] ?? registeredArguments.find(({ variadic }) => variadic);

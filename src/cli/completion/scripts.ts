@@ -1,10 +1,11 @@
 /**
  * Shell scripts that pass the words of the command line to `agent __complete`, which prints one candidate on each line.
  */
+import { lookupTable } from "#lib/base/index.ts";
 
 export const filesMarker = ":files";
 
-export const completionScripts: Readonly<Record<string, string>> = {
+export const completionScripts = lookupTable<string>({
   bash: `# agent completion for bash; load it with: source <(agent completion bash)
 _agent() {
   local IFS=$'\\n'
@@ -48,4 +49,4 @@ function __agent_complete
 end
 complete -c agent -f -a '(__agent_complete)'
 `,
-};
+});

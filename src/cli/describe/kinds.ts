@@ -12,6 +12,7 @@ import {
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { ConfigMap, Namespace, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { Describer } from "./describer.ts";
 import { describeNode } from "./node.ts";
 import { specLines, templateLines, tolerationLines } from "./pod-spec.ts";
@@ -207,7 +208,7 @@ function genericValue(value: unknown): Value | undefined {
 }
 
 /** Keyed by kind. All other kinds use `describeGeneric`. */
-export const describers: Readonly<Record<string, Describer<never>>> = {
+export const describers = lookupTable<Describer<never>>({
   ConfigMap: describeConfigMap,
   Deployment: describeDeployment,
   EndpointSlice: describeEndpointSlice,
@@ -217,4 +218,4 @@ export const describers: Readonly<Record<string, Describer<never>>> = {
   ReplicaSet: describeReplicaSet,
   Secret: describeSecret,
   Service: describeService,
-};
+});

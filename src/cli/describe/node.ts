@@ -10,6 +10,7 @@ import {
   zeroQuantity,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { Describer } from "./describer.ts";
 import { conditionTable, fields, type Line, title, type Value } from "./text.ts";
 
@@ -44,7 +45,12 @@ function resourceTable(node: Node, pods: readonly Pod[]): Value {
       name === "pods"
         ? quantityFromValue(pods.length)
         : requests.reduce((sum, each) => addQuantities(sum, each.get(name) ?? zeroQuantity), zeroQuantity);
-    return [name, capacity[name] ?? "", allocatable[name] ?? "", share(asked, parseQuantity(allocatable[name] ?? "0"))];
+    return [
+      name,
+      getKey(capacity, name) ?? "",
+      getKey(allocatable, name) ?? "",
+      share(asked, parseQuantity(getKey(allocatable, name) ?? "0")),
+    ];
   });
   return { type: "table", head: ["RESOURCE", "CAPACITY", "ALLOCATABLE", "REQUESTED"], rows };
 }

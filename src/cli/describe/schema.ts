@@ -1,4 +1,5 @@
 /** Formats a kind's OpenAPI v3 schema for `agent explain`, in kubectl's layout. */
+import { getKey } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
 interface Schema {
@@ -104,7 +105,7 @@ export class SchemaExplainer {
 
   #referenced(schema: Schema): Schema | undefined {
     const name = referenceOf(schema);
-    return name === undefined ? undefined : this.#schemas[name];
+    return name === undefined ? undefined : getKey(this.#schemas, name);
   }
 
   /** `ancestors` is set for a recursive listing, which must not expand a type inside itself. */

@@ -1,4 +1,5 @@
 /** The certificates of servers and workers, by file name without extension. */
+import { lookupTable } from "#lib/base/index.ts";
 import type { CaName } from "#store/cluster/index.ts";
 
 interface Purpose {
@@ -7,7 +8,7 @@ interface Purpose {
   readonly isPublished?: boolean;
 }
 
-export const purposes: Readonly<Record<string, Purpose>> = {
+export const purposes = lookupTable<Purpose>({
   apiserver: { authority: "ca", purpose: "API server", isPublished: true },
   admin: { authority: "ca", purpose: "administrator, in admin.kubeconfig" },
   kubelet: { authority: "ca", purpose: "kubelet as a client of the API" },
@@ -19,6 +20,6 @@ export const purposes: Readonly<Record<string, Purpose>> = {
   "etcd-server": { authority: "etcd-ca", purpose: "etcd API", isPublished: true },
   "etcd-client": { authority: "etcd-ca", purpose: "client of the etcd API" },
   peer: { authority: "peer-ca", purpose: "connections between servers" },
-};
+});
 
 export const purposeOf = (name: string): string => purposes[name]?.purpose ?? "";

@@ -1,6 +1,6 @@
 /** Keeps a server's CAs in sync with its cluster, during a rotation and after the server was offline. */
 import * as v from "valibot";
-import { joinHostPort, type World } from "#lib/base/index.ts";
+import { getKey, joinHostPort, type World } from "#lib/base/index.ts";
 import { decodeJson, dictionary } from "#lib/base/schema/index.ts";
 import { keyProof, type PkiDirectory, rotateCaFiles, unseal, writeCaFiles } from "#lib/pki/index.ts";
 import { type CaRecord, readCaRecords, readNodes, type RenewalRequest, renewalText } from "#store/cluster/index.ts";
@@ -39,7 +39,7 @@ function takeStep({ folder, nodeName, nodeKey }: ServerIdentity, { name, replace
   const { certificate, keys, step } = replacement!;
   const next = { certificate };
   if (rotateCaFiles(folder, name, { next, step })) return true;
-  const sealed = keys[nodeName];
+  const sealed = getKey(keys, nodeName);
   return sealed !== undefined && rotateCaFiles(folder, name, { next: { ...next, key: unseal(nodeKey, sealed) }, step });
 }
 

@@ -67,7 +67,8 @@ export class KindSchema {
       return yield { type: "wrongValue", path, allowed: schema.enum };
     }
     if (isJsonObject(value)) {
-      for (const field of schema.required ?? []) if (!(field in value)) yield { type: "missingField", path, field };
+      for (const field of schema.required ?? [])
+        if (!Object.hasOwn(value, field)) yield { type: "missingField", path, field };
     }
     const isOpen = schema["x-kubernetes-preserve-unknown-fields"] || schema["x-kubernetes-embedded-resource"];
     const isClosed = schema.properties && !schema.additionalProperties && !isOpen;

@@ -1,6 +1,6 @@
 /** The history of one object (docs/guides/object-history.md). */
 import type { KubeObject } from "#api/index.ts";
-import { equalJson, isJsonObject } from "#lib/base/index.ts";
+import { equalJson, getKey, isJsonObject } from "#lib/base/index.ts";
 import { withoutBookkeeping } from "./changes.ts";
 
 /** An item of `?history=true`. A deletion has no object. */
@@ -31,7 +31,7 @@ function differences(a: unknown, b: unknown, depth: number, path = ""): readonly
   if (equalJson(a, b)) return [];
   if (depth === 0 || !isJsonObject(a) || !isJsonObject(b)) return [path];
   return Object.keys({ ...a, ...b }).flatMap((key) =>
-    differences(a[key], b[key], depth - 1, path ? `${path}.${key}` : key),
+    differences(getKey(a, key), getKey(b, key), depth - 1, path ? `${path}.${key}` : key),
   );
 }
 

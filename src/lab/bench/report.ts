@@ -1,4 +1,5 @@
 /** Formats the results of `agent bench` as text for users who want to size a machine. Pure. */
+import { lookupTable } from "#lib/base/index.ts";
 import type { MillionFigures } from "./million.ts";
 import type { SchedulerFigures } from "./scheduler/run.ts";
 
@@ -24,7 +25,7 @@ const count = (value: unknown): string => Math.round(Number(value)).toLocaleStri
 const about = (value: unknown): string => Number(value).toLocaleString("en", { maximumSignificantDigits: 3 });
 const percentiles = "Half of the samples were faster than the median, and 99% were faster than the slowest percent.";
 const cpuTime = "CPU time covers the whole control plane, including its clients and simulated nodes.";
-const statistics: Readonly<Record<string, string>> = { P50: "median", P99: "slowest percent" };
+const statistics = lookupTable<string>({ P50: "median", P99: "slowest percent" });
 
 /**
  * Describes a result whose name matches `pattern`. The first match wins, and unmatched results appear only in the JSON.

@@ -3,9 +3,10 @@
  *
  * @see https://pkg.go.dev/time#ParseDuration
  */
+import { lookupTable } from "./lookup-table.ts";
 
 /** Go's units in nanoseconds. Microseconds are written with a `u`, the micro sign or the Greek letter mu. */
-export const durationUnits: Readonly<Record<string, number>> = {
+export const durationUnits = lookupTable<number>({
   ns: 1,
   us: 1e3,
   "\u00b5s": 1e3,
@@ -14,7 +15,7 @@ export const durationUnits: Readonly<Record<string, number>> = {
   s: 1e9,
   m: 60e9,
   h: 3_600e9,
-};
+});
 
 /** The magnitude of the most negative int64. */
 const nanosMax = 2n ** 63n;

@@ -1,5 +1,7 @@
+import { lookupTable } from "./lookup-table.ts";
+
 /** The same escapes that kubectl prints. */
-const shortForms: Readonly<Record<string, string>> = { "\x1b": "^[", "\r": "\\r" };
+const shortForms = lookupTable<string>({ "\x1b": "^[", "\r": "\\r" });
 
 /**
  * Replaces all control characters except tab and line feed with visible text, so that a terminal does not interpret

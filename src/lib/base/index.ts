@@ -25,11 +25,21 @@ export { escapeControls } from "./escape-controls.ts";
 export { formatConflicts, formats, type FormatTable, UnreadableFormatError } from "./formats.ts";
 export { compareNumbers, type Int64, isNumeric, jsonInteger, jsonNumber, parseJson, readJson } from "./int64.ts";
 export * from "./ip.ts";
-export { cloneJson, equalJson, getKey, isJsonObject, jsonLength, type JsonObject, setKey } from "./json.ts";
+export {
+  cloneJson,
+  equalJson,
+  getKey,
+  isJsonObject,
+  jsonLength,
+  type JsonObject,
+  replaceMembers,
+  setKey,
+} from "./json.ts";
 export type { KeepRunning, Running } from "./keep-running.ts";
 export { largestClient, networkOfClient } from "./largest-client.ts";
 export { KeyedLock } from "./keyed-lock.ts";
 export { linesOf } from "./lines.ts";
+export { lookupTable } from "./lookup-table.ts";
 export { mulberry32 } from "./fake-world.ts";
 export { followClockSteps, isFromFuture } from "./clock-steps.ts";
 export { Heap } from "./heap.ts";

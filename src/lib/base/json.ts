@@ -59,8 +59,17 @@ export function equalJson(a: unknown, b: unknown): boolean {
 }
 
 /** Reads only own properties, because a client may send a key such as `constructor`. */
-export const getKey = (object: Readonly<JsonObject> | undefined, key: string): unknown =>
-  object !== undefined && Object.hasOwn(object, key) ? object[key] : undefined;
+export const getKey = <Value>(
+  object: Readonly<Record<string, Value>> | null | undefined,
+  key: string,
+): Value | undefined => (object && Object.hasOwn(object, key) ? object[key] : undefined);
+
+/** Makes `target` a shallow copy of `source`. `Object.assign` would turn a member `__proto__` into the prototype. */
+export function replaceMembers(target: object, source: object): void {
+  const members = Object.entries(source);
+  for (const key of Object.keys(target)) delete (target as JsonObject)[key];
+  for (const [key, value] of members) setKey(target as JsonObject, key, value);
+}
 
 /** Sets any key, even `__proto__`, which an assignment would not set. */
 export function setKey(object: JsonObject, key: string, value: unknown): void {

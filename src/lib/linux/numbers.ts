@@ -1,4 +1,5 @@
 /** Linux ABI constants: system call numbers per architecture, flags and errno names. */
+import { getKey } from "#lib/base/index.ts";
 import { systemCalls } from "./system-calls.ts";
 
 export type Architecture = "x64" | "arm64";
@@ -288,5 +289,5 @@ export function parseSignal(text: string): number | undefined {
   if (realTime) return 34 + Number(realTime[1] ?? 0);
   const fromLast = /^SIGRTMAX(?:-(\d+))?$/.exec(name);
   if (fromLast) return 64 - Number(fromLast[1] ?? 0);
-  return (signals as Readonly<Record<string, number>>)[name];
+  return getKey(signals, name);
 }

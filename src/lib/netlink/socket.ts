@@ -1,5 +1,6 @@
 /** A netlink socket with synchronous requests. The kernel responds during the send, so no call blocks for long. */
 import { closeSync } from "node:fs";
+import { lookupTable } from "#lib/base/index.ts";
 import { Arena, systemCall, SystemCallError } from "#lib/linux/io.ts";
 import { errnoName } from "#lib/linux/index.ts";
 import {
@@ -27,12 +28,12 @@ export class NetlinkError extends Error {
   }
 }
 
-const hints: Readonly<Record<string, string>> = {
+const hints = lookupTable<string>({
   EPERM: "this needs root (CAP_NET_ADMIN)",
   EOPNOTSUPP: "the kernel was built without this feature",
   EAFNOSUPPORT: "the kernel was built without this family",
   EPROTONOSUPPORT: "the kernel was built without this netlink protocol",
-};
+});
 
 export const isErrno = (error: unknown, ...codes: readonly string[]): boolean =>
   (error instanceof NetlinkError || error instanceof SystemCallError) && codes.includes(error.code);

@@ -1,5 +1,6 @@
 /** Signs PKCS #10 requests. The certificate takes only the key and the names from the request. */
 import { X509Certificate } from "node:crypto";
+import { lookupTable } from "#lib/base/index.ts";
 import type { KeyPair } from "./certificate.ts";
 import { loadX509, type X509 } from "./load-x509.ts";
 import { backdateMs, importSigningKey, privateKeyPem, randomSerial, signingAlgorithm, toPem } from "./x509.ts";
@@ -93,14 +94,14 @@ export async function createSigningRequest(dnsNames: readonly string[]): Promise
 }
 
 const rsa = { name: "RSASSA-PKCS1-v1_5", publicExponent: new Uint8Array([1, 0, 1]), hash: "SHA-256" };
-const algorithms: Readonly<Record<string, KeyAlgorithm>> = {
+const algorithms = lookupTable<KeyAlgorithm>({
   RSA3072: { ...rsa, modulusLength: 3072 },
   RSA4096: { ...rsa, modulusLength: 4096 },
   ECDSAP256: signingAlgorithm,
   ECDSAP384: { name: "ECDSA", namedCurve: "P-384", hash: "SHA-384" },
   ECDSAP521: { name: "ECDSA", namedCurve: "P-521", hash: "SHA-512" },
   ED25519: { name: "Ed25519" },
-};
+});
 
 type KeyAlgorithm = { readonly name: string; readonly [parameter: string]: unknown };
 

@@ -1,4 +1,5 @@
 /** Parses 512-byte tar headers, with ustar, pax and GNU extensions. */
+import { lookupTable } from "#lib/base/index.ts";
 
 export const blockBytes = 512;
 
@@ -38,7 +39,7 @@ export interface TarEntry extends TarHeader {
   readonly extendedAttributes: ReadonlyMap<string, Uint8Array>;
 }
 
-const types: Readonly<Record<string, EntryType>> = {
+const types = lookupTable<EntryType>({
   "\0": "file",
   "0": "file",
   "7": "file",
@@ -53,7 +54,7 @@ const types: Readonly<Record<string, EntryType>> = {
   L: "gnuName",
   K: "gnuLink",
   S: "gnuSparse",
-};
+});
 
 /** Returns undefined for a block of zeros. Throws RangeError when the checksum is wrong. */
 export function parseHeader(block: Uint8Array): TarHeader | undefined {

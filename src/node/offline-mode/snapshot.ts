@@ -1,7 +1,7 @@
 /** The snapshot format, and which changes justify a new snapshot. Each line has a key, a tab and a JSON value. */
 import type { KubeObject } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type Clock, equalJson, sleep } from "#lib/base/index.ts";
+import { type Clock, equalJson, lookupTable, sleep } from "#lib/base/index.ts";
 
 export interface SavedList {
   readonly resourceVersion: string;
@@ -42,11 +42,11 @@ export function parseSnapshot(text: string): Map<string, string> {
 }
 
 /** The status fields that offline mode needs. The other status fields change constantly. */
-const neededStatus: Readonly<Record<string, (object: never) => unknown>> = {
+const neededStatus = lookupTable<(object: never) => unknown>({
   nodes: ({ status }: Node) => [status?.addresses, status?.daemonEndpoints, status?.declaredFeatures],
   pods: ({ status }: Pod) => [status?.phase, status?.podIPs, status?.startTime],
   servicetraffic: () => undefined,
-};
+});
 
 export function isWorthSaving(plural: string, change: { readonly old: KubeObject; readonly object: KubeObject }) {
   const statusOf = neededStatus[plural];

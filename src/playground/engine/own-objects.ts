@@ -2,6 +2,7 @@
 import { apiVersionOf, type Client, discoverResources } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 
 /** Field managers of the built-in kubectl, the dashboard and `cluster.apply`. */
 const ownManagers = /^(kubectl.*|kubun|kubun-dashboard)$/;
@@ -41,7 +42,7 @@ interface WithSpec {
   readonly spec: Fields;
 }
 
-const chosenFields: Readonly<Record<string, (object: never) => object>> = {
+const chosenFields = lookupTable<(object: never) => object>({
   Service: ({ spec }: Service) =>
     spec?.clusterIP === "None" ? {} : { spec: without(spec as Fields, /^clusterIPs?$/) },
   PersistentVolumeClaim: ({ spec }: WithSpec) => ({ spec: without(spec, /^volumeName$/) }),
@@ -55,7 +56,7 @@ const chosenFields: Readonly<Record<string, (object: never) => object>> = {
       spec: { ...without(spec, /^selector$/), template: { ...template, metadata: { ...template.metadata, labels } } },
     };
   },
-};
+});
 
 const without = <T>(fields: Readonly<Record<string, T>> | undefined, keys: RegExp): Record<string, T> | undefined =>
   fields && Object.fromEntries(Object.entries(fields).filter(([key]) => !keys.test(key)));

@@ -1,10 +1,10 @@
 /** The commands in every simulated shell. They support the few flags that lessons and common manifests use. */
-import { parseDuration } from "#lib/base/index.ts";
+import { getKey, lookupTable, parseDuration } from "#lib/base/index.ts";
 import type { Call, Program } from "./system.ts";
 
 const sequenceMax = 10_000;
 
-export const programs: Readonly<Record<string, Program>> = {
+export const programs = lookupTable<Program>({
   true: () => 0,
   ":": () => 0,
   false: () => 1,
@@ -63,7 +63,7 @@ export const programs: Readonly<Record<string, Program>> = {
   },
   curl: (call) => download(call, call.args.includes("-f")),
   wget: (call) => download(call, true),
-};
+});
 
 const operators = new Map<string, (a: bigint, b: bigint) => bigint>([
   ["+", (a, b) => a + b],
@@ -90,7 +90,7 @@ function textOf({ input, system }: Call, paths: readonly string[]): string {
 
 function printVariables({ args: [name], out, system: { env } }: Call): number {
   if (name === undefined) out(lines(Object.entries(env).map((entry) => entry.join("="))));
-  else if (env[name] === undefined) return 1;
+  else if (getKey(env, name) === undefined) return 1;
   else out(`${env[name]}\n`);
   return 0;
 }

@@ -1,9 +1,9 @@
 /** Turns directory and S3 errors into readable messages. Bun's own S3 error message gives no cause. */
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, lookupTable } from "#lib/base/index.ts";
 
 const codeOf = (error: unknown): string => String((error as { readonly code?: unknown } | undefined)?.code ?? "");
 
-const directoryCauses: Readonly<Record<string, string>> = {
+const directoryCauses = lookupTable<string>({
   ENOSPC: "its disk is full",
   EDQUOT: "the quota on its disk is used up",
   EROFS: "its file system is read-only",
@@ -11,7 +11,7 @@ const directoryCauses: Readonly<Record<string, string>> = {
   ENOTDIR: "part of the path is not a directory",
   EEXIST: "part of the path is not a directory",
   EIO: "its disk reports errors",
-};
+});
 
 export function directoryFailure(directory: string, error: unknown): unknown {
   const code = codeOf(error);

@@ -65,8 +65,8 @@ describe("identity", () => {
     const host = `127.0.0.1:${listener.port}`;
     const client = { cert: pki.admin.certificate, key: pki.admin.key };
     const headers = {
-      "content-type": ["application/json"],
-      "impersonate-user": ["jane"],
+      "content-type": "application/json",
+      "impersonate-user": "jane",
       "impersonate-group": groups.map(encodeHeaderText),
     };
     let body: unknown;
@@ -81,7 +81,9 @@ describe("identity", () => {
         target: { host, serverName: "127.0.0.1", path },
         query: "",
         method: "POST",
-        headers: Object.entries(headers).flatMap(([name, values]) => values.map((value) => [name, value] as const)),
+        headers: Object.entries(headers).flatMap(([name, values]) =>
+          [values].flat().map((value) => [name, value] as const),
+        ),
         body: "{}",
         trust: { isInsecure: true, client },
         signal: new AbortController().signal,

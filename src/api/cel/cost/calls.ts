@@ -1,4 +1,5 @@
 /** Upstream's cost for each call: the worst-case estimate, and the actual cost at evaluation. Most calls cost 1. */
+import { lookupTable } from "#lib/base/index.ts";
 import type { Overload } from "../functions.ts";
 import type { Format } from "../library/formats.ts";
 import type { Cidr } from "../library/network.ts";
@@ -192,7 +193,7 @@ const containment = (cost: (bytes: number, other: number) => number): CallCost =
 const containsCidr = (bytes: number): number => scanTwice(bytes) + scan(bytes) + 1;
 
 /** A named format counts as a regular expression of this length. */
-const patternSizes: Readonly<Record<string, number>> = {
+const patternSizes = lookupTable<number>({
   byte: 84,
   date: 71,
   datetime: 71,
@@ -206,7 +207,7 @@ const patternSizes: Readonly<Record<string, number>> = {
   qualifiedName: 60,
   uri: 1103,
   uuid: 70,
-};
+});
 const estimatedPatternSize = 128;
 
 const validate: CallCost = {

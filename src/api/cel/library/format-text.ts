@@ -1,4 +1,5 @@
 /** The method `format`: `"%s has %d".format([name, count])`. */
+import { lookupTable } from "#lib/base/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { formatDuration, formatTimestamp } from "../time.ts";
 import {
@@ -19,7 +20,7 @@ const precisionDefault = 6;
 const precisionMax = 100;
 const utf8 = new TextDecoder();
 const toUtf8 = new TextEncoder();
-const escapes: Readonly<Record<string, string>> = {
+const escapes = lookupTable<string>({
   "\x07": "\\a",
   "\b": "\\b",
   "\f": "\\f",
@@ -29,7 +30,7 @@ const escapes: Readonly<Record<string, string>> = {
   "\v": "\\v",
   "\\": "\\\\",
   '"': '\\"',
-};
+});
 
 export const quote = (text: string): string =>
   `"${text.replace(/[\x07\b\f\n\r\t\v\\"]/g, (character) => escapes[character]!).toWellFormed()}"`;
@@ -112,8 +113,8 @@ function scientific(value: number, precision: number): string {
   return `${digits}\u202f×\u202f10${raised}`;
 }
 
-const superscripts: Readonly<Record<string, string>> = Object.fromEntries(
-  [..."⁻⁰¹²³⁴⁵⁶⁷⁸⁹"].map((raised, index) => ["-0123456789"[index]!, raised]),
+const superscripts = lookupTable<string>(
+  Object.fromEntries([..."⁻⁰¹²³⁴⁵⁶⁷⁸⁹"].map((raised, index) => ["-0123456789"[index]!, raised])),
 );
 
 /** A string is printed without quotes. Values inside lists and maps are printed as CEL literals. */

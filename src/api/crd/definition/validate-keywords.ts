@@ -1,5 +1,5 @@
 /** Validation of the keywords and rules of a schema. Field paths and messages are the same as upstream's. */
-import { repeatsIn } from "#lib/base/index.ts";
+import { getKey, repeatsIn } from "#lib/base/index.ts";
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from "#api/index.ts";
 import type { ValidationRule } from "#api/types/apiextensions.v1.ts";
 import { celTypeOf } from "../cel-type.ts";
@@ -167,7 +167,7 @@ function validateMapKeys(items: Schema | undefined, keys: readonly string[], pat
   }
   const isRepeated = repeatsIn(keys);
   for (const [index, key] of keys.entries()) {
-    const own = items.properties?.[key];
+    const own = getKey(items.properties, key);
     const ownPath = `${path}.items.properties[${key}]`;
     if (isRepeated(index)) errors.push(invalidValue(keysPath, keys, "must not contain duplicate entries"));
     if (own === undefined) {

@@ -2,7 +2,7 @@
  * Checks that a schema is structural: it specifies the type of each field outside of anyOf, allOf, oneOf and not. Those
  * can only restrict values. Field paths and messages are the same as upstream's.
  */
-import { equalJson } from "#lib/base/index.ts";
+import { equalJson, getKey } from "#lib/base/index.ts";
 import { type FieldError, forbiddenField, invalidValue, required } from "#api/index.ts";
 import { patternProblem } from "../object/pattern.ts";
 import { isEmbedded, isIntOrString, itemsOf, preservesUnknown, type Schema, valuesOf } from "../schema.ts";
@@ -187,7 +187,7 @@ function validatePart(rule: Schema, schema: Schema | undefined, path: string, ru
     ...(items ? validatePart(items, itemsOf(schema), `${path}.items`, `${rulePath}.items`) : []),
     ...Object.entries(rule.properties ?? {}).flatMap(([name, each]) => {
       const key = `properties[${name}]`;
-      return validatePart(each, schema.properties?.[name], `${path}.${key}`, `${rulePath}.${key}`);
+      return validatePart(each, getKey(schema.properties, name), `${path}.${key}`, `${rulePath}.${key}`);
     }),
   ];
 }

@@ -1,4 +1,4 @@
-import { isJsonObject } from "#lib/base/index.ts";
+import { getKey, isJsonObject, setKey } from "#lib/base/index.ts";
 import { itemsOf, propertyOf, type Schema } from "../schema.ts";
 
 /**
@@ -33,7 +33,8 @@ function fillIn(value: unknown, schema: Schema): void {
     }
   } else if (isJsonObject(value)) {
     for (const [key, own] of Object.entries(schema.properties ?? {})) {
-      if (own.default !== undefined && value[key] === undefined) value[key] = structuredClone(own.default);
+      if (own.default !== undefined && getKey(value, key) === undefined)
+        setKey(value, key, structuredClone(own.default));
     }
     for (const key in value) {
       const own = propertyOf(schema, key);

@@ -1,5 +1,5 @@
 /** The string formats that upstream validates. Other formats are only documentation. */
-import { parseCidr, parseIp } from "#lib/base/index.ts";
+import { lookupTable, parseCidr, parseIp } from "#lib/base/index.ts";
 import { checkDns1123Label, checkDns1123Subdomain } from "#api/index.ts";
 
 /** Returns undefined for formats that are not validated. */
@@ -22,7 +22,7 @@ const matches =
 const uuid = (version: string): RegExp =>
   new RegExp(`^[0-9a-f]{8}-?[0-9a-f]{4}-?${version}[0-9a-f]{3}-?[0-9a-f]{4}-?[0-9a-f]{12}$`, "i");
 
-const checks: Readonly<Record<string, (text: string) => boolean>> = {
+const checks = lookupTable<(text: string) => boolean>({
   bsonobjectid: matches(/^[0-9a-f]{24}$/i),
   byte: matches(/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/),
   cidr: (text) => parseCidr(text) !== undefined,
@@ -52,7 +52,7 @@ const checks: Readonly<Record<string, (text: string) => boolean>> = {
   uuid3: matches(uuid("3")),
   uuid4: matches(/^[0-9a-f]{8}-?[0-9a-f]{4}-?4[0-9a-f]{3}-?[89ab][0-9a-f]{3}-?[0-9a-f]{12}$/i),
   uuid5: matches(/^[0-9a-f]{8}-?[0-9a-f]{4}-?5[0-9a-f]{3}-?[89ab][0-9a-f]{3}-?[0-9a-f]{12}$/i),
-};
+});
 
 function isDate(text: string): boolean {
   const match = /^(\d{4})-(\d\d)-(\d\d)$/.exec(text);

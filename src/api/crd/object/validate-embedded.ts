@@ -1,5 +1,5 @@
 /** Validation of objects inside objects (`x-kubernetes-embedded-resource`). They must have an apiVersion and a kind. */
-import { isJsonObject } from "#lib/base/index.ts";
+import { getKey, isJsonObject } from "#lib/base/index.ts";
 import {
   checkDns1035Label,
   checkPathSegment,
@@ -19,7 +19,7 @@ export function validateEmbedded(schema: Schema, value: unknown, path = ""): Fie
   if (!isJsonObject(value)) return [];
   const values = valuesOf(schema);
   const inside = Object.entries(value).flatMap(([key, each]) => {
-    const own = schema.properties?.[key];
+    const own = getKey(schema.properties, key);
     if (own !== undefined) return validateEmbedded(own, each, path === "" ? key : `${path}.${key}`);
     return values ? validateEmbedded(values, each, `${path}[${key}]`) : [];
   });

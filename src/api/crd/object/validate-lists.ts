@@ -1,4 +1,4 @@
-import { isJsonObject } from "#lib/base/index.ts";
+import { getKey, isJsonObject } from "#lib/base/index.ts";
 import { canonicalJson, duplicate, type FieldError, invalidValue } from "#api/index.ts";
 import { itemsOf, type Schema, valuesOf } from "../schema.ts";
 
@@ -12,7 +12,7 @@ export function validateLists(schema: Schema, value: unknown, path = ""): FieldE
   if (!isJsonObject(value)) return [];
   const values = valuesOf(schema);
   return Object.entries(value).flatMap(([key, each]) => {
-    const own = schema.properties?.[key];
+    const own = getKey(schema.properties, key);
     if (own !== undefined) return validateLists(own, each, path === "" ? key : `${path}.${key}`);
     return values ? validateLists(values, each, `${path}[${key}]`) : [];
   });
@@ -51,7 +51,9 @@ function repeated(list: readonly unknown[]): number[] {
 function keyOf(schema: Schema, element: unknown): Record<string, unknown> {
   const names = schema["x-kubernetes-list-map-keys"] ?? [];
   if (!isJsonObject(element)) return {};
-  return Object.fromEntries(names.filter((name) => element[name] !== undefined).map((name) => [name, element[name]]));
+  return Object.fromEntries(
+    names.filter((name) => getKey(element, name) !== undefined).map((name) => [name, getKey(element, name)]),
+  );
 }
 
 /** Returns a function that finds the old element with the same keys. It finds nothing if the list is not a map. */

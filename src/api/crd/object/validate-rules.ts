@@ -1,5 +1,5 @@
 /** The CEL rules of a schema (`x-kubernetes-validations`). They are compiled once for each schema. */
-import { equalJson, isJsonObject } from "#lib/base/index.ts";
+import { equalJson, getKey, isJsonObject } from "#lib/base/index.ts";
 import {
   type SharedBudget,
   type CelType,
@@ -151,8 +151,8 @@ class RuleRun {
       const before = isJsonObject(old) ? old : {};
       for (const [key, each] of Object.entries(value)) {
         const own = node.properties.get(key);
-        if (own) inside(own, { value: each, old: before[key], path: path === "" ? key : `${path}.${key}` });
-        else if (node.values) inside(node.values, { value: each, old: before[key], path: `${path}[${key}]` });
+        if (own) inside(own, { value: each, old: getKey(before, key), path: path === "" ? key : `${path}.${key}` });
+        else if (node.values) inside(node.values, { value: each, old: getKey(before, key), path: `${path}[${key}]` });
       }
     }
   }

@@ -4,7 +4,7 @@
  * Errors in values that an update does not change are ignored (ratcheting), so existing objects remain updatable after
  * the schema becomes stricter.
  */
-import { equalJson, isJsonObject, isNumeric } from "#lib/base/index.ts";
+import { equalJson, getKey, isJsonObject, isNumeric } from "#lib/base/index.ts";
 import {
   type FieldError,
   invalidValue,
@@ -233,7 +233,7 @@ function checkObject(
     const own = Object.hasOwn(properties, name) ? properties[name] : additionalProperties;
     if (own === false) result.errors.push(wrong(path, name, "is a forbidden property"));
     else if (typeof own === "object") {
-      merge(result, check(own, { value: object[name], old: oldObject[name], path: inside, budget }));
+      merge(result, check(own, { value: getKey(object, name), old: getKey(oldObject, name), path: inside, budget }));
     }
   }
   for (const name of schema.required ?? []) {

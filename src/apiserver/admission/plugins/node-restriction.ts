@@ -18,6 +18,7 @@ import {
 import type { CertificateSigningRequest, PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Node, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { workerOf } from "../../authn/worker-group.ts";
 import { isServerKubelet, nodeNameOf } from "../../authz/node-authorizer.ts";
 import { podReferences } from "../../authz/pod-references.ts";
@@ -302,7 +303,7 @@ const checkPodCertificateRequest: Check = ({ operation, object, namespace }, nod
     : `pod ${podName} does not mount a podCertificate projected volume for signer ${quoted(spec.signerName)}`;
 };
 
-const checks: Readonly<Record<string, Check>> = {
+const checks = lookupTable<Check>({
   "certificatesigningrequests.certificates.k8s.io": checkCertificateRequest,
   "clusterimages.kubun.dev": checkClusterImage,
   "csinodes.storage.k8s.io": ownNamed("CSINode"),
@@ -313,4 +314,4 @@ const checks: Readonly<Record<string, Check>> = {
   "podcertificaterequests.certificates.k8s.io": checkPodCertificateRequest,
   pods: checkPod,
   "resourceslices.resource.k8s.io": checkSlice,
-};
+});

@@ -1,6 +1,7 @@
 /** PodResizeValidator: rejects a resize that would not fit on the pod's node even if the node were empty. */
 import { ApiError, forbidden, parseQuantity, podAmounts, quantityMilliValue, quantityValue } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 
 const pods = { group: "", resource: "pods" };
@@ -29,7 +30,7 @@ function lacksOf(pod: Pod, node: Node): string[] {
   const requests = podAmounts(pod, "requests");
   return ["cpu", "memory"].flatMap((name) => {
     const requested = requests.get(name);
-    const allocatable = parseQuantity(node.status?.allocatable?.[name] ?? "0");
+    const allocatable = parseQuantity(getKey(node.status?.allocatable, name) ?? "0");
     if (!requested || requested.nanos <= allocatable.nanos) return [];
     const amountOf = name === "cpu" ? quantityMilliValue : quantityValue;
     return [`${name}, requested: ${amountOf(requested)}, allocatable: ${amountOf(allocatable)}`];

@@ -2,7 +2,7 @@
 import { forbidden, semanticallyEqual } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { RuntimeClass } from "#api/types/node.v1.ts";
-import { cloneJson } from "#lib/base/index.ts";
+import { cloneJson, getKey } from "#lib/base/index.ts";
 import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginContext } from "../plugin.ts";
 
 const podResource = { group: "", resource: "pods" };
@@ -51,7 +51,7 @@ function setOverhead(spec: Spec, { overhead }: RuntimeClass, request: AdmissionR
 function setScheduling(spec: Spec, { scheduling }: RuntimeClass, request: AdmissionRequest): void {
   if (scheduling === undefined) return;
   for (const [label, value] of Object.entries(scheduling.nodeSelector ?? {})) {
-    const own = spec.nodeSelector?.[label];
+    const own = getKey(spec.nodeSelector, label);
     if (own !== undefined && own !== value) {
       const why = `conflict: runtimeClass.scheduling.nodeSelector[${label}] = ${value}; pod.spec.nodeSelector[${label}] = ${own}`;
       throw forbidden(podResource, request.name, why);

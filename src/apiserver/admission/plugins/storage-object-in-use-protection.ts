@@ -2,13 +2,14 @@
  * StorageObjectInUseProtection: adds a finalizer to PVCs, volumes and VolumeAttributesClasses, which a controller
  * removes once they are no longer in use.
  */
+import { lookupTable } from "#lib/base/index.ts";
 import type { AdmissionPlugin } from "../plugin.ts";
 
-const finalizers: Readonly<Record<string, string>> = {
+const finalizers = lookupTable<string>({
   "/persistentvolumeclaims": "kubernetes.io/pvc-protection",
   "/persistentvolumes": "kubernetes.io/pv-protection",
   "storage.k8s.io/volumeattributesclasses": "kubernetes.io/vac-protection",
-};
+});
 
 export const storageObjectInUseProtection: AdmissionPlugin = {
   name: "StorageObjectInUseProtection",

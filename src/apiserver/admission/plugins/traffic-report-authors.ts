@@ -3,6 +3,7 @@
  * one username, but a worker's certificates include a group that names its node.
  */
 import { forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "#api/index.ts";
+import { getKey } from "#lib/base/index.ts";
 import { workerOf } from "../../authn/worker-group.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 
@@ -20,7 +21,7 @@ export const trafficReportAuthors: AdmissionPlugin = {
     const [next, before] = [object, old].map((each) => (each as ServiceTraffic).status?.reports ?? {});
     const own = proxies.map((proxy) => `${node}/${proxy}`);
     const foreign = Object.keys({ ...next, ...before }).find(
-      (key) => !own.includes(key) && !semanticallyEqual(next![key], before![key]),
+      (key) => !own.includes(key) && !semanticallyEqual(getKey(next, key), getKey(before, key)),
     );
     if (foreign === undefined) return;
     throw forbidden(resource, name, `node "${node}" can only change the reports ${own.join(" and ")}`);

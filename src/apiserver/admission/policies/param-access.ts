@@ -2,7 +2,7 @@
  * AdmissionPolicyParamAccess: to write a policy or a binding, a user must be allowed to read the parameter objects that
  * it names. Otherwise the messages and decisions of the policy would reveal their content.
  */
-import { equalJson } from "#lib/base/index.ts";
+import { equalJson, lookupTable } from "#lib/base/index.ts";
 import { forbiddenField, invalid } from "#api/index.ts";
 import type {
   MutatingAdmissionPolicy,
@@ -15,10 +15,10 @@ import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin
 import { configurationGroup } from "../matching.ts";
 
 /** Maps each binding resource to its policy resource. */
-const policiesOf: Readonly<Record<string, string>> = {
+const policiesOf = lookupTable<string>({
   validatingadmissionpolicybindings: "validatingadmissionpolicies",
   mutatingadmissionpolicybindings: "mutatingadmissionpolicies",
-};
+});
 const policyResources = new Set(Object.values(policiesOf));
 
 export function paramAccess(context: PluginContext): AdmissionPlugin {

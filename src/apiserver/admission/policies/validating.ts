@@ -10,6 +10,7 @@ import {
   compileValidatingPolicy,
   evaluateValidatingPolicy,
 } from "#api/policies/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { whenDecided } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
@@ -145,7 +146,7 @@ class FailureReport {
   }
 }
 
-const codes: Readonly<Record<string, number>> = { Unauthorized: 401, Forbidden: 403, RequestEntityTooLarge: 413 };
+const codes = lookupTable<number>({ Unauthorized: 401, Forbidden: 403, RequestEntityTooLarge: 413 });
 
 function refusal({ definition, name }: AdmissionRequest, denial: Denial): ApiError {
   const by = denial.binding === undefined ? "" : ` with binding '${denial.binding}'`;

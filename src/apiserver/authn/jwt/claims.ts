@@ -1,6 +1,7 @@
 /** Maps the claims of a JWT with a verified signature to a user. Pure. */
 import { boolType, fromJson, OutOfBudgetError, SharedBudget, toJson, type Variables } from "#api/cel/index.ts";
 import { type Expression, ExpressionError, run } from "#api/policies/index.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { UserInfo } from "../../types.ts";
 import { TokenError } from "../token-authenticator.ts";
 import { claimsType, compileClaims, compileUser, type JwtIssuer, userType } from "./issuer.ts";
@@ -62,7 +63,7 @@ export function userReader(of: JwtIssuer): ReadUser {
     const id = expressions.uid
       ? text(evaluation.of(expressions.uid), "uid")
       : uid?.claim
-        ? text(claims[uid.claim], `the claim ${uid.claim}`)
+        ? text(getKey(claims, uid.claim), `the claim ${uid.claim}`)
         : "";
     const user: UserInfo = {
       username: expressions.username
@@ -76,7 +77,7 @@ export function userReader(of: JwtIssuer): ReadUser {
     };
     for (const { claim = "", requiredValue = "" } of required) {
       if (!Object.hasOwn(claims, claim)) throw new TokenError(`required claim ${claim} not present in ID token`);
-      if (claims[claim] !== requiredValue) throw new TokenError(`required claim ${claim} value does not match`);
+      if (getKey(claims, claim) !== requiredValue) throw new TokenError(`required claim ${claim} value does not match`);
     }
     evaluation.check(claimRules);
     new Evaluation({ user: fromJson({ uid: "", extra: {}, ...user }, userType) }).check(userRules);
@@ -118,7 +119,7 @@ class Evaluation {
 type Source = JwtIssuer["claimMappings"]["username"];
 
 function claimedName(claims: Claims, { claim = "", prefix = "" }: Source): string {
-  const name = text(claims[claim], `the claim ${claim}`);
+  const name = text(getKey(claims, claim), `the claim ${claim}`);
   if (claim === "email" && Object.hasOwn(claims, "email_verified") && claims["email_verified"] !== true) {
     throw new TokenError("email not verified");
   }
@@ -127,7 +128,7 @@ function claimedName(claims: Claims, { claim = "", prefix = "" }: Source): strin
 
 function claimedGroups(claims: Claims, { claim = "", prefix = "" }: Source): readonly string[] {
   if (claim === "" || !Object.hasOwn(claims, claim)) return [];
-  return texts(claims[claim], `the claim ${claim}`).map((group) => prefix + group);
+  return texts(getKey(claims, claim), `the claim ${claim}`).map((group) => prefix + group);
 }
 
 function text(value: unknown, what: string): string {

@@ -1,18 +1,19 @@
 /** The client's request behind a write, for admission. */
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { ClientRequest } from "../../admission/plugin.ts";
 import type { RequestContext } from "../../context.ts";
 import type { ResourceRequestInfo } from "../../request-info.ts";
 import type { ServerParts } from "../server-parts.ts";
 
 /** Admission sees a patch as an update. */
-const kindOfVerb: Readonly<Record<string, string>> = {
+const kindOfVerb = lookupTable<string>({
   create: "CreateOptions",
   update: "UpdateOptions",
   patch: "UpdateOptions",
   delete: "DeleteOptions",
   deletecollection: "DeleteOptions",
-};
+});
 
 interface Source {
   readonly parts: ServerParts;

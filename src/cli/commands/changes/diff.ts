@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { ifFound } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { readManifests } from "../../arguments/manifests.ts";
 import { applyOne, type ApplySettings, lastApplied } from "../../changes/apply-object.ts";
 import { openSession } from "../../connection/session.ts";
@@ -79,6 +80,6 @@ function comparable(object: KubeObject, other: KubeObject | undefined, side: "be
   const { data } = object as Secret;
   if (object.kind !== "Secret" || data === undefined) return { ...object, metadata };
   const mask = (key: string) =>
-    ((other as Secret | undefined)?.data?.[key] ?? data[key]) === data[key] ? "***" : `*** (${side})`;
+    (getKey((other as Secret | undefined)?.data, key) ?? data[key]) === data[key] ? "***" : `*** (${side})`;
   return { ...object, metadata, data: Object.fromEntries(Object.keys(data).map((key) => [key, mask(key)])) } as Secret;
 }

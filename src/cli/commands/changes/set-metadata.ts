@@ -1,5 +1,6 @@
 /** The flags and the code that `agent label` and `agent annotate` share. */
 import type { KubeObject } from "#api/index.ts";
+import { getKey } from "#lib/base/index.ts";
 import { changeObjects, objectsToChange, readObject } from "../../changes/change-objects.ts";
 import { changeMetadata, type MetadataField, parsePairs } from "../../changes/metadata.ts";
 import { openSession } from "../../connection/session.ts";
@@ -37,7 +38,9 @@ export async function setMetadata(io: Io, field: MetadataField, words: readonly 
   if (!options.list) {
     const change = { ...options, field, pairs };
     const decide = (object: KubeObject) => {
-      const absent = [...pairs].filter(([key, value]) => value === null && object.metadata[field]?.[key] === undefined);
+      const absent = [...pairs].filter(
+        ([key, value]) => value === null && getKey(object.metadata[field], key) === undefined,
+      );
       if (field === "labels" && !options.output) for (const [key] of absent) io.out(`label "${key}" not found.\n`);
       return changeMetadata(object, change);
     };

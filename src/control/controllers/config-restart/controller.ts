@@ -2,17 +2,17 @@
 import { type Client, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import { canonicalJson, formatMicroTime, keyOf, type KubeObject, rolloutSetting } from "#api/index.ts";
 import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
-import { equalJson, digestOf } from "#lib/base/index.ts";
+import { digestOf, equalJson, lookupTable } from "#lib/base/index.ts";
 import { type ControllerDescriptor, defineController, eventPermission, watch } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 import { checksumsAnnotation, compareChecksums, parseChecksums, sourcesOf } from "./plan.ts";
 
 type Workload = KubeObject & { readonly spec?: { readonly template?: PodTemplateSpec } };
 
-const sourceKinds: Readonly<Record<string, ResourceReference<KubeObject>>> = {
+const sourceKinds = lookupTable<ResourceReference<KubeObject>>({
   ConfigMap: resourceReferences.configMaps,
   Secret: resourceReferences.secrets,
-};
+});
 
 const bySource = "configSource";
 const isWatched = (workload: Workload): boolean => rolloutSetting(workload, "restart-on-change") === true;

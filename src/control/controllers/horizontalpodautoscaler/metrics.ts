@@ -2,7 +2,7 @@
 import { formatSelector, parseTime, selectorFromLabelSelector } from "#api/index.ts";
 import type { MetricIdentifier, MetricSpec, ObjectMetricSource } from "#api/types/autoscaling.v2.ts";
 import type { PodMetrics } from "#api/types/metrics.v1beta1.ts";
-import { errorMessage, parseDuration, within } from "#lib/base/index.ts";
+import { errorMessage, getKey, parseDuration, within } from "#lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
 import { measuredService, type TrafficLog } from "../service-traffic/index.ts";
 import { failure, milliOf, type PodSample, type Reading } from "./proposal.ts";
@@ -63,7 +63,7 @@ async function read(context: MetricContext, metric: MetricSpec, scope: MetricSco
 function usageOf(pod: PodMetrics, resource: string, only: string | undefined): (readonly [string, PodSample])[] {
   const amounts = pod.containers
     .filter(({ name }) => only === undefined || name === only)
-    .map(({ usage }) => usage[resource]);
+    .map(({ usage }) => getKey(usage, resource));
   if (amounts.length === 0 || amounts.includes(undefined)) return [];
   const milli = amounts.reduce((sum, each) => sum + milliOf(each!), 0);
   const sinceMs = (parseTime(pod.timestamp) ?? 0) - (parseDuration(pod.window) ?? 0);

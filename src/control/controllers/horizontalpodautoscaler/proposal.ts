@@ -13,6 +13,7 @@ import {
 } from "#api/index.ts";
 import type { MetricSpec, MetricTarget, MetricValueStatus } from "#api/types/autoscaling.v2.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
 
 export type Reading =
@@ -145,14 +146,14 @@ function isCpuOfStart({ status }: Pod, sample: PodSample | undefined, nowMs: num
  * regular and sidecar containers.
  */
 function requestOf({ metadata, spec }: Pod, resource: string, only: string | undefined): number | Failure {
-  const ofPod = only === undefined ? spec?.resources?.requests?.[resource] : undefined;
+  const ofPod = only === undefined ? getKey(spec?.resources?.requests, resource) : undefined;
   if (ofPod !== undefined) return milliOf(ofPod);
   const running = [...(spec?.containers ?? []), ...(spec?.initContainers ?? []).filter(isSidecar)];
   const containers = running.filter(({ name }) => only === undefined || name === only);
   if (containers.length === 0) return failure(`container ${only} not found in Pod ${metadata.name}`);
   let sum = 0;
   for (const { name, resources } of containers) {
-    const request = resources?.requests?.[resource];
+    const request = getKey(resources?.requests, resource);
     if (request === undefined) {
       return failure(`missing request for ${resource} in container ${name} of Pod ${metadata.name}`);
     }

@@ -3,6 +3,7 @@ import { controllerOf, selectorFromLabelSelector } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
+import { getKey } from "#lib/base/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
@@ -42,7 +43,7 @@ export const disruptionController = defineController({
       for (const pod of selected) {
         const owner = controllerOf(pod);
         const { namespace } = pod.metadata;
-        const known = owner && scalable[owner.kind as keyof typeof scalable]?.get(`${namespace}/${owner.name}`);
+        const known = owner && getKey(scalable, owner.kind)?.get(`${namespace}/${owner.name}`);
         if (!known) {
           others += 1;
           continue;

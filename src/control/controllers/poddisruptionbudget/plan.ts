@@ -29,7 +29,8 @@ export function planBudget({ budget, pods, wanted, nowMs }: BudgetFacts): Budget
       return pod && !pod.metadata.deletionTimestamp && parseTime(at)! + evictionMs > nowMs;
     }),
   );
-  const isHealthy = (pod: Pod) => isPodActive(pod) && isPodReady(pod) && !(pod.metadata.name! in disruptedPods);
+  const isHealthy = (pod: Pod) =>
+    isPodActive(pod) && isPodReady(pod) && !Object.hasOwn(disruptedPods, pod.metadata.name!);
   const currentHealthy = pods.filter(isHealthy).length;
   // An integer `minAvailable` does not depend on the controllers' replica counts.
   const expectedPods = typeof minAvailable === "number" ? pods.length : wanted;

@@ -5,6 +5,7 @@
 import { deviceFinalizer, isSidecar, parseQuantity, quantityValue } from "#api/index.ts";
 import type { Container, ContainerExtendedResourceRequest, Pod } from "#api/types/core.v1.ts";
 import type { DeviceRequest, ResourceClaim } from "#api/types/resource.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 
 export const extendedClaimAnnotation = "resource.kubernetes.io/extended-resource-claim";
 
@@ -77,7 +78,7 @@ function planResource({ spec }: Pod, resourceName: string): ResourcePlan {
 
 function requestsOf({ resources }: Container, at: number, resourceName: string): readonly ContainerRequest[] {
   const names = Object.keys(resources?.requests ?? {}).sort();
-  const count = Number(quantityValue(parseQuantity(resources?.requests?.[resourceName] ?? "0")));
+  const count = Number(quantityValue(parseQuantity(getKey(resources?.requests, resourceName) ?? "0")));
   return count > 0 ? [{ at, request: `container-${at}-request-${names.indexOf(resourceName)}`, count }] : [];
 }
 

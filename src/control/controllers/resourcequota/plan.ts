@@ -11,6 +11,7 @@ import {
   type CountedObject,
 } from "#api/index.ts";
 import type { ResourceQuota, ResourceQuotaStatus } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 
 export interface CountedKind {
   readonly group: string;
@@ -58,5 +59,5 @@ export function plannedStatus(
 /** Reports whether the quota is new or its `spec.hard` has changed. */
 export function isOutdated({ spec, status }: ResourceQuota): boolean {
   const names = Object.keys(spec?.hard ?? {});
-  return !semanticallyEqual(spec?.hard, status?.hard) || names.some((name) => status?.used?.[name] === undefined);
+  return !semanticallyEqual(spec?.hard, status?.hard) || names.some((name) => getKey(status?.used, name) === undefined);
 }

@@ -3,7 +3,7 @@
  * rejected. Pure.
  */
 import type { NodeAffinity, TopologySpreadConstraint } from "#api/types/core.v1.ts";
-import { type Backoff, parseDuration } from "#lib/base/index.ts";
+import { type Backoff, lookupTable, parseDuration } from "#lib/base/index.ts";
 import { plugins } from "../plugins/index.ts";
 import type { PluginName, Profile, ScoringStrategy, ShapePoint, WeightedResource } from "./profile.ts";
 import type { Extender } from "../extenders/extender-clients.ts";
@@ -164,7 +164,7 @@ type ParseArguments = (problems: Problems, value: unknown, path: string) => Part
 
 const typeKeys = ["apiVersion", "kind"];
 
-const argumentsOf: Readonly<Record<string, ParseArguments>> = {
+const argumentsOf = lookupTable<ParseArguments>({
   NodeResourcesFit(problems, value, path) {
     const known = ["ignoredResources", "ignoredResourceGroups", "scoringStrategy"];
     const args = problems.fields(value, path, [...typeKeys, ...known]);
@@ -216,7 +216,7 @@ const argumentsOf: Readonly<Record<string, ParseArguments>> = {
     const shape = parseShape(problems, args.shape, `${path}.shape`);
     return shape.length > 0 ? { volumeBinding: { shape } } : {};
   },
-};
+});
 
 const strategies: readonly ScoringStrategy["type"][] = ["LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"];
 

@@ -8,6 +8,7 @@ import {
   type Quantity,
 } from "#api/index.ts";
 import type { CapacityRequestPolicy, CapacityRequirements, Device, DeviceCapacity } from "#api/types/resource.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 
 /** Consumed amounts, by capacity name. */
 export type Consumption = ReadonlyMap<string, Quantity>;
@@ -18,7 +19,7 @@ export function consumptionOf(device: Device, { requests = {} }: CapacityRequire
   if (Object.keys(requests).some((name) => !Object.hasOwn(capacity, name))) return undefined;
   const consumption = new Map<string, Quantity>();
   for (const [name, each] of Object.entries(capacity)) {
-    const amount = amountOf(each, requests[name]);
+    const amount = amountOf(each, getKey(requests, name));
     if (!isPermitted(amount, each.requestPolicy) || compareQuantities(amount, parseQuantity(each.value)) > 0)
       return undefined;
     consumption.set(name, amount);

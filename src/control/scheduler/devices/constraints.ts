@@ -1,5 +1,6 @@
 /** Constraints between the devices of one claim: attributes that must match or differ. Pure. */
 import type { DeviceAttribute, DeviceConstraint } from "#api/types/resource.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { PooledDevice } from "./pools.ts";
 
 /** A device and the names of its request: `request`, plus `request/alternative` for a subrequest. */
@@ -33,7 +34,8 @@ export function isAllowed(
 function attributeValues({ driver, device }: PooledDevice, name: string): ReadonlySet<string> {
   const { attributes = {} } = device;
   const attribute =
-    attributes[name] ?? (name.startsWith(`${driver}/`) ? attributes[name.slice(driver.length + 1)] : undefined);
+    getKey(attributes, name) ??
+    (name.startsWith(`${driver}/`) ? getKey(attributes, name.slice(driver.length + 1)) : undefined);
   return new Set(
     Object.entries(attribute ?? {}).flatMap(([type, value]) => typed(type as keyof DeviceAttribute, value)),
   );

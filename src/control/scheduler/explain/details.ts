@@ -10,6 +10,7 @@ import {
   type Requirement,
 } from "#api/index.ts";
 import type { NodeSelectorTerm, Pod } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { affinityReasons, insufficient } from "../decision/messages.ts";
 import { isPortTaken, type NodeInfo } from "../state/node-info.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
@@ -80,18 +81,18 @@ const details: Readonly<Partial<Record<PluginName, (refused: Refused) => string 
   PodTopologySpread({ info: { template }, node, snapshot }) {
     const { cluster, profile, spreadSelector } = snapshot;
     const { constraints } = spreadConstraints(template, "DoNotSchedule", profile, spreadSelector);
-    const missing = constraints.find((each) => node.labels[each.topologyKey] === undefined);
+    const missing = constraints.find((each) => getKey(node.labels, each.topologyKey) === undefined);
     if (missing) return `lacks ${missing.topologyKey}`;
     return constraints
       .map(({ topologyKey, selector, includes }) => {
         const counts = new Map<string, number>();
         for (const each of cluster.nodes) {
-          const value = each.labels[topologyKey];
+          const value = getKey(each.labels, topologyKey);
           if (value === undefined || !includes(each.node!)) continue;
           const pods = [...each.pods].filter((other) => countsPod(selector, template.namespace, other.template));
           counts.set(value, (counts.get(value) ?? 0) + pods.length);
         }
-        const value = node.labels[topologyKey]!;
+        const value = getKey(node.labels, topologyKey)!;
         return `${counts.get(value) ?? 0} in ${topologyKey}=${value}, ${Math.min(...counts.values())} in the emptiest`;
       })
       .join("; ");
@@ -109,7 +110,7 @@ function wantsOf(terms: readonly NodeSelectorTerm[] | undefined, { name, labels 
 }
 
 function isSameDomain(a: NodeInfo, b: NodeInfo, topologyKey: string): boolean {
-  return a.labels[topologyKey] !== undefined && a.labels[topologyKey] === b.labels[topologyKey];
+  return getKey(a.labels, topologyKey) !== undefined && getKey(a.labels, topologyKey) === getKey(b.labels, topologyKey);
 }
 
 function podsWhere({ cluster }: Snapshot, test: (pod: PodInfo, node: NodeInfo) => boolean): readonly PodInfo[] {

@@ -3,6 +3,7 @@
  * scores, choose among preemptions, and bind pods.
  */
 import type { Node, Pod } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { ScoredNode } from "../decision/decision.ts";
 import { preemptionOf, type Preemption } from "../preemption/preemption.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -183,7 +184,7 @@ function applyFilter(answer: unknown, scores: Map<string, number>, reasons: Map<
   for (const name of [...scores.keys()]) {
     if (kept.has(name)) continue;
     scores.delete(name);
-    const reason = failed[name] ?? "node(s) were refused by an extender";
+    const reason = getKey(failed, name) ?? "node(s) were refused by an extender";
     reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
   }
 }

@@ -1,3 +1,4 @@
+import { getKey } from "#lib/base/index.ts";
 import { affinityReasons } from "../decision/messages.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -38,7 +39,7 @@ function prepareFilter({ template }: PodInfo, { cluster, namespaceLabels }: Snap
   const refuse = (reason: string, isResolvable: boolean) => ({ reasons: [reason], isResolvable });
   return (node) => {
     const hasAffinity = affinity.every(
-      (term) => node.labels[term.topologyKey] !== undefined && (isFirst || affinityCounts.at(node, term) > 0),
+      (term) => getKey(node.labels, term.topologyKey) !== undefined && (isFirst || affinityCounts.at(node, term) > 0),
     );
     if (!hasAffinity) return refuse(affinityReasons.affinity, false);
     if (antiAffinity.some((term) => antiAffinityCounts.at(node, term) > 0)) {
@@ -82,14 +83,14 @@ class DomainSums {
   readonly #sums = new Map<string, number>();
 
   add({ labels }: NodeInfo, { topologyKey }: PodTerm, by: number): void {
-    const value = labels[topologyKey];
+    const value = getKey(labels, topologyKey);
     if (value === undefined) return;
     const domain = `${topologyKey}=${value}`;
     this.#sums.set(domain, (this.#sums.get(domain) ?? 0) + by);
   }
 
   at({ labels }: NodeInfo, { topologyKey }: PodTerm): number {
-    const value = labels[topologyKey];
+    const value = getKey(labels, topologyKey);
     return value === undefined ? 0 : (this.#sums.get(`${topologyKey}=${value}`) ?? 0);
   }
 

@@ -1,3 +1,4 @@
+import { getKey } from "#lib/base/index.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { countsPod, hostnameLabel, spreadConstraints, type SpreadConstraint } from "./spread-constraints.ts";
@@ -26,7 +27,7 @@ function prepareFilter({ template }: PodInfo, snapshot: Snapshot): Filter | unde
     const counts = new Map<string, number>();
     for (const node of counted) {
       if (!constraint.includes(node.node!)) continue;
-      const value = node.labels[constraint.topologyKey]!;
+      const value = getKey(node.labels, constraint.topologyKey)!;
       counts.set(value, (counts.get(value) ?? 0) + countMatching(node, constraint, template.namespace));
     }
     // With fewer domains than `minDomains`, the emptiest counts as having no pods.
@@ -35,7 +36,7 @@ function prepareFilter({ template }: PodInfo, snapshot: Snapshot): Filter | unde
   });
   return ({ labels }) => {
     for (const { constraint, counts, least } of states) {
-      const value = labels[constraint.topologyKey];
+      const value = getKey(labels, constraint.topologyKey);
       if (value === undefined) return { reasons: [`${mismatch} (missing required label)`], isResolvable: false };
       const skew = (counts.get(value) ?? 0) + (constraint.matchesSelf ? 1 : 0) - least;
       if (skew > constraint.maxSkew) return { reasons: [mismatch], isResolvable: true };
@@ -53,11 +54,11 @@ function prepareScore({ template }: PodInfo, snapshot: Snapshot, feasible: reado
   const states = constraints.map((constraint) => {
     const { topologyKey, maxSkew } = constraint;
     const isPerNode = topologyKey === hostnameLabel;
-    const domains = new Set(candidates.map((node) => node.labels[topologyKey] ?? ""));
+    const domains = new Set(candidates.map((node) => getKey(node.labels, topologyKey) ?? ""));
     const counts = new Map<string, number>();
     for (const node of isPerNode ? [] : cluster.nodes) {
       if (!isScored(node) || !constraint.includes(node.node!)) continue;
-      const value = node.labels[topologyKey] ?? "";
+      const value = getKey(node.labels, topologyKey) ?? "";
       counts.set(value, (counts.get(value) ?? 0) + countMatching(node, constraint, template.namespace));
     }
     // More domains mean lower counts per domain, so per-node counts are weighted more than per-zone counts.
@@ -72,7 +73,7 @@ function prepareScore({ template }: PodInfo, snapshot: Snapshot, feasible: reado
       if (!isScored(node)) return -1;
       let score = 0;
       for (const { topologyKey, countAt, weight, maxSkew } of states) {
-        const value = node.labels[topologyKey];
+        const value = getKey(node.labels, topologyKey);
         if (value !== undefined) score += countAt(node, value) * weight + (maxSkew - 1);
       }
       return Math.round(score);
@@ -90,7 +91,7 @@ function prepareScore({ template }: PodInfo, snapshot: Snapshot, feasible: reado
 }
 
 function hasAllKeys({ labels }: NodeInfo, constraints: readonly SpreadConstraint[]): boolean {
-  return constraints.every((each) => labels[each.topologyKey] !== undefined);
+  return constraints.every((each) => getKey(labels, each.topologyKey) !== undefined);
 }
 
 function countMatching(node: NodeInfo, { selector }: SpreadConstraint, namespace: string): number {

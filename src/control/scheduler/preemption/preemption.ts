@@ -4,6 +4,7 @@
  */
 import { findCondition, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { hashName, tieRank } from "../decision/tie-break.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { NodeInfo } from "../state/node-info.ts";
@@ -114,7 +115,9 @@ function splitByBudgets(pods: readonly PodInfo[], budgets: Budgets): readonly [r
 export function covers({ spec, status }: PodDisruptionBudget, { pod, template }: PodInfo): boolean {
   const selector = selectorFromLabelSelector(spec?.selector);
   if (selector.length === 0 || Object.keys(template.labels ?? {}).length === 0) return false;
-  return selectorMatches(selector, template.labels) && status?.disruptedPods?.[pod.metadata.name ?? ""] === undefined;
+  return (
+    selectorMatches(selector, template.labels) && getKey(status?.disruptedPods, pod.metadata.name ?? "") === undefined
+  );
 }
 
 /** Returns the preemption that does least harm; the seed chooses among equals. */

@@ -3,6 +3,7 @@ import { semanticallyEqual, type KubeObject } from "#api/index.ts";
 import type { ReplicaSet, StatefulSet } from "#api/types/apps.v1.ts";
 import type { ReplicationController } from "#api/types/core.v1.ts";
 import { resourceReferences, type Informer, type InformerSet } from "#api/client/index.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { Listers } from "../plugins/plugin.ts";
 import { WorkloadSelectors } from "./workload-selectors.ts";
 
@@ -25,7 +26,7 @@ export function followListers(
   };
   const selectors = new WorkloadSelectors({
     services: (namespace) => services.byIndex("namespace", namespace),
-    workload: (kind, key) => workloads[kind]?.get(key),
+    workload: (kind, key) => getKey(workloads, kind)?.get(key),
   });
   const budgets = informers.informer(resourceReferences.podDisruptionBudgets);
   budgets.addIndex("namespace", (budget) => [budget.metadata.namespace ?? ""]);

@@ -7,6 +7,7 @@ import {
   type Selector,
 } from "#api/index.ts";
 import type { Pod, PodAffinityTerm, WeightedPodAffinityTerm } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 
 export interface LabelledPod {
   readonly namespace: string;
@@ -72,7 +73,7 @@ export function ownValues(
   { metadata: { labels } }: Pod,
   operator: "in" | "notin",
 ): readonly Requirement[] {
-  const present = (keys ?? []).filter((key) => labels?.[key] !== undefined);
+  const present = (keys ?? []).filter((key) => getKey(labels, key) !== undefined);
   return present.map((key) => ({ key, operator, values: [labels![key]!] }));
 }
 

@@ -2,6 +2,7 @@
 import { objectPath } from "#api/client/index.ts";
 import { findDeletedSources, formatLabelSelector, type KubeList, type PodSource } from "#api/index.ts";
 import type { ControllerRevision, Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { previousVersionOf, type Revision, revisionsOf } from "../../model/changes.ts";
 import { known, type Resource } from "../../model/resources.ts";
 import { imagesOf } from "../../model/summaries.ts";
@@ -13,11 +14,11 @@ import { t } from "../state/preferences.ts";
 import type { ViewProps } from "./view.ts";
 
 /** For each kind with rollouts, the resource that stores its revisions. */
-export const revisionHolders: Readonly<Record<string, Resource<ReplicaSet | ControllerRevision>>> = {
+export const revisionHolders = lookupTable<Resource<ReplicaSet | ControllerRevision>>({
   Deployment: known.replicaSets,
   StatefulSet: known.controllerRevisions,
   DaemonSet: known.controllerRevisions,
-};
+});
 
 export function selectionOf({ metadata: { namespace }, spec }: Deployment) {
   return { namespace, labelSelector: formatLabelSelector(spec?.selector) };

@@ -2,6 +2,7 @@ import { useMemo } from "preact/hooks";
 import { formatLabelSelector, isControlledBy, selectorFromLabels, selectorMatches } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { revisionsOf } from "../../model/changes.ts";
 import { sortedBy } from "../../model/filter.ts";
 import { known } from "../../model/resources.ts";
@@ -54,7 +55,10 @@ function Summary(props: ViewProps<Deployment>) {
   const pods = useObjects(known.pods, selectionOf(object));
   const measurements = useMeasurements("pods", selectionOf(object));
   const requested = useMemo(() => sumOf(pods.items.map(requestsOf)), [pods]);
-  const key = { Deployment: "deployments", StatefulSet: "statefulSets", DaemonSet: "daemonSets", Job: "jobs" }[kind];
+  const key = getKey(
+    { Deployment: "deployments", StatefulSet: "statefulSets", DaemonSet: "daemonSets", Job: "jobs" },
+    kind,
+  );
   const { services, hosts } = useAddresses(object);
   return (
     <>

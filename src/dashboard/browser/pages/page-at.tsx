@@ -1,6 +1,7 @@
 /** Maps each route to its page. */
 import type { ComponentType } from "preact";
 import { featurePages } from "#features/pages.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { PageName, PageRef } from "../../model/routes.ts";
 import { Empty, lazy, Loading, Page } from "../components/basics.tsx";
@@ -24,11 +25,11 @@ const pages: Readonly<Record<PageName, ComponentType>> = {
 };
 
 /** Custom lists by resource name. All other resources use the server-side table. */
-const lists: Readonly<Record<string, ComponentType<{ readonly resource: Resource }>>> = {
+const lists = lookupTable<ComponentType<{ readonly resource: Resource }>>({
   pods: Pods,
   nodes: Nodes,
   events: Events,
-};
+});
 
 export function PageAt({ pageRef }: { readonly pageRef: PageRef | undefined }) {
   if (pageRef === undefined) return <NoSuchPage />;

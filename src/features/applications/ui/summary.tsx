@@ -14,6 +14,7 @@ import { useProblems } from "#dashboard/browser/state/problems.ts";
 import { known } from "#dashboard/model/resources.ts";
 import { imagesOf, templateOf } from "#dashboard/model/summaries.ts";
 import { requestsOf, sumOf } from "#dashboard/model/usage.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { PartActions } from "./actions.tsx";
 import { addressesOf } from "./model/addresses.ts";
 import type { Application, Part } from "./model/applications.ts";
@@ -127,7 +128,7 @@ function HelmRelease({ application: { name, namespace, parts }, releases }: Show
   );
 }
 
-const helmTones: Readonly<Record<string, "good" | "bad">> = { deployed: "good", failed: "bad" };
+const helmTones = lookupTable<"good" | "bad">({ deployed: "good", failed: "bad" });
 
 function PartRow({
   application,

@@ -9,6 +9,7 @@ import {
   selectorMatches,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
+import { getKey, lookupTable } from "#lib/base/index.ts";
 import type { NodePool } from "../api/node-pool.ts";
 import { type Brakes, isPoolDisrupted } from "./brakes.ts";
 import {
@@ -190,7 +191,7 @@ function candidateOf(poolMachine: PoolMachine, facts: ScalingFacts): Candidate {
   const requests = pods.map(({ spec }) => aggregateRequests(spec!));
   const percents = ["cpu", "memory"].map((name) => {
     const requested = requests.reduce((sum, each) => sum + Number(each.get(name)?.nanos ?? 0n), 0);
-    return (100 * requested) / Math.max(1, Number(parseQuantity(node.status?.allocatable?.[name] ?? "0").nanos));
+    return (100 * requested) / Math.max(1, Number(parseQuantity(getKey(node.status?.allocatable, name) ?? "0").nanos));
   });
   return { ...poolMachine, node, pods, percent: Math.max(...percents) };
 }
@@ -201,7 +202,7 @@ export const podsToMove = (nodeName: string, { whatIf }: ScalingFacts): readonly
 /** DaemonSet pods and static pods are not moved. */
 const staysWithNode = (pod: Pod): boolean => ["DaemonSet", "Node"].includes(controllerOf(pod)?.kind ?? "");
 
-const stateRanks: Readonly<Record<string, number>> = { Draining: 0, Unneeded: 1, Running: 2 };
+const stateRanks = lookupTable<number>({ Draining: 0, Unneeded: 1, Running: 2 });
 
 /**
  * Prefers nodes that an earlier plan chose, so that their idle timers do not restart. Then prefers the emptiest nodes,

@@ -1,11 +1,12 @@
 /** Builds the flags, environment variables and files that tell restic how to open a repository. Pure. */
+import { lookupTable } from "#lib/base/index.ts";
 import type { Repository } from "./types.ts";
 
 /** Credentials that are passed as files: a CA certificate in PEM, an SSH private key, and `known_hosts`. */
 export const credentialFiles = ["caCertificate", "sshKey", "knownHosts"] as const;
 
 /** Prefixes of the environment variables that each backend reads. No other variables are taken from a Secret. */
-const variablePrefixes: Readonly<Record<string, readonly string[]>> = {
+const variablePrefixes = lookupTable<readonly string[]>({
   azure: ["AZURE_"],
   b2: ["B2_"],
   gs: ["GOOGLE_"],
@@ -14,7 +15,7 @@ const variablePrefixes: Readonly<Record<string, readonly string[]>> = {
   s3: ["AWS_"],
   sftp: [],
   swift: ["OS_", "ST_"],
-};
+});
 
 export const backends = Object.keys(variablePrefixes);
 

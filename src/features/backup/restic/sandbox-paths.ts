@@ -1,6 +1,7 @@
 /**
  * The host files that are visible in restic's sandbox, besides the directory that it works on (decision 0138). Pure.
  */
+import { lookupTable } from "#lib/base/index.ts";
 import type { SandboxPath } from "#lib/linux/index.ts";
 
 /** Binaries, libraries, name resolution, users and CA certificates, at their paths in common distributions. */
@@ -14,12 +15,12 @@ const systemPaths = `
   .split(/\s+/);
 
 /** Configuration and credential files that each backend reads on its own. `~` is the home directory. */
-const backendPaths: Readonly<Record<string, readonly string[]>> = {
+const backendPaths = lookupTable<readonly string[]>({
   gs: ["~/.config/gcloud"],
   rclone: ["~/.config/rclone", "~/.rclone.conf"],
   s3: ["~/.aws"],
   sftp: ["~/.ssh", "/etc/ssh/ssh_config", "/etc/ssh/ssh_config.d", "/etc/ssh/ssh_known_hosts", "/etc/crypto-policies"],
-};
+});
 
 /** Matches environment variables whose values are paths. */
 const pathVariable = /_(FILE|CERTIFICATE_PATH)$|^(GOOGLE_APPLICATION_CREDENTIALS|SSH_AUTH_SOCK)$/;

@@ -4,6 +4,7 @@
  */
 import { ifFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { toBase64 } from "../api/convert/storage.ts";
 import type { Workload } from "../api/convert/workload.ts";
 import { composeLabels, objectName, projectLabel, serviceOf } from "../api/names.ts";
@@ -47,7 +48,7 @@ export async function readStoredFile(handle: ProjectHandle): Promise<StoredFile 
   if (metadata.labels?.[composeLabels.project] !== projectLabel(project))
     throw new ComposeError(`the namespace ${namespace} has a Secret/${name} that is not part of this project`);
   const textOf = (key: string) =>
-    new TextDecoder().decode(Uint8Array.from(atob(data[key] ?? ""), (character) => character.charCodeAt(0)));
+    new TextDecoder().decode(Uint8Array.from(atob(getKey(data, key) ?? ""), (character) => character.charCodeAt(0)));
   const sourceAt = (prefix: string) => ({ file: textOf(`${prefix}compose.yaml`), variables: textOf(`${prefix}env`) });
   return {
     ...sourceAt(""),

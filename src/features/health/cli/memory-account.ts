@@ -1,12 +1,12 @@
 /** Formats a server's memory usage from its metrics (docs/guides/metrics.md). */
 import { formatTable } from "#cli/output/table.ts";
-import { formatBytes } from "#lib/base/index.ts";
+import { formatBytes, getKey, lookupTable } from "#lib/base/index.ts";
 
-const processNames: Readonly<Record<string, string>> = {
+const processNames = lookupTable<string>({
   kubelet: "the kubelet",
   services: "the Service proxy and DNS",
   ingress: "the HTTP proxy",
-};
+});
 
 /** Each function maps the value of a series' first label to a row name, or to undefined to omit the series. */
 const sections: readonly (readonly [title: string, Readonly<Record<string, (label: string) => string | undefined>>])[] =
@@ -38,7 +38,7 @@ export function formatMemoryAccount(metrics: string): string {
   const tables = sections.map(([title, describers]) => {
     const sums = new Map<string, number>();
     for (const [, name = "", label = "", bytes] of series) {
-      const what = describers[name]?.(label);
+      const what = getKey(describers, name)?.(label);
       if (what !== undefined) sums.set(what, (sums.get(what) ?? 0) + Number(bytes));
     }
     const largest = [...sums].sort(([, a], [, b]) => b - a).slice(0, rowsMax);

@@ -8,6 +8,7 @@ import type { ConfigMap } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import type { CheckResult } from "#app/index.ts";
 import { annotationsOfIngress, classNameOf, planRouting, verdictMessage } from "#features/ingress/api/routing/index.ts";
+import { lookupTable } from "#lib/base/index.ts";
 
 type UnnamedResult = Omit<CheckResult, "check">;
 
@@ -73,7 +74,7 @@ function checkClasses(ingresses: readonly Ingress[]): readonly UnnamedResult[] {
 }
 
 /** Maps ingress-nginx settings to their equivalents on the IngressClass `kubun`. */
-const counterparts: Readonly<Record<string, string>> = {
+const counterparts = lookupTable<string>({
   "use-forwarded-headers": "trusted-proxies",
   "enable-real-ip": "trusted-proxies",
   "proxy-real-ip-cidr": "trusted-proxies",
@@ -83,7 +84,7 @@ const counterparts: Readonly<Record<string, string>> = {
   "hsts-max-age": "hsts",
   "hsts-include-subdomains": "hsts",
   "hsts-preload": "hsts",
-};
+});
 const protections =
   /source-range|^global-auth|^block-|^(?!allow-).*snippet|modsecurity|owasp|^limit-rate|^force-ssl|^add-headers/;
 

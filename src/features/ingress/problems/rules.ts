@@ -3,6 +3,7 @@ import { backendsOf } from "#api/kinds/networking/v1/ingress-backends.ts";
 import { commandFor, described, identityOf, lastSeen, type RuleContext, subjectOf } from "#api/problems/problem.ts";
 import { keyOf } from "#api/meta/keys.ts";
 import type { Event, Service } from "#api/types/core.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { IngressFinding } from "./definitions.ts";
 import type { IngressState } from "./state.ts";
 
@@ -27,14 +28,14 @@ export function* ingressProblems(
 }
 
 /** Maps RouteReport reasons to problem codes. All other reasons map to `RouteIncomplete`. */
-const reportedCodes: Readonly<Record<string, IngressFinding["code"]>> = {
+const reportedCodes = lookupTable<IngressFinding["code"]>({
   AnnotationRefused: "RouteAnnotationRefused",
   DataUnusable: "RouteDataUnusable",
   HostConflict: "IngressHostTaken",
   ClassUnserved: "IngressClassUnserved",
   ClassMissing: "IngressClassMissing",
   PortTaken: "RoutePortTaken",
-};
+});
 
 /**
  * These reasons are reported without a grace period, because they do not go away as the rest of an application's

@@ -3,7 +3,7 @@ import { type Client, createClient, type Transport } from "#api/client/index.ts"
 import type { ApiServer } from "#apiserver/index.ts";
 import { type ComponentRunner, leadership, type LocalCaller, type NodeFile, NodeIdentity, store } from "#app/public.ts";
 import { SimProcess } from "#lab/sim/index.ts";
-import { addressAt, cidrOf } from "#lib/base/index.ts";
+import { addressAt, cidrOf, lookupTable } from "#lib/base/index.ts";
 import { createMemoryHost } from "#node/kubelet/index.ts";
 import { FaultyDisk, type Member } from "#store/member/index.ts";
 import type { ClusterNode, Handler, NodeOptions, Party } from "../types.ts";
@@ -32,12 +32,12 @@ interface Run extends Serving {
 const restartMs = 1_000;
 
 /** Components by user agent. Requests from other clients are not reported to `onMessage`. */
-const components: Readonly<Record<string, Party["component"]>> = {
+const components = lookupTable<Party["component"]>({
   "kube-controller-manager": "controller",
   "kube-scheduler": "scheduler",
   "kube-proxy": "proxy",
   kubelet: "kubelet",
-};
+});
 
 export class Machine implements Peer {
   readonly id: number;

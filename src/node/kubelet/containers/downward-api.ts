@@ -1,6 +1,7 @@
 /** The downward API: renders pod fields and resources as text. */
 import { parseQuantity } from "#api/index.ts";
 import type { Container, Pod, ResourceFieldSelector } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
 /** Values that the downward API needs in addition to the Pod object. */
@@ -15,7 +16,7 @@ export interface DownwardFacts {
 export function fieldValue(pod: Pod, fieldPath: string, facts: DownwardFacts): string | undefined {
   const { metadata } = pod;
   const keyed = /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(fieldPath);
-  if (keyed) return metadata[keyed[1] as "labels" | "annotations"]?.[keyed[2]!] ?? "";
+  if (keyed) return getKey(metadata[keyed[1] as "labels" | "annotations"], keyed[2]!) ?? "";
   switch (fieldPath) {
     case "metadata.name":
       return metadata.name;

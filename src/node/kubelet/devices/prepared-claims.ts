@@ -6,7 +6,7 @@ import { isClaimToBeMade, isReservedFor, resourceClaimKeys, resourceClaimName } 
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
-import { errorMessage, KeyedLock, type World } from "#lib/base/index.ts";
+import { errorMessage, getKey, KeyedLock, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
 import { type ClaimRecord, ClaimRecords } from "./claim-records.ts";
@@ -142,7 +142,9 @@ export class PreparedClaims {
     const { name = "", namespace = "", uid = "" } = metadata;
     const known = this.#records.get(uid);
     const pods = [...new Set([...(known?.pods ?? []), pod.metadata.uid!])];
-    const prepared = Object.fromEntries(drivers.map((driver) => [driver.name, known?.drivers[driver.name] ?? null]));
+    const prepared = Object.fromEntries(
+      drivers.map((driver) => [driver.name, getKey(known?.drivers, driver.name) ?? null]),
+    );
     let record: ClaimRecord = { namespace, name, uid, pods, drivers: prepared };
     await this.#records.save(record);
     for (const driver of drivers) {

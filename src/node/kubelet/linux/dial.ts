@@ -3,7 +3,7 @@ import { connect as connectHttp2, constants } from "node:http2";
 import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { connect } from "node:net";
-import { joinHostPort } from "#lib/base/index.ts";
+import { joinHostPort, lookupTable } from "#lib/base/index.ts";
 import type { HttpProbeRequest, HttpProbeResponse } from "../host.ts";
 
 const bodyBytesMax = 10 * 1024;
@@ -97,13 +97,13 @@ export function connectTcp({
   });
 }
 
-const errnoTexts: Readonly<Record<string, string>> = {
+const errnoTexts = lookupTable<string>({
   ECONNREFUSED: "connect: connection refused",
   EHOSTUNREACH: "connect: no route to host",
   ENETUNREACH: "connect: network is unreachable",
   ETIMEDOUT: "i/o timeout",
   ECONNRESET: "read: connection reset by peer",
-};
+});
 
 function dialError(target: string, error: NodeJS.ErrnoException): string {
   const text = errnoTexts[error.code ?? ""];

@@ -1,6 +1,7 @@
 /** Kubelet admission: checks that a pod fits on this node, and that the node supports the pod's features. */
 import { isSidecar, isTolerated, nodeTestFromSelector, parseQuantity } from "#api/index.ts";
 import type { ContainerPort, Node, Pod } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import { isCritical } from "../eviction/ranking.ts";
@@ -99,13 +100,13 @@ interface Shortfall {
  */
 function shortfallsOf(pod: Pod, { others, allocatable }: NodeCapacity): readonly Shortfall[] {
   const counted = [...podRequests(pod)].filter(
-    ([name, amount]) => amount > 0 && (name in allocatable || !name.includes("/")),
+    ([name, amount]) => amount > 0 && (Object.hasOwn(allocatable, name) || !name.includes("/")),
   );
   const ofOthers = counted.length === 0 ? [] : others.map(podRequests);
   return counted
     .map(([name, requested]) => {
       const used = ofOthers.reduce((sum, each) => sum + (each.get(name) ?? 0), 0);
-      return { name, requested, used, capacity: amountOf(name, parseQuantity(allocatable[name] ?? "0")) };
+      return { name, requested, used, capacity: amountOf(name, parseQuantity(getKey(allocatable, name) ?? "0")) };
     })
     .filter(({ requested, used, capacity }) => used + requested > capacity);
 }

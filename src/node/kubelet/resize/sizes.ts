@@ -6,6 +6,7 @@
  */
 import { hasPodLevelResources, podAmounts } from "#api/index.ts";
 import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import type { CgroupResources } from "#node/runtime/index.ts";
 import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts";
 
@@ -33,7 +34,10 @@ export function sizesOf(pod: Pod): PodSizes {
 
 export function withSizes(pod: Pod, sizes: PodSizes): Pod {
   const spec = specOf(pod);
-  const sized = (each: Container): Container => ({ ...each, resources: sizes.containers[each.name] ?? each.resources });
+  const sized = (each: Container): Container => ({
+    ...each,
+    resources: getKey(sizes.containers, each.name) ?? each.resources,
+  });
   const lists = { containers: spec.containers.map(sized), initContainers: spec.initContainers?.map(sized) };
   return { ...pod, spec: { ...spec, ...lists, resources: sizes.pod } };
 }

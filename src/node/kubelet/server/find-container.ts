@@ -1,5 +1,6 @@
 /** Finds the pod and container instance that a kubelet request refers to. Error messages match upstream's. */
 import type { Pod } from "#api/types/core.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import { instancesOf, reportedStatus } from "../pod/plan.ts";
 import { findContainer, specOf } from "../pod/pod-spec.ts";
@@ -47,10 +48,10 @@ export function findLogged(
   );
 }
 
-const waitingTexts: Readonly<Record<string, string>> = {
+const waitingTexts = lookupTable<string>({
   ErrImagePull: "image can't be pulled",
   ImagePullBackOff: "trying and failing to pull image",
-};
+});
 
 /** Returns the running instance for exec and attach. An empty name means the first container. */
 export function findRunning(

@@ -1,4 +1,5 @@
 /** `/logs/`: serves files from the node's `/var/log`, with HTML directory listings like those of Go's file server. */
+import { lookupTable } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { RequestError } from "./request-error.ts";
 
@@ -38,13 +39,13 @@ const html = (text: string): Response =>
 export const redirect = (location: string): Response =>
   new Response(null, { status: 301, headers: { Location: location } });
 
-const entities: Readonly<Record<string, string>> = {
+const entities = lookupTable<string>({
   "&": "&amp;",
   "<": "&lt;",
   ">": "&gt;",
   '"': "&#34;",
   "'": "&#39;",
-};
+});
 
 /** Prefixes links with `./`, because a name with a colon would otherwise parse as an absolute URL. */
 function listOf(names: readonly string[]): string {

@@ -1,4 +1,5 @@
 /** Derives a CRI runtime's features and configuration from its responses. */
+import { lookupTable } from "#lib/base/index.ts";
 import type { CniDirectories } from "#node/network/io.ts";
 import type { RuntimeVersion } from "../types.ts";
 import { cgroupDrivers, recordOf, type StatusResponse } from "./api.ts";
@@ -32,10 +33,10 @@ interface ContainerdConfig {
  * First versions that support image volumes. CRI has no feature flag for image volumes, and older runtimes ignore
  * either the whole volume or its `subPath`.
  */
-const firstWithImageMounts: Readonly<Record<string, readonly [major: number, minor: number]>> = {
+const firstWithImageMounts = lookupTable<readonly [major: number, minor: number]>({
   containerd: [2, 2],
   "cri-o": [1, 33],
-};
+});
 
 export function daemonOf({ runtimeName, runtimeVersion, status, cgroupDriver: told }: DaemonAnswers): Daemon {
   const { cni, containerd } = JSON.parse(recordOf(status.info)["config"] ?? "{}") as ContainerdConfig;

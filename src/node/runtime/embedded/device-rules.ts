@@ -2,6 +2,7 @@
  * Cgroup rules for the devices that a container may open. Cgroup v1 takes them as text, and v2 as a BPF program
  * (Documentation/admin-guide/cgroup-v2.rst, "Device controller").
  */
+import { lookupTable } from "#lib/base/index.ts";
 import { S_IFBLK, S_IFCHR, S_IFMT } from "#lib/linux/index.ts";
 import type { DeviceNode } from "./kernel-mounts.ts";
 
@@ -45,7 +46,7 @@ export const formatRule = ({ type, major, minor, access }: DeviceRule): string =
 
 /** BPF_DEVCG_DEV_… and BPF_DEVCG_ACC_… from <linux/bpf.h>. */
 const typeNumbers = { b: 1, c: 2 } as const;
-const accessBits: Readonly<Record<string, number>> = { m: 1, r: 2, w: 4 };
+const accessBits = lookupTable<number>({ m: 1, r: 2, w: 4 });
 
 const LOAD_WORD = 0x61;
 const MOVE_REGISTER = 0xbc;

@@ -1,4 +1,5 @@
 /** The Dockerfile instructions that `docker import --change` takes, applied to the configuration of an image. */
+import { lookupTable } from "#lib/base/index.ts";
 import { defaultPath } from "#lib/linux/index.ts";
 
 /** The `config` field of an OCI image configuration. */
@@ -19,7 +20,7 @@ type Instruction = (rest: string, config: RunConfig) => RunConfig;
 /** An invalid instruction. */
 class ChangeError extends Error {}
 
-const instructions: Readonly<Record<string, Instruction>> = {
+const instructions = lookupTable<Instruction>({
   CMD: (rest) => ({ Cmd: commandOf(rest) }),
   ENTRYPOINT: (rest) => ({ Entrypoint: commandOf(rest) }),
   ENV(rest, config) {
@@ -39,7 +40,7 @@ const instructions: Readonly<Record<string, Instruction>> = {
     const path = wordsOf(rest, config).join(" ");
     return { WorkingDir: path.startsWith("/") ? path : `${(config.WorkingDir ?? "").replace(/\/$/, "")}/${path}` };
   },
-};
+});
 
 /** Applies changes, each with one instruction per line. Throws an error that quotes the invalid line. */
 export function applyChanges(changes: readonly string[]): RunConfig {

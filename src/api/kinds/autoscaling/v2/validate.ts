@@ -12,6 +12,7 @@ import type {
   MetricSpec,
   MetricTarget,
 } from "#api/types/autoscaling.v2.ts";
+import { getKey } from "#lib/base/index.ts";
 import { validateContainerResourceName } from "../../core/v1/pod/resources.ts";
 
 const periodSecondsMax = 1800;
@@ -136,7 +137,7 @@ const sources = {
 type SourceField = (typeof sources)[keyof typeof sources];
 
 export function sourceField(type: string): SourceField | undefined {
-  return (sources as Readonly<Record<string, SourceField>>)[type];
+  return getKey(sources, type);
 }
 
 function validateMetric(metric: MetricSpec, path: string): FieldError[] {

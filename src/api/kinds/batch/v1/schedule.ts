@@ -1,5 +1,5 @@
 /** Parses cron schedules, with the same error messages as upstream's parser. */
-import { parseDuration } from "#lib/base/index.ts";
+import { lookupTable, parseDuration } from "#lib/base/index.ts";
 
 interface FieldRules {
   readonly min: number;
@@ -18,7 +18,7 @@ const fields: readonly FieldRules[] = [
   { min: 0, max: 6, names: numbered("sun mon tue wed thu fri sat", 0) },
 ];
 
-const descriptors: Readonly<Record<string, string>> = {
+const descriptors = lookupTable<string>({
   "@yearly": "0 0 1 1 *",
   "@annually": "0 0 1 1 *",
   "@monthly": "0 0 1 * *",
@@ -26,7 +26,7 @@ const descriptors: Readonly<Record<string, string>> = {
   "@daily": "0 0 * * *",
   "@midnight": "0 0 * * *",
   "@hourly": "0 * * * *",
-};
+});
 const every = "@every ";
 
 export type Schedule =

@@ -1,5 +1,6 @@
 /** Reads the fields of certificates (RFC 5280) and public keys that validation needs. Does not verify signatures. */
 import { parseTime } from "#api/meta/time.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { children, type Element, latin1, readElements } from "./der.ts";
 
 export interface CertificateContent {
@@ -60,12 +61,12 @@ function timeMsOf({ tag, content }: Element): number | undefined {
 export const keyTypes = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"] as const;
 
 const rsaId = "2a864886f70d010101";
-const typeByLastId: Readonly<Record<string, string>> = {
+const typeByLastId = lookupTable<string>({
   "2a8648ce3d030107": "ECDSAP256",
   "2b81040022": "ECDSAP384",
   "2b81040023": "ECDSAP521",
   "2b6570": "ED25519",
-};
+});
 
 /** Returns one of `keyTypes`, `RSA` with another size, or undefined. `publicKey` is SPKI in base64. */
 export function keyTypeOf(publicKey: string): string | undefined {

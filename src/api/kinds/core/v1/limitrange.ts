@@ -1,3 +1,4 @@
+import { getKey } from "#lib/base/index.ts";
 import { createdAtColumn, nameColumn } from "../../columns.ts";
 import { validateQualifiedName } from "#api/meta/checks.ts";
 import { compareQuantities, formatQuantity, quantityMilliValue, tryParseQuantity } from "#api/meta/quantity.ts";
@@ -95,7 +96,7 @@ interface Amount {
 
 function validateAmounts(item: LimitRangeItem, name: string, path: string): FieldError[] {
   const amount = (list: Amount["list"], label: string): Amount | undefined => {
-    const quantity = tryParseQuantity(item[list]?.[name] ?? "");
+    const quantity = tryParseQuantity(getKey(item[list], name) ?? "");
     return quantity && { list, label, quantity };
   };
   const min = amount("min", "min value");

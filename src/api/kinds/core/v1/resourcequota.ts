@@ -1,3 +1,4 @@
+import { getKey, lookupTable } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateQualifiedName } from "#api/meta/checks.ts";
 import { quantityMilliValue, tryParseQuantity } from "#api/meta/quantity.ts";
@@ -46,7 +47,7 @@ function usage({ status }: ResourceQuota, shows: (name: string) => boolean): str
   const names = Object.keys(status?.hard ?? {})
     .filter(shows)
     .sort();
-  return names.map((name) => `${name}: ${status?.used?.[name] ?? "0"}/${status?.hard?.[name]}`).join(", ");
+  return names.map((name) => `${name}: ${getKey(status?.used, name) ?? "0"}/${getKey(status?.hard, name)}`).join(", ");
 }
 
 const compute = ["cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"];
@@ -56,7 +57,7 @@ const standard: ReadonlySet<string> = new Set([...compute, ...countedObjects, ..
 const isStandard = (name: string): boolean => standard.has(name) || /^(requests\.)?hugepages-/.test(name);
 
 /** The standard resources that each scope allows. */
-const scopes: Readonly<Record<string, readonly string[]>> = {
+const scopes = lookupTable<readonly string[]>({
   BestEffort: ["pods"],
   NotBestEffort: ["pods", ...compute],
   Terminating: ["pods", ...compute],
@@ -64,7 +65,7 @@ const scopes: Readonly<Record<string, readonly string[]>> = {
   PriorityClass: ["pods", ...compute],
   CrossNamespacePodAffinity: ["pods", ...compute],
   VolumeAttributesClass: ["persistentvolumeclaims", "requests.storage"],
-};
+});
 const opposites = [
   ["BestEffort", "NotBestEffort"],
   ["Terminating", "NotTerminating"],

@@ -1,4 +1,5 @@
 /** Events in the group events.k8s.io: the same stored objects as core/v1, with other field names and stricter rules. */
+import { getKey } from "#lib/base/index.ts";
 import { eventColumns, eventFields, validateEvent } from "../../core/v1/event.ts";
 import type { KubeObject } from "#api/meta/object.ts";
 import { invalidValue, required } from "#api/meta/status.ts";
@@ -66,7 +67,7 @@ function fromStored(stored: KubeObject): Event {
 }
 
 function rename(object: object, names: Readonly<Record<string, string>>): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(object).map(([field, value]) => [names[field] ?? field, value]));
+  return Object.fromEntries(Object.entries(object).map(([field, value]) => [getKey(names, field) ?? field, value]));
 }
 
 function validateCreate(event: Event): FieldError[] {

@@ -10,6 +10,7 @@ import type {
   PolicyRulesWithSubjects,
   PriorityLevelConfigurationSpec,
 } from "#api/types/flowcontrol.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 
 const everything: Omit<PolicyRulesWithSubjects, "subjects"> = {
   resourceRules: [{ verbs: ["*"], apiGroups: ["*"], resources: ["*"], clusterScope: true, namespaces: ["*"] }],
@@ -18,7 +19,7 @@ const everything: Omit<PolicyRulesWithSubjects, "subjects"> = {
 
 const groups = (...names: readonly string[]) => names.map((name) => ({ kind: "Group", group: { name } }));
 
-const flowSchemas: Readonly<Record<string, FlowSchemaSpec>> = {
+const flowSchemas = lookupTable<FlowSchemaSpec>({
   exempt: {
     priorityLevelConfiguration: { name: "exempt" },
     matchingPrecedence: 1,
@@ -30,7 +31,7 @@ const flowSchemas: Readonly<Record<string, FlowSchemaSpec>> = {
     distinguisherMethod: { type: "ByUser" },
     rules: [{ subjects: groups("system:unauthenticated", "system:authenticated"), ...everything }],
   },
-};
+});
 
 const catchAllLevel: PriorityLevelConfigurationSpec = {
   type: "Limited",

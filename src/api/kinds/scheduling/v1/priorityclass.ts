@@ -1,3 +1,4 @@
+import { lookupTable } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { validateOneOf } from "#api/meta/checks.ts";
 import { forbiddenField } from "#api/meta/status.ts";
@@ -6,10 +7,10 @@ import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 
-export const systemPriorities: Readonly<Record<string, number>> = {
+export const systemPriorities = lookupTable<number>({
   "system-node-critical": 2_000_001_000,
   "system-cluster-critical": 2_000_000_000,
-};
+});
 
 const systemPrefix = "system-";
 const userPriorityMax = 1_000_000_000;

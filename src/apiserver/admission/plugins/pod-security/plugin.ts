@@ -5,6 +5,7 @@
 import { forbidden, invalid, type KubeObject } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
 import type { SubjectPod } from "./checks.ts";
 import { type Exemptions, noConfiguration, readConfiguration } from "./configuration.ts";
@@ -174,7 +175,7 @@ const inSpec = ({ spec }: Templated) => spec?.template;
  * Extracts a workload's pod template. Template violations only cause warnings, because the pods themselves are checked
  * later.
  */
-const templates: Readonly<Record<string, (object: Templated) => Template | undefined>> = {
+const templates = lookupTable<(object: Templated) => Template | undefined>({
   "cronjobs.batch": ({ spec }) => spec?.jobTemplate?.spec?.template,
   "daemonsets.apps": inSpec,
   "deployments.apps": inSpec,
@@ -183,4 +184,4 @@ const templates: Readonly<Record<string, (object: Templated) => Template | undef
   "replicasets.apps": inSpec,
   "replicationcontrollers.": inSpec,
   "statefulsets.apps": inSpec,
-};
+});

@@ -10,6 +10,7 @@ import { UsageError } from "#cli/errors.ts";
 import { oneLine } from "#cli/output/text.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { getKey } from "#lib/base/index.ts";
 import { printingChangeFlags } from "../flags.ts";
 
 const syntax = defineCommand("env [resource...]", "set, remove or list environment variables")
@@ -75,7 +76,7 @@ function updated({ env: before = [], ...container }: Container, updates: Updates
 
 async function referencesTo(io: Io, session: Session, source: string, options: Options): Promise<EnvVar[]> {
   const [chosen] = await chooseObjects(session, [source], {});
-  const field = { ConfigMap: "configMapKeyRef", Secret: "secretKeyRef" }[chosen!.resource.kind];
+  const field = getKey({ ConfigMap: "configMapKeyRef", Secret: "secretKeyRef" }, chosen!.resource.kind);
   if (field === undefined) throw new UsageError("--from takes configmap/NAME or secret/NAME");
   const { metadata, data = {} } = (await readObject(session, chosen!)) as ConfigMap;
   const wanted = parseList(options.keys);

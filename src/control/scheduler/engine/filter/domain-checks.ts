@@ -4,6 +4,7 @@
  */
 import { requiredLabels } from "#api/index.ts";
 import type { TopologySpreadConstraint } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { affinityReasons } from "../../decision/messages.ts";
 import type { Snapshot } from "../../plugins/plugin.ts";
 import {
@@ -145,7 +146,7 @@ export class DomainRules {
     if (includesKey === "" && keys.every((key) => key === topologyKey))
       return count.byDomain(this.#index.topology(topologyKey));
     return count.byDomain(this.#index.topology(topologyKey), `${keys.join()};${includesKey}`, (info) => {
-      return keys.every((key) => info.labels[key] !== undefined) && includes(info.node!);
+      return keys.every((key) => getKey(info.labels, key) !== undefined) && includes(info.node!);
     });
   }
 
@@ -193,7 +194,7 @@ export class DomainRules {
     const { profile, namespaceLabels } = this.#snapshot;
     if (!profile.filters.has("InterPodAffinity")) return passes;
     const forbids = (term: PodTerm) =>
-      labels[term.topologyKey] !== undefined && termMatches(term, template, namespaceLabels);
+      getKey(labels, term.topologyKey) !== undefined && termMatches(term, template, namespaceLabels);
     const isForbidden = coming.some((each) => each.template.terms.antiAffinity.some(forbids));
     return isForbidden ? this.#existingAntiAffinity : passes;
   }

@@ -1,4 +1,5 @@
 /** Maps each node to its topology domain for one label, such as its zone, rack or hostname. Pure. */
+import { getKey } from "#lib/base/index.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { Slots } from "./slots.ts";
 
@@ -48,7 +49,7 @@ export class Topology {
       longer.set(this.domains);
       this.domains = longer;
     }
-    const value = node?.labels[this.key];
+    const value = getKey(node?.labels, this.key);
     if (node && value === undefined) this.#unlabelled.add(slot);
     else this.#unlabelled.delete(slot);
     const domain = value === undefined ? noDomain : this.#idOf(value);

@@ -2,7 +2,7 @@
 import { isAbsolute, relative } from "node:path";
 import type { KubeObject } from "#api/index.ts";
 import type { ConfigMap, PersistentVolumeClaim, Secret, Volume, VolumeMount } from "#api/types/core.v1.ts";
-import { isWithin } from "#lib/base/index.ts";
+import { getKey, isWithin, lookupTable } from "#lib/base/index.ts";
 import { parseBytes } from "../load/short-forms.ts";
 import type { FileReference, FileStat, Path, Project, ServiceVolume } from "../model.ts";
 import { composeAnnotations, objectName, pathOnNode, shortHash } from "../names.ts";
@@ -244,12 +244,12 @@ function claimOf(context: ServiceContext, name: string, { size = defaultClaimSiz
   return { object, source: { persistentVolumeClaim: { claimName: name } } };
 }
 
-const propagations: Readonly<Record<string, VolumeMount["mountPropagation"]>> = {
+const propagations = lookupTable<VolumeMount["mountPropagation"]>({
   slave: "HostToContainer",
   rslave: "HostToContainer",
   shared: "Bidirectional",
   rshared: "Bidirectional",
-};
+});
 
 function bindOf(
   context: ServiceContext,
@@ -385,7 +385,7 @@ function fileOf(
     };
   }
   if (file === undefined) {
-    const text = content ?? environment[variable!];
+    const text = content ?? getKey(environment, variable!);
     if (text === undefined) return notes.reject([section, key], `the variable ${variable} is not set`);
     return copyOf(context, section, new TextEncoder().encode(text), { mountPath, mode });
   }

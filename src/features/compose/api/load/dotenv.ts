@@ -1,4 +1,5 @@
 /** Parses `.env` and `env_file` as Docker Compose does. Its rules differ from the dotenv packages. */
+import { lookupTable } from "#lib/base/index.ts";
 import { ComposeError, TooLargeError } from "../notes.ts";
 import { interpolate, type Variables } from "./interpolate.ts";
 
@@ -6,7 +7,7 @@ const skipped = /(?:\s|#.*)*/y;
 const assignment = /(?:export[ \t]+)?([\p{L}\p{N}_.\-[\]]+)[ \t]*(?:([=:])[ \t]*|(?=\r?\n|$))/uy;
 const quoted = /"((?:\\[^]|[^"\\])*)"|'((?:\\[^]|[^'\\])*)'/y;
 const restOfLine = /.*/y;
-const escapes: Readonly<Record<string, string>> = {
+const escapes = lookupTable<string>({
   a: "\x07",
   b: "\b",
   f: "\f",
@@ -17,7 +18,7 @@ const escapes: Readonly<Record<string, string>> = {
   $: "$$",
   '"': '"',
   "\\": "\\",
-};
+});
 
 /**
  * Values may reference `outer` and earlier lines, and `outer` wins. A bare name takes its value from `outer`. Throws a

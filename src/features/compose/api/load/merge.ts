@@ -1,19 +1,19 @@
 /** Merges files, and a service with the service that it extends, following section 13 of the Compose Specification. */
-import { getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
+import { getKey, isJsonObject, type JsonObject, lookupTable, setKey } from "#lib/base/index.ts";
 import type { Path } from "../model.ts";
 
 /** A later list with one of these keys replaces the earlier one. All other lists are appended. */
 const replacedLists: ReadonlySet<string> = new Set(["command", "entrypoint", "test"]);
 
 /** Items with the same identity are merged, and the later one wins. Other items are deduplicated by equality. */
-const identities: Readonly<Record<string, (item: JsonObject) => unknown>> = {
+const identities = lookupTable<(item: JsonObject) => unknown>({
   volumes: (item) => item["target"],
   devices: (item) => item["target"] ?? item,
   secrets: (item) => item["target"] ?? `/run/secrets/${item["source"]}`,
   configs: (item) => item["target"] ?? `/${item["source"]}`,
   ports: (item) => [item["host_ip"] ?? "0.0.0.0", item["published"], item["target"], item["protocol"]],
   env_file: (item) => item["path"],
-};
+});
 
 /**
  * Both inputs must be in long form, and neither is mutated. Values in `earlier` at the `replaced` paths are dropped.

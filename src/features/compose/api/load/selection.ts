@@ -2,6 +2,7 @@
  * Selects a project's active services, from its profiles and the dependencies of the services named on the command
  * line.
  */
+import { getKey } from "#lib/base/index.ts";
 import type { ComposeService, Project } from "../model.ts";
 import { ComposeError } from "../notes.ts";
 
@@ -27,7 +28,7 @@ export function withDependencies(project: Project, names: readonly string[]): re
 
 /** Omits optional dependencies that no profile enables. */
 export const dependenciesOf = ({ services }: Project, name: string): readonly string[] =>
-  Object.keys(services[name]?.depends_on ?? {}).filter((other) => Object.hasOwn(services, other));
+  Object.keys(getKey(services, name)?.depends_on ?? {}).filter((other) => Object.hasOwn(services, other));
 
 /** Removes the networks, volumes, secrets and configs that no service uses. */
 export function withoutUnused({ networks, volumes, secrets, configs, ...project }: Project): Project {

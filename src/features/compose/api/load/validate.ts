@@ -1,6 +1,6 @@
 /** Validates a file against the Compose Specification's JSON schema, and turns the errors into readable messages. */
 import { type OutputUnit, type Schema, Validator } from "@cfworker/json-schema";
-import { getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import { getKey, isJsonObject, type JsonObject, lookupTable } from "#lib/base/index.ts";
 import schema from "./compose-spec.json";
 import type { Path } from "../model.ts";
 import type { Notes } from "../notes.ts";
@@ -50,7 +50,7 @@ function describe(errors: readonly OutputUnit[]): string {
   return `the value must be ${[...new Set(types)].map((type) => typeWords[type] ?? type).join(" or ")}`;
 }
 
-const typeWords: Readonly<Record<string, string>> = {
+const typeWords = lookupTable<string>({
   object: "a mapping",
   array: "a list",
   string: "a string",
@@ -58,7 +58,7 @@ const typeWords: Readonly<Record<string, string>> = {
   integer: "a whole number",
   boolean: "true or false",
   null: "empty",
-};
+});
 
 /** `location` is a JSON pointer in URI fragment form (RFC 6901 §6). */
 function pathOf(root: unknown, location: string): Path {

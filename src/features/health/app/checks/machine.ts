@@ -15,7 +15,7 @@ import { portsOf, usesDataplane } from "#app/preflight/preflight.ts";
 import { findRangeClashes } from "#app/preflight/range-clashes.ts";
 import { installAdvice } from "#features/backup/restic/index.ts";
 import { findRestic } from "#features/backup/restic/io.ts";
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, lookupTable } from "#lib/base/index.ts";
 import { isClockSynchronized } from "#lib/linux/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
 import { detectAppArmor, detectCgroups, findMissing, readHostFacts } from "#node/runtime/io.ts";
@@ -28,7 +28,7 @@ export interface Machine {
   readonly node: "new" | "stopped" | "running";
 }
 
-export const machineChecks: Readonly<Record<string, Check<Machine>>> = {
+export const machineChecks = lookupTable<Check<Machine>>({
   runtime: checkRuntime,
   cgroups: checkControlGroups,
   apparmor: checkAppArmor,
@@ -43,7 +43,7 @@ export const machineChecks: Readonly<Record<string, Check<Machine>>> = {
   dns: checkNames,
   restic: checkRestic,
   images: checkImagesBriefly,
-};
+});
 
 /** A node must respond to the cluster-wide check within 15 s. */
 const imageCheckMsMax = 5_000;

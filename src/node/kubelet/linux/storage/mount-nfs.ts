@@ -3,6 +3,7 @@
  * unresponsive.
  */
 import { lookup } from "node:dns/promises";
+import { lookupTable } from "#lib/base/index.ts";
 import { mount, SystemCallError } from "#lib/linux/io.ts";
 import { planNfsMount } from "../../storage/nfs-options.ts";
 import type { NfsShare } from "../../storage/storage-host.ts";
@@ -17,13 +18,13 @@ const lockingAdvice =
 
 const versionErrors = ["EPROTONOSUPPORT", "EINVAL", "ENOENT", "EPERM", "EACCES"];
 
-const advice: Readonly<Record<string, string>> = {
+const advice = lookupTable<string>({
   ENODEV: "this node's kernel has no NFS client; install the nfs kernel module",
   EINVAL: "check mountOptions",
   ENOENT: "the server does not export this path",
   EACCES: "the server does not export this path to this node",
   EPERM: "the server does not export this path to this node",
-};
+});
 
 export async function mountNfs({ server, path, options }: NfsShare, target: string): Promise<void> {
   const name = server.replace(/^\[(.*)\]$/, "$1");

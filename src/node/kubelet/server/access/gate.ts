@@ -3,7 +3,7 @@
  * review.
  */
 import { certificateKeyExtra } from "#api/kubun/index.ts";
-import type { Logger } from "#lib/base/index.ts";
+import { type Logger, lookupTable } from "#lib/base/index.ts";
 import { RequestError } from "../request-error.ts";
 import type { Reviews, Target, User } from "./reviews.ts";
 
@@ -22,14 +22,14 @@ export type Peer =
 /** The `nodes` subresources that RBAC rules refer to. */
 export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats" | "volumes";
 
-const verbs: Readonly<Record<string, string>> = {
+const verbs = lookupTable<string>({
   DELETE: "delete",
   GET: "get",
   HEAD: "get",
   PATCH: "patch",
   POST: "create",
   PUT: "update",
-};
+});
 
 export interface Gate {
   /** Rejects with a RequestError unless the client may use one of the subresources. */

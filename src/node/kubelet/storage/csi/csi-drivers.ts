@@ -6,7 +6,7 @@ import { type Client, ifFound, isOffline, resourceReferences } from "#api/client
 import { semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { CSINode, CSINodeDriver } from "#api/types/storage.v1.ts";
-import { type Cancel, KeyedLock, type World } from "#lib/base/index.ts";
+import { type Cancel, getKey, KeyedLock, type World } from "#lib/base/index.ts";
 import type { PluginCall } from "../../plugins/plugin-call.ts";
 import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../../plugins/plugin-registry.ts";
 import type { PluginInfo } from "../../plugins/registration-api.ts";
@@ -159,10 +159,10 @@ export class CsiDrivers {
  * Returns the topology labels that the Node lacks. Throws if the Node has one of those labels with a different value.
  */
 function labelsOf({ metadata: { labels = {} } }: Node, info: NodeInfo | undefined): Record<string, string> {
-  const missing = (info?.topology?.segments ?? []).filter(({ key, value }) => labels[key] !== value);
+  const missing = (info?.topology?.segments ?? []).filter(({ key, value }) => getKey(labels, key) !== value);
   const other = missing.find(({ key }) => Object.hasOwn(labels, key));
   if (other) {
-    const [reported, existing] = [other.value, labels[other.key]].map((value) => `"${other.key}":"${value}"`);
+    const [reported, existing] = [other.value, getKey(labels, other.key)].map((value) => `"${other.key}":"${value}"`);
     throw new Error(`detected topology value collision: driver reported ${reported} but existing label is ${existing}`);
   }
   return Object.fromEntries(missing.map(({ key, value }) => [key, value]));

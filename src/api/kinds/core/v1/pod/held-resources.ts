@@ -1,6 +1,7 @@
 /** The resources that a pod holds during a resize (KEP-1287), which the scheduler and quotas must treat as in use. */
 import { parseQuantity } from "#api/meta/quantity.ts";
 import type { Container, ContainerStatus, Pod, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { hasPodLevelResources, type ResourceList } from "./resources.ts";
 
 type Reported = Pick<ContainerStatus, "allocatedResources" | "resources">;
@@ -35,7 +36,7 @@ export function withHeldResources({ spec, status }: Pod, { isWantedIgnored = fal
 function largest(lists: readonly (ResourceList | undefined)[]): ResourceList {
   const most: ResourceList = {};
   for (const [name, text] of lists.flatMap((list) => Object.entries(list ?? {}))) {
-    const known = most[name];
+    const known = getKey(most, name);
     if (known === undefined || parseQuantity(known).nanos < parseQuantity(text).nanos) most[name] = text;
   }
   return most;

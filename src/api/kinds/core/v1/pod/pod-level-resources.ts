@@ -1,6 +1,7 @@
 /** Defaults of `spec.resources` (KEP-2837). They are set after admission, which may still change the containers. */
 import { compareQuantities, formatQuantity, tryParseQuantity } from "#api/meta/quantity.ts";
 import type { PodSpec } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { aggregateRequests, aggregateResources, hasPodLevelResources, isHugePages } from "./resources.ts";
 
 const isCompute = (name: string): boolean => name === "cpu" || name === "memory";
@@ -25,7 +26,7 @@ export function defaultPodLevelResources(spec: PodSpec): void {
   for (const [name, text] of Object.entries(requests)) {
     const request = tryParseQuantity(text);
     const sum = sums.get(name);
-    if (!request || !sum || containers.some((each) => each.resources?.limits?.[name] === undefined)) continue;
+    if (!request || !sum || containers.some((each) => getKey(each.resources?.limits, name) === undefined)) continue;
     limits[name] ??= compareQuantities(request, sum) > 0 ? text : formatQuantity(sum);
   }
   if (Object.keys(requests).length > 0) resources.requests = requests;

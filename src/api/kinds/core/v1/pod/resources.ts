@@ -17,6 +17,7 @@ import type { Quantity } from "#api/meta/quantity.ts";
 import { duplicate, fieldNotFound, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import type { Container, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { isSidecar } from "./sidecar.ts";
 
 export type ResourceList = Record<string, string>;
@@ -86,7 +87,7 @@ export function validateResources(
   for (const [name, text] of sorted(requests)) {
     errors.push(
       ...validateEntry(name, text, `${path}.requests[${name}]`, rules),
-      ...validateRequestAgainstLimit(name, text, limits[name], path),
+      ...validateRequestAgainstLimit(name, text, getKey(limits, name), path),
     );
   }
   const names = [...Object.keys(limits), ...Object.keys(requests)];

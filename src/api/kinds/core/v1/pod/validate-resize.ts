@@ -2,6 +2,7 @@
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { type FieldError, forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { Container, Pod, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { isMirrorPod } from "./annotations.ts";
 import { qosClass, type ResourceList } from "./resources.ts";
 import { isSidecar } from "./sidecar.ts";
@@ -71,7 +72,7 @@ function validateNoneRemoved(
   what: string,
 ): FieldError[] {
   return (["requests", "limits"] as const)
-    .filter((kind) => Object.keys(before?.[kind] ?? {}).some((name) => after?.[kind]?.[name] === undefined))
+    .filter((kind) => Object.keys(before?.[kind] ?? {}).some((name) => getKey(after?.[kind], name) === undefined))
     .map((kind) => forbiddenField(`${path}.${kind}`, `${what} ${kind} cannot be removed`));
 }
 

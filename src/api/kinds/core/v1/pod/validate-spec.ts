@@ -15,6 +15,7 @@ import { duplicate, forbiddenField, invalidValue, required } from "#api/meta/sta
 import type { FieldError } from "#api/meta/status.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HostAlias, PodDNSConfig, PodSpec } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { aggregateRequests, validateResources } from "./resources.ts";
 import { validateContainers, validateEphemeralContainers, validateInitContainers } from "./validate-containers.ts";
@@ -155,7 +156,7 @@ function validatePodResources(spec: PodSpec, path: string): FieldError[] {
     errors.push(forbiddenField(`${path}.claims`, "claims may not be set for Resources at pod-level"));
   errors.push(...validateResources(resources, path, { podLevel: true }));
   for (const [name, needed] of aggregateRequests(spec)) {
-    const requested = tryParseQuantity(resources.requests?.[name] ?? "");
+    const requested = tryParseQuantity(getKey(resources.requests, name) ?? "");
     if (!requested || compareQuantities(needed, requested) <= 0) continue;
     const detail = `must be greater than or equal to aggregate container requests of ${formatQuantity(needed)}`;
     errors.push(invalidValue(`${path}.requests[${name}]`, formatQuantity(requested), detail));
@@ -163,7 +164,7 @@ function validatePodResources(spec: PodSpec, path: string): FieldError[] {
   for (const [index, container] of (spec.containers ?? []).entries()) {
     for (const [name, text] of Object.entries(container.resources?.limits ?? {})) {
       const limit = tryParseQuantity(text);
-      const ceiling = tryParseQuantity(resources.limits?.[name] ?? "");
+      const ceiling = tryParseQuantity(getKey(resources.limits, name) ?? "");
       if (!limit || !ceiling || compareQuantities(limit, ceiling) <= 0) continue;
       const detail = `must be less than or equal to pod limits of ${formatQuantity(ceiling)}`;
       errors.push(invalidValue(`${path}.containers[${index}][${name}].limits`, formatQuantity(limit), detail));

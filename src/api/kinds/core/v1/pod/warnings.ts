@@ -1,7 +1,7 @@
 /**
  * Warnings for valid pod specs that are probably mistakes. They are sent as `Warning:` headers, which kubectl prints.
  */
-import { firstIndexes, repeatsIn } from "#lib/base/index.ts";
+import { firstIndexes, lookupTable, repeatsIn } from "#lib/base/index.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
 import type { KubeObject } from "#api/meta/object.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
@@ -51,13 +51,13 @@ function specWarnings(spec: PodSpec | undefined, old: PodSpec | undefined, path:
   ];
 }
 
-const replacedLabels: Readonly<Record<string, string>> = {
+const replacedLabels = lookupTable<string>({
   "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
   "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
   "beta.kubernetes.io/instance-type": 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
   "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
   "failure-domain.beta.kubernetes.io/zone": 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
-};
+});
 
 function nodeLabelWarnings(spec: PodSpec, path: string): string[] {
   return Object.keys(spec.nodeSelector ?? {})

@@ -1,6 +1,7 @@
 /** Validates a Gateway's listeners and computes their conditions. Pure. */
 import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/feature-names.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import type { Gateway, GatewayListener, RouteKind } from "../../kinds/gateway-api.ts";
 import { nameOfReference } from "../references.ts";
 import type { ClientCertificates, DataReference, RouteCertificate } from "../route.ts";
@@ -20,11 +21,11 @@ export interface JudgedListener {
 }
 
 /** Route kinds by protocol. HTTPS and TLS can share a port, because SNI identifies the host. */
-const routeKindsOf: Readonly<Record<string, readonly string[]>> = {
+const routeKindsOf = lookupTable<readonly string[]>({
   HTTP: ["HTTPRoute", "GRPCRoute"],
   HTTPS: ["HTTPRoute", "GRPCRoute"],
   TLS: ["TLSRoute"],
-};
+});
 const protocols: ReadonlySet<string> = new Set(Object.keys(routeKindsOf));
 
 /** Returns what a listener's port is used for: `HTTP`, or `HTTPS` for anything that starts with a TLS handshake. */
