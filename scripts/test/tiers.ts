@@ -135,7 +135,7 @@ export const table: readonly Row[] = [
   ["test/sim/mutations-found", "full", "shared"],
   ["test/sim/cluster-mutations-found", "full", "shared"],
   ["test/{sim/{scenarios,cluster-life},integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
-  ["test/{fuzz/{api,front},attack/cache-flood,conformance/kinds/lifecycle}", "full", "shared"],
+  ["test/{fuzz/{api,front,inherited/objects},attack/cache-flood,conformance/kinds/lifecycle}", "full", "shared"],
   ["test/{playground/{basics,lessons,session},library/*}", "full", "shared"],
   ["test/{scheduler/differential,autoscaler/day,integration/hollow/*}", "full", "shared"],
   ["test/integration/controllers/{convergence,node-pools,resource-claims,slow-nodes}", "full", "shared"],

@@ -1,5 +1,6 @@
 /** Mutates values and bytes before they are sent. */
 import type { SeededRandom } from "#lab/sim/index.ts";
+import { inheritedNames, replaceWords } from "./inherited/names.ts";
 import type { Loose } from "./objects.ts";
 
 /** Placeholder for the key `__proto__`, which object literals cannot contain. `jsonText` replaces it. */
@@ -42,9 +43,7 @@ const scalars: readonly unknown[] = [
   "x".repeat(64),
   "x".repeat(254),
   "x".repeat(5000),
-  "constructor",
-  "__proto__",
-  "toString",
+  ...inheritedNames,
   "1e9999",
   "1e100Ei",
   "0.0000000000000000000000001n",
@@ -126,6 +125,9 @@ function unusualValue(random: SeededRandom): unknown {
 /** Returns another value of the same type, so that it passes decoding and reaches validation. */
 function valueOfSameType(random: SeededRandom, value: unknown): unknown {
   if (typeof value === "object") return unusualValue(random);
+  if (typeof value === "string" && random.chance(0.2)) {
+    return replaceWords(value, () => (random.chance(0.5) ? random.pick(inheritedNames) : undefined));
+  }
   return random.pick(scalars.filter((each) => typeof each === typeof value));
 }
 

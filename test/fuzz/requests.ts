@@ -26,6 +26,8 @@ const strangeNames = [
   "%ff",
   "a%0Ab",
   "__proto__",
+  "constructor",
+  "toString",
   "x".repeat(300),
   "%F0%9F%92%A5",
   "a;b",
