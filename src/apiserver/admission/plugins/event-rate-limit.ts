@@ -53,7 +53,7 @@ const configuration = configurationKind<{ readonly limits: readonly Limit[] }>({
     limits.flatMap(({ type, qps, burst, cacheSize = 0 }, index) => {
       const path = `limits[${index}]`;
       return [
-        ...(type in keys ? [] : [notSupported(`${path}.type`, type, Object.keys(keys))]),
+        ...(Object.hasOwn(keys, type) ? [] : [notSupported(`${path}.type`, type, Object.keys(keys))]),
         ...(burst > 0 ? [] : [invalidValue(`${path}.burst`, burst, "must be positive")]),
         ...(qps > 0 ? [] : [invalidValue(`${path}.qps`, qps, "must be positive")]),
         ...(cacheSize >= 0 ? [] : [invalidValue(`${path}.cacheSize`, cacheSize, "must not be negative")]),

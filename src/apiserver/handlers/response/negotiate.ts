@@ -1,5 +1,6 @@
 /** Content negotiation: the first type that the client accepts and the server can produce. */
 import { jsonMediaType, notAcceptable, protobufMediaType, yamlMediaType } from "#api/index.ts";
+import { setKey } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
 export interface MediaType {
@@ -106,7 +107,8 @@ export function parseMediaType(text: string): MediaType {
   const parameters: Record<string, string> = {};
   for (const part of rest) {
     const equals = part.indexOf("=");
-    if (equals > 0) parameters[part.slice(0, equals).toLowerCase()] = part.slice(equals + 1).replace(/^"|"$/g, "");
+    if (equals > 0)
+      setKey(parameters, part.slice(0, equals).toLowerCase(), part.slice(equals + 1).replace(/^"|"$/g, ""));
   }
   return { type: type.toLowerCase(), parameters };
 }

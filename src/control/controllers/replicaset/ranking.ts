@@ -4,6 +4,7 @@
  */
 import { isSidecar, parseTime } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { getKey } from "#lib/base/index.ts";
 import { isPodActive, isPodReady, readySinceMs } from "../shared/pods.ts";
 
 export const deletionCostAnnotation = "controller.kubernetes.io/pod-deletion-cost";
@@ -34,7 +35,7 @@ function rankedPod(pod: Pod, crowd: ReadonlyMap<string, number>, nowMs: number):
   const ready = isPodReady(pod);
   const ranks = [
     node ? 1 : 0,
-    phases[pod.status?.phase ?? "Pending"] ?? 0,
+    getKey(phases, pod.status?.phase ?? "Pending") ?? 0,
     ready ? 1 : 0,
     deletionCost(pod),
     -(crowd.get(node ?? "") ?? 0),

@@ -14,6 +14,7 @@ import type { BackupSource } from "#features/backup/api/backup-sources.ts";
 import { hasRestoreEnded, newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { surveyBackupSources } from "#features/backup/problems/survey.ts";
+import { getKey } from "#lib/base/index.ts";
 
 export interface SurveyedVolume {
   readonly volume: PersistentVolume;
@@ -94,7 +95,10 @@ export function surveyLocalVolumes(state: BackupState): VolumeSurvey {
       volumeSnapshotContents &&
       new Set(volumeSnapshotContents.map(({ spec, status }) => status?.snapshotHandle ?? spec.source.snapshotHandle)),
   };
-  return { volumes, unknown: folders.filter((folder) => known[folder.kind]?.has(directoryIdOf(folder)) === false) };
+  return {
+    volumes,
+    unknown: folders.filter((folder) => getKey(known, folder.kind)?.has(directoryIdOf(folder)) === false),
+  };
 }
 
 /** A row in `agent volume list` and on the dashboard. */

@@ -5,7 +5,7 @@
  *     all files:  merge ─► defaults ─► profiles ─► env_file ─► checks
  */
 import { basename, dirname, join, relative } from "node:path";
-import { equalJson, getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import { equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import type { Environment, Files, Path, Project } from "../model.ts";
 import { ComposeError, type Locate, Notes } from "../notes.ts";
 import { Budget } from "./budget.ts";
@@ -83,7 +83,8 @@ export function readEnvironment(
     const text = budget.read(files, path);
     if (text === undefined && paths.length > 0) throw new ComposeError(`the env file ${path} does not exist`);
     const get = (name: string) => valueIn(outer, name) ?? valueIn(own, name);
-    Object.assign(own, Object.fromEntries(parseDotenv(path, text ?? "", { get, onUnset: () => undefined, budget })));
+    const variables = parseDotenv(path, text ?? "", { get, onUnset: () => undefined, budget });
+    for (const [name, value] of variables) setKey(own, name, value);
   }
   return { ...own, ...outer };
 }
