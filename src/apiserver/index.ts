@@ -30,5 +30,6 @@ export { allAlgorithms as jwtAlgorithms } from "./authn/jwt/algorithms.ts";
 export { type AuthorizationConfiguration, authorizationConfiguration } from "./authz/configuration.ts";
 export { requestInfo } from "./request-info.ts";
 export { kubeletKeysClaim, registryPrefix } from "./registry/keys.ts";
+export { retainTaints } from "./registry/lifecycle/retained-taints.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";
 export type { Additions } from "./additions.ts";

@@ -17,3 +17,6 @@ export const awaitedAs = ({ metadata }: Node): AwaitedAs | undefined =>
 export const keepPodsLabel = "kubun.dev/keep-pods";
 
 export const keepsPods = (node: Node | undefined): boolean => node?.metadata.labels?.[keepPodsLabel] === "true";
+
+/** Marks a cordon that the node has set itself, to leave the cluster. Uncordoning the node removes it. */
+export const selfCordonedAnnotation = "kubun.dev/self-cordoned";

@@ -57,6 +57,9 @@ export const nodePortClaims = `${claimPrefix}nodeports/`;
 /** Returns the key of the claim that holds the public keys with which a kubelet may authenticate as `node`. */
 export const kubeletKeysClaim = (node: string): string => `${claimPrefix}kubeletkeys/${binaryString(node)}`;
 
+/** See `lifecycle/retained-taints.ts`. */
+export const retainedTaintsClaim = (node: string): string => `${claimPrefix}retained-taints/${binaryString(node)}`;
+
 /** A node port has one claim for all protocols: one Service may use it for several. */
 export function nodePortClaim(port: number): string {
   return `${nodePortClaims}${port}`;

@@ -2,11 +2,13 @@
 import * as v from "valibot";
 import { listIfServed, resourceReferences } from "#api/client/index.ts";
 import { badRequest, clusterImages, snapshotResources, type VolumeMove, volumeMoves } from "#api/index.ts";
+import { retainTaints } from "#apiserver/index.ts";
 import {
   cordon,
   deleteNodeAndPods,
   evictPods,
   findMovableVolumes,
+  findNode,
   type LeaveFacts,
   type LeavePlan,
   type LeaveStep,
@@ -75,6 +77,8 @@ async function startMoves(call: ClusterCall, { name: from }: NodeRecord): Promis
 /** The record goes last, because the node cannot repeat this request without it. */
 async function forget(call: ClusterCall, node: NodeRecord): Promise<void> {
   await checkRemoval(call, node);
+  const object = await findNode(call.client, node.name);
+  if (object !== undefined && node.role === "worker") await retainTaints(call.storage, object);
   await deleteNodeAndPods(call.client, node.name);
   await removeRecord(call, node);
 }

@@ -1,6 +1,7 @@
 /** Cordons a leaving node and evicts its pods, respecting disruption budgets. */
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, keyOf } from "#api/index.ts";
+import { selfCordonedAnnotation } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 
 /** Evicts the pods that can go now, and returns the names of all that are not gone yet. `client` acts as the node. */
@@ -12,9 +13,12 @@ export async function evictPods(client: Client, nodeName: string): Promise<reado
   return pods.map(keyOf);
 }
 
-/** Does nothing if there is no such Node. */
+/** Does nothing if there is no such Node, or if it is cordoned already. `client` acts as the node. */
 export async function cordon(client: Client, name: string): Promise<void> {
-  await ifFound(client.patch(resourceReferences.nodes, { name }, { spec: { unschedulable: true } }, { type: "merge" }));
+  const node = await ifFound(client.get(resourceReferences.nodes, { name }));
+  if (node === undefined || node.spec?.unschedulable) return;
+  const patch = { metadata: { annotations: { [selfCordonedAnnotation]: "true" } }, spec: { unschedulable: true } };
+  await ifFound(client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" }));
 }
 
 /** Deletes a lost node's Node object, and force-deletes its pods. */

@@ -195,6 +195,40 @@ describe("leaving", () => {
     expect(await readNodes(storage)).toEqual([serverRecord(1), workerRecord("w2")]);
   });
 
+  test("does not shed an administrator's taint or cordon", async () => {
+    const { storage } = (await newCluster()).api;
+    const { client, clientOf } = await newCluster({ storage });
+    const addNode = async (record: ReturnType<typeof workerRecord>) => {
+      await putNode(storage, record);
+      await client.create(nodes, { metadata: { name: record.name } });
+    };
+    const name = { name: "w1" };
+    const own = clientOf(nodeUser("w1"));
+    const departure = createDeparture({ client: own, ...noHooks });
+    const rejoin = async () => {
+      await departure.evict();
+      await departure.finish();
+      await addNode(workerRecord("w1"));
+      const { spec } = await client.get(nodes, name);
+      return [spec?.unschedulable ?? false, spec?.taints?.some(({ key }) => key === "quarantine") ?? false];
+    };
+    await addNode(workerRecord("w1"));
+    await departure.evict();
+    await client.patch(nodes, name, { spec: { unschedulable: false } }, merge);
+    await client.patch(
+      nodes,
+      name,
+      { spec: { unschedulable: true, taints: [{ key: "quarantine", effect: "NoExecute" }] } },
+      merge,
+    );
+    const forged = { metadata: { annotations: { "kubun.dev/self-cordoned": "true" } } };
+    await expect(own.patch(nodes, name, forged, merge)).rejects.toThrow("only when it cordons itself");
+    expect(await rejoin()).toEqual([true, true]);
+    expect(await rejoin()).toEqual([true, true]);
+    await client.patch(nodes, name, { spec: { unschedulable: false, taints: null } }, merge);
+    expect(await rejoin()).toEqual([false, false]);
+  });
+
   test("evicts each pod once, except for DaemonSet pods, static pods and finished pods", async () => {
     const { api, client, clientOf, addPod } = await newCluster();
     await addPod("replica", "w1", { ...ownedBy("ReplicaSet"), annotations: { a: "b" } });

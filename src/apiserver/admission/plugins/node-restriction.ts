@@ -15,6 +15,7 @@ import {
   unclaimedImagePrefix,
   workerImagePrefix,
 } from "#api/index.ts";
+import { selfCordonedAnnotation } from "#api/kubun/index.ts";
 import type { CertificateSigningRequest, PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Node, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { ResourceSlice } from "#api/types/resource.v1.ts";
@@ -157,6 +158,11 @@ const checkNode: Check = ({ operation, subresource, object, old, name, user }, n
   }
   if ((old as Node | undefined)?.spec?.unschedulable && !next.spec?.unschedulable) {
     return `node ${quoted(node)} cannot uncordon itself`;
+  }
+  const isMarked = (each?: KubeObject) => each?.metadata.annotations?.[selfCordonedAnnotation] !== undefined;
+  const cordons = old !== undefined && !(old as Node).spec?.unschedulable && next.spec?.unschedulable;
+  if (isMarked(next) && !isMarked(old) && !cordons) {
+    return `node ${quoted(node)} can set ${selfCordonedAnnotation} only when it cordons itself`;
   }
   // Other nodes route all traffic for the pod CIDR to this node.
   if (!semanticallyEqual(next.spec?.podCIDRs ?? [], (old as Node | undefined)?.spec?.podCIDRs ?? [])) {

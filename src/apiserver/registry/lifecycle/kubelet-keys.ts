@@ -7,6 +7,7 @@ import { readRequestedCertificate } from "#api/index.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { kubeletKeysClaim } from "../keys.ts";
+import { inheritTaints } from "./retained-taints.ts";
 import type { Claims, LifecycleRules } from "./rules.ts";
 
 /** A kubelet that renews its certificate keeps using the previous one for a while. */
@@ -19,7 +20,12 @@ export function kubeletKeyLifecycles(storage: Storage): readonly LifecycleRules[
       plural: "certificatesigningrequests",
       claim: (next, old) => claimKey(storage, next as CertificateSigningRequest, old as CertificateSigningRequest),
     },
-    { group: "", plural: "nodes", claimsOf: ({ metadata }) => [kubeletKeysClaim(metadata.name ?? "")] },
+    {
+      group: "",
+      plural: "nodes",
+      claim: (next, old) => inheritTaints(storage, next, old),
+      claimsOf: ({ metadata }) => [kubeletKeysClaim(metadata.name ?? "")],
+    },
   ];
 }
 

@@ -1,3 +1,4 @@
+import { selfCordonedAnnotation } from "#api/kubun/nodes.ts";
 import { parseCidr, repeatsIn } from "#lib/base/index.ts";
 import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
@@ -29,7 +30,10 @@ export const nodes = defineResource<Node>({
     normalizeResourceList(status.allocatable);
   },
   // A create may set the status, because kubelets register their nodes with it.
-  prepareForUpdate: separateStatus.prepareForUpdate,
+  prepareForUpdate(next, old) {
+    separateStatus.prepareForUpdate(next, old);
+    if (!next.spec?.unschedulable) delete next.metadata.annotations?.[selfCordonedAnnotation];
+  },
   prepareForStatusUpdate: separateStatus.prepareForStatusUpdate,
   validate,
   validateUpdate,
