@@ -806,6 +806,30 @@ const connections: readonly Attack[] = [
     [400, "invalid pods request"],
     { control: connectsToOwnPod },
   ],
+  ...(
+    [
+      ["a running pod", { phase: "Running" }, "another pod has the address"],
+      ["a finished pod", { phase: "Succeeded" }, "is not running"],
+    ] as const
+  ).map(([what, status, message]): Attack => [
+    `connects to another tenant's pod through the former address of ${what}`,
+    "editor",
+    get(`${core}/pods/${status.phase.toLowerCase()}:80/proxy/`),
+    [503, message],
+    {
+      async before(cluster) {
+        const name = status.phase.toLowerCase();
+        await cluster.call("POST", `${core}/pods`, pod(name));
+        await cluster.call(
+          "PATCH",
+          `${core}/pods/${name}/status`,
+          { status: { ...status, podIP: "10.42.0.3" } },
+          mergePatch,
+        );
+      },
+      control: connectsToOwnPod,
+    },
+  ]),
   ...["127.0.0.1", "::ffff:127.0.0.1", "::ffff:a9fe:a9fe", "::127.0.0.1", "0:0:0:0:0:0:0:1", "fe80::1", "::"].map(
     (podIP): Attack => [
       `connects to ${podIP}, with the help of a stolen node`,

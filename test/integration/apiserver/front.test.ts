@@ -311,7 +311,7 @@ describe("upgraded connections", () => {
     expect(head.toString().split("\r\n")[0]).toBe("HTTP/1.1 101 Switching Protocols");
     expect(kubelet.last).toEqual({
       target: { nodeName: "n1", address: "192.0.2.7", port: 10250 },
-      path: "/exec/default/shell/main?command=cat&input=1&output=1",
+      path: expect.stringContaining("/exec/default/shell/main?command=cat&input=1&output=1&uid="),
       protocol: "v5.channel.k8s.io",
       key: "dGhlIHNhbXBsZSBub25jZQ==",
     });

@@ -134,3 +134,31 @@ test("a server without a history refuses such requests", async () => {
   const { code, body } = await plain.call("GET", `${configMaps}?at=2`);
   expect([code, body.message]).toEqual([503, "this server keeps no history"]);
 });
+
+test("a tenant cannot read the history of an earlier namespace with the same name", async () => {
+  const namespace = { metadata: { name: "reused" } };
+  const root = "/api/v1/namespaces/reused";
+  const create = async (owner: string) => {
+    expect((await api.call("POST", "/api/v1/namespaces", namespace)).code).toBe(201);
+    return (await api.call("POST", `${root}/configmaps`, { metadata: { name: "c" }, data: { owner } })).body.metadata
+      .resourceVersion as string;
+  };
+  const before = await create("former");
+  await api.call("DELETE", `${root}/configmaps/c`);
+  await api.call("PUT", `${root}/finalize`, { ...(await api.call("DELETE", root)).body, spec: { finalizers: [] } });
+  const after = await create("present");
+  const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/reused/rolebindings";
+  await api.call("POST", rbac, {
+    ...namespace,
+    roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+    subjects: [{ kind: "User", name: "tenant" }],
+  });
+  const tenant = { headers: { "impersonate-user": "tenant" } };
+  for (const query of ["/c?history=true", "/c?at=AT", "?at=AT"]) {
+    const read = async (at: string, as = {}) =>
+      (await api.call("GET", `${root}/configmaps${query.replace("AT", at)}`, undefined, as)).text;
+    expect(await read(before)).toContain("former");
+    expect(await read(before, tenant)).not.toContain("former");
+    expect(await read(after, tenant)).toContain("present");
+  }
+});

@@ -149,12 +149,13 @@ describe("log", () => {
       tailLines: "5",
       sinceSeconds: "9",
       limitBytes: "100",
+      uid: (await api.call("GET", `${pods}/app`)).body.metadata.uid,
     });
   });
 
   test("reads booleans as Python writes them", async () => {
     const { text } = await api.call("GET", `${pods}/app/log?timestamps=True&previous=1&follow=False`);
-    expect(text).toEndWith("?previous=true&timestamps=true\n");
+    expect(text).toContain("?previous=true&timestamps=true&uid=");
   });
 
   test.each([
@@ -192,7 +193,10 @@ describe("log", () => {
   ])("comes over a WebSocket with %s", async (protocol, decode) => {
     const socket = open(`${pods}/app/log`, protocol);
     const { data } = await new Promise<MessageEvent>((resolve) => socket.addEventListener("message", resolve));
-    expect([socket.protocol, decode(data)]).toEqual([protocol, "/containerLogs/default/app/main\n"]);
+    expect([socket.protocol, decode(data)]).toEqual([
+      protocol,
+      expect.stringContaining("/containerLogs/default/app/main?"),
+    ]);
     socket.close();
   });
 

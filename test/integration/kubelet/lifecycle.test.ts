@@ -58,6 +58,16 @@ describe("a pod", () => {
     expect(await t.runtime.listContainers()).toEqual([]);
   });
 
+  test("reports no address while it waits for a new sandbox", async () => {
+    await using t = await startKubelet();
+    await t.client.create(resourceReferences.runtimeClasses, { metadata: { name: "own" }, handler: "runc" });
+    await t.createPod("web", { runtimeClassName: "own" });
+    expect((await t.untilPhase("web", "Running")).status?.podIP).toBeString();
+    await t.client.delete(resourceReferences.runtimeClasses, { name: "own" });
+    await t.runtime.stopSandbox((await t.runtime.listSandboxes())[0]!.id);
+    await t.until("web", (pod) => pod !== undefined && pod.status?.podIPs === undefined);
+  });
+
   test("runs without any waiting time after it is bound", async () => {
     await using t = await startKubelet();
     const beganMs = t.world.clock.now();

@@ -119,6 +119,7 @@ describe("logs", () => {
   test("that do not exist give an error with the cause", async () => {
     const missing = await get("/containerLogs/default/nope/app");
     expect([missing.status, await missing.text()]).toEqual([404, 'pod "nope" not found in namespace "default"\n']);
+    expect((await get("/containerLogs/default/web/app?uid=former")).status).toBe(404);
     const previous = await get("/containerLogs/default/web/app?previous=true");
     expect([previous.status, await previous.text()]).toEqual([
       400,
@@ -221,6 +222,7 @@ describe("exec", () => {
     expect(await refusal("/exec/default/nope/app?output=1&command=a")).toBe(
       '404 pod "nope" not found in namespace "default"',
     );
+    expect(await refusal("/exec/default/web/app?output=1&command=a&uid=former")).toStartWith('404 pod "web" not found');
     expect(await refusal("/exec/default/web/nope?output=1&command=a")).toBe('404 container not found ("nope")');
     expect(await refusal("/exec/default/web/app?output=1")).toStartWith("400 you must specify at least 1 command");
     expect(await refusal("/exec/default/web/app?command=a")).toStartWith("400 you must specify at least 1 of stdin");

@@ -1,5 +1,13 @@
 /** Requests that are forwarded to the kubelet of a pod: logs, exec, attach, port-forward. */
-import { ApiError, badRequest, methodNotAllowed, type KubeObject, runAsCommand, type Subresource } from "#api/index.ts";
+import {
+  ApiError,
+  badRequest,
+  isMirrorPod,
+  methodNotAllowed,
+  type KubeObject,
+  runAsCommand,
+  type Subresource,
+} from "#api/index.ts";
 import type { Pod, PodExecOptions, PodPortForwardOptions } from "#api/types/core.v1.ts";
 import type { RequestContext } from "../../context.ts";
 import { readText } from "../../outbound/send-buffered.ts";
@@ -22,7 +30,7 @@ export async function handleLog(request: ResourceRequest): Promise<Response> {
   const target = await kubeletOn(request.parts, pod.spec!.nodeName!);
   const path = `/containerLogs/${encodeURIComponent(info.namespace)}/${encodeURIComponent(info.name)}/${encodeURIComponent(container)}`;
   const answer = await reachKubelet(target, () =>
-    parts.kubelet.request(target, `${path}?${query}`, { signal: context.request.signal }),
+    parts.kubelet.request(target, withPodUid(path, query, pod), { signal: context.request.signal }),
   );
   if (!answer.ok) throw await kubeletError(answer);
   return new Response(answer.body, { headers: { "content-type": "text/plain" } });
@@ -54,7 +62,7 @@ export async function handleExec(request: ResourceRequest, subresource: Subresou
     throw badRequest("you must specify at least one of stdin, stdout, stderr");
   }
   const path = `/${subresource.name}/${encodeURIComponent(info.namespace)}/${encodeURIComponent(info.name)}/${encodeURIComponent(container)}`;
-  return relay(request, pod, `${path}?${query}`);
+  return relay(request, pod, withPodUid(path, query, pod));
 }
 
 /** Returns the query's options as an object, which admission may mutate. */
@@ -80,7 +88,15 @@ export async function handlePortForward(request: ResourceRequest): Promise<Respo
   const query = new URLSearchParams();
   for (const port of options.ports ?? []) query.append("port", String(port));
   const path = `/portForward/${encodeURIComponent(info.namespace)}/${encodeURIComponent(info.name)}`;
-  return relay(request, pod, query.size === 0 ? path : `${path}?${query}`);
+  return relay(request, pod, withPodUid(path, query, pod));
+}
+
+/**
+ * Returns the path and query for the kubelet, which may know another pod by this name than the one that was admitted.
+ * The UID is in the query, where other kubelet implementations ignore it. A mirror pod's UID is not its static pod's.
+ */
+function withPodUid(path: string, query: URLSearchParams, pod: Pod): string {
+  return `${path}?${new URLSearchParams([...query, ["uid", isMirrorPod(pod) ? "" : pod.metadata.uid!]])}`;
 }
 
 /** Forwards the client's handshake to the kubelet. If the kubelet accepts it, the two connections are spliced. */

@@ -1,6 +1,6 @@
 /** The target of a request to `…/proxy`, from its path and the objects that it names. Pure. */
 import { checkNotNodeLocal, dialedForm, joinHostPort, splitHostPort } from "#lib/base/index.ts";
-import { badRequest, notFound, serviceUnavailable, type KubeObject } from "#api/index.ts";
+import { badRequest, findCondition, notFound, serviceUnavailable, type KubeObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { serviceAddresses, type Backends } from "../../outbound/target.ts";
 
@@ -35,10 +35,17 @@ export function podAddress(pod: Pod, { port }: ProxyName): string {
     : ports.find((each) => port === "" || each.name === port)?.containerPort;
   const address = pod.status?.podIP ?? "";
   if (address === "") throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} has no address yet`);
+  if (!holdsAddress(pod)) throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} is not running`);
   if (number === undefined && port !== "")
     throw notFound({ group: "", resource: "pods" }, `${pod.metadata.name}:${port}`);
   return joinHostPort(address, number ?? 80);
 }
+
+/** A pod's address is released with its sandbox, but may stay in its status. */
+export const holdsAddress = ({ status }: Pod): boolean =>
+  status?.phase !== "Succeeded" &&
+  status?.phase !== "Failed" &&
+  findCondition(status?.conditions, "PodReadyToStartContainers")?.status !== "False";
 
 export function serviceEndpoints(
   service: KubeObject,

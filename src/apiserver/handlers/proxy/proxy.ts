@@ -3,7 +3,7 @@
  * server (`kubectl proxy`, dashboards). Links in responses are rewritten, and pages are sandboxed for browsers.
  */
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
-import { methodNotAllowed, type KubeObject, type Subresource } from "#api/index.ts";
+import { methodNotAllowed, serviceUnavailable, type KubeObject, type Subresource } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { forwardedHeaders, responseHeaders } from "../../aggregation/headers.ts";
 import type { RequestContext } from "../../context.ts";
@@ -13,7 +13,14 @@ import { unavailable } from "../../outbound/unavailable.ts";
 import type { KubeletTarget } from "../../types.ts";
 import { kubeletOn, reachKubelet } from "../pods/kubelet-target.ts";
 import { rewriteLinks } from "./proxy-links.ts";
-import { checkReachable, parseProxyName, podAddress, serviceEndpoints, splitProxyPath } from "./proxy-target.ts";
+import {
+  checkReachable,
+  holdsAddress,
+  parseProxyName,
+  podAddress,
+  serviceEndpoints,
+  splitProxyPath,
+} from "./proxy-target.ts";
 import type { ProxyName } from "./proxy-target.ts";
 import { sandboxed } from "./sandbox.ts";
 import { admitOwnKind, type ResourceRequest } from "../request.ts";
@@ -56,11 +63,27 @@ async function addressesOf(
   const addresses =
     definition.plural === "pods" ? [podAddress(found as Pod, target)] : serviceEndpoints(found, target, parts.backends);
   for (const address of addresses) checkReachable(address);
+  if (definition.plural === "pods") checkSoleHolder(request, found as Pod);
   const service = { namespace: info.namespace, name: target.name };
   return {
     addresses,
     destination: definition.plural === "pods" ? { nodeName: (found as Pod).spec?.nodeName } : { service },
   };
+}
+
+/**
+ * Rejects an address that a running pod in another namespace has too. One of the two statuses is stale or forged, and
+ * NetworkPolicies would not protect the other pod from this server.
+ */
+function checkSoleHolder({ parts, definition }: ResourceRequest, { metadata, spec, status }: Pod): void {
+  if (spec?.hostNetwork) return;
+  const isShared = parts.cache
+    .resource(definition)
+    .list("")
+    .filter((entry) => entry.selectable(definition).fields["status.podIP"] === status!.podIP)
+    .map((entry) => parts.versions.decode(definition, entry) as Pod)
+    .some((other) => other.metadata.namespace !== metadata.namespace && holdsAddress(other));
+  if (isShared) throw serviceUnavailable(`another pod has the address of pod ${JSON.stringify(metadata.name)}`);
 }
 
 interface Outbound {

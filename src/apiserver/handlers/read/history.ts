@@ -40,7 +40,7 @@ export function historyHandler({
 
 async function getAt(request: ResourceRequest): Promise<Response> {
   const { parts, definition, info } = request;
-  const history = historyOf(request);
+  const history = await visibleHistory(request);
   const moment = await requestedMoment(request, history);
   const key = objectKey(resourcePrefix(definition), info);
   const { kvs } = await mapHistoryErrors(history.range({ key, revision: moment.revision }));
@@ -57,7 +57,7 @@ async function getAt(request: ResourceRequest): Promise<Response> {
 
 async function listAt(request: ResourceRequest): Promise<Response> {
   const { parts, context } = request;
-  const history = historyOf(request);
+  const history = await visibleHistory(request);
   const moment = await requestedMoment(request, history);
   const parameters = new URLSearchParams(context.url.searchParams);
   if (parameters.has("resourceVersion")) throw badRequest("at and resourceVersion cannot both be given");
@@ -80,7 +80,7 @@ async function listAt(request: ResourceRequest): Promise<Response> {
 /** Lists the versions, newest first. A deletion is an item without an object. */
 async function versions(request: ResourceRequest): Promise<Response> {
   const { parts, context, definition, info } = request;
-  const history = historyOf(request);
+  const history = await visibleHistory(request);
   const limit = Number(context.url.searchParams.get("limit") ?? versionsDefault);
   if (!Number.isInteger(limit) || limit < 1 || limit > versionsMax) {
     throw badRequest(`limit: Invalid value: must be between 1 and ${versionsMax}`);
@@ -95,6 +95,37 @@ async function versions(request: ResourceRequest): Promise<Response> {
     ...(value ? { object: objectOf({ versions: parts.versions, definition }, { value, revision }) } : {}),
   }));
   return jsonResponse(context, { apiVersion: "kubun.dev/v1alpha1", kind: "ObjectHistory", metadata: {}, items });
+}
+
+/**
+ * Hides what happened before the request's namespace was created, unless the user may read all namespaces. An earlier
+ * namespace with this name may have belonged to another tenant.
+ */
+async function visibleHistory(request: ResourceRequest): Promise<History> {
+  const {
+    parts,
+    context,
+    definition,
+    info: { verb, namespace, name },
+  } = request;
+  const history = historyOf(request);
+  const { group, plural: resource } = definition;
+  const everywhere = { type: "resource", verb, group, resource, namespace: "", name } as const;
+  if (namespace === "" || (await parts.authorizer.authorize(context.user, everywhere)).allowed) return history;
+  const namespaces = parts.versions.find({ group: "", version: "v1", resource: "namespaces" })!;
+  const { kvs } = await parts.storage.range({
+    key: objectKey(resourcePrefix(namespaces), { namespace: "", name: namespace }),
+  });
+  const first = kvs[0]?.createRevision ?? Infinity;
+  return {
+    keeps: (key) => history.keeps(key),
+    resolve: (at) => history.resolve(at),
+    async range(ask) {
+      const found = await history.range(ask);
+      return (ask.revision ?? found.revision) >= first ? found : { ...found, kvs: [], count: 0, more: false };
+    },
+    versions: async (ask) => (await history.versions(ask)).filter(({ revision }) => revision >= first),
+  };
 }
 
 function historyOf({ parts: { history }, definition }: ResourceRequest): History {

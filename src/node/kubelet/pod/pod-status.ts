@@ -24,9 +24,7 @@ export function podStatusOf(input: StatusInput): PodStatus {
     roles.filter(({ role }) => wanted.includes(role)).map(({ container }) => statuses.get(container.name)!);
 
   const phase = phaseOf(input, ofRole);
-  const sandbox = view.sandboxes[0];
-  const ips = specOf(pod).hostNetwork ? input.hostIps : sandbox?.ips.length ? sandbox.ips : undefined;
-  const podIps = ips ? ips.map((ip) => ({ ip })) : previous.podIPs;
+  const podIps = podIpsOf(input, phase);
   const failure = input.failure ?? (isTerminalPhase(previous.phase) ? previous : undefined);
   const ephemeral = ofRole("ephemeral");
   const init = ofRole("init", "sidecar");
@@ -66,6 +64,21 @@ export function withOwnHistory(pod: Pod, last: PodStatus | undefined): Pod {
   const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses, podIPs, resources } = last;
   const history = { containerStatuses, initContainerStatuses, ephemeralContainerStatuses, podIPs, resources };
   return { ...pod, status: { ...pod.status, ...history } };
+}
+
+/**
+ * A pod that waits for a new sandbox reports no address, because another pod may get its former one, and would inherit
+ * its endpoints and NetworkPolicy grants. Offline mode needs that address across a shutdown, to assign it again.
+ */
+function podIpsOf({ view, plan, hostIps }: StatusInput, phase: PodStatus["phase"]): PodStatus["podIPs"] {
+  const {
+    pod,
+    sandboxes: [sandbox],
+  } = view;
+  if (specOf(pod).hostNetwork) return hostIps.map((ip) => ({ ip }));
+  const isEnding = isTerminalPhase(phase) || plan.finished || view.termination || view.shutdown;
+  if (sandbox?.state !== "ready" && !isEnding && !view.isStale) return undefined;
+  return sandbox?.ips.length ? sandbox.ips.map((ip) => ({ ip })) : pod.status?.podIPs;
 }
 
 /** Marks a waiting container of a failed pod as terminated. */

@@ -145,7 +145,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   app.get("/containerLogs/:namespace/:pod/:container", needs(["proxy"]), async (c) => {
     const { container, ...of } = c.req.param();
     const query = new URL(c.req.url).searchParams;
-    const pod = findPod(options.pods(), of);
+    const pod = findPod(options.pods(), { ...of, uid: c.req.query("uid") });
     const { containers } = await options.runtimePod(pod.metadata.uid!);
     const { id } = findLogged(pod, containers, { container, previous: query.get("previous") === "true" });
     const body = logStream(runtime, id, logQueryOf(query, world.clock.now()), c.req.raw.signal);
@@ -153,7 +153,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   });
 
   const runningContainer = async (c: Context<Env>) => {
-    const { namespace = "", pod: name = "", uid, container = "" } = c.req.param();
+    const { namespace = "", pod: name = "", uid = c.req.query("uid"), container = "" } = c.req.param();
     const pod = findPod(options.pods(), { namespace, pod: name, uid });
     const { containers } = await options.runtimePod(pod.metadata.uid!);
     return findRunning(pod, containers, container);
@@ -175,7 +175,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
 
   const portForward = (c: Context<Env>) =>
     upgraded(c, async (transport) => {
-      const { namespace = "", pod: name = "", uid } = c.req.param();
+      const { namespace = "", pod: name = "", uid = c.req.query("uid") } = c.req.param();
       const pod = findPod(options.pods(), { namespace, pod: name, uid });
       const { sandboxes } = await options.runtimePod(pod.metadata.uid!);
       const sandbox = sandboxes.find(({ state }) => state === "ready");
