@@ -27,7 +27,14 @@ const handlers: readonly Deputy[] = [
   {
     trigger: "A node posts to /kubun/v1/leave.",
     action: "Creates VolumeMoves, and deletes a Node with its pods. The cordon and the evictions run as the caller.",
-    check: "The node's name comes from its certificate, and only its own volumes, pods and Node are selected.",
+    check:
+      "The node's name comes from its certificate, and only its own volumes, pods and Node are selected. " +
+      "A worker's taints and cordon are retained for its next Node.",
+  },
+  {
+    trigger: "A node asks /kubun/v1/leave for its plan.",
+    action: "Reads all volumes, VolumeSnapshotContents, Backups and BackupSchedules.",
+    check: "Nothing is written. The response has only names, and only of objects that store data on that node.",
   },
   {
     trigger: "A worker posts to /kubun/v1/promotion.",
@@ -66,7 +73,9 @@ const handlers: readonly Deputy[] = [
   {
     trigger: "A user requests pods/proxy or services/proxy.",
     action: "Connects from the server's network.",
-    check: "No client certificate is sent. Loopback, link-local addresses and ExternalName Services are rejected.",
+    check:
+      "No client certificate is sent. Loopback, link-local addresses and ExternalName Services are rejected, " +
+      "as is a pod that has released its address, or shares it with another namespace.",
   },
   {
     trigger: "A user reads /metrics.",
@@ -132,7 +141,8 @@ const controllers: readonly Deputy[] = [
     check:
       "No built-in role may write these kinds. A failover needs a lost node, and restores only volumes that are " +
       "bound to the PVC or share a pod with it. A hook runs only in the pod that declares it. A host path is read " +
-      "only if a BackupRule includes it, and is overwritten only if a Restore names it.",
+      "only if a BackupRule includes it, and is overwritten only if a Restore names it. " +
+      "A PVC receives only files that were saved from its namespace, unless the Restore has its UID.",
     controllers: ["backup-controller", "volume-move-controller"],
     administratorIn: ["app/leader/controllers.ts", "features/backup/app/restored-backup.ts"],
   },

@@ -99,6 +99,31 @@ describe("a restore", () => {
     expect([controller.writes, controller.events]).toEqual([[], [`Warning RestoreFailed r: ${error}`]]);
   });
 
+  test.each([
+    ["another", "Failed"],
+    [undefined, "Failed"],
+    ["own", "Restoring"],
+  ] as const)("fills a volume in another namespace only for that volume's claim: %s", async (claimUid, phase) => {
+    await api.add(volumes, volumeOf("data", { spec: { claimRef: { namespace: "victim", name: "data", uid: "own" } } }));
+    const { step } = await start({ volumes: [{ source: "data", volumeName: "data", claimUid }] });
+    expect(await step()).toMatchObject({
+      phase,
+      ...(phase === "Failed" && { error: expect.stringContaining("belongs to another claim") }),
+    });
+  });
+
+  test("tells the node which paths pods mount, even if they have no BackupRule", async () => {
+    await setSaved(savedVolume("m1:/srv", { claim: "", hostPath: { path: "/srv" } }));
+    const containers = [{ name: "web", image: "web", volumeMounts: [{ name: "v", mountPath: "/v", readOnly: true }] }];
+    await api.add(pods, {
+      metadata: { name: "web" },
+      spec: { containers, volumes: [{ name: "v", hostPath: { path: "/srv/public" } }] },
+    });
+    const { step, kubelet } = await start({ hostPath: { source: "m1:/srv", path: "/srv" }, node: "m2" });
+    await step(2);
+    expect(kubelet.jobs).toMatchObject([{ mountPoints: ["public"] }]);
+  });
+
   test("waits for a cluster restore, and fails without a backup engine", async () => {
     const { controller } = await start(ofData, { isRestorePending: () => true });
     expect(await controller.reconcile("r")).toEqual({ requeueAfterMs: 500 });
@@ -439,7 +464,14 @@ describe("a host path restore", () => {
     const asideSuffix = `.before-restore-${unique}`;
     const message = `the files are in m1:/srv; the previous files are in /srv${asideSuffix}`;
     expect(await step(2)).toEqual({ phase: "Succeeded", node: "m1", message, warnings: [] });
-    const job = { path: "/srv", isFile: false, sizeBytes: 7, restoreId: uid, asideSuffix, mountPoints: ["disk"] };
+    const job = {
+      path: "/srv",
+      isFile: false,
+      sizeBytes: 7,
+      restoreId: uid,
+      asideSuffix,
+      mountPoints: ["disk", "site"],
+    };
     const snapshot = { repository: expect.objectContaining({ url: `${bucket}/m1` }), snapshotId: "m1:/srv" };
     expect(kubelet.jobs).toEqual([job, { ...job, snapshot }]);
     expect(controller.writes.slice(1, -1)).toEqual([
@@ -464,7 +496,9 @@ describe("a host path restore", () => {
       message: "m1:/srv exists and was left unchanged",
       warnings: [],
     });
-    expect(kubelet.jobs).toEqual([{ path: "/srv", isFile: true, sizeBytes: 7, restoreId: uid, mountPoints: ["disk"] }]);
+    expect(kubelet.jobs).toEqual([
+      { path: "/srv", isFile: true, sizeBytes: 7, restoreId: uid, mountPoints: ["disk", "site"] },
+    ]);
     expect(await api.names(pods)).toEqual(["web"]);
   });
 
@@ -582,12 +616,8 @@ describe("a namespace restore", () => {
   });
 
   test("restores the files of new claims by group, and keeps the files of existing claims", async () => {
-    await setSaved(
-      savedVolume("data"),
-      savedVolume("wal", { group: "data" }),
-      savedVolume("logs"),
-      savedVolume("kept"),
-    );
+    const own = (name: string, group = name) => savedVolume(name, { claim: `shop/${name}`, group });
+    await setSaved(own("data"), own("wal", "data"), own("logs"), own("kept"));
     for (const name of ["kept", "kept-nfs"]) await api.add(claims, claimOf(name));
     const all = ["data", "logs", "wal", "kept", "nfs", "kept-nfs"].map((name) =>
       saved("PersistentVolumeClaim", claimOf(name, { spec: { volumeName: name } })),

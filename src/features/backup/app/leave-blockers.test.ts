@@ -36,7 +36,7 @@ test.each<[string, Partial<BackupLeaveFacts>, string[]]>([
   ],
   ["a backup whose other host has just left", backupAt(["node:m1", "node:m3"]), ["monday"]],
   ["a backup in S3", backupAt(["s3:bucket"]), []],
-  ["a running backup", backupAt([], { phase: "Running" }), ["monday is running"]],
+  ["a running backup", backupAt([], { phase: "Running" }), ["A backup is running"]],
   ["a schedule that writes to the node", scheduleAt("node:m1:/mnt/disk"), ["schedule daily"]],
   ["a schedule that writes to any node", scheduleAt("nodes"), []],
   ["a host path that a workload writes to", { pods: [writer("StatefulSet")] }, ["/srv/db"]],

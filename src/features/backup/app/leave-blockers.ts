@@ -66,10 +66,10 @@ function* hostedBackups(facts: BackupLeaveFacts): Iterable<LeaveBlocker> {
     const remedy = 'Choose another target with "agent backup schedule".';
     yield { type: "backup", what: `The backup schedule ${metadata.name} writes to this node.`, remedy };
   }
-  for (const { metadata } of facts.backups.filter((backup) => !hasBackupEnded(backup) && !backup.spec.discard)) {
+  if (facts.backups.some((backup) => !hasBackupEnded(backup) && !backup.spec.discard)) {
     yield {
       type: "backup",
-      what: `The backup ${metadata.name} is running.`,
+      what: "A backup is running.",
       remedy: "Wait until it has finished.",
       isTransient: true,
     };

@@ -273,7 +273,13 @@ describe("a namespace restore", () => {
       ...more,
     }) as KubeObject;
   const plan = (...objects: KubeObject[]) =>
-    planNamespace({ source: "shop", name: "copy", objects, volumes: [{ name: "pvc-1" } as SavedVolume], unique: "u" });
+    planNamespace({
+      source: "shop",
+      name: "copy",
+      objects,
+      volumes: [{ name: "pvc-1", claim: "shop/x", claimUid: "1" } as SavedVolume],
+      unique: "u",
+    });
   const owned = { ownerReferences: [{ kind: "Database", controller: true }] };
 
   test("creates pod dependencies first, and skips finished and controller-generated objects", () => {
@@ -409,12 +415,23 @@ describe("a namespace restore", () => {
       source: "shop",
       name: "shop",
       objects,
-      volumes: [{ name: `${name}-old` } as SavedVolume],
+      volumes: [{ name: `${name}-old`, claim: "shop/x" } as SavedVolume],
       unique: "u",
     });
     expect(planned).toMatchObject([{ wanted: { spec: { volumeName: `${name}-u` } } }, { wanted: { spec } }]);
     expect(planned[0]!.wanted.metadata.annotations).toEqual(annotations);
   });
+
+  test.each([{ claim: "victim/x" }, { claimUid: "2" }, { isReleased: true }])(
+    "a claim receives only the volume that was bound to it: %j",
+    (other) => {
+      const objects = [object("PersistentVolumeClaim", { spec: { volumeName: "pv" } })];
+      const own = { name: "pv", claim: "shop/x", claimUid: "1" } as SavedVolume;
+      const received = (volume: SavedVolume) =>
+        planNamespace({ source: "shop", name: "shop", objects, volumes: [volume], unique: "u" })[0]!.volume;
+      expect([received({ ...own, ...other }), received(own)]).toEqual([undefined, own]);
+    },
+  );
 
   test("warns about host paths that pods write to", () => {
     const pod = (readOnly: boolean) => ({

@@ -119,6 +119,8 @@ export interface SavedVolume {
   readonly name: string;
   /** `namespace/name`, or empty for an inline volume. */
   readonly claim: string;
+  /** UID of the claim that the volume was bound to. */
+  readonly claimUid?: string | undefined;
   /** Set if the source was a directory or file on the node. */
   readonly hostPath?: {
     readonly path: string;
@@ -241,6 +243,7 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
       object({
         name: text,
         claim: text,
+        claimUid: text,
         hostPath: object({ path: text, isFile: { type: "boolean" }, isMovable: { type: "boolean" } }),
         isExternal: { type: "boolean" },
         isReleased: { type: "boolean" },

@@ -6,7 +6,12 @@ export interface Restore extends KubeObject {
   readonly spec: {
     readonly backupName: string;
     /** Volumes to restore, all to one node. A missing volume is created for the claim that references it. */
-    readonly volumes?: readonly { readonly source: string; readonly volumeName: string }[];
+    readonly volumes?: readonly {
+      readonly source: string;
+      readonly volumeName: string;
+      /** The claim that receives the files. If absent, it must be in the namespace that they were saved from. */
+      readonly claimUid?: string | undefined;
+    }[];
     /**
      * Restores the volume `source` to the directory or file `path` on a node. Only `Always` replaces existing files.
      */
@@ -63,6 +68,9 @@ export const { reference: restores, definition: restoreDefinition } = defineOwnK
               {
                 source: described("The volume in the backup."),
                 volumeName: described("The PersistentVolume to restore it to."),
+                claimUid: described(
+                  "The UID of the claim that receives the files. Required to restore to another namespace.",
+                ),
               },
               ["source", "volumeName"],
             ),

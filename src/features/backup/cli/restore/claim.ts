@@ -48,11 +48,9 @@ export async function restoreClaim(
       `persistentvolumeclaim/${name} was restored from ${describeBackup(backup)} on ${restore.status!.node}\n${more}`,
     );
   if (volume === undefined) {
-    const volumeName = await volumeNameFor(
-      client,
-      claim ?? (await client.create(claims, newClaim({ namespace, name }, saved))),
-    );
-    return done(await runRestore(io, client, { ...spec, volumes: [{ source: saved.name, volumeName }] }));
+    const receiver = claim ?? (await client.create(claims, newClaim({ namespace, name }, saved)));
+    const destination = { volumeName: await volumeNameFor(client, receiver), claimUid: receiver.metadata.uid };
+    return done(await runRestore(io, client, { ...spec, volumes: [{ source: saved.name, ...destination }] }));
   }
 
   const { wanted, question, isLost } = await planReplacement(client, { volume, saved, backup }, options);
@@ -95,7 +93,8 @@ async function planReplacement(
   const group = groupOf(volume, leaves ? all.items : [], neighbours.items);
   const wanted = group.volumes.map((each) => {
     const volumeName = each.metadata.name!;
-    const source = each === volume ? saved.name : backup.status!.volumes!.find(({ name }) => name === volumeName)?.name;
+    if (each === volume) return { source: saved.name, volumeName, claimUid: each.spec!.claimRef!.uid };
+    const source = backup.status!.volumes!.find(({ name }) => name === volumeName)?.name;
     if (source !== undefined) return { source, volumeName };
     throw new UsageError(
       `a pod that uses this claim also uses the claim ${each.spec!.claimRef!.name}, which is not in the backup ${backup.metadata.name}; choose another backup`,

@@ -20,6 +20,7 @@ import { awaitStoppedPods } from "#cli/changes/await-stopped-pods.ts";
 import { UsageError } from "#cli/errors.ts";
 import { isConfirmed } from "#cli/terminal/confirm.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
 import { chooseBackup, describeBackup, type PartOptions, reportRestores, runRestore } from "./run.ts";
@@ -43,7 +44,8 @@ export async function restoreToHostPath(
   const nodeNames = new Set(allNodes.map(({ metadata }) => metadata.name));
   const savedIn = (from: Backup) => {
     const all = restorableVolumes(from);
-    if (volume !== undefined) return all.find(({ name }) => name === volume.metadata.name);
+    if (volume !== undefined)
+      return all.find((each) => each.name === volume.metadata.name && !hasChangedNamespace(each, volume));
     // After a restore under a new node name, the backups still use the old name.
     const isFormer = ({ hostPath, node, claim }: SavedVolume) =>
       named !== undefined && !claim && hostPath?.path === named.path && !nodeNames.has(node);

@@ -500,6 +500,7 @@ export class BackupRun {
       this.#volumes.push({
         name,
         claim: volume ? claimOfVolume(volume) : "",
+        claimUid: volume?.spec!.claimRef?.uid,
         ...(volume?.status?.phase === "Released" && { isReleased: true }),
         ...(path !== undefined && { hostPath: { path, isFile: files.has(source), isMovable } }),
         ...(type === "Mounted" && { isExternal: true }),

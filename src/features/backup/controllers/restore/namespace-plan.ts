@@ -86,7 +86,11 @@ function planObject(saved: KubeObject, facts: NamespaceFacts): PlannedObject {
   const isBuiltIn = !copy.apiVersion!.includes(".") || copy.apiVersion!.includes(".k8s.io/");
   switch (isBuiltIn ? copy.kind : undefined) {
     case "PersistentVolumeClaim":
-      return { saved, wanted, ...rebindClaim(wanted as PersistentVolumeClaim, facts) };
+      return {
+        saved,
+        wanted,
+        ...rebindClaim(wanted as PersistentVolumeClaim, ownVolumesOf(saved, facts), facts.unique),
+      };
     case "Service":
       releaseAddresses(wanted as Service, { keepsPorts: source === namespace });
       break;
@@ -118,13 +122,20 @@ function planObject(saved: KubeObject, facts: NamespaceFacts): PlannedObject {
   return { saved, wanted, warning };
 }
 
+/** A tenant can put any name in `spec.volumeName`, so only the binding that the backup recorded proves ownership. */
+const ownVolumesOf = ({ metadata: { name, uid } }: KubeObject, { source, volumes }: NamespaceFacts) =>
+  volumes.filter(
+    ({ claim, claimUid, isReleased }) => claim === `${source}/${name}` && !isReleased && (claimUid ?? uid) === uid,
+  );
+
 /**
  * Sets `volumeName` so that no empty volume is provisioned. The claim's pods wait until the files are restored, and
  * keep waiting if the restore fails.
  */
 function rebindClaim(
   { metadata, spec }: PersistentVolumeClaim,
-  { volumes, unique }: NamespaceFacts,
+  volumes: readonly SavedVolume[],
+  unique: string,
 ): Pick<PlannedObject, "volume" | "warning"> {
   const { annotations = {} } = metadata;
   for (const key of Object.keys(annotations))

@@ -10,6 +10,7 @@ import {
   controllerOf,
   hostMountsOf,
   hostPathId,
+  hostPathOfVolume,
   isNodeReady,
   keyOf,
   parseHostPathId,
@@ -21,7 +22,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolume, PodSpec } from "#api/types/core.v1.ts";
 import { createIfAbsent, deleteObject } from "#control/controllers/shared/writes.ts";
 import { errorMessage, isWithin } from "#lib/base/index.ts";
-import { newBackupRule, shellWord } from "../../api/backup-sources.ts";
+import { hasChangedNamespace, newBackupRule, shellWord } from "../../api/backup-sources.ts";
 import type { HostPathJob, HostPathOutcome } from "../../api/backups.ts";
 import { hostPathOutcomeSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
@@ -82,9 +83,10 @@ export class HostPathRestore {
       return { phase: "Pending", node: nodeName, message: `the node ${nodeName} is not ready` };
     const { isKept, setAside } = await this.#fill(nodeName);
     const isMove = nodeName !== this.#saved.node && this.#path === this.#saved.hostPath?.path;
-    const volume = this.#saved.claim
+    const named = this.#saved.claim
       ? await ifFound(client.get(persistentVolumes, { name: this.#saved.name }))
       : undefined;
+    const volume = named && hasChangedNamespace(this.#saved, named) ? undefined : named;
     if (isMove) await this.#move(nodeName, volume);
     await this.#replacePods({ nodeName, isMove, volume });
 
@@ -114,14 +116,13 @@ export class HostPathRestore {
   async #fill(nodeName: string): Promise<HostPathOutcome> {
     const { name, node, copies, sizeBytes, hostPath } = this.#saved;
     const { target } = this.#backup.spec;
-    const mountPoints = (await this.#rulesOfPath()).map(({ path }) => path.slice(hostPath!.path.length + 1));
     const fill = {
       path: this.#path,
       isFile: hostPath?.isFile === true,
       sizeBytes,
       restoreId: this.#restore.metadata.uid!,
       ...(this.#isNamed && { asideSuffix: this.#asideSuffix() }),
-      mountPoints: mountPoints.filter(Boolean),
+      mountPoints: await this.#mountPoints(),
     };
     using repositories = await Repositories.open(this.#context, target);
     // Try without a snapshot first: a node that already has the files needs no repository.
@@ -137,6 +138,20 @@ export class HostPathRestore {
         snapshot: { repository: await repositories.forNode(repositoryName, nodeName, "read"), snapshotId },
       });
     return await fromAnyCopy(name, copies, read, node);
+  }
+
+  /** Returns the paths in the destination that pods mount or will mount, relative to it. */
+  async #mountPoints(): Promise<readonly string[]> {
+    const { client } = this.#context;
+    const specs = (await client.list(pods, {})).items.map(({ spec }) => spec);
+    for (const resource of workloadResources)
+      for (const { spec } of (await client.list(resource, {})).items) specs.push(spec!.template.spec);
+    const paths = new Set([
+      ...[...(await this.#rulesOfPath()), ...specs.flatMap(hostMountsOf)].map(({ path }) => path),
+      ...(await client.list(persistentVolumes, {})).items.flatMap((volume) => hostPathOfVolume(volume) ?? []),
+    ]);
+    const prefix = `${this.#path}/`;
+    return [...paths].filter((path) => path.startsWith(prefix)).map((path) => path.slice(prefix.length));
   }
 
   /** Returns the original node's BackupRules for the backed-up path and the paths below it. */

@@ -91,7 +91,7 @@ export async function restoreNamespace(
       administrator.patch(resourceOf(wanted), objectName, { metadata: { ownerReferences } }, { type: "merge" }),
     );
   }
-  await restoreClaims(context, restore, claims);
+  await restoreClaims(context, restore, claims, uids);
   return {
     message: `${created.length} objects were created, and ${uids.size - created.length} already existed`,
     warnings,
@@ -100,12 +100,21 @@ export async function restoreNamespace(
 
 const volumeNameOf = (claim: KubeObject): string => (claim as PersistentVolumeClaim).spec!.volumeName ?? "";
 
-async function restoreClaims({ client }: BackupContext, { metadata, spec }: Restore, claims: readonly PlannedObject[]) {
+async function restoreClaims(
+  { client }: BackupContext,
+  { metadata, spec }: Restore,
+  claims: readonly PlannedObject[],
+  uids: ReadonlyMap<string, string>,
+) {
   const ownerReferences = [
     { apiVersion: apiVersionOf(restores), kind: restores.kind, name: metadata.name!, uid: metadata.uid! },
   ];
   for (const [index, group] of [...Map.groupBy(claims, ({ volume }) => volume!.group).values()].entries()) {
-    const volumes = group.map(({ volume, wanted }) => ({ source: volume!.name, volumeName: volumeNameOf(wanted) }));
+    const volumes = group.map(({ volume, saved, wanted }) => ({
+      source: volume!.name,
+      volumeName: volumeNameOf(wanted),
+      claimUid: uids.get(saved.metadata.uid!),
+    }));
     await createIfAbsent(client, restores, {
       metadata: { name: `${metadata.name}-${index + 1}`, ownerReferences },
       spec: { backupName: spec.backupName, volumes },

@@ -30,6 +30,7 @@ import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/co
 import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
 import { removeFromNode } from "#control/controllers/local-volumes/node-disks.ts";
 import { deleteObject } from "#control/controllers/shared/writes.ts";
+import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import type { RestoreJob } from "../../api/backups.ts";
 import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
@@ -202,23 +203,30 @@ export class VolumeRestore {
     const read = async ({
       source,
       volumeName,
+      claimUid,
     }: NonNullable<Restore["spec"]["volumes"]>[number]): Promise<Destination> => {
       const saved = this.#backup.status!.volumes?.find(({ name }) => name === source);
       if (saved === undefined) throw new PermanentRestoreError(`the backup does not contain the volume ${source}`);
-      const volume = await ifFound(this.#context.client.get(volumes, { name: volumeName }));
-      if (volume === undefined) return { saved, volume: await this.#newVolume(volumeName), exists: false };
+      const existing = await ifFound(this.#context.client.get(volumes, { name: volumeName }));
+      const volume = existing ?? (await this.#newVolume(volumeName, claimUid));
+      if (claimUid === undefined ? hasChangedNamespace(saved, volume) : volume.spec!.claimRef?.uid !== claimUid)
+        throw new PermanentRestoreError(
+          `the volume ${volumeName} belongs to another claim; restore to a new claim with --as`,
+        );
       if (!isLocalVolume(volume)) throw new PermanentRestoreError(`${volumeName} is not a local volume`);
       if (volume.metadata.annotations?.[localAnnotations.moving])
         throw new Error(`the volume ${volumeName} is being moved`);
-      return { saved, volume, exists: true };
+      return { saved, volume, exists: existing !== undefined };
     };
     return Promise.all(this.#restore.spec.volumes!.map(read));
   }
 
   /** Requires exactly one claim to reference the volume. A second claim could be a tenant trying to steal the files. */
-  async #newVolume(name: string): Promise<PersistentVolume> {
+  async #newVolume(name: string, claimUid: string | undefined): Promise<PersistentVolume> {
     const { client } = this.#context;
-    const naming = (await client.list(claims, {})).items.filter(({ spec }) => spec?.volumeName === name);
+    const naming = (await client.list(claims, {})).items.filter(
+      ({ metadata: { uid }, spec }) => spec?.volumeName === name && (claimUid ?? uid) === uid,
+    );
     if (naming.length !== 1)
       throw new PermanentRestoreError(`the volume ${name} does not exist, and ${naming.length} claims reference it`);
     const claim: PersistentVolumeClaim = naming[0]!;
