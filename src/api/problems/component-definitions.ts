@@ -183,6 +183,11 @@ export const componentProblemDefinitions = {
     remedy:
       'Do not delete the original. Run "agent stop" on {name}, replace the directory with a new copy of the original, and start the node again.',
   },
+  SymlinkUntrusted: {
+    severity: "critical",
+    what: "A host path on node {name} leads through a symbolic link that a container, a backup or another user may have planted, so its pods do not start.",
+    remedy: 'If you made the link, run "agent volume accept {name}:PATH". Otherwise, remove it.',
+  },
   VolumeMountBroken: {
     severity: "critical",
     what: "A mounted volume returns errors on node {name}, so pods cannot use their files.",

@@ -108,6 +108,10 @@ const problemTexts: ProblemTexts = {
     what: "{name} 노드에 파드 데이터가 있는 디스크 또는 공유가 마운트되어 있지 않습니다. 해당 파드는 대기하고 백업은 실패합니다.",
     remedy: '마운트하면 파드가 자동으로 시작됩니다. 의도한 변경이라면 "agent volume accept NODE:/PATH"를 실행하세요.',
   },
+  SymlinkUntrusted: {
+    what: "{name} 노드의 호스트 경로가 컨테이너, 백업 또는 다른 사용자가 만들었을 수 있는 심볼릭 링크를 거치므로 파드가 시작되지 않습니다.",
+    remedy: '직접 만든 링크라면 "agent volume accept {name}:PATH"를 실행하세요. 그렇지 않으면 링크를 삭제하세요.',
+  },
   VolumeReplaced: {
     what: "{name} 노드에서 컨테이너가 마운트한 디렉터리가 이동되거나 교체되어, 해당 경로가 컨테이너의 파일을 가리키지 않습니다.",
     remedy:

@@ -115,7 +115,7 @@ export function cloneMountTree(of: string | number, attributes: MountAttributes)
  * Bind-mounts `source` at `target`. Unlike a bind mount followed by a remount, it is never visible without its
  * attributes.
  */
-export function bindWithAttributes(source: string, target: string, attributes: MountAttributes): void {
+export function bindWithAttributes(source: string | number, target: string, attributes: MountAttributes): void {
   const tree = cloneMountTree(source, attributes);
   const arena = new Arena();
   try {

@@ -5,6 +5,8 @@
  * entered through descriptors, and symbolic links are counted but not followed.
  */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync } from "node:fs";
+import { mountIdOf } from "./mounts.ts";
+import { O } from "./numbers.ts";
 
 export interface DiskSpace {
   readonly bytes: number;
@@ -22,7 +24,7 @@ const sliceMs = 4;
 const nestingMax = 500;
 const bytesPerBlock = 512;
 
-/** Returns zero for a missing path. Rejects if the tree is nested too deeply. */
+/** Returns zero for a missing path. Rejects with a RangeError if the tree is nested too deeply. */
 export async function measureDiskUsage(path: string, { pauseMs }: MeasureOptions): Promise<DiskSpace> {
   const walk = new Walk();
   try {
@@ -37,7 +39,8 @@ export async function measureDiskUsage(path: string, { pauseMs }: MeasureOptions
 /** A directory that is being read. */
 interface Level {
   readonly fd: number;
-  names: string[];
+  /** Bytes, because a name need not be UTF-8. */
+  names: Buffer[];
 }
 
 class Walk {
@@ -45,7 +48,7 @@ class Walk {
   inodes = 0;
   readonly #levels: Level[] = [];
   /** Hard-linked inodes seen so far, so that each counts once. */
-  readonly #linked = new Set<number>();
+  readonly #linked = new Set<string>();
   #device: number | undefined;
 
   /** Works for about `ms`. Returns true at the end of the tree. */
@@ -54,7 +57,7 @@ class Walk {
     for (let level = this.#levels.at(-1); level; level = this.#levels.at(-1)) {
       const name = level.names.pop();
       if (name === undefined) closeSync(this.#levels.pop()!.fd);
-      else this.visit(`/proc/self/fd/${level.fd}/${name}`);
+      else this.visit(Buffer.concat([Buffer.from(`/proc/self/fd/${level.fd}/`), name]));
       if (performance.now() >= endMs) return false;
     }
     return true;
@@ -65,28 +68,40 @@ class Walk {
     this.#levels.length = 0;
   }
 
-  visit(path: string): void {
+  visit(path: string | Buffer): void {
     const info = ifPresent(() => lstatSync(path));
     this.#device ??= info?.dev;
-    // Another device: something is mounted here.
-    if (!info || info.dev !== this.#device) return;
+    if (!info || (info.dev !== this.#device && !this.#isInSubvolume(path))) return;
     const isDirectory = info.isDirectory();
     if (info.nlink > 1 && !isDirectory) {
-      if (this.#linked.has(info.ino)) return;
-      this.#linked.add(info.ino);
+      const id = `${info.dev}:${info.ino}`;
+      if (this.#linked.has(id)) return;
+      this.#linked.add(id);
     }
     this.bytes += info.blocks * bytesPerBlock;
     this.inodes++;
     if (isDirectory) this.#enter(path, info.ino);
   }
 
-  #enter(path: string, inode: number): void {
-    if (this.#levels.length === nestingMax) throw new Error("a directory is nested too deeply to be measured");
+  /** Another device usually means a mount, but any user can create a Btrfs subvolume, which has its own device too. */
+  #isInSubvolume(path: string | Buffer): boolean {
+    const fd = ifPresent(() => openSync(path, O.PATH | constants.O_NOFOLLOW));
+    if (fd === undefined) return false;
+    try {
+      return mountIdOf(fd) === mountIdOf(this.#levels[0]!.fd);
+    } finally {
+      closeSync(fd);
+    }
+  }
+
+  #enter(path: string | Buffer, inode: number): void {
+    if (this.#levels.length === nestingMax) throw new RangeError("a directory is nested too deeply to be measured");
     const fd = ifPresent(() => openSync(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW));
     if (fd === undefined) return;
     const level: Level = { fd, names: [] };
     this.#levels.push(level);
-    if (fstatSync(fd).ino === inode) level.names = readdirSync(`/proc/self/fd/${fd}`);
+    if (fstatSync(fd).ino === inode)
+      level.names = ifPresent(() => readdirSync(`/proc/self/fd/${fd}`, { encoding: "buffer" })) ?? [];
   }
 }
 

@@ -127,3 +127,7 @@ export function bindPrivately(source: string, target: string): void {
   mount({ source, target, flags: MS.BIND });
   mount({ source: "none", target, flags: MS.PRIVATE });
 }
+
+/** Returns the `MountEntry.id` of an open file, without accessing its file system. */
+export const mountIdOf = (fd: number): number =>
+  Number(/^mnt_id:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))?.[1]);

@@ -1,7 +1,7 @@
 /** Confines a root process that handles untrusted data to the few paths that it needs. */
 import { closeSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname } from "node:path/posix";
-import { bindWithAttributes, mount, processControl, unmount, unshare } from "./calls.ts";
+import { bindWithAttributes, mount, openWithoutSymlinks, processControl, unmount, unshare } from "./calls.ts";
 import { installFilter } from "./confine.ts";
 import { CLONE, MOUNT_ATTR, MS, PR } from "./numbers.ts";
 import * as bpf from "./seccomp.ts";
@@ -16,6 +16,7 @@ const attributesOf = {
   write: NOSUID | NODEV | NOEXEC,
   /** The kernel does not follow symbolic links in untrusted directories. */
   readUntrusted: RDONLY | NOSUID | NODEV | NOEXEC | NOSYMFOLLOW,
+  /** The path itself must have no symbolic links either, because others may be able to change its parents. */
   writeUntrusted: NOSUID | NODEV | NOEXEC | NOSYMFOLLOW,
 } as const;
 
@@ -84,7 +85,9 @@ function bindInto(root: string, { path, access }: SandboxPath): void {
     mkdirSync(source.isDirectory() ? target : dirname(target), { recursive: true });
     if (!source.isDirectory()) closeSync(openSync(target, "wx"));
   }
-  bindWithAttributes(path, target, { set: attributesOf[access], propagation: MS.PRIVATE, isRecursiveReadOnly: true });
+  using stack = new DisposableStack();
+  const from = access === "writeUntrusted" ? stack.adopt(openWithoutSymlinks(path), closeSync) : path;
+  bindWithAttributes(from, target, { set: attributesOf[access], propagation: MS.PRIVATE, isRecursiveReadOnly: true });
 }
 
 function judgeCalls(abi: bpf.Abi): readonly bpf.Instruction[] {

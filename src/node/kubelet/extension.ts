@@ -27,7 +27,7 @@ export interface KubeletParts extends KubeletBase {
   readonly pods: () => readonly Pod[];
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;
-  readonly paths: Pick<PathGuard, "check" | "accept">;
+  readonly paths: Pick<PathGuard, "check" | "accept" | "distrust">;
   /** Returns the path of a pod's PersistentVolumeClaim or NFS share, or undefined unless it is mounted. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
   /** Resolves once the kubelet has received its pods from the API server. */

@@ -33,6 +33,8 @@ export interface KubeletHost {
   removeTree(path: string): Promise<void>;
   /** Returns the disk usage of a tree. Sleeps for `pauseMs` after every few milliseconds of work. */
   diskUsage(path: string, options: { readonly pauseMs: number }): Promise<DiskSpace>;
+  /** Returns the deleted files in a pod's ephemeral storage that its processes still hold. Sleeps like `diskUsage`. */
+  deletedFileUsage(podUid: string, options: { readonly pauseMs: number }): Promise<readonly DeletedFile[]>;
   /** Mounts a tmpfs, or a hugetlbfs if `pageBytes` is given. Returns false if it is already mounted. */
   mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<boolean>;
   /**
@@ -42,16 +44,16 @@ export interface KubeletHost {
   writeVolume(directory: string, files: readonly VolumeFile[], owner: VolumeOwner): Promise<void>;
   /**
    * Applies `fsGroup` to a tree: changes its group to `gid`, grants group access, and sets setgid on directories.
-   * `policy` is the pod's `fsGroupChangePolicy`.
+   * `policy` is the pod's `fsGroupChangePolicy`. For `isResolved` here and below, see `ResolvedPath`.
    */
-  setGroup(directory: string, gid: number, policy?: string): Promise<void>;
+  setGroup(directory: string, gid: number, policy?: string, isResolved?: boolean): Promise<void>;
   /**
    * Resolves `relative` below `root`, and creates a directory if nothing is there. Rejects when a symlink leads out of
    * `root`.
    */
-  resolveBelow(root: string, relative: string): Promise<string>;
+  resolveBelow(root: string, relative: string, isResolved?: boolean): Promise<string>;
   /** Checks or creates a hostPath. Rejects with upstream's message `hostPath type check failed: …`. */
-  prepareHostPath(path: string, type: string): Promise<void>;
+  prepareHostPath(path: string, type: string, isResolved?: boolean): Promise<void>;
   /** Returns the host's resolv.conf. */
   resolvConf(): Promise<DnsConfig>;
   machine(): Promise<Machine>;
@@ -70,6 +72,13 @@ export interface KubeletHost {
     readonly service: string;
     readonly timeoutMs: number;
   }): Promise<number>;
+}
+
+export interface DeletedFile {
+  readonly containerId: string | undefined;
+  /** The mounted directory that contained the file, relative to the root of its file system. */
+  readonly mountRoot: string | undefined;
+  readonly bytes: number;
 }
 
 export type OpenedPath =

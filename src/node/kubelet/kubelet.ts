@@ -195,7 +195,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       pods: pods.list,
       runtimePod,
       localVolumes: volumes.localVolumes,
-      acceptPath: (path) => volumes.paths.accept(path),
+      acceptPath: (path) => volumes.paths.acceptByUser(path),
       moreRoutes: (needs) => extensions.flatMap((each) => each.routes?.(forExtensions, needs) ?? []),
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,

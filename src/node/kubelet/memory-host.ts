@@ -102,6 +102,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       isBlockDevice: async (path) => path.startsWith("/dev/"),
       mountDisk: async (disk, target) => void mounts.set(target, disk),
       growDisk: async () => undefined,
+      tracePath: async (realPath) => ({ realPath, symlinks: [], isUserWritable: false }),
       fileIdOf: async () => undefined,
       fileSystemOf: async () => undefined,
       listHostPath: (path) => host.list(path),
@@ -154,6 +155,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       notify(path);
     },
     setDiskUsage: (path, usage) => void diskUsages.set(path, usage),
+    deletedFileUsage: async () => [],
     diskUsage: async (path) => diskUsages.get(path) ?? { bytes: 0, inodes: 0 },
     onHttp: ({ url }) => {
       throw refused(new URL(url).host);

@@ -136,6 +136,11 @@ export interface ContainerDiskSpace {
   /** The writable layer, which is on `imagefs`. */
   readonly layer: DiskSpace;
   readonly logs: DiskSpace;
+  /**
+   * Host paths of the writable mounts that the runtime has added and that `layer` omits, such as /etc/resolv.conf. The
+   * containers of a pod may share them.
+   */
+  readonly addedMounts?: readonly string[];
 }
 
 export interface PullOptions {

@@ -387,6 +387,14 @@ export function runtimeContract(
       expect(await collectLog(runtime.readLog(second.containerId, { follow: false }))).toBe("shared\n");
     });
 
+    check("disk usage lists the writable files that the runtime mounts", "real", async ({ runtime, run }) => {
+      const { containerId } = await run({ command: ["sh", "-c", "echo a > /etc/resolv.conf; echo b > /etc/hostname"] });
+      await untilExited(runtime, containerId);
+      const { addedMounts = [] } = await runtime.containerDiskUsage(containerId, { pauseMs: 0 });
+      const contents = await Promise.all(addedMounts.map((path) => Bun.file(path).text()));
+      expect(contents).toEqual(expect.arrayContaining(["a\n", "b\n"]));
+    });
+
     check("mounts: directories, single files, read-only", "real", async ({ harness, output }) => {
       const source = join(harness.directory, `mount-${++sandboxCount}`);
       mkdirSync(source);

@@ -1,9 +1,10 @@
 /** The kubelet with real containers: embedded runtime, Linux host, real clock; the API server in memory. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
+import { measureDiskUsage } from "#lib/linux/io.ts";
 import {
   type Client,
   createClient,
@@ -17,6 +18,7 @@ import type { Runtime } from "#node/runtime/index.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "../../conformance/runtime/embedded-harness.ts";
 import { containersSkipReason } from "../../conformance/runtime/packages.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
+import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 
 const canRun = !cannotRun(containersSkipReason());
@@ -243,3 +245,77 @@ test.skipIf(!canRun)("another kubelet takes over running containers", async () =
   await client.delete(resourceReferences.pods, { name: "survivor", namespace: "default" });
   await until("survivor", (pod) => pod === undefined);
 });
+
+test.skipIf(!canRun)("everything that a container writes counts against its limit, and eviction frees it", async () => {
+  const fill = "head -c 4000000 /dev/zero";
+  const scripts = {
+    message: `${fill} > /dev/termination-log`,
+    hosts: `${fill} > /etc/hosts`,
+    resolv: `${fill} > /etc/resolv.conf`,
+    hostname: `${fill} > /etc/hostname`,
+    "not-utf8": `${fill} > "$(printf '/\\377')"`,
+    nested: `mkdir -p ${"/d".repeat(600)}; ${fill} > /d/f`,
+    deleted: `exec 3> /f; rm /f; ${fill} >&3`,
+    "deleted-in-volume": `exec 3> /scratch/f; rm /scratch/f; ${fill} >&3`,
+  };
+  const control = `exec 3> /host/f 4> /dev/shm/f; rm /host/f /dev/shm/f; ${fill} >&3; ${fill} >&4; touch /host/full`;
+  const hostPath = { path: join(harness.directory, "persistent") };
+  const volumes = [
+    { name: "scratch", emptyDir: {} },
+    { name: "host", hostPath },
+  ];
+  const limited = {
+    resources: { limits: { "ephemeral-storage": "1Mi" } },
+    volumeMounts: volumes.map(({ name }) => ({ name, mountPath: `/${name}` })),
+  };
+  const run = (name: string, script: string) =>
+    create(name, { volumes, containers: [shell(`${script}; sleep 900`, limited)] });
+  const used = async () => (await measureDiskUsage(harness.directory, { pauseMs: 0 })).bytes;
+  await run("control", control);
+  await eventually("the control has written", async () => existsSync(join(hostPath.path, "full")));
+  const before = await used();
+  for (const [name, script] of Object.entries(scripts)) await run(name, script);
+  for (const name of Object.keys(scripts))
+    await eventually(
+      `${name} is evicted`,
+      async () => pods.get(`default/${name}`)?.status?.reason === "Evicted",
+      120_000,
+    );
+  await eventually("the space is free", async () => (await used()) < before + 2_000_000);
+  expect(pods.get("default/control")?.status?.phase).toBe("Running");
+});
+
+test.skipIf(!canRun)(
+  "a container's symlink leads no pod out of its host path, until an administrator accepts it",
+  async () => {
+    const site = join(harness.directory, "site");
+    const secret = join(harness.directory, "private");
+    mkdirSync(secret);
+    writeFileSync(join(secret, "marker"), "private\n");
+    const run = (name: string, path: string, script = "cat /v/marker") =>
+      create(name, {
+        restartPolicy: "Never",
+        volumes: [{ name: "v", hostPath: { path } }],
+        containers: [shell(script, { volumeMounts: [{ name: "v", mountPath: "/v" }] })],
+      });
+    await run("planter", site, "cd /v; mkdir v1; echo v1 > v1/marker; ln -s v1 current; ln -s ../private public");
+    await phase("planter", "Succeeded");
+    await kubelet.stop();
+    kubelet = await makeKubelet();
+    await kubelet.start();
+    await run("inside", `${site}/current`);
+    await run("outside", `${site}/public`);
+    await phase("inside", "Succeeded");
+    expect(await logOf("inside")).toBe("v1\n");
+    const isReported = () => kubelet.problems().some(({ code }) => code === "SymlinkUntrusted");
+    await eventually("the link is reported", async () => isReported());
+    expect(pods.get("default/outside")?.status?.phase).toBe("Pending");
+
+    await kubelet.api.handle(
+      new Request(`https://kubelet/acceptedPaths?path=${site}/public`, { method: "PUT" }),
+      apiServer,
+    );
+    await phase("outside", "Succeeded");
+    expect([await logOf("outside"), isReported()]).toEqual(["private\n", false]);
+  },
+);

@@ -1,5 +1,5 @@
 /** Tests kubelet eviction under node pressure. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
@@ -162,6 +162,47 @@ describe("eviction", () => {
     const second = await node.untilPhase("stores", "Failed");
     expect(second.status?.message).toBe('Usage of EmptyDir volume "data" exceeds the limit "2Mi". ');
     expect((await node.pod("free"))?.status?.phase).toBe("Running");
+  });
+
+  test("a sidecar's storage limit adds to the pod's, and is enforced", async () => {
+    await using node = await startKubelet();
+    const limited = (name: string, limit: string) => ({
+      name,
+      image: "busybox:1.36",
+      resources: { limits: { "ephemeral-storage": limit } },
+    });
+    await node.createPod("pair", {
+      initContainers: [{ ...limited("side", "40Mi"), restartPolicy: "Always" }],
+      containers: [limited("app", "10Mi")],
+    });
+    await node.untilPhase("pair", "Running");
+    const { id } = (await node.runtime.listContainers()).find(({ name }) => name === "side")!;
+    node.runtime.setUsage(id, { bytes: 30 * 2 ** 20 });
+    await node.world.advance(minuteMs);
+    node.runtime.setUsage(id, { bytes: 45 * 2 ** 20 });
+    expect((await node.untilPhase("pair", "Failed")).status?.message).toStartWith("Container side exceeded");
+  });
+
+  test("a terminating pod that fills the disk through its termination log is the only one evicted", async () => {
+    await using node = await startKubelet({
+      simulation: { script: () => ({ stopDelayMs: Number.POSITIVE_INFINITY }) },
+    });
+    const { runtime, host } = node;
+    const quiet = await node.createPod("quiet", {});
+    const hog = await node.createPod("hog", { terminationGracePeriodSeconds: 1_000_000 });
+    for (const name of ["quiet", "hog"]) await node.untilPhase(name, "Running");
+    await node.client.delete(resourceReferences.pods, { namespace: "default", name: "hog" });
+    const log = `/var/lib/kubelet/pods/${hog.metadata.uid}/containers/app/0`;
+    runtime.setUsage(await containerOf(node, quiet), { bytes: 4096 });
+    host.setDiskUsage(log, { bytes: 90 * gibibyte, inodes: 1 });
+    runtime.setAvailable("nodefs.available", 0.05);
+    spyOn(host.files as Map<string, string>, "delete").mockImplementation((path) => {
+      if (path === log) runtime.setAvailable("nodefs.available", 0.95);
+      return Map.prototype.delete.call(host.files, path);
+    });
+    await node.until("hog", (pod) => pod === undefined);
+    await node.world.advance(minuteMs);
+    expect((await node.pod("quiet"))?.status?.phase).toBe("Running");
   });
 
   test("a kubelet that is restarted during an eviction completes it", async () => {

@@ -87,6 +87,6 @@ export interface HostPathTarget {
   readonly sizeBytes: number;
   /** Existing files at the path are renamed with this suffix. If absent, they are kept and nothing is restored. */
   readonly asideSuffix?: string;
-  /** Paths, relative to `path`, that pods mount. The snapshot must not contain symlinks at these paths. */
+  /** Paths, relative to `path`, that pods mount. No symlink in the snapshot may lead them out of `path`. */
   readonly mountPoints: readonly string[];
 }

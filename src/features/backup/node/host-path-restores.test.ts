@@ -16,7 +16,11 @@ function start() {
   const host = createMemoryHost();
   const download = mock<OpenRepository["restore"]>(async () => {});
   const opened: Partial<OpenRepository> = { restore: download };
-  const paths = { check: mock(async (_path: string) => {}), accept: mock(async (_path: string) => []) };
+  const paths = {
+    distrust: mock(async (_path: string) => {}),
+    check: mock(async (_path: string) => {}),
+    accept: mock(async (_path: string) => []),
+  };
   return {
     host,
     paths,

@@ -88,6 +88,7 @@ export class HostPathRestores {
       try {
         if (snapshot === undefined) return { needsSnapshot: true };
         await restic.open(snapshot.repository, signal).restore(snapshot.snapshotId, `${start.stage}/${fill.inner}`);
+        await this.#options.paths.distrust(job.path);
         outcome = await host.storage.endHostFill(fill, start.stage);
       } finally {
         await host.storage.discardHostFill(start.stage);

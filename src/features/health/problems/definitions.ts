@@ -289,7 +289,7 @@ export const healthProblemDefinitions = {
   },
   PodVolumeStale: {
     severity: "warning",
-    dependsOn: ["FileSystemMissing", "VolumeReplaced", "VolumeUnresponsive"],
+    dependsOn: ["FileSystemMissing", "SymlinkUntrusted", "VolumeReplaced", "VolumeUnresponsive"],
     what: "The pod is running, but one of its volumes can no longer be updated. A new pod would not start.",
     remedy:
       'Recreate the missing ConfigMap or Secret; "agent history list" has its last version. This problem clears within three minutes.',
@@ -343,6 +343,7 @@ export const healthProblemDefinitions = {
       "CniNotInstalled",
       "CniNotWorking",
       "FileSystemMissing",
+      "SymlinkUntrusted",
       "VolumeReplaced",
       "VolumeUnresponsive",
     ],

@@ -10,7 +10,8 @@ export const volumeAcceptCommand = defineCommand(
   "accept <path>",
   "accept that a path leads to another disk or directory",
   "Accept that [NODE:]/PATH, and the paths below it, now lead to another file system or directory. Waiting pods " +
-    "start with the files that are there, even if there are none, and backups save those files.",
+    "start with the files that are there, even if there are none, and backups save those files. " +
+    "If PATH is a symbolic link, trust its current target.",
 )
   .connected()
   .examples("agent volume accept m1:/mnt/usb")

@@ -16,6 +16,7 @@ import {
 import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost, Machine } from "../host.ts";
+import { generatedPathsOf } from "../layout/volume-paths.ts";
 import { containerHashAnnotation, instancesOf, reportedStatus } from "../pod/plan.ts";
 import { containerHash, specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
@@ -235,7 +236,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       await write(hostPath);
       mounts.push({ hostPath, containerPath, readOnly: false, propagation: "private" });
     };
-    await add("/etc/hosts", `${directory}/etc-hosts`, (path) => writeHosts(pod, facts, path));
+    await add("/etc/hosts", generatedPathsOf(directory).hosts, (path) => writeHosts(pod, facts, path));
     const messageFile = terminationMessageFile(directory, container.name, attempt);
     // World-writable, because the container may run as any user.
     await add(container.terminationMessagePath ?? "/dev/termination-log", messageFile, (path) =>

@@ -2,10 +2,11 @@
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { ContainerStatus, Runtime } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
+import { generatedPathsOf } from "../layout/volume-paths.ts";
 import { findContainer } from "../pod/pod-spec.ts";
 
 export const terminationMessageFile = (podDirectory: string, container: string, attempt: number): string =>
-  `${podDirectory}/containers/${container}/${attempt}`;
+  `${generatedPathsOf(podDirectory).containers}/${container}/${attempt}`;
 
 const messageBytesMax = 4096;
 const logLinesMax = 80;

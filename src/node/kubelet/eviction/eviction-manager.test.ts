@@ -43,7 +43,8 @@ async function evictedWith(names: readonly string[], read: (at: Moment) => { isS
           pod: { metadata: { name }, spec: { containers: [] } },
           evict: async () => void evicted.push(name),
         })),
-    reclaimDisk: async () => undefined,
+    reclaimPods: async () => {},
+    reclaimImages: async () => undefined,
     onConditionsChanged() {},
   });
   await manager.start();

@@ -46,8 +46,9 @@ export interface EvictionManagerOptions {
   readonly measurePod: MeasurePod;
   /** Returns the pods that may have running containers. */
   readonly pods: () => readonly EvictablePod[];
-  /** Removes exited containers and unused images. */
-  readonly reclaimDisk: () => Promise<void>;
+  /** Frees the disk space of terminal pods, and of pods that are being evicted. */
+  readonly reclaimPods: () => Promise<void>;
+  readonly reclaimImages: () => Promise<void>;
   readonly onConditionsChanged: () => void;
   readonly onEviction?: (signal: Threshold["signal"]) => void;
 }
@@ -57,7 +58,7 @@ const observePeriodMs = 2_000;
 /** Retry delay if nothing could be reclaimed or evicted. */
 const attemptPeriodMs = 10_000;
 /** How long to wait for an evicted pod to terminate, as upstream. */
-const evictionTimeoutMs = 30_000;
+export const evictionTimeoutMs = 30_000;
 /** Time for a killed process's memory to show up as available. */
 const afterKillMs = 1_000;
 /** Maximum total delay of an eviction when containers are OOM-killed repeatedly. */
@@ -118,12 +119,12 @@ export class EvictionManager {
     const stats = await this.#observe();
     const [threshold] = this.#pressure.due;
     if (!threshold) return observePeriodMs;
-    const { events, policy, runtime, reclaimDisk, directory } = this.#options;
+    const { events, policy, runtime, reclaimPods, reclaimImages, directory } = this.#options;
     const { signal } = threshold;
     events.node("Warning", "EvictionThresholdMet", `Attempting to reclaim ${resourceOf(signal)}`);
-    const isDisk = signal.startsWith("imagefs") || (signal.startsWith("nodefs") && !stats.hasDedicatedImageFs);
-    if (isDisk) {
-      await reclaimDisk();
+    if (signal.startsWith("imagefs") || signal.startsWith("nodefs")) {
+      await reclaimPods();
+      if (signal.startsWith("imagefs") || !stats.hasDedicatedImageFs) await reclaimImages();
       const { supplies } = await runtime.nodeStats(directory);
       if (isRelieved(policy, supplies)) return observePeriodMs;
     }
@@ -155,6 +156,7 @@ export class EvictionManager {
     if (!first) return attemptPeriodMs;
     // Re-check the pressure. If the pod that caused the pressure exited before the pods were measured, an innocent pod
     // now ranks first.
+    if (what.type === "disks") await this.#options.reclaimPods();
     const { supplies } = await this.#observe();
     if (this.#isStopped || !this.#pressure.due.includes(threshold)) return observePeriodMs;
     const isMemory = threshold.signal === "memory.available";

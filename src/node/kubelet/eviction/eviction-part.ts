@@ -29,10 +29,10 @@ export interface EvictionPartOptions {
 }
 
 export function createEvictionPart(
-  { world, runtime, host, events, metrics, directory }: KubeletBase,
+  { world, runtime, host, events, metrics, directory, podDirectory }: KubeletBase,
   { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionPartOptions,
 ): EvictionPart {
-  const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes });
+  const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes, podDirectory });
   const evictable = () => workers.evictable;
   const storageWatch = new StorageWatch({ world, measurePod, pods: evictable });
   const imageCollector = new ImageCollector({
@@ -55,10 +55,8 @@ export function createEvictionPart(
     measurePod,
     pods: evictable,
     policy,
-    async reclaimDisk() {
-      await workers.removeEndedContainers();
-      await imageCollector.removeUnused();
-    },
+    reclaimPods: () => workers.reclaimDisk(),
+    reclaimImages: () => imageCollector.removeUnused(),
     onConditionsChanged: node.refresh,
     onEviction: (signal) => metrics.countEvictions(signal, 1),
   });

@@ -1,15 +1,18 @@
-/** Measures a pod's resource usage, from the runtime and from its volume directories. */
+/** Measures a pod's resource usage, including everything that its containers can write to the node's disk. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { type ContainerUsage, type DiskSpace, type Runtime, RuntimeError } from "#node/runtime/index.ts";
+import { terminationMessageFile } from "../containers/termination-message.ts";
 import type { KubeletHost } from "../host.ts";
+import { generatedPathsOf } from "../layout/volume-paths.ts";
 import type { RuntimeCache } from "../pod/runtime-cache.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
-import type { ContainerUse, PodUsage } from "./usage.ts";
+import type { PodUsage } from "./usage.ts";
 
 export interface MeasurePodOptions {
   readonly runtime: Pick<Runtime, "containerDiskUsage">;
   readonly runtimeCache: RuntimeCache;
-  readonly host: Pick<KubeletHost, "diskUsage">;
+  readonly host: Pick<KubeletHost, "diskUsage" | "deletedFileUsage">;
+  readonly podDirectory: (podUid: string) => string;
   readonly volumes: Pick<VolumeManager, "emptyDirsOnDisk">;
 }
 
@@ -19,52 +22,61 @@ export type MeasureWhat =
   /** `running` is keyed by container ID. */
   | { readonly type: "memoryAndProcesses"; readonly running: ReadonlyMap<string, ContainerUsage> };
 
+/** Rejects with a RangeError if the pod has nested its directories too deeply to be measured. */
 export type MeasurePod = (pod: Pod, what: MeasureWhat) => Promise<PodUsage>;
 
-const nothing: Omit<ContainerUse, "name"> = {
-  memoryBytes: 0,
-  processes: 0,
-  layer: { bytes: 0, inodes: 0 },
-  logs: { bytes: 0, inodes: 0 },
-};
+const nothing: DiskSpace = { bytes: 0, inodes: 0 };
+const plus = (a: DiskSpace, b: DiskSpace): DiskSpace => ({ bytes: a.bytes + b.bytes, inodes: a.inodes + b.inodes });
 
-export function createMeasurePod({ runtime, runtimeCache, host, volumes }: MeasurePodOptions): MeasurePod {
-  async function measureContainer(id: string, what: MeasureWhat): Promise<Partial<ContainerUse>> {
-    if (what.type === "memoryAndProcesses") {
-      const used = what.running.get(id);
-      return used ? { memoryBytes: used.memory.workingSetBytes, processes: used.threads } : {};
-    }
-    try {
-      return await runtime.containerDiskUsage(id, what);
-    } catch (error) {
-      // The container was removed in the meantime.
-      if (error instanceof RuntimeError && error.type === "NotFound") return {};
-      throw error;
-    }
-  }
+export function createMeasurePod({
+  runtime,
+  runtimeCache,
+  host,
+  volumes,
+  podDirectory,
+}: MeasurePodOptions): MeasurePod {
   return async (pod, what) => {
-    const byName = new Map<string, ContainerUse>();
-    const { containers } = await runtimeCache.pod(pod.metadata.uid!);
-    for (const { id, name } of containers) {
-      const own = { ...nothing, ...(await measureContainer(id, what)) };
-      byName.set(name, add(byName.get(name) ?? { name, ...nothing }, own));
+    const uid = pod.metadata.uid!;
+    const { containers } = await runtimeCache.pod(uid);
+    // The instances of a container are summed, because exited ones still use disk space.
+    const uses = new Map(
+      containers.map(({ name }) => [name, { name, memoryBytes: 0, processes: 0, layer: nothing, logs: nothing }]),
+    );
+    const usage = { containers: [...uses.values()], volumes: new Map<string, DiskSpace>(), shared: nothing };
+    if (what.type === "memoryAndProcesses") {
+      for (const { id, name } of containers) {
+        uses.get(name)!.memoryBytes += what.running.get(id)?.memory.workingSetBytes ?? 0;
+        uses.get(name)!.processes += what.running.get(id)?.threads ?? 0;
+      }
+      return usage;
     }
-    const sizes = new Map<string, DiskSpace>();
-    if (what.type === "disks") {
-      for (const { name, path } of volumes.emptyDirsOnDisk(pod)) sizes.set(name, await host.diskUsage(path, what));
+
+    const generated = generatedPathsOf(podDirectory(uid));
+    const sharedPaths = new Set([generated.hosts]);
+    for (const { id, name, attempt } of containers) {
+      const disk = await runtime.containerDiskUsage(id, what).catch(ignoreRemoved);
+      if (disk === undefined) continue;
+      const use = uses.get(name)!;
+      const message = await host.diskUsage(terminationMessageFile(podDirectory(uid), name, attempt), what);
+      use.layer = plus(use.layer, disk.layer);
+      use.logs = [disk.logs, message].reduce(plus, use.logs);
+      for (const path of disk.addedMounts ?? []) sharedPaths.add(path);
     }
-    return { containers: [...byName.values()], volumes: sizes };
+    for (const path of sharedPaths) usage.shared = plus(usage.shared, await host.diskUsage(path, what));
+    const emptyDirs = volumes.emptyDirsOnDisk(pod);
+    for (const { name, path } of emptyDirs) usage.volumes.set(name, await host.diskUsage(path, what));
+    for (const { containerId, mountRoot, bytes } of await host.deletedFileUsage(uid, what)) {
+      const file = { bytes, inodes: 1 };
+      const volume = emptyDirs.find(({ path }) => `${mountRoot}/`.includes(`${path.slice(path.indexOf(uid))}/`));
+      const use = uses.get(containers.find(({ id }) => id === containerId)?.name ?? "");
+      if (volume) usage.volumes.set(volume.name, plus(usage.volumes.get(volume.name)!, file));
+      else if (use) use.layer = plus(use.layer, file);
+      else usage.shared = plus(usage.shared, file);
+    }
+    return usage;
   };
 }
 
-/** Sums the instances of a container, because exited ones still use disk space. */
-function add(sum: ContainerUse, own: Omit<ContainerUse, "name">): ContainerUse {
-  const disk = (a: DiskSpace, b: DiskSpace) => ({ bytes: a.bytes + b.bytes, inodes: a.inodes + b.inodes });
-  return {
-    name: sum.name,
-    memoryBytes: sum.memoryBytes + own.memoryBytes,
-    processes: sum.processes + own.processes,
-    layer: disk(sum.layer, own.layer),
-    logs: disk(sum.logs, own.logs),
-  };
+function ignoreRemoved(error: unknown): undefined {
+  if (!(error instanceof RuntimeError && error.type === "NotFound")) throw error;
 }

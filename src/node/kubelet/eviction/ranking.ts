@@ -3,6 +3,7 @@ import { formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { containersOf, isStaticPod, specOf, units } from "../pod/pod-spec.ts";
 import type { Supplies } from "./pressure.ts";
+import { exceededLimit } from "./storage-limits.ts";
 import { amountOf, type Threshold } from "./thresholds.ts";
 import { type ContainerUse, type PodUsage, requestOf, resourceOf, type Shortage, usageOf } from "./usage.ts";
 
@@ -20,7 +21,8 @@ export const isCritical = (pod: Pod): boolean =>
 
 /**
  * Sorts the candidates in upstream's eviction order: unmeasurable pods first, then pods that exceed their request, then
- * by lowest priority, then by largest excess over the request. Requests are ignored for PIDs.
+ * by lowest priority, then by largest excess over the request. Requests are ignored for PIDs. A pod above its storage
+ * limit also ranks first, because it is about to be evicted anyway.
  */
 export function rankForEviction<T extends Candidate>(candidates: readonly T[], shortage: Shortage): readonly T[] {
   const isPids = shortage.signal === "pid.available";
@@ -29,7 +31,7 @@ export function rankForEviction<T extends Candidate>(candidates: readonly T[], s
     .map((candidate) => {
       const { pod, usage } = candidate;
       const excess = usage ? usageOf(usage, shortage) - requestOf(pod, shortage.signal) : Number.POSITIVE_INFINITY;
-      const group = usage === undefined ? 0 : isPids || excess > 0 ? 1 : 2;
+      const group = usage === undefined || exceededLimit(pod, usage) !== undefined ? 0 : isPids || excess > 0 ? 1 : 2;
       return { candidate, excess, group, priority: specOf(pod).priority ?? 0 };
     })
     .sort((a, b) => a.group - b.group || a.priority - b.priority || (a.excess === b.excess ? 0 : b.excess - a.excess))

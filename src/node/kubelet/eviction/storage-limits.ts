@@ -1,5 +1,6 @@
 /** Checks ephemeral storage limits. The file system does not enforce them, so a pod that exceeds one is evicted. */
 import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
+import { podAmounts } from "#api/quota/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
 import { type PodUsage, usageOf } from "./usage.ts";
@@ -17,18 +18,22 @@ export function hasStorageLimit(pod: Pod): boolean {
 
 /** Returns upstream's message for the first limit that the pod exceeds, if any. */
 export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
-  const { containers, volumes = [] } = specOf(pod);
+  const { containers, initContainers = [], volumes = [] } = specOf(pod);
   for (const { name = "", emptyDir } of volumes) {
     const limit = emptyDir?.medium ? 0 : units(emptyDir?.sizeLimit);
     if (limit > 0 && (usage.volumes.get(name)?.bytes ?? 0) > limit) {
       return `Usage of EmptyDir volume "${name}" exceeds the limit "${canonicalQuantity(emptyDir!.sizeLimit!)}". `;
     }
   }
-  const limits = containers.map(({ name, resources }) => ({ name, text: resources?.limits?.[resource] }));
-  const total = limits.reduce((sum, { text }) => sum + units(text), 0);
+  const limits = [...containers, ...initContainers].map(({ name, resources }) => ({
+    name,
+    text: resources?.limits?.[resource],
+  }));
+  const total = podAmounts(pod, "limits").get(resource);
+  const totalBytes = units(total && formatQuantity(total));
   const used = usageOf(usage, { signal: "nodefs.available", hasDedicatedImageFs: false });
-  if (total > 0 && used > total) {
-    const text = formatQuantity(quantityFromValue(total, "BinarySI"));
+  if (totalBytes > 0 && used > totalBytes) {
+    const text = formatQuantity(quantityFromValue(totalBytes, "BinarySI"));
     return `Pod ephemeral local storage usage exceeds the total limit of containers ${text}. `;
   }
   for (const { name, text } of limits) {

@@ -54,10 +54,15 @@ export class StorageWatch {
 
   async #check({ pod, evict }: EvictablePod): Promise<void> {
     const { measurePod, world } = this.#options;
+    const evictFor = (message: string) =>
+      void evict({ message, graceSeconds: graceSecondsAtOnce, isDisruption: false });
     try {
       const message = exceededLimit(pod, await measurePod(pod, { type: "disks", pauseMs }));
-      if (message !== undefined) void evict({ message, graceSeconds: graceSecondsAtOnce, isDisruption: false });
+      if (message !== undefined) evictFor(message);
     } catch (error) {
+      // Otherwise, a pod could lift its limit by making the measurement fail.
+      if (error instanceof RangeError)
+        return evictFor(`Pod ephemeral local storage cannot be limited: ${error.message}. `);
       const { name, namespace } = pod.metadata;
       world.log.warn("failed to measure a pod's ephemeral storage", { pod: name, namespace, error });
     }

@@ -3,7 +3,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerDiskSpace, DiskSpace, EvictionSignal } from "#node/runtime/index.ts";
 import { podRequests } from "../pod/pod-spec.ts";
 
-/** Usage summed over all instances of a container. */
+/** Usage summed over all instances of a container. `logs` includes termination messages. */
 export interface ContainerUse extends ContainerDiskSpace {
   readonly name: string;
   /** The working set. */
@@ -16,6 +16,8 @@ export interface PodUsage {
   readonly containers: readonly ContainerUse[];
   /** Disk-backed emptyDir volumes, by name. */
   readonly volumes: ReadonlyMap<string, DiskSpace>;
+  /** The other writable mounts, such as /etc/hosts. */
+  readonly shared?: DiskSpace;
 }
 
 /** The resource that is running low. */
@@ -31,13 +33,17 @@ export function resourceOf(signal: EvictionSignal): "memory" | "ephemeral-storag
   return signal.endsWith("inodesFree") ? "inodes" : "ephemeral-storage";
 }
 
-export function usageOf({ containers, volumes }: PodUsage, { signal, hasDedicatedImageFs }: Shortage): number {
+export function usageOf({ containers, volumes, shared }: PodUsage, { signal, hasDedicatedImageFs }: Shortage): number {
   const sum = (amounts: readonly number[]) => amounts.reduce((total, each) => total + each, 0);
   if (signal === "memory.available") return sum(containers.map(({ memoryBytes }) => memoryBytes));
   if (signal === "pid.available") return sum(containers.map(({ processes }) => processes));
   const unit = signal.endsWith("inodesFree") ? "inodes" : "bytes";
   const layers = sum(containers.map(({ layer }) => layer[unit]));
-  const others = sum([...containers.map(({ logs }) => logs[unit]), ...[...volumes.values()].map((each) => each[unit])]);
+  const others = sum([
+    shared?.[unit] ?? 0,
+    ...containers.map(({ logs }) => logs[unit]),
+    ...[...volumes.values()].map((each) => each[unit]),
+  ]);
   if (!hasDedicatedImageFs) return layers + others;
   return signal.startsWith("imagefs") ? layers : others;
 }

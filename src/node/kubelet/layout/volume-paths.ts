@@ -32,3 +32,12 @@ function pluginOf(volume: Volume, persistent: PersistentVolume | undefined): str
   if (volume.downwardAPI) return "downward-api";
   return volume.projected && "projected";
 }
+
+/**
+ * Returns the places for the files that the kubelet generates and containers can write. They count as ephemeral
+ * storage, and are removed when the pod is evicted.
+ */
+export const generatedPathsOf = (podDirectory: string) => ({
+  hosts: `${podDirectory}/etc-hosts`,
+  containers: `${podDirectory}/containers`,
+});

@@ -21,6 +21,7 @@ import type { DnsConfig } from "#node/runtime/index.ts";
 import { makeDirectorySync, replaceFile } from "#lib/base/io.ts";
 import type { KubeletHost, Machine } from "../host.ts";
 import { writeAtomicVolume } from "./atomic-volume.ts";
+import { findDeletedFiles } from "./deleted-files.ts";
 import { checkGrpc, connectTcp, httpGet } from "./dial.ts";
 import { readMachineUsage } from "./machine-usage.ts";
 import { openBelow } from "./open-below.ts";
@@ -93,6 +94,7 @@ export function createLinuxHost(options: {
       await removeTree(path);
     },
     diskUsage: measureDiskUsage,
+    deletedFileUsage: (podUid, pace) => findDeletedFiles(options.directory, podUid, pace),
     async mountTmpfs(path, { sizeBytes, pageBytes }) {
       if ((await mountPointsBelow(path)).length > 0) return false;
       const data = ["mode=777", sizeBytes > 0 && `size=${sizeBytes}`, pageBytes && `pagesize=${pageBytes}`];

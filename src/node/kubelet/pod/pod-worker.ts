@@ -15,13 +15,15 @@ import { type Client, clientForPod, resourceReferences } from "#api/client/index
 import { parseTime } from "#api/index.ts";
 import { isWaitingForMultus } from "#api/kubun/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
-import { errorMessage, type Cancel, repeat } from "#lib/base/index.ts";
+import { errorMessage, type Cancel, repeat, within } from "#lib/base/index.ts";
 import type { KubeletBase } from "../base.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { ContainersPart } from "../containers/containers-part.ts";
 import { dnsConfigOf, omittedSearches, usesMachineServers } from "../containers/dns.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
-import { TerminationMessages } from "../containers/termination-message.ts";
+import { terminationMessageFile, TerminationMessages } from "../containers/termination-message.ts";
+import { type Eviction, evictionTimeoutMs } from "../eviction/eviction-manager.ts";
+import { generatedPathsOf } from "../layout/volume-paths.ts";
 import type { HostInfo } from "../node/host-info.ts";
 import type { NodePart } from "../node/node-part.ts";
 import type { KubeletOptions } from "../options.ts";
@@ -151,6 +153,10 @@ export class PodWorker {
   #lastStatus: PodStatus | undefined;
   /** Set once the exited containers are removed from the runtime. The last status is then reported unchanged. */
   #isStatusFinal = false;
+  /** Monotonic time by which an evicted or force-deleted pod should be down. */
+  #killedByMs: number | undefined;
+  #reclaimed: Promise<void> | undefined;
+  #cleaning: Promise<void> | undefined;
   #cancelTimer: Cancel = () => undefined;
   readonly #cancelResolvers: Cancel | undefined;
   readonly #down = Promise.withResolvers<void>();
@@ -239,6 +245,7 @@ export class PodWorker {
   /** Handles deletion of the API object by cleaning up everything that is left of the pod. */
   remove(): void {
     if (this.#hasObject) this.#state = "orphaned";
+    this.#killedByMs ??= this.#base.world.clock.monotonicMs() + evictionTimeoutMs;
     this.wake();
   }
 
@@ -260,15 +267,54 @@ export class PodWorker {
     this.wake();
   }
 
-  /** Removes a terminal pod's containers, with their writable layers and logs. Its status does not change. */
-  async removeEndedContainers(): Promise<void> {
-    if (!isTerminalPhase((this.#lastStatus ?? this.#pod.status)?.phase)) return;
+  /** True for a terminating pod too, because it can keep writing for as long a grace period as it likes. */
+  get isEvictable(): boolean {
+    return this.#hasObject && this.#killedByMs === undefined && !this.#isTerminal;
+  }
+
+  evict(eviction: Eviction): void {
+    this.#failure = { reason: "Evicted", ...eviction };
+    this.#killedByMs = this.#base.world.clock.monotonicMs() + evictionTimeoutMs;
+    this.wake();
+  }
+
+  /**
+   * Frees the disk space of a terminal pod. Waits for a pod that is about to be killed, so that no other pod is evicted
+   * in its place. Never rejects.
+   */
+  async reclaimDisk(): Promise<void> {
+    const { clock } = this.#base.world;
+    const waitMs = (this.#killedByMs ?? -Infinity) - clock.monotonicMs();
+    if (waitMs > 0) await within(clock, waitMs, { result: this.down.then(() => this.#cleaning), late: undefined });
+    if (this.#hasObject && this.#isTerminal) await this.#reclaim();
+  }
+
+  get #isTerminal(): boolean {
+    return isTerminalPhase((this.#lastStatus ?? this.#pod.status)?.phase);
+  }
+
+  /** Removes everything that a terminal pod has written, except to persistent volumes. Its status does not change. */
+  #reclaim(): Promise<void> {
+    const { world, runtime, host } = this.#base;
+    const { runtimeCache, volumes } = this.#parts;
+    const remove = async (): Promise<void> => {
+      const found = await runtimeCache.pod(this.#uid);
+      for (const { id } of found.containers) await this.#removeContainer(id, found);
+      for (const { id } of found.sandboxes) await runtime.removeSandbox(id);
+      runtimeCache.invalidate();
+      await this.#removeGeneratedFiles();
+      for (const { path } of volumes.volumes.emptyDirsOnDisk(this.#pod)) await host.removeTree(path);
+    };
     this.#isStatusFinal = true;
-    const { runtime } = this.#base;
-    const { runtimeCache } = this.#parts;
-    const { containers } = await runtimeCache.pod(this.#uid);
-    for (const { id, state } of containers) if (state === "exited") await runtime.removeContainer(id);
-    if (containers.length > 0) runtimeCache.invalidate();
+    return (this.#reclaimed ??= remove().catch((error: unknown) => {
+      world.log.warn("failed to free a pod's disk space", { pod: this.#pod.metadata.name, error });
+      this.#reclaimed = undefined;
+    }));
+  }
+
+  async #removeGeneratedFiles(): Promise<void> {
+    const { host, podDirectory } = this.#base;
+    for (const path of Object.values(generatedPathsOf(podDirectory(this.#uid)))) await host.removeTree(path);
   }
 
   /** Handles a change to an object that the pod refers to. */
@@ -518,7 +564,10 @@ export class PodWorker {
     this.#replacements.forget(id);
     await this.#base.runtime.removeContainer(id);
     const container = containers.find((each) => each.id === id);
-    if (container) await this.#parts.containers.logs.removeContainer(this.#pod, container);
+    if (!container) return;
+    const { host, podDirectory } = this.#base;
+    await host.removeTree(terminationMessageFile(podDirectory(this.#uid), container.name, container.attempt));
+    await this.#parts.containers.logs.removeContainer(this.#pod, container);
   }
 
   /**
@@ -611,7 +660,11 @@ export class PodWorker {
   /** Handles a terminated pod: has its API object deleted, or cleans up the node if the object is already gone. */
   #finish(found: RuntimePod): void {
     this.#down.resolve();
-    if (!this.#hasObject) return void this.#cleanUp(found);
+    if (!this.#hasObject) {
+      if (!this.#busy.has("remove")) this.#cleaning = this.#cleanUp(found);
+      return;
+    }
+    if (this.#isTerminal && this.#lastStatus?.reason === "Evicted") void this.#reclaim();
     if (!this.#pod.metadata.deletionTimestamp || this.#state === "deleting") return;
     this.#state = "deleting";
     this.#deletion = this.#listener.onTerminated(this.#pod);
@@ -621,7 +674,6 @@ export class PodWorker {
     const { world, runtime } = this.#base;
     const { runtimeCache } = this.#parts;
     const { logs } = this.#parts.containers;
-    if (this.#busy.has("remove")) return;
     this.#busy.add("remove");
     const warn = (error: unknown) =>
       world.log.warn("failed to clean up a pod", { pod: this.#pod.metadata.name, error });
@@ -629,7 +681,10 @@ export class PodWorker {
       for (const { id } of sandboxes) await runtime.removeSandbox(id);
       await this.#volumes.tearDown(this.#pod);
       if (logs.keptMs === 0) await this.#removeFiles();
-      else world.clock.after(logs.keptMs, () => void this.#removeFiles().catch(warn));
+      else {
+        await this.#removeGeneratedFiles();
+        world.clock.after(logs.keptMs, () => void this.#removeFiles().catch(warn));
+      }
       this.#state = "removed";
       this.#cancelTimer();
       runtimeCache.invalidate();

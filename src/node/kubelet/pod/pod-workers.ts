@@ -60,20 +60,20 @@ export class PodWorkers {
   /** The pods whose containers are running or may start. */
   get evictable(): readonly EvictablePod[] {
     return [...this.#workers.values()]
-      .filter(({ isActive }) => isActive)
+      .filter(({ isEvictable }) => isEvictable)
       .map((worker) => ({
         pod: worker.pod,
         evict: (eviction) => {
           this.#parts.base.events.pod(worker.pod, "Warning", "Evicted", eviction.message);
-          worker.fail({ reason: "Evicted", ...eviction });
+          worker.evict(eviction);
           return worker.down;
         },
       }));
   }
 
   /** Frees the disk space that terminal pods still use. */
-  async removeEndedContainers(): Promise<void> {
-    for (const worker of [...this.#workers.values()]) await worker.removeEndedContainers();
+  async reclaimDisk(): Promise<void> {
+    for (const worker of [...this.#workers.values()]) await worker.reclaimDisk();
   }
 
   get(uid: string | undefined): PodWorker | undefined {

@@ -1,6 +1,6 @@
 /** `hostPath` and `local` PersistentVolumes: directories and devices that an administrator has prepared. */
 import { normalizeHostPath } from "#api/index.ts";
-import { KeyedLock } from "#lib/base/index.ts";
+import { isWithin, KeyedLock } from "#lib/base/index.ts";
 import type { PathGuard } from "./identity/path-guard.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
@@ -11,18 +11,23 @@ export function createHostPaths(of: PodMountsOptions, paths: PathGuard): VolumeP
   /** One lock per device. Two pods may start concurrently, and the device must be formatted only once. */
   const locks = new KeyedLock();
 
-  async function setUp(path: string, request: VolumeRequest): Promise<ReadyVolume> {
+  async function setUp(given: string, request: VolumeRequest): Promise<ReadyVolume> {
     const { persistent, readOnly } = request;
     const { hostPath, volumeMode } = persistent!.spec!;
     const isBlock = volumeMode === "Block";
-    await paths.admit(request.pod, normalizeHostPath(path));
-    if (!hostPath && !isBlock && (await host.storage.isBlockDevice(path))) return mountDevice(path, request);
-    await host.prepareHostPath(path, isBlock ? "BlockDevice" : (hostPath?.type ?? "Directory"));
+    await paths.admit(request.pod, normalizeHostPath(given));
+    const { path, isResolved } = await paths.resolve(given);
+    const isDevice = isBlock || (!hostPath && (await host.storage.isBlockDevice(path)));
+    // mkfs and the runtimes open a device by its path.
+    if (isDevice && isResolved && !isWithin(path, "/dev"))
+      throw new Error(`${path} is in a directory that others can change; specify a device in /dev`);
+    if (isDevice && !isBlock) return mountDevice(path, request);
+    await host.prepareHostPath(path, isBlock ? "BlockDevice" : (hostPath?.type ?? "Directory"), isResolved);
     const usage = async () => (isBlock ? undefined : host.fileSystem(path));
     // As upstream, `fsGroup` does not apply to a hostPath.
-    if (hostPath) return { path, readOnly, appliesFsGroup: false, usage };
+    if (hostPath) return { path, isResolved, readOnly, appliesFsGroup: false, usage };
     // Expansion is a no-op, because the administrator has already enlarged the storage.
-    return { path, readOnly, appliesFsGroup: !isBlock, usage, expand: async () => undefined };
+    return { path, isResolved, readOnly, appliesFsGroup: !isBlock, usage, expand: async () => undefined };
   }
 
   /**

@@ -43,7 +43,13 @@ function start(users: readonly PathUser[] = [], options: Partial<LocalVolumesOpt
     inventory,
     usersOf: (path) => (path === "/kubelet/volumes/data" ? users : []),
     reachPeer: undefined,
-    paths: { admit: async () => {}, check: async () => {}, accept: async () => [] },
+    paths: {
+      resolve: async (path) => ({ path }),
+      distrust: async () => {},
+      admit: async () => {},
+      check: async () => {},
+      accept: async () => [],
+    },
     ...options,
   });
   const ask = async (handle: string) => {

@@ -38,7 +38,7 @@ export interface LocalVolumesOptions {
   readonly directory: string;
   readonly inventory: Pick<Inventory, "publish" | "refresh">;
   readonly freezes: Freezes;
-  readonly paths: Pick<PathGuard, "admit" | "check" | "accept">;
+  readonly paths: Pick<PathGuard, "admit" | "check" | "accept" | "resolve" | "distrust">;
   /**
    * In offline mode, no directory is created. A PersistentVolume that looks new in the offline cache may have been used
    * since it was cached.
@@ -145,11 +145,10 @@ export class LocalVolumes implements VolumePlugin {
     const paths = origins.map(({ folder }) => `${root}/${folder}/${capturedVolumeName}`);
     const remove = () => host.storage.removeMountPoint(root, root);
     await this.#recovered;
-    for (const source of sources) await this.#options.paths.check(source);
+    const folders = await this.#resolveSources(sources.map((from, index) => ({ from, to: paths[index]! })));
     await using stack = new AsyncDisposableStack();
     stack.defer(remove);
     const changedBeforeMs = world.clock.now() - restMs;
-    const folders = sources.map((from, index) => ({ from, to: paths[index]! }));
     const fingerprint = await host.storage.viewResting({ folders, changedBeforeMs }, signal);
     if (fingerprint === undefined) return undefined;
     stack.move();
@@ -288,8 +287,8 @@ export class LocalVolumes implements VolumePlugin {
   async #copy(folders: readonly LocalCopyPaths[], signal: AbortSignal, writers: readonly Pod[] = []): Promise<void> {
     const { host, events, freezes, usersOf } = this.#options;
     await this.#recovered;
-    for (const { from } of folders) await this.#options.paths.check(from);
-    const mounting = folders.flatMap(({ from }) => usersOf(from));
+    const resolved = await this.#resolveSources(folders);
+    const mounting = resolved.flatMap(({ from }) => usersOf(from));
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
       ...mounting.filter(({ readOnly }) => !readOnly),
@@ -309,12 +308,25 @@ export class LocalVolumes implements VolumePlugin {
     };
     try {
       await host.storage.copyLocal(
-        { folders, writers: { podUids, freezeMsMax: freezeLimitOf(users) } },
+        { folders: resolved, writers: { podUids, freezeMsMax: freezeLimitOf(users) } },
         { signal, onFreeze },
       );
     } finally {
       onFreeze(false);
     }
+  }
+
+  /** Checks and resolves the sources of a copy. A directory that is backed up holds an application's files. */
+  async #resolveSources<T extends Pick<LocalCopyPaths, "from" | "isResolved">>(folders: readonly T[]): Promise<T[]> {
+    const { paths } = this.#options;
+    const resolved: T[] = [];
+    for (const folder of folders) {
+      await paths.check(folder.from);
+      const { path: from, isResolved } = await paths.resolve(folder.from);
+      await paths.distrust(from);
+      resolved.push({ ...folder, from, isResolved });
+    }
+    return resolved;
   }
 
   async #setUp({ pod, persistent, readOnly }: VolumeRequest): Promise<ReadyVolume> {

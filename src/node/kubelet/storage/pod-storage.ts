@@ -73,7 +73,7 @@ export class PodStorage {
       const ready = await this.#callPlugin({ ...request, persistent });
       const { fsGroup, fsGroupChangePolicy } = specOf(pod).securityContext ?? {};
       if (fsGroup !== undefined && ready.appliesFsGroup && !ready.readOnly) {
-        await this.#options.host.setGroup(ready.path, fsGroup, fsGroupChangePolicy);
+        await this.#options.host.setGroup(ready.path, fsGroup, fsGroupChangePolicy, ready.isResolved);
       }
       entry = { pod, volume, ready, persistent, sizeBytes: storageBytes(persistent?.spec?.capacity) };
       entries.set(volume.name!, entry);

@@ -17,7 +17,7 @@ export interface StorageHost {
    * Bind-mounts `source` at `target`, non-recursively. On failure it leaves no empty `target`, which a backup would
    * mistake for the volume. Does nothing if `target` is a mount point, or if the agent is not root.
    */
-  bind(source: string, target: string): Promise<void>;
+  bind(source: ResolvedPath, target: string): Promise<void>;
   /** Enables mount propagation between containers and the host under `path`. */
   shareMounts(path: string): Promise<void>;
   /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */
@@ -34,6 +34,8 @@ export interface StorageHost {
   listHostPath(path: string): Promise<readonly string[]>;
   /** Returns false for a missing path. */
   isBlockDevice(path: string): Promise<boolean>;
+  /** Resolves a path, which need not exist, and lists the symlinks on the way. */
+  tracePath(path: string): Promise<PathTrace>;
   /** Does nothing if `target` is a mount point. Never formats a device that has a signature of any kind. */
   mountDisk(disk: Disk, target: string, signal: AbortSignal): Promise<void>;
   /** Looks for the directory that a running container has mounted. Reads a file of every process on the host. */
@@ -98,6 +100,27 @@ export interface StorageHost {
   removeLocal(path: string): Promise<void>;
   /** Thaws the pods, and removes the leftovers of interrupted copies and deletions. */
   removeLeftovers(paths: readonly string[], podUids: readonly string[]): Promise<void>;
+}
+
+export interface ResolvedPath {
+  readonly path: string;
+  /** The path had no symlinks when it was checked, but someone may add one. Every use must then fail. */
+  readonly isResolved?: boolean | undefined;
+}
+
+export interface PathTrace {
+  readonly realPath: string;
+  readonly symlinks: readonly Symlink[];
+  /** Whether another user of the host can change a directory on the way. */
+  readonly isUserWritable: boolean;
+}
+
+export interface Symlink {
+  readonly path: string;
+  /** The real path that the symlink leads to. */
+  readonly target: string;
+  /** Whether the symlink belongs to an unprivileged user who does not own its target. */
+  readonly changesOwner: boolean;
 }
 
 /** Unique for as long as a container has the file mounted. Only `inode` stays the same across reboots. */
@@ -177,6 +200,8 @@ export interface PointInTimeCopy {
 
 export interface LocalCopyPaths {
   readonly from: string;
+  /** Applies to `from`; see `ResolvedPath`. */
+  readonly isResolved?: boolean | undefined;
   readonly to: string;
   /** 0 means no limit. */
   readonly sizeBytes: number;
@@ -208,7 +233,7 @@ export type HostFillStart =
   { readonly state: "kept" | "restored" } | { readonly state: "staged"; readonly stage: string };
 
 export interface RestingView {
-  readonly folders: readonly Pick<LocalCopyPaths, "from" | "to">[];
+  readonly folders: readonly Pick<LocalCopyPaths, "from" | "isResolved" | "to">[];
   /** Wall-clock time before which each volume must have last changed. */
   readonly changedBeforeMs: number;
 }

@@ -27,6 +27,8 @@ export interface VolumeRequest {
 export interface ReadyVolume {
   /** A directory, or a device for `volumeMode: Block`. */
   readonly path: string;
+  /** See `ResolvedPath`. */
+  readonly isResolved?: boolean | undefined;
   readonly readOnly: boolean;
   /** Whether the kubelet applies the pod's `fsGroup` to the files. */
   readonly appliesFsGroup: boolean;

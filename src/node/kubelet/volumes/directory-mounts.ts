@@ -8,6 +8,7 @@ import type { PodStorage } from "../storage/pod-storage.ts";
 export interface VolumeDirectory extends DirectoryMount {
   readonly volumeName: string;
   readonly containerName: string;
+  readonly isPrivileged: boolean;
   /** Whether the container sees what is mounted over the directory later. */
   readonly followsMounts: boolean;
 }
@@ -15,7 +16,11 @@ export interface VolumeDirectory extends DirectoryMount {
 /** Returns the mounts of host paths, and of the local and hostPath PersistentVolumes that are set up. */
 export function volumeDirectoriesOf(pod: Pod, storage: PodStorage): readonly VolumeDirectory[] {
   const mounts = containersOf(pod).flatMap(({ container }) =>
-    (container.volumeMounts ?? []).map((mount) => ({ ...mount, containerName: container.name })),
+    (container.volumeMounts ?? []).map((mount) => ({
+      ...mount,
+      containerName: container.name,
+      isPrivileged: container.securityContext?.privileged === true,
+    })),
   );
   const byVolume = Map.groupBy(mounts, ({ name }) => name);
   return usedVolumesOf(pod).flatMap(({ name, hostPath }) => {
@@ -25,9 +30,10 @@ export function volumeDirectoriesOf(pod: Pod, storage: PodStorage): readonly Vol
     const own = byVolume.get(name) ?? [];
     // A pod that provides the mount itself must not wait for it.
     if (root === undefined || own.some(({ mountPropagation }) => mountPropagation === "Bidirectional")) return [];
-    return own.map(({ containerName, mountPath, subPath = "", readOnly, mountPropagation }) => ({
+    return own.map(({ containerName, isPrivileged, mountPath, subPath = "", readOnly, mountPropagation }) => ({
       volumeName: name,
       containerName,
+      isPrivileged,
       containerPath: normalizeHostPath(mountPath),
       // A claim is backed up as a whole, and its tenant may rename anything in it.
       path: normalizeHostPath(hostPath ? `${root}/${subPath}` : root),

@@ -10,6 +10,7 @@ import { Expander, referencesIn } from "../containers/expansion.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
+import type { ResolvedPath } from "../storage/storage-host.ts";
 import { isContentVolume } from "./volume-content.ts";
 import { VolumeError } from "./volume-error.ts";
 
@@ -20,14 +21,14 @@ export interface MountsInput {
   readonly env: readonly EnvironmentVariable[];
   readonly features: RuntimeVersion;
   readonly storage: PodStorage;
-  readonly directoryOf: (volume: Volume) => string;
+  readonly sourceOf: (volume: Volume) => Promise<ResolvedPath>;
 }
 
 /** Limited because the kubelet and the runtime compare each mount with all others. */
 const mountsMax = 1_000;
 
 export async function mountsOf(input: MountsInput): Promise<Mount[]> {
-  const { host, pod, container, env, features, storage, directoryOf } = input;
+  const { host, pod, container, env, features, storage, sourceOf } = input;
   const paths = (container.volumeMounts ?? []).map(containerPathOf);
   if (paths.length > mountsMax) {
     throw new ContainerConfigError(`container "${container.name}" has more than ${mountsMax} volume mounts`);
@@ -38,12 +39,12 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     if (!volume)
       throw new ContainerConfigError(`cannot find volume "${mount.name}" to mount into container "${container.name}"`);
     if (volume.image) continue;
-    const root = directoryOf(volume);
+    const root = await sourceOf(volume);
     const ready = storage.get(pod, volume.name!);
-    if (ready) await checkUsable(host, volume, root);
+    if (ready) await checkUsable(host, volume, root.path);
     const propagation = propagationOf(mount.mountPropagation);
     // Without systemd, a host's mounts are private, and propagate in neither direction.
-    if (propagation !== "private") await host.storage.shareMounts(root);
+    if (propagation !== "private") await host.storage.shareMounts(root.path);
     const isReadOnly = ready?.readOnly === true || volume.persistentVolumeClaim?.readOnly === true;
     const subPath = subPathOf(mount, env);
     if (isContentVolume(volume)) {
@@ -51,8 +52,9 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
       for (const path of nestedPaths(paths, mount)) await resolveSubPath(host, root, join(subPath, path));
     }
     mounts.push({
-      hostPath: subPath ? await resolveSubPath(host, root, subPath) : root,
-      ...(subPath ? { isResolved: true } : {}),
+      hostPath: subPath ? await resolveSubPath(host, root, subPath) : root.path,
+      // Pinning a mount would keep it from propagating to the host.
+      ...(subPath || (root.isResolved && propagation !== "bidirectional") ? { isResolved: true } : {}),
       ...(volume.emptyDir || isContentVolume(volume) || ready?.isInDataDirectory ? { isInDataDirectory: true } : {}),
       containerPath: containerPathOf(mount),
       readOnly: mount.readOnly === true || isReadOnly || isContentVolume(volume),
@@ -102,10 +104,10 @@ function checkSubPath(subPath: string): void {
     throw new ContainerConfigError(`unable to provision SubPath \`${subPath}\`: must not contain '..'`);
 }
 
-async function resolveSubPath(host: KubeletHost, root: string, subPath: string): Promise<string> {
+async function resolveSubPath(host: KubeletHost, root: ResolvedPath, subPath: string): Promise<string> {
   checkSubPath(subPath);
   try {
-    return await host.resolveBelow(root, subPath);
+    return await host.resolveBelow(root.path, subPath, root.isResolved);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new ContainerConfigError(`failed to prepare subPath for volumeMount: ${why}`, { cause: error });

@@ -104,7 +104,10 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     // Image volumes are mounted by the runtime.
     if (volume.image) return;
     const path = directoryOf(pod, volume);
-    if (volume.hostPath) return host.prepareHostPath(volume.hostPath.path!, volume.hostPath.type ?? "");
+    if (volume.hostPath) {
+      const resolved = await guard.resolve(path);
+      return host.prepareHostPath(resolved.path, volume.hostPath.type ?? "", resolved.isResolved);
+    }
     if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path);
     if (isContentVolume(volume)) {
       const { namespace, uid } = pod.metadata;
@@ -165,6 +168,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         volume,
         persistent: storage.boundVolume(pod, volume.name!),
         path: directoryOf(pod, volume),
+        isResolved: storage.get(pod, volume.name!)?.isResolved,
       }));
       for (const { volume, persistent } of sources) {
         const path = persistent && hostPathOfVolume(persistent);
@@ -194,7 +198,11 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       ),
     async mountsOf(pod, container, env, features) {
       // A disk can disappear between two starts of a container.
-      await admitDirectories(pod, directoriesOf(pod, container));
+      const directories = directoriesOf(pod, container);
+      await admitDirectories(pod, directories);
+      // A privileged container is root on the node anyway.
+      for (const { path, holdsData, isPrivileged } of directories)
+        if (holdsData && !isPrivileged) await guard.distrust(path);
       return mountsOf({
         host,
         pod,
@@ -202,7 +210,11 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         env,
         features,
         storage,
-        directoryOf: (volume) => directoryOf(pod, volume),
+        async sourceOf(volume) {
+          const path = directoryOf(pod, volume);
+          const persistent = storage.boundVolume(pod, volume.name!);
+          return volume.hostPath || (persistent && hostPathOfVolume(persistent)) ? guard.resolve(path) : { path };
+        },
       });
     },
     annotationsOf: (pod, container) =>

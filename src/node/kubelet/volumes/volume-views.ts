@@ -14,6 +14,8 @@ export interface ViewSource {
   readonly persistent: PersistentVolume | undefined;
   /** Where the volume is actually set up. */
   readonly path: string;
+  /** See `ResolvedPath`. */
+  readonly isResolved?: boolean | undefined;
 }
 
 type Directories = Pick<KubeletBase, "host" | "directory" | "driverDirectory">;
@@ -98,7 +100,7 @@ export class VolumeViews {
           "do not name a pod volume after a PersistentVolume",
       );
     if (isBlockVolume(source.persistent)) await host.link(target, source.path);
-    else await host.storage.bind(source.path, target);
+    else await host.storage.bind({ path: source.path, isResolved: source.isResolved }, target);
   }
 }
 

@@ -44,7 +44,7 @@ import { ProcessUsage } from "../usage/process-usage.ts";
 import type { SandboxUsage } from "../usage/types.ts";
 import { cri } from "./api.ts";
 import { conditionOf, type Daemon, daemonOf } from "./daemon.ts";
-import { type ContainerRecord, normalizeLogTime, type SandboxRecord } from "./records.ts";
+import { addedMountsOf, type ContainerRecord, normalizeLogTime, type SandboxRecord } from "./records.ts";
 import { containerRequest, type RequestContext, resourcesOf, sandboxRequest } from "./requests.ts";
 import { CriConnection, defaultTimeoutMs, hasCode, ignoreNotFound, rethrowAs } from "./connection.ts";
 import { createCriImages, findImage } from "./images.ts";
@@ -434,10 +434,15 @@ class CriRuntime implements Runtime {
 
   /** The layer size comes from the runtime's own measurement, which containerd refreshes every ten seconds. */
   async containerDiskUsage(id: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace> {
-    const { logPath } = this.#state.container(id);
+    const {
+      logPath,
+      status: { sandboxId },
+    } = this.#state.container(id);
     const used = (await this.#connection.call(cri.containerStats, { id }).catch(() => undefined))?.stats?.layer;
     const layer = { bytes: used?.usedBytes?.value ?? 0, inodes: used?.inodesUsed?.value ?? 0 };
-    return { layer, logs: await measureLog(logFilesOf(logPath), options) };
+    const status = await this.#connection.call(cri.containerStatus, { id, verbose: true }).catch(() => undefined);
+    const addedMounts = addedMountsOf(status?.info ?? [], [id, sandboxId]);
+    return { layer, addedMounts, logs: await measureLog(logFilesOf(logPath), options) };
   }
 
   /**

@@ -2,6 +2,8 @@
  * Converts the runtime's sandboxes and containers to records. Anything that CRI does not report is stored in a label
  * and annotations, so kubun has no state of its own that a crash could leave behind.
  */
+import * as v from "valibot";
+import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { ContainerStatus, SandboxConfig, SandboxStatus } from "../types.ts";
 import {
   containerStates,
@@ -101,4 +103,18 @@ export function normalizeLogTime(time: string): string {
   if (seconds === undefined) return time;
   const utc = zone === "Z" ? seconds : new Date(seconds + zone).toISOString().slice(0, 19);
   return `${utc}.${fraction.padEnd(9, "0")}Z`;
+}
+
+const specMountsSchema = v.object({
+  runtimeSpec: v.object({ mounts: v.array(v.object({ source: v.optional(v.string(), ""), destination: v.string() })) }),
+});
+
+/**
+ * Reads `ContainerDiskSpace.addedMounts` from a verbose container status. containerd and CRI-O keep these files in
+ * directories that are named after the container or its sandbox. /dev/shm counts as memory.
+ */
+export function addedMountsOf(info: Entries, ids: readonly string[]): readonly string[] {
+  return (tryDecodeJson(specMountsSchema, recordOf(info)["info"])?.runtimeSpec.mounts ?? [])
+    .filter(({ source, destination }) => destination !== "/dev/shm" && ids.some((id) => source.includes(`/${id}/`)))
+    .map(({ source }) => source);
 }

@@ -274,7 +274,10 @@ class DockerRuntime implements Runtime {
   async containerDiskUsage(id: string): Promise<ContainerDiskSpace> {
     const [info] = await (await this.#docker()).listContainers({ all: true, size: true, filters: { id: [id] } });
     const { SizeRw: bytes = 0 } = (info ?? {}) as { SizeRw?: number };
-    return { layer: { bytes, inodes: 0 }, logs: { bytes: 0, inodes: 0 } };
+    const { Mounts = [], HostnamePath, ResolvConfPath } = info ? await (await this.#container(id)).inspect() : {};
+    const volumes = Mounts.filter(({ Name }) => Name).map(({ Source }) => Source);
+    const addedMounts = [...volumes, HostnamePath, ResolvConfPath].flatMap((path) => path || []);
+    return { layer: { bytes, inodes: 0 }, addedMounts, logs: { bytes: 0, inodes: 0 } };
   }
 
   async signalContainer(id: string, signal: string): Promise<void> {

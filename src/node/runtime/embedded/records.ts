@@ -70,3 +70,10 @@ export function containerCgroup(cgroupRoot: string, sandbox: SandboxConfig, cont
 export function sandboxCgroup(cgroupRoot: string, sandbox: SandboxConfig): string {
   return join(cgroupRoot, sandbox.cgroupParent).replace(/^\/+/, "");
 }
+
+/** Returns the files that all containers of a sandbox mount, unless they have a volume there. */
+export const sandboxMountsOf = (paths: Paths, id: string) =>
+  ["resolv.conf", "hostname"].map((name) => ({
+    hostPath: join(sandboxPath(paths, id), name),
+    containerPath: `/etc/${name}`,
+  }));

@@ -144,6 +144,22 @@ function groupsOfPods({ root }: Freezer, podUids: readonly string[]): readonly s
   return uids.size === 0 ? [] : search(root, 1).toSorted();
 }
 
+/** Returns the IDs of a pod's threads, by cgroup directory. */
+export function threadsOfPod(podUid: string): ReadonlyMap<string, readonly number[]> {
+  const freezer = freezerOfMachine();
+  const file = freezer === version1 ? "tasks" : "cgroup.threads";
+  const treeOf = (group: string): string[] => [
+    group,
+    ...directoriesIn(group).flatMap((name) => treeOf(join(group, name))),
+  ];
+  const threadsIn = (group: string) => readIfPresent(join(group, file)).split("\n").map(Number).filter(Boolean);
+  return new Map(
+    groupsOfPods(freezer, [podUid])
+      .flatMap(treeOf)
+      .map((group) => [group, threadsIn(group)]),
+  );
+}
+
 function hasProcesses(group: string): boolean {
   const isOwn = readIfPresent(join(group, "cgroup.procs")) !== "";
   return isOwn || directoriesIn(group).some((name) => hasProcesses(join(group, name)));

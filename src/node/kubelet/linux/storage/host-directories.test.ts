@@ -6,7 +6,10 @@ import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import type { HostFill } from "../../storage/storage-host.ts";
 import { beginHostFill, discardHostFill, endHostFill } from "./host-directories.ts";
+import { copyLocal } from "./local-disk.ts";
+import { tracePath } from "./symlinks.ts";
 import { updateContent } from "./tree/content.ts";
+import { prepareHostPath, resolveBelow, setGroup } from "./volume-files.ts";
 
 const writeRows = (directory: string) => fs.writeFileSync(join(directory, "rows"), "saved");
 const rowsIn = (directory: string) => fs.readFileSync(join(directory, "rows"), "utf8");
@@ -47,6 +50,23 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
     }
   });
 
+  test("accepts a mounted symlink that stays in the directory", async () => {
+    const unpack = (directory: string) => fs.symlinkSync("v1", join(directory, "current"));
+    expect(await restore(join(testFolder(), "a"), { mountPoints: ["current"] }, unpack)).toBe("restored");
+  });
+
+  test("moves no other directory into place if a container replaces the stage", async () => {
+    const outside = testFolder();
+    fs.mkdirSync(join(outside, "volume"));
+    const swap = (directory: string) => {
+      const stage = join(directory, "..");
+      fs.renameSync(stage, `${stage}.moved`);
+      fs.symlinkSync(outside, stage);
+    };
+    await expect(restore(join(testFolder(), "a"), {}, swap)).rejects.toMatchObject({ code: "ELOOP" });
+    expect(fs.readdirSync(outside)).toEqual(["volume"]);
+  });
+
   test("accepts no symlink or privilege from a forged snapshot, and follows no symlink", async () => {
     const root = testFolder();
     const outside = testFolder();
@@ -83,4 +103,44 @@ test.skipIf(cannotRun(noRoot))("a file is copied from another file system", asyn
   } finally {
     await unmountTree(disk);
   }
+});
+
+describe.skipIf(cannotRun(noRoot))("a resolved host path", () => {
+  const copy = (from: string, isFile: boolean) =>
+    copyLocal(
+      {
+        folders: [
+          { from, to: join(testFolder(), "copy"), sizeBytes: 0, mayBeMissing: false, isResolved: true, isFile },
+        ],
+        writers: { podUids: [], freezeMsMax: 1 },
+      },
+      [],
+      () => {},
+    );
+  test.each<[string, (path: string) => Promise<unknown>]>([
+    ["a new directory", (path) => prepareHostPath(`${path}/a/b`, "DirectoryOrCreate", true)],
+    ["a new file", (path) => prepareHostPath(`${path}/a`, "FileOrCreate", true)],
+    ["a subPath", (path) => resolveBelow(path, "rows", true)],
+    ["fsGroup", (path) => setGroup(path, 4000, undefined, true)],
+    ["a backup", (path) => copy(path, false)],
+    ["a file backup", (path) => copy(`${path}/rows`, true)],
+  ])("follows no symlink that appears after the check: %s", async (_, use) => {
+    const real = testFolder();
+    const link = join(testFolder(), "link");
+    writeRows(real);
+    fs.symlinkSync(real, link);
+    await expect(use(link)).rejects.toThrow(/ELOOP|symbolic links|leads out/);
+    expect([fs.readdirSync(real), fs.statSync(real).gid]).toEqual([["rows"], 0]);
+    await use(real);
+  });
+
+  test("shows a user's symlink to the files of another user", () => {
+    const target = testFolder();
+    const path = join(testFolder(), "link");
+    fs.symlinkSync(target, path);
+    fs.lchownSync(path, 1000, 1000);
+    expect(tracePath(path).symlinks).toEqual([{ path, target, changesOwner: true }]);
+    fs.chownSync(target, 1000, 1000);
+    expect(tracePath(path).symlinks).toEqual([{ path, target, changesOwner: false }]);
+  });
 });

@@ -1,19 +1,21 @@
 /**
  * Inspects and restores host paths (decision 0147). The restored files are unpacked next to the host path and then
  * renamed into place. If the host path is a mount point, the files are unpacked in a subdirectory of the mount point
- * and then moved up.
+ * and then moved up. Containers may be able to rename any of these directories, so all changes go through descriptors.
  */
 import * as fs from "node:fs";
 import { basename, dirname, join } from "node:path/posix";
 import { isSystemPath, normalizeHostPath, type PathInspection, pathsOverlap } from "#api/index.ts";
 import { type DiskReserve, errorMessage, isWithin } from "#lib/base/index.ts";
-import { makeDirectorySync, renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
+import { renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
+import { O } from "#lib/linux/index.ts";
 import { mountPointsBelow, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
 import { holdsNoData, innerStageName, savedFileName } from "../../storage/host-path-layout.ts";
 import type { HostFill, HostFillStart, HostPathQuery } from "../../storage/storage-host.ts";
 import { isHostDevice } from "./devices.ts";
 import { withDirectory } from "./directory-calls.ts";
 import { guardDisk } from "./local-disk.ts";
+import { pin, pinOrCreate, tracePath } from "./symlinks.ts";
 import { readAttributes, writeAttributes } from "./tree/attributes.ts";
 
 /** Name that the unpacked directory gets once it is complete and checked. */
@@ -47,26 +49,26 @@ export async function beginHostFill(fill: HostFill, reserves: readonly DiskReser
   if (path !== normalizeHostPath(path) || isSystemPath(path) || reserved.some((each) => pathsOverlap(path, each)))
     throw new Error(`${path} belongs to the system or to kubun, and cannot be restored`);
   if (fs.existsSync(join(path, innerStageName, completeName)) && (await isMountPoint(path))) {
-    refuseLinks(path);
-    moveUp(path);
+    moveUp(realPathOf(path));
     return { state: "restored" };
   }
   const isOccupied = !isVacant(path);
   if (isOccupied && asideSuffix === undefined) return { state: "kept" };
-  refuseLinks(path);
-  const isInPlace = await isMountPoint(path);
+  const real = realPathOf(path);
+  const isInPlace = await isMountPoint(real);
   if (isInPlace && (isOccupied || fill.isFile)) {
     throw new Error(
       `${path} is a mount point, so its files cannot be set aside; stop its pods and empty it, or pass --path`,
     );
   }
-  const stage = isInPlace ? join(path, innerStageName) : join(dirname(path), `.${basename(path)}${innerStageName}`);
-  removeTreeSync(stage);
+  const stage = isInPlace ? join(real, innerStageName) : join(dirname(real), `.${basename(real)}${innerStageName}`);
+  if (fs.existsSync(dirname(stage))) removeStage(stage);
   guardDisk(stage, reserves, `the disk of ${path} has too little free space`)(sizeBytes);
-  makeDirectorySync(dirname(stage), 0o755);
-  // Keep other users of the host away from the files until they are checked.
-  fs.mkdirSync(stage, { mode: 0o700 });
-  fs.mkdirSync(join(stage, inner), { mode: 0o700 });
+  for (const directory of [stage, join(stage, inner)]) {
+    using parent = pinOrCreate(dirname(directory));
+    // Keep other users of the host away from the files until they are checked.
+    fs.mkdirSync(join(parent.path, basename(directory)), { mode: 0o700 });
+  }
   return { state: "staged", stage };
 }
 
@@ -74,40 +76,53 @@ export async function beginHostFill(fill: HostFill, reserves: readonly DiskReser
  * Moves the unpacked files into place. Returns "kept" if files have appeared at the path in the meantime and the
  * restore is not allowed to set them aside.
  */
-export function endHostFill(fill: HostFill, stage: string): "restored" | "replaced" | "kept" {
-  const { path, inner, isFile, mountPoints, asideSuffix } = fill;
-  const unpacked = join(stage, inner);
-  const source = isFile ? join(unpacked, savedFileName) : unpacked;
+export function endHostFill(fill: HostFill, stagePath: string): "restored" | "replaced" | "kept" {
+  const { path, inner, isFile, asideSuffix } = fill;
+  const real = realPathOf(path);
+  using stage = pin(stagePath);
+  using unpacked = pin(join(stagePath, inner));
+  const source = isFile ? join(unpacked.path, savedFileName) : join(stage.path, inner);
   // The content comes from a node that may be compromised. A symlink here could point pods at any host path.
   const info = fs.lstatSync(source);
-  if (!fs.lstatSync(unpacked).isDirectory() || !(isFile ? info.isFile() : info.isDirectory()))
+  if (!(isFile ? info.isFile() : info.isDirectory()))
     throw new Error(`the backup holds no ${isFile ? "file" : "directory"}`);
-  const linked = mountPoints.find((relative) => findLink(unpacked, relative) !== undefined);
-  if (linked !== undefined)
-    throw new Error(`the backup has a symbolic link in place of ${join(path, linked)}, which pods mount`);
-  removePrivileges(unpacked);
-  withDirectory(stage, syncFileSystem);
-  refuseLinks(path);
+  const locate = (each: string) => (isWithin(each, real) ? source + each.slice(real.length) : each);
+  const linked = fill.mountPoints.find((relative) => !isWithin(tracePath(join(real, relative), locate).realPath, real));
+  if (linked !== undefined) {
+    throw new Error(
+      `the backup has a symbolic link in place of ${join(path, linked)}, which pods mount; to inspect its files, pass --path`,
+    );
+  }
+  removePrivileges(unpacked.path);
+  withDirectory(stage.path, syncFileSystem);
 
-  if (isWithin(stage, path)) {
-    if (fs.readdirSync(path).some((name) => name !== innerStageName && name !== "lost+found")) return "kept";
-    renameDurablySync(unpacked, join(stage, completeName));
-    moveUp(path);
+  if (isWithin(stagePath, real)) {
+    if (!isVacant(real)) return "kept";
+    renameDurablySync(source, join(stage.path, completeName));
+    moveUp(real);
     return "restored";
   }
-  const isOccupied = !isVacant(path);
+  using parent = pin(dirname(real));
+  const target = join(parent.path, basename(real));
+  const isOccupied = !isVacant(target);
   if (isOccupied && asideSuffix === undefined) return "kept";
-  if (isOccupied && fs.existsSync(path + asideSuffix))
+  if (isOccupied && fs.existsSync(target + asideSuffix))
     throw new Error(`${path + asideSuffix} already exists; move it first`);
-  if (isOccupied) renameDurablySync(path, path + asideSuffix);
-  else if (fs.existsSync(path)) fs.rmdirSync(path);
-  renameDurablySync(source, path);
+  if (isOccupied) renameDurablySync(target, target + asideSuffix);
+  else if (fs.existsSync(target)) fs.rmdirSync(target);
+  renameDurablySync(source, target);
   return isOccupied ? "replaced" : "restored";
 }
 
 /** Removes a staged restore, unless part of it has already been moved into place. */
 export function discardHostFill(stage: string): void {
-  if (!fs.existsSync(join(stage, completeName))) removeTreeSync(stage);
+  if (!fs.existsSync(join(stage, completeName))) removeStage(stage);
+}
+
+function removeStage(stage: string): void {
+  using parent = pin(dirname(stage));
+  removeTreeSync(join(parent.path, basename(stage)));
+  syncDirectorySync(parent.path);
 }
 
 const isMountPoint = async (path: string): Promise<boolean> => (await mountPointsBelow(path)).includes(path);
@@ -118,72 +133,52 @@ function isVacant(path: string): boolean {
   return info.isDirectory() && holdsNoData(fs.readdirSync(path).filter((name) => name !== innerStageName));
 }
 
-/** Moves the staged entries up into `path`. Safe to repeat after a crash. */
-function moveUp(path: string): void {
-  const stage = join(path, innerStageName);
-  const complete = join(stage, completeName);
-  const { uid, gid, mode } = fs.statSync(complete);
-  for (const name of fs.readdirSync(complete, { encoding: "buffer" })) {
-    const below = (parent: string) => Buffer.concat([Buffer.from(`${parent}/`), name]);
-    if (!holdsNoData([name.toString()])) fs.renameSync(below(complete), below(path));
+/** Moves the staged entries up into `realPath`. Safe to repeat after a crash. */
+function moveUp(realPath: string): void {
+  const stage = join(realPath, innerStageName);
+  using target = pin(realPath);
+  using complete = pin(join(stage, completeName));
+  const { uid, gid, mode } = fs.statSync(complete.path);
+  for (const name of fs.readdirSync(complete.path, { encoding: "buffer" })) {
+    if (!holdsNoData([name.toString()])) fs.renameSync(below(complete.path, name), below(target.path, name));
   }
-  fs.chownSync(path, uid, gid);
-  fs.chmodSync(path, mode & 0o7777);
-  syncDirectorySync(path);
-  removeTreeSync(stage);
-  syncDirectorySync(path);
+  fs.chownSync(target.path, uid, gid);
+  fs.chmodSync(target.path, mode & 0o7777);
+  syncDirectorySync(target.path);
+  removeStage(stage);
 }
+
+const below = (parent: string, name: Buffer): Buffer => Buffer.concat([Buffer.from(`${parent}/`), name]);
 
 /**
  * Rejects symlinks in `path`, which pods or earlier restores may have planted. A top-level symlink such as `/home`,
  * which some distributions create, is allowed as a parent.
  */
-function refuseLinks(path: string): void {
-  const [, top = "", ...rest] = path.split("/");
-  const link = rest.length === 0 ? findLink("/", top) : findLink(`/${top}`, rest.join("/"));
-  if (link !== undefined) throw new Error(`${link} is a symbolic link; specify the real directory with --path`);
-}
-
-/** Returns the first symlink among the components of `relative` under `root`. */
-function findLink(root: string, relative: string): string | undefined {
-  let path = root;
-  for (const segment of relative.split("/")) {
-    path = join(path, segment);
-    const info = fs.lstatSync(path, { throwIfNoEntry: false });
-    if (info?.isSymbolicLink()) return path;
-    if (!info?.isDirectory()) return undefined;
-  }
-  return undefined;
+function realPathOf(path: string): string {
+  const { realPath, symlinks } = tracePath(path);
+  const link = symlinks.find((each) => dirname(each.path) !== "/" || each.path === path);
+  if (link !== undefined) throw new Error(`${link.path} is a symbolic link; specify the real directory with --path`);
+  return realPath;
 }
 
 /**
  * Strips device nodes, setuid and setgid bits, and file capabilities, because other users of the host can reach a host
  * path.
  */
-function removePrivileges(root: string): void {
+function removePrivileges(directory: string): void {
   const setIdBits = 0o6000;
-  const directories = [Buffer.from(root)];
-  for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
-    for (const name of fs.readdirSync(directory, { encoding: "buffer" })) {
-      const path = Buffer.concat([directory, Buffer.from("/"), name]);
-      const info = fs.lstatSync(path);
-      if (info.isDirectory()) directories.push(path);
-      else if (isHostDevice(info.mode, info.rdev)) fs.unlinkSync(path);
-      else if (info.isFile() && (info.mode & 0o111) !== 0) {
-        if ((info.mode & setIdBits) !== 0) fs.chmodSync(path, info.mode & 0o1777);
-        removeCapabilities(path);
-      }
+  for (const name of fs.readdirSync(directory, { encoding: "buffer" })) {
+    using stack = new DisposableStack();
+    const fd = stack.adopt(fs.openSync(below(directory, name), O.PATH | fs.constants.O_NOFOLLOW), fs.closeSync);
+    const self = `/proc/self/fd/${fd}`;
+    const info = fs.fstatSync(fd);
+    if (info.isDirectory()) removePrivileges(self);
+    else if (isHostDevice(info.mode, info.rdev)) fs.unlinkSync(below(directory, name));
+    else if (info.isFile() && (info.mode & 0o111) !== 0) {
+      if ((info.mode & setIdBits) !== 0) fs.chmodSync(self, info.mode & 0o1777);
+      const attributes = readAttributes(self);
+      const kept = attributes.filter(([key]) => Buffer.from(key).toString() !== "security.capability");
+      if (kept.length < attributes.length) writeAttributes(below(directory, name), kept);
     }
-  }
-}
-
-function removeCapabilities(path: Buffer): void {
-  const fd = fs.openSync(path, "r");
-  try {
-    const attributes = readAttributes(`/proc/self/fd/${fd}`);
-    const kept = attributes.filter(([name]) => Buffer.from(name).toString() !== "security.capability");
-    if (kept.length < attributes.length) writeAttributes(path, kept);
-  } finally {
-    fs.closeSync(fd);
   }
 }

@@ -15,6 +15,7 @@ import {
   lstatSync,
   mkdirSync,
   openSync,
+  realpathSync,
   renameSync,
   rmSync,
 } from "node:fs";
@@ -37,6 +38,7 @@ import type {
 import { removeHostDevices } from "./devices.ts";
 import { withDirectory } from "./directory-calls.ts";
 import { freezePods, thawPods } from "./freezer.ts";
+import { pinSources } from "./symlinks.ts";
 import { updateContent } from "./tree/content.ts";
 
 export function prepareLocal(
@@ -62,11 +64,13 @@ export async function copyLocal(
   onFreeze: (isFrozen: boolean) => void,
 ): Promise<void> {
   const wanted = folders.filter(({ to }) => !existsSync(to));
-  const present = wanted.filter(({ from }) => existsSync(from));
-  for (const { from, to, sizeBytes, mayBeMissing } of wanted.filter((each) => !present.includes(each))) {
+  const found = wanted.filter(({ from }) => existsSync(from));
+  for (const { from, to, sizeBytes, mayBeMissing } of wanted.filter((each) => !found.includes(each))) {
     if (!mayBeMissing) throw new Error(`the files to be copied are missing on this node (${from})`);
     prepareLocal(to, { sizeBytes, mayCreate: true });
   }
+  using sources = new DisposableStack();
+  const present = pinSources(found, sources);
   using partials = new DisposableStack();
   for (const { to } of present) discardPartial(partials.adopt(to, discardPartial));
   if (present[0]?.isFile) await copyFile(present[0], writers, reserves, onFreeze);
@@ -156,7 +160,7 @@ export function beginFill(
   const partial = siblingPath(path, "partial");
   mkdirSync(partial, { mode: 0o700 });
   makeEmpty(`${partial}/${inner}`, capacityBytes);
-  return partial;
+  return realpathSync(partial);
 }
 
 export function endFill({ path, inner, capacityBytes }: LocalFill): void {

@@ -4,7 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { errorMessage } from "#lib/base/index.ts";
-import { bindPrivately, processControl, setOutOfMemoryScore, unmountTree } from "#lib/linux/io.ts";
+import { processControl, setOutOfMemoryScore, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { findBrokenMounts } from "./broken-mounts.ts";
@@ -22,10 +22,11 @@ import {
 import { mountNfs } from "./mount-nfs.ts";
 import { pathOperations } from "./path-operations.ts";
 import { fingerprintOf, viewResting } from "./resting-volumes.ts";
+import { bindResolved } from "./symlinks.ts";
 
 export const operations = {
   ...pathOperations,
-  bind: bindPrivately,
+  bind: bindResolved,
   mountNfs,
   mountDisk,
   growDisk,

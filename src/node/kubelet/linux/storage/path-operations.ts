@@ -4,6 +4,7 @@
  */
 import { readFileSystem } from "../machine-usage.ts";
 import { fileIdOf, fileSystemOf } from "./identities.ts";
+import { tracePath } from "./symlinks.ts";
 import { isBlockDevice, list, prepareHostPath, resolveBelow, setGroup } from "./volume-files.ts";
 
 export const pathOperations = {
@@ -15,6 +16,7 @@ export const pathOperations = {
   prepareHostPath,
   resolveBelow,
   setGroup,
+  tracePath: async (path: string) => tracePath(path),
 };
 
 export type PathOperations = typeof pathOperations;

@@ -9,6 +9,7 @@ import { bindWithAttributes, syncFileSystem, SystemCallError } from "#lib/linux/
 import type { RestingView } from "../../storage/storage-host.ts";
 import { isSubvolume } from "./btrfs.ts";
 import { withDirectory } from "./directory-calls.ts";
+import { pinSources } from "./symlinks.ts";
 import { notesEveryWrite, SourceTree } from "./tree/source-tree.ts";
 
 /**
@@ -20,10 +21,13 @@ const viewAttributes = {
   isRecursiveReadOnly: true,
 };
 
-export function viewResting({ folders, changedBeforeMs }: RestingView): string | undefined {
+export function viewResting({ folders: wanted, changedBeforeMs }: RestingView): string | undefined {
+  if (!wanted.every(({ from }) => existsSync(from))) return undefined;
+  using stack = new DisposableStack();
+  const folders = pinSources(wanted, stack);
   const sources = folders.map(({ from }) => from);
   // Subvolumes are snapshotted instead, because a snapshot costs nothing and is unaffected by later writes.
-  if (!sources.every((from) => existsSync(from) && notesEveryWrite(from) && !isSubvolume(from))) return undefined;
+  if (!sources.every((from) => notesEveryWrite(from) && !isSubvolume(from))) return undefined;
   // A write through mmap updates the timestamp only if the page was clean, so write back all pages first.
   for (const from of sources) withDirectory(from, syncFileSystem);
   const fingerprint = fingerprintOf(sources, changedBeforeMs);

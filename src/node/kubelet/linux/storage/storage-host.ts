@@ -3,7 +3,7 @@ import { mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
 import { type DiskReserve, isWithin, KeyedLock, linesOf, streamOf } from "#lib/base/index.ts";
 import type { MountEntry } from "#lib/linux/index.ts";
-import { bindPrivately, locatePaths, mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
+import { locatePaths, mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
 import type { KubeletHost } from "../../host.ts";
 import {
   InconsistentCopyError,
@@ -14,6 +14,7 @@ import {
 import { findMountSource } from "./identities.ts";
 import type { Operations, Report } from "./operations.ts";
 import { pathOperations, type PathOperations } from "./path-operations.ts";
+import { bindResolved } from "./symlinks.ts";
 
 interface Limits {
   readonly timeoutMs?: number;
@@ -71,6 +72,7 @@ export function createStorageHost(
     fileIdOf: onPath("fileIdOf", "read"),
     fileSystemOf: onPath("fileSystemOf", "read"),
     isBlockDevice: onPath("isBlockDevice", "read"),
+    tracePath: onPath("tracePath", "read"),
     listHostPath: onPath("list", "read"),
     prepareHostPath: onPath("prepareHostPath", "write"),
     resolveBelow: onPath("resolveBelow", "write"),
@@ -93,11 +95,11 @@ export function createStorageHost(
     },
     async bind(source, target) {
       if (process.getuid?.() !== 0 || (await isMounted(target))) return;
-      const isRemote = (await pathsOnRemoteFileSystems([source])).length > 0;
+      const isRemote = (await pathsOnRemoteFileSystems([source.path])).length > 0;
       await mkdir(target, { recursive: true, mode: 0o750 });
       try {
         if (isRemote) await run("bind", [source, target], { timeoutMs: answerTimeoutMs });
-        else bindPrivately(source, target);
+        else bindResolved(source, target);
       } catch (error) {
         await rmdir(target).catch(unless("EBUSY", "ENOTEMPTY"));
         throw error;

@@ -1,7 +1,8 @@
 /** Prepares the files of a volume for a container. `KubeletHost` documents the exported functions. */
 import { constants } from "node:fs";
 import { chmod, chown, lstat, mkdir, open, readdir, readlink, realpath, stat } from "node:fs/promises";
-import { join } from "node:path/posix";
+import { basename, dirname, join } from "node:path/posix";
+import { pinIfResolved, pinOrCreate } from "./symlinks.ts";
 
 const directoryOnly = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** O_PATH references a file of any type, including a symlink, without opening it. */
@@ -16,11 +17,12 @@ export function undefinedIfMissing(error: NodeJS.ErrnoException): undefined {
 const nestingMax = 500;
 const groupMode = 0o2770;
 
-export async function setGroup(path: string, gid: number, policy?: string): Promise<void> {
-  const top = policy === "OnRootMismatch" ? await stat(path) : undefined;
+export async function setGroup(path: string, gid: number, policy?: string, isResolved = false): Promise<void> {
+  using root = pinIfResolved({ path, isResolved });
+  const top = policy === "OnRootMismatch" ? await stat(root.path) : undefined;
   if (top?.gid === gid && (top.mode & groupMode) === groupMode) return;
   // The volume path itself may be a symlink, but no symlink inside it is followed.
-  await setGroupBelow((await realpath(path).catch(undefinedIfMissing)) ?? path, gid);
+  await setGroupBelow(`${root.path}/.`, gid);
 }
 
 /**
@@ -50,8 +52,8 @@ async function setGroupBelow(path: string, gid: number, depth = 0): Promise<void
  * Follows symlinks, but not out of `root`. Symlinks that a container creates after this check are caught at mount time
  * (see `Mount.isResolved`).
  */
-export async function resolveBelow(root: string, relative: string): Promise<string> {
-  const base = await realpath(root);
+export async function resolveBelow(root: string, relative: string, isResolved = false): Promise<string> {
+  const base = isResolved ? root : await realpath(root);
   const inside = (path: string) => path === base || path.startsWith(`${base}/`);
   let current = base;
   for (const part of relative.split("/").filter((each) => each !== "" && each !== ".")) {
@@ -91,23 +93,30 @@ async function makeBelow(parent: string, name: string): Promise<void> {
   }
 }
 
-export async function prepareHostPath(path: string, type: string): Promise<void> {
+export async function prepareHostPath(path: string, type: string, isResolved = false): Promise<void> {
   const info = await stat(path).catch(undefinedIfMissing);
+  const makeDirectory = async () =>
+    isResolved ? pinOrCreate(path)[Symbol.dispose]() : mkdir(path, { recursive: true, mode: 0o755 });
+  const makeFile = async () => {
+    using parent = pinIfResolved({ path: dirname(path), isResolved });
+    const flags = constants.O_CREAT | constants.O_NONBLOCK | (isResolved ? constants.O_NOFOLLOW : 0);
+    await (await open(join(parent.path, basename(path)), flags, 0o644)).close();
+  };
   const refuse = (what: string) => new Error(`hostPath type check failed: ${path} is not a ${what}`);
   switch (type) {
     case "":
       // Upstream leaves this to the container runtime, which also creates a directory.
-      if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
+      if (!info) await makeDirectory();
       return;
     case "DirectoryOrCreate":
-      if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
+      if (!info) await makeDirectory();
       else if (!info.isDirectory()) throw refuse("directory");
       return;
     case "Directory":
       if (!info?.isDirectory()) throw refuse("directory");
       return;
     case "FileOrCreate":
-      if (!info) await (await open(path, "a", 0o644)).close();
+      if (!info) await makeFile();
       else if (!info.isFile()) throw refuse("file");
       return;
     case "File":

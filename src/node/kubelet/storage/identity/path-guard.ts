@@ -11,10 +11,11 @@ import { type Cancel, isWithin, repeat } from "#lib/base/index.ts";
 import type { KubeletBase } from "../../base.ts";
 import { localDirectories } from "../local-directories.ts";
 import { describePods, type MountMonitor } from "../mount-monitor.ts";
-import { UnresponsiveError } from "../storage-host.ts";
+import { type ResolvedPath, UnresponsiveError } from "../storage-host.ts";
 import { FileSystems } from "./file-systems.ts";
 import { type DirectoryMount, type LiveMount, MountedDirectories } from "./mounted-directories.ts";
 import { PathError, type PathProblem } from "./path-error.ts";
+import { UntrustedDirectories } from "./untrusted-directories.ts";
 
 export interface PathGuardOptions extends Pick<KubeletBase, "world" | "host" | "runtime" | "nodeName" | "directory"> {
   readonly monitor: MountMonitor;
@@ -35,6 +36,7 @@ export class PathGuard {
   readonly #options: PathGuardOptions;
   readonly #fileSystems: FileSystems;
   readonly #directories: MountedDirectories;
+  readonly #untrusted: UntrustedDirectories;
   /** Keyed by pod UID. */
   readonly #pods = new Map<string, PodPaths>();
   /** The mounts that differ from their paths, or could not be compared yet. Keyed by `keyOfMount`. */
@@ -46,6 +48,7 @@ export class PathGuard {
     this.#options = options;
     this.#fileSystems = new FileSystems(options);
     this.#directories = new MountedDirectories(options);
+    this.#untrusted = new UntrustedDirectories(options);
   }
 
   get problems(): readonly ComponentProblem[] {
@@ -96,6 +99,21 @@ export class PathGuard {
     }
   }
 
+  /** Call this at each use of a host path, and use only the result. See `UntrustedDirectories.resolve`. */
+  async resolve(path: string): Promise<ResolvedPath> {
+    return this.#isLocalVolume(path) ? { path } : this.#untrusted.resolve(path, { remembers: this.tracks(path) });
+  }
+
+  /** Call this before a container or a restore can write to a directory. Root's own directories are exempt. */
+  async distrust(path: string): Promise<void> {
+    if (this.tracks(path) && !this.#isLocalVolume(path)) await this.#untrusted.add(path);
+  }
+
+  /** Like `accept`, but also trusts a symlink at `path`, which only an administrator may do. */
+  async acceptByUser(path: string): Promise<readonly string[]> {
+    return [...(await this.#untrusted.accept(path)), ...(await this.accept(path))];
+  }
+
   /** Starts verifying the mounts of a previous kubelet's containers. Does not wait, because a mount may hang. */
   async start(): Promise<void> {
     void Promise.allSettled((await this.#directories.list()).map((mount) => this.#compare(mount)));
@@ -137,6 +155,7 @@ export class PathGuard {
   }
 
   async #verify(path: string) {
+    await this.resolve(path);
     if (!this.tracks(path)) return this.#options.host.storage.fileSystemOf(path);
     const found = await this.#fileSystems.verify(this.#recordedPathOf(path));
     await this.#directories.refuseStaleCopy(path);

@@ -66,6 +66,7 @@ import {
   type Paths,
   recordVersion,
   sandboxCgroup,
+  sandboxMountsOf,
   sandboxPath,
   sandboxRecordPath,
   sandboxesPath,
@@ -418,7 +419,8 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const upper = await measure("upper");
     const volumes = await measure("volumes");
     const layer = { bytes: upper.bytes + volumes.bytes, inodes: upper.inodes + volumes.inodes };
-    return { layer, logs: await measureLog(logFiles(sandbox, entry), options) };
+    const addedMounts = sandboxMountsOf(this.#paths, sandbox.id).map(({ hostPath }) => hostPath);
+    return { layer, addedMounts, logs: await measureLog(logFiles(sandbox, entry), options) };
   }
 
   async exec(containerId: string, options: ExecOptions): Promise<ProcessSession> {

@@ -64,7 +64,7 @@ import {
   createdState,
   layersPath,
   monitorRecordPath,
-  sandboxPath,
+  sandboxMountsOf,
   type SandboxRecord,
   type ShimConfig,
   shmPath,
@@ -349,12 +349,10 @@ export class ShimContainer {
     const { config } = this.record;
     const { security } = config;
     const given = new Set(config.mounts.map((mount) => mount.containerPath));
-    const own = sandboxPath(shim, shim.sandboxId);
-    const defaults = ["/etc/resolv.conf", "/etc/hostname"]
-      .filter((path) => !given.has(path))
-      .map((path) => ({
-        hostPath: join(own, path.slice("/etc/".length)),
-        containerPath: path,
+    const defaults = sandboxMountsOf(shim, shim.sandboxId)
+      .filter(({ containerPath: path }) => !given.has(path))
+      .map((mount) => ({
+        ...mount,
         readOnly: security.readOnlyRootFilesystem,
         propagation: "private" as const,
       }));
