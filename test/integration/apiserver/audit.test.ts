@@ -289,3 +289,20 @@ test("the metrics of upstream count events and levels", async () => {
   expect(text).toContain('apiserver_audit_error_total{plugin="log"} 0\n');
   expect(text).toContain("apiserver_audit_requests_rejected_total 0\n");
 });
+
+test("an automounted token still works after an hour, and its requests are marked as stale", async () => {
+  const world = createFakeWorld();
+  await using api = await startAudited(lastStage, { world });
+  const accounts = "/api/v1/namespaces/default/serviceaccounts";
+  await api.call("POST", accounts, serviceAccount);
+  await api.call("POST", pods, pod("web"));
+  const spec = { expirationSeconds: 3607, boundObjectRef: { kind: "Pod", name: "web" } };
+  const { token } = (await api.call("POST", `${accounts}/default/token`, { spec })).body.status;
+  await world.advance(3_700_000);
+  const { code } = await api.call("GET", "/api", undefined, {
+    headers: { authorization: `Bearer ${token}` },
+    user: null,
+  });
+  expect(code).toBe(200);
+  expect(api.events().at(-1).annotations["authentication.k8s.io/stale-token"]).toEndWith("threshold: 93");
+});
