@@ -125,7 +125,9 @@ const layers: Record<string, readonly string[]> = {
     "lib/base",
   ],
   "cluster/reverse-tunnel": ["api", "store/cluster", "lib/http", "lib/socket", "lib/linux", "lib/cache", "lib/base"],
+  "cluster/users": ["api/client", "api", "store/cluster", "store/mvcc", "lib/pki", "lib/cache", "lib/base"],
   "cluster/api": [
+    "cluster/users",
     "cluster/reverse-tunnel",
     "cluster/upgrade",
     "cluster/membership",

@@ -65,7 +65,7 @@ export const table: readonly Row[] = [
   ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "programs of hosts"],
   ["test/e2e/backup/disaster", "full", "binary", "restic", "faketime"],
   ["test/e2e/{backup,power}/*", "full", "binary", "restic"],
-  ["test/e2e/{faults,local-volumes,node-loss,upgrade,install}", "full", "binary"],
+  ["test/e2e/{faults,users,local-volumes,node-loss,upgrade,install}", "full", "binary"],
   ["test/e2e/disks", "full", "binary", "restic", "bindfs"],
   ["test/e2e/reboot", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future releases"],

@@ -1,9 +1,10 @@
 /** The middleware chain that every request passes through, outermost first. */
 import { acceptsLocalObjects, ApiError, badRequest, internalError, tooManyRequests, unauthorized } from "#api/index.ts";
+import { revokedReason } from "#api/kubun/index.ts";
 import type { Logger, World } from "#lib/base/index.ts";
 import type { AuditMiddleware } from "./audit/middleware.ts";
 import type { AuditRecord } from "./audit/record.ts";
-import type { IsAccepted } from "./authn/client-certificates.ts";
+import { certificateState, type IsAccepted, type UserCertificates } from "./authn/client-certificates.ts";
 import { impersonate } from "./authn/impersonation.ts";
 import { authenticate, type Credentials, isOpenPath } from "./authn/index.ts";
 import { denial, requiredAttributes } from "./authz/attributes.ts";
@@ -32,6 +33,7 @@ export interface ChainOptions {
   readonly mountedApis: readonly MountedApi[];
   readonly credentials: Credentials;
   readonly isAccepted: IsAccepted;
+  readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
   readonly flowControl: FlowControl;
   /** Returns the resource's object count, because long lists take several seats. */
@@ -293,14 +295,24 @@ const readRequestInfo: Middleware = (context, next) => {
 };
 
 const authenticateRequest =
-  ({ world, metrics, credentials, isAccepted }: ChainOptions): Middleware =>
+  ({ metrics, credentials, isAccepted, userCertificates }: ChainOptions): Middleware =>
   async (context, next) => {
     const user = authenticate(credentials, context);
     context.user = user instanceof Promise ? await user : user;
-    const accepting = context.connectionUser && isAccepted(context.connectionUser);
-    if (accepting !== undefined && !(await accepting)) throw unauthorized("the client certificate was revoked");
-    const notAfterMs = context.connectionUser?.notAfterMs;
-    if (notAfterMs !== undefined) metrics.certificateSeconds.add((notAfterMs - world.clock.now()) / 1000);
+    const { connectionUser, nowMs } = context;
+    const state = connectionUser ? certificateState(connectionUser, userCertificates, nowMs) : "valid";
+    if (state !== "valid") {
+      // A client presents its renewed certificate only on a new connection.
+      connectionOf(context.request)?.shutDown();
+      throw unauthorized(state === "expired" ? "the client certificate has expired" : revokedReason);
+    }
+    const nodeKeyCheck = connectionUser && isAccepted(connectionUser);
+    if (nodeKeyCheck !== undefined && !(await nodeKeyCheck)) throw unauthorized(revokedReason);
+    const certificate = connectionUser?.certificate;
+    if (certificate !== undefined) {
+      metrics.certificateSeconds.add((certificate.notAfterMs - nowMs) / 1000);
+      if (nodeKeyCheck === undefined) userCertificates?.noteUse(certificate, nowMs);
+    }
     if (context.user !== anonymous) connectionOf(context.request)?.trust();
     return next(context);
   };

@@ -1,7 +1,7 @@
 /** Builds the API server components that handlers use. */
 import type { ResourceDefinition } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { cidrsOf } from "#lib/base/index.ts";
+import { cidrsOf, OpenStreams } from "#lib/base/index.ts";
 import { defaultAccess } from "./access-settings.ts";
 import { Access } from "./access.ts";
 import { AdmissionChain } from "./admission/chain.ts";
@@ -169,6 +169,8 @@ export function createParts(options: ApiServerOptions): ServerParts {
     messages: new MessageCache(world.clock),
     components: options.components ?? [],
     isAccepted: certificateCheck(storage, options.isAccepted),
+    userCertificates: options.userCertificates,
+    streams: new OpenStreams(world, { reviewPeriodMs: 20_000 }),
     disruptionBudgets: new DisruptionBudgets(
       storage,
       versions,

@@ -117,6 +117,8 @@ function extensionRequestOf(context: RequestContext, handle: ApiServer["handle"]
     method: request.method,
     url,
     user,
+    authenticatedUser: context.authenticatedUser ?? user,
+    certificateDigest: context.connectionUser?.certificate?.digest,
     sendAsCaller: (inner) => handle(inner, user),
     body: () => readBody(context),
     connection: connectionOf(request),

@@ -6,6 +6,7 @@ import type { AccessSettings } from "./access-settings.ts";
 import type { Additions } from "./additions.ts";
 import type { AdmissionSettings, DefaultTolerationSeconds } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
+import type { UserCertificates } from "./authn/client-certificates.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { MountedApi } from "./context.ts";
 import type { HealthCheck } from "./discovery/health.ts";
@@ -65,6 +66,8 @@ export interface ApiServerOptions {
    * certificate can be revoked while its connection is open.
    */
   readonly isAccepted?: (user: CertificateUser) => Promise<boolean | undefined> | undefined;
+  /** If absent, user certificates cannot be revoked. */
+  readonly userCertificates?: UserCertificates;
   readonly defaultTolerationSeconds?: DefaultTolerationSeconds;
   /** Allowed ranges for the `externalIPs` of Services. By default all addresses are allowed, as upstream. */
   readonly externalIpRanges?: readonly Cidr[];

@@ -1,3 +1,5 @@
+import type { OpenExchange } from "#lib/http/index.ts";
+
 /** The connection that a request arrived on. Only the listener sets it; in-process requests have none. */
 export interface ClientConnection {
   readonly address: string;
@@ -5,14 +7,18 @@ export interface ClientConnection {
   readonly fd: () => number | undefined;
   /** Removes the limits for unauthenticated clients from the connection. */
   readonly trust: () => void;
+  /** Closes the connection once its current requests have finished. */
+  readonly shutDown: () => void;
 }
 
-const connections = new WeakMap<Request, ClientConnection>();
+const origins = new WeakMap<Request, { readonly connection: ClientConnection; readonly exchange: OpenExchange }>();
 
-export function setConnection(request: Request, connection: ClientConnection): void {
-  connections.set(request, connection);
+export function setConnection(request: Request, connection: ClientConnection, exchange: OpenExchange): void {
+  origins.set(request, { connection, exchange });
 }
 
-export const connectionOf = (request: Request): ClientConnection | undefined => connections.get(request);
+export const connectionOf = (request: Request): ClientConnection | undefined => origins.get(request)?.connection;
+
+export const exchangeOf = (request: Request): OpenExchange | undefined => origins.get(request)?.exchange;
 
 export const remoteAddressOf = (request: Request): string | undefined => connectionOf(request)?.address;

@@ -8,6 +8,7 @@ import { type Aggregation, createAggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";
 import { noteResponse } from "./audit/bodies.ts";
 import { auditMiddleware } from "./audit/middleware.ts";
+import { trackStream } from "./authn/open-streams.ts";
 import { moveTokenToHeader } from "./authn/websocket-token.ts";
 import { bootstrapPolicy } from "./authz/bootstrap-policy.ts";
 import { bootstrap, type BootstrapOptions, publishEndpoints } from "./bootstrap/bootstrap.ts";
@@ -73,6 +74,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       return () => aggregation.apiServices.stop();
     },
     configureAccess: (settings) => parts.access.configure(settings),
+    reviewStreams: () => parts.streams.review(),
     accessProblems: () => parts.access.problems(),
     storeProblem: () => parts.storeQuota.problem(),
     async close() {
@@ -171,6 +173,8 @@ function createHandlers(
     webAssets: options.webAssets ?? new Map(),
     mountedApis: options.mountedApis ?? [],
     isAccepted: parts.isAccepted,
+    userCertificates: parts.userCertificates,
+    streams: parts.streams,
     countOf: ({ group, resource }: { readonly group: string; readonly resource: string }) =>
       objects.resource({ group, resource })?.size ?? 0,
     isOpen: () => state.isOpen,
@@ -179,9 +183,10 @@ function createHandlers(
   const respondToItem = compose(itemChain(chainOptions), respond);
   const limit = timeLimit(world.clock, limits);
   return {
-    serve: compose(chain(chainOptions), (context) =>
-      isBatch(context.info) ? handleBatch(context, respondToItem, limit) : respond(context),
-    ),
+    serve: compose(chain(chainOptions), (context) => {
+      trackStream(chainOptions, context, aggregator.find(context.info.path) !== undefined);
+      return isBatch(context.info) ? handleBatch(context, respondToItem, limit) : respond(context);
+    }),
     refuse: compose(refusalChain(chainOptions), () => {
       throw unauthorized();
     }),

@@ -3,6 +3,7 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { ByteStream } from "#lib/base/index.ts";
 import type { Tunnel } from "#lib/http/index.ts";
+import type { CertificateIdentity } from "#lib/pki/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
 import type { ClientConnection } from "./remote-address.ts";
@@ -17,6 +18,9 @@ export interface ExtensionRequest {
   readonly method: string;
   readonly url: URL;
   readonly user: UserInfo;
+  /** The user before impersonation, and the digest of that user's client certificate, if any. */
+  readonly authenticatedUser: UserInfo;
+  readonly certificateDigest: string | undefined;
   readonly sendAsCaller: SendAsCaller;
   /** Rejects with RequestEntityTooLarge. */
   readonly body: () => Promise<Uint8Array>;
@@ -77,8 +81,16 @@ export interface UserInfo {
 export interface CertificateUser extends UserInfo {
   /** SPKI in PEM. */
   readonly publicKey?: string;
-  /** When the certificate expires. */
-  readonly notAfterMs?: number;
+  /** Absent for a component of this process. */
+  readonly certificate?: PresentedCertificate;
+}
+
+/** The client certificate of a connection. */
+export interface PresentedCertificate extends CertificateIdentity {
+  readonly pem: string;
+  readonly notAfterMs: number;
+  /** Returns whether its CA is still trusted. */
+  readonly isTrusted: () => boolean;
 }
 
 export interface ApiServer {
@@ -102,6 +114,8 @@ export interface ApiServer {
   keepApiServices(leaderKey?: LeaderKey): () => void;
   /** Changes the settings for all subsequent requests. */
   configureAccess(settings: AccessSettings): void;
+  /** Closes the open streams whose credential or permission is gone, without waiting for their periodic review. */
+  reviewStreams(): void;
   /** Returns a problem for each unreachable webhook and token issuer. */
   accessProblems(): readonly ComponentProblem[];
   /** Returns a problem if the total object size is close to `storeBytesMax`. */

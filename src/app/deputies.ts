@@ -59,6 +59,17 @@ const handlers: readonly Deputy[] = [
     check: "RBAC on the path. Permission to write these paths equals cluster-admin.",
   },
   {
+    trigger: "A user posts to /kubun/v1/users.",
+    action: "Signs a client certificate, and lists the bindings that apply to it.",
+    check: "Permission to impersonate the name and each group. The binding is created as the caller.",
+  },
+  {
+    trigger: "A user lists or revokes users at /kubun/v1/users, or a binding of a revoked user reappears.",
+    action: "Lists all bindings, revokes certificates, deletes bindings and join tokens, and notifies the kubelets.",
+    check: "RBAC on the path. Only bindings from `agent user add` are deleted; a copy of their label has no effect.",
+    administratorIn: ["app/server/users/revocations.ts"],
+  },
+  {
     trigger: "A user pushes an image to /v2/, or pulls one.",
     action: "The server's kubelet stores the blobs, or copies them from another node.",
     check: "Permission on all ClusterImages, which nodes lack. The ClusterImages are written as the caller.",

@@ -4,6 +4,7 @@ import type { ServerAddress } from "#store/cluster/index.ts";
 import type { AdminAnswer, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
 import type { AdminMethods } from "./admin-socket/methods.ts";
 import { withInstalledSettings } from "./config/data-directory/data-disk.ts";
+import type { UserKubeconfigOptions } from "./config/data-directory/kubeconfig.ts";
 import type { NewAddresses } from "./config/network/server-addresses.ts";
 import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 import type { RecoveryOptions, RecoveryReport } from "./maintenance/recover.ts";
@@ -94,6 +95,10 @@ export async function acceptLostWrites(dataDirectory: string) {
 
 export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   return (await import("./maintenance/reset.ts")).resetNode(options);
+}
+
+export async function formatUserKubeconfig(options: UserKubeconfigOptions): Promise<string> {
+  return (await import("./config/data-directory/kubeconfig.ts")).formatUserKubeconfig(options);
 }
 
 export async function issueKubeconfig(options: {

@@ -9,6 +9,7 @@ import { type ComponentList, defineComponent, finished, started } from "./compon
 import { ownRunner } from "./components/runner.ts";
 import { apiServiceAvailability } from "./leader/api-services.ts";
 import { controllers } from "./leader/controllers.ts";
+import { credentialExpiry } from "./leader/credential-expiry.ts";
 import { dnsPolicyCheck } from "./leader/dns-policies.ts";
 import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
 import { deletedWorkers, raftMembership, restoredNodes } from "./leader/membership.ts";
@@ -27,6 +28,7 @@ export const leaderComponents: ComponentList = [
   deletedWorkers,
   authorityRotation,
   certificateWarnings,
+  credentialExpiry,
   controllers,
   scheduler,
   nodeAutoscaler,

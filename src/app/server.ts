@@ -49,6 +49,8 @@ import { lostEntries } from "./server/store/lost-entries.ts";
 import { lostWrites } from "./server/store/lost-writes.ts";
 import { quorum } from "./server/store/quorum.ts";
 import { store } from "./server/store/store.ts";
+import { credentialRegistry } from "./server/users/credential-registry.ts";
+import { revocations } from "./server/users/revocations.ts";
 
 export const serverComponents: ComponentList = [
   conntrack,
@@ -73,11 +75,13 @@ export const serverComponents: ComponentList = [
   loopLag,
   componentMetrics,
   imageRegistry,
+  credentialRegistry,
   apiServer,
   accessFiles,
   clientOfServer,
   serverPodNetwork,
   certificateRenewal,
+  revocations,
   adminSocket,
   apiListeners,
   nodeRecords,

@@ -57,6 +57,7 @@ const nodeCommands: readonly CommandEntry[] = [
 ];
 
 const clusterCommands: readonly CommandEntry[] = [
+  { name: "user", load: async () => (await import("./commands/cluster/user/index.ts")).userCommand },
   { name: "token", load: async () => (await import("./commands/cluster/token/index.ts")).tokenCommand },
   { name: "member", load: async () => (await import("./commands/cluster/member/index.ts")).memberCommand },
   defineCommand("certs", "show and renew certificates").subcommands([

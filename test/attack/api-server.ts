@@ -129,7 +129,9 @@ function latestOnly(storage: Storage): History {
 }
 
 /** Aggregates the rules for `admin`, `edit` and `view`, as a controller does in a full cluster. */
-async function gatherRules(must: (method: string, path: string, body?: unknown, headers?: object) => Promise<Answer>) {
+export async function gatherRules(
+  must: (method: string, path: string, body?: unknown, headers?: object) => Promise<Answer>,
+) {
   const path = `${rbac}/clusterroles`;
   for (const role of ["view", "edit", "admin"]) {
     const { body } = await must("GET", `${path}?labelSelector=rbac.authorization.k8s.io/aggregate-to-${role}=true`);

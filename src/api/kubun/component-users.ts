@@ -31,9 +31,3 @@ export function controllerUser(name: string): ComponentUser {
   if (name === informerIdentity) return controllerManager;
   return { username: `system:serviceaccount:kube-system:${name}`, groups: ["system:authenticated"] };
 }
-
-/**
- * Key in a SubjectAccessReview's `extra` that holds the public key (SPKI, PEM) of the client certificate presented to
- * the kubelet. It lets the API server deny users whose certificate was revoked.
- */
-export const certificateKeyExtra = "kubun.dev/certificate-key";

@@ -1,6 +1,7 @@
 /** Labels, annotations, ports and users that are specific to kubun and shared by several components. */
 export * from "./cluster-identity.ts";
 export * from "./component-users.ts";
+export * from "./credentials.ts";
 export * from "./dns-policies.ts";
 export * from "./feature-names.ts";
 export * from "./foreign-requests.ts";
@@ -13,3 +14,4 @@ export * from "./pod-paths.ts";
 export * from "./ports.ts";
 export * from "./server-paths.ts";
 export * from "./sites.ts";
+export * from "./users.ts";

@@ -136,6 +136,16 @@ export const componentProblemDefinitions = {
     what: "Server {name} is ignoring changes to its authentication or authorization files.",
     remedy: "Fix the file given in the message. The server reloads it automatically.",
   },
+  UserCredentialExpiring: {
+    severity: "warning",
+    what: "A kubeconfig that is in use expires soon.",
+    remedy: 'Issue a new one with "agent user add NAME --role ROLE", then run "agent user revoke NAME --id ID".',
+  },
+  UserCredentialsOutdated: {
+    severity: "warning",
+    what: "Server {name} cannot record a user credential or complete a revocation.",
+    remedy: "Fix the cause given in the message. The server retries automatically.",
+  },
   AuthProviderUnavailable: {
     severity: "critical",
     what: "Server {name} cannot reach an authentication or authorization provider, so it may reject that provider's users.",

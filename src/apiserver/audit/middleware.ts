@@ -7,6 +7,7 @@
  * or handler produced it. Watches and other streams are logged when they start and when they end.
  */
 import { ApiError, internalError } from "#api/index.ts";
+import { credentialIdExtra } from "#api/kubun/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
 import type { Handler, RequestContext } from "../context.ts";
@@ -125,6 +126,7 @@ class Journal {
     if (record === undefined || (ofPolicy !== undefined && this.#isFlood(context, error))) return undefined;
     const { connectionUser } = context;
     if (connectionUser !== undefined) record.annotate(certificateAnnotation, connectionUser.username);
+    if (connectionUser?.certificate) record.annotate(credentialIdExtra, connectionUser.certificate.id);
     const isRefused = error.code === 401;
     const status = isRefused ? { ...error.status, message: attemptedMethods(context) } : error.status;
     return this.reached(context, record, isRefused ? "ResponseStarted" : "ResponseComplete", status);

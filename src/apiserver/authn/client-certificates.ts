@@ -1,12 +1,30 @@
 /**
- * Checks whether a client certificate is still accepted. An issued certificate cannot be withdrawn, so the cluster
- * keeps a list of each node's public keys, and revokes a certificate by removing its key from that list.
+ * Checks whether a client certificate is still accepted after its handshake. A user's certificate is revoked by adding
+ * it to a list. A node's is revoked by removing its key from the list of that node's keys.
  */
+import type { CredentialState } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodeNameOf } from "../authz/node-authorizer.ts";
 import type { ApiServerOptions } from "../options.ts";
 import { readKubeletKeys } from "../registry/lifecycle/kubelet-keys.ts";
-import type { CertificateUser } from "../types.ts";
+import type { CertificateUser, PresentedCertificate } from "../types.ts";
+
+/** The cluster's record of user certificates. Both methods are called for every request. */
+export interface UserCertificates {
+  isRevoked(digest: string): boolean;
+  noteUse(certificate: PresentedCertificate, nowMs: number): void;
+}
+
+/** Checks the issuer, the revocation list and the expiry, without allocating or waiting. */
+export function certificateState(
+  { certificate }: CertificateUser,
+  users: UserCertificates | undefined,
+  nowMs: number,
+): CredentialState {
+  if (certificate === undefined) return "valid";
+  if (!certificate.isTrusted() || users?.isRevoked(certificate.digest)) return "revoked";
+  return nowMs > certificate.notAfterMs ? "expired" : "valid";
+}
 
 /**
  * Returns undefined if the certificate is accepted without a lookup, which is the case for all non-node certificates.

@@ -15,6 +15,12 @@ export function impersonate(headers: Headers, user: UserInfo, authorizer: Author
   return wanted === undefined ? user : become(wanted, user, authorizer);
 }
 
+/** Returns the permissions that the impersonation headers need. */
+export function impersonationAttributes(headers: Headers): readonly Attributes[] {
+  const wanted = readWanted(headers);
+  return wanted === undefined ? [] : permissionsFor(wanted);
+}
+
 async function become(wanted: Wanted, user: UserInfo, authorizer: Authorizer): Promise<UserInfo> {
   for (const attributes of permissionsFor(wanted)) {
     const { allowed, reason } = await authorizer.authorize(user, attributes);

@@ -1,5 +1,6 @@
 /** Request authentication. The methods are tried in order, and the first that applies decides. */
 import { unauthorized } from "#api/index.ts";
+import { credentialIdExtra } from "#api/kubun/index.ts";
 import type { Logger } from "#lib/base/index.ts";
 import { anonymous, type RequestContext } from "../context.ts";
 import type { UserInfo } from "../types.ts";
@@ -19,7 +20,7 @@ export interface Credentials {
 export function authenticate(credentials: Credentials, context: RequestContext): UserInfo | Promise<UserInfo> {
   const { connectionUser, request } = context;
   if (connectionUser !== undefined) return connected(connectionUser);
-  const token = bearerToken(request.headers) ?? context.mountedApi?.tokenOf(request.headers);
+  const token = tokenOf(context);
   if (token !== undefined) return ownerOf(credentials, token, context);
   // An `authorization` header that is not a bearer token is invalid.
   const isAnonymous = !request.headers.has("authorization") && mayBeAnonymous(credentials.anonymous, context.url);
@@ -34,8 +35,9 @@ export function authenticate(credentials: Credentials, context: RequestContext):
 function connected(connectionUser: NonNullable<RequestContext["connectionUser"]>): UserInfo {
   let user = authenticated.get(connectionUser);
   if (user === undefined) {
-    const { publicKey: _, notAfterMs: __, ...rest } = connectionUser;
-    user = { ...rest, groups: withAuthenticated(rest.groups) };
+    const { publicKey: _, certificate, ...rest } = connectionUser;
+    const extra = certificate && { extra: { [credentialIdExtra]: [certificate.id] } };
+    user = { ...rest, groups: withAuthenticated(rest.groups), ...extra };
     authenticated.set(connectionUser, user);
   }
   return user;
@@ -65,8 +67,8 @@ function ownerOf(
   }
 }
 
-const bearerToken = (headers: Headers): string | undefined =>
-  /^Bearer +(\S+)\s*$/i.exec(headers.get("authorization") ?? "")?.[1];
+export const tokenOf = ({ request: { headers }, mountedApi }: RequestContext): string | undefined =>
+  /^Bearer +(\S+)\s*$/i.exec(headers.get("authorization") ?? "")?.[1] ?? mountedApi?.tokenOf(headers);
 
 /**
  * Joining nodes and workers that are renewing their certificates cannot authenticate yet. These handlers check other

@@ -1,11 +1,10 @@
 /** ServiceAccount tokens: JWTs that are bound to a ServiceAccount and often to a pod. */
 import { type KubeObject, parseTime } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import type { DeepReadonly, World } from "#lib/base/index.ts";
+import { type DeepReadonly, unverifiedClaims, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { TokenSignature } from "./token-signature.ts";
-import { unverifiedClaims } from "./jwt/unverified-claims.ts";
 import { type Authenticated, type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
 
 export interface ServiceAccountTokensOptions {
@@ -142,14 +141,15 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     }
     const now = this.#options.world.clock.now() / 1000;
     const accepted = audiences.filter((each) => payload.aud.includes(each));
+    // Checked before the expiry, because a running session outlives the expiry but not a deletion.
+    if (!this.#isBindingAlive(payload, token))
+      throw new TokenError("service account token has been invalidated", "own");
     if (payload.exp <= now) throw new TokenError("service account token has expired", "own");
     if (payload.nbf > now + clockSkewSeconds) throw new TokenError("service account token is not valid yet", "own");
     if (accepted.length === 0) {
       const why = `token audiences ${JSON.stringify(payload.aud)} is invalid for the target audiences`;
       throw new TokenError(`${why} ${JSON.stringify(audiences)}`, "own");
     }
-    if (!this.#isBindingAlive(payload, token))
-      throw new TokenError("service account token has been invalidated", "own");
     return { user: userOf(payload), audiences: accepted, auditAnnotation: staleAnnotation(payload, now) };
   }
 

@@ -35,8 +35,11 @@ export const foreignGroups = (groups: readonly string[]): readonly string[] =>
 /** The reason that a token is invalid. Clients see it only in a TokenReview response. */
 export class TokenError extends Error {
   override readonly name = "TokenError";
-  /** `own` if this cluster issued the token, in which case it must not be passed to any other authenticator. */
-  readonly of: "own" | "other";
+  /**
+   * `own` if this cluster issued the token, in which case it must not be passed to any other authenticator. `unchecked`
+   * if the server that knows the token gave no answer.
+   */
+  readonly of: "own" | "other" | "unchecked";
 
   constructor(message: string, of: TokenError["of"] = "other") {
     super(message);

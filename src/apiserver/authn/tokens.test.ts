@@ -83,7 +83,7 @@ describe("a request", () => {
   test("with a client certificate has the connection's user", () => {
     const context = {
       ...withHeader("Bearer good"),
-      connectionUser: { username: "bob", groups: ["a"], publicKey: "k", notAfterMs: 1 },
+      connectionUser: { username: "bob", groups: ["a"], publicKey: "k" },
     };
     expect(userOf(context)).toEqual({ username: "bob", groups: ["a", "system:authenticated"] });
     expect(userOf(context)).toBe(userOf(context));
@@ -215,6 +215,14 @@ describe("a token webhook", () => {
     ["got v1, TokenReview", { ...accepting(), apiVersion: "v1" }],
     ["Kind=TokenReview, got", { ...accepting(), kind: "Status" }],
     ["is no TokenReview", accepting({ authenticated: "yes" })],
+  ])("leaves a token unchecked with %p", async (why, answer) => {
+    await expect(answering(answer).webhook.authenticate("t", ["api"])).rejects.toMatchObject({
+      of: "unchecked",
+      message: expect.stringContaining(why),
+    });
+  });
+
+  test.each<[string, object]>([
     ["does not know the token", type],
     ["revoked", accepting({ authenticated: false, error: "revoked" })],
     ["has named no user", accepting({ user: {} })],

@@ -2,6 +2,7 @@
  * Authenticates bearer tokens by trying each authenticator in order. The list changes when the configuration is
  * reloaded.
  */
+import { uncheckedTokenSuffix } from "#api/kubun/index.ts";
 import { type Authenticated, type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
 
 export class Tokens {
@@ -21,7 +22,7 @@ interface TokenLookup {
   readonly authenticators: readonly TokenAuthenticator[];
   readonly token: string;
   readonly audiences: readonly string[];
-  readonly problems: string[];
+  readonly problems: TokenError[];
 }
 
 /** Tries the authenticators from `index` on. A token that one authenticator rejects may be valid for another. */
@@ -36,15 +37,14 @@ function ask(lookup: TokenLookup, index: number): Authenticated | Promise<Authen
       note(problems)(error);
     }
   }
-  const [first, ...more] = problems;
-  throw new TokenError(
-    first === undefined ? "invalid bearer token" : more.length === 0 ? first : `[${problems.join(", ")}]`,
-  );
+  const messages = problems.map(({ message }) => message);
+  const text = messages.length > 1 ? `[${messages.join(", ")}]` : (messages[0] ?? "invalid bearer token");
+  throw new TokenError(problems.some(({ of }) => of === "unchecked") ? text + uncheckedTokenSuffix : text);
 }
 
 const note =
-  (problems: string[]) =>
+  (problems: TokenError[]) =>
   (error: unknown): undefined => {
     if (!(error instanceof TokenError) || error.of === "own") throw error;
-    problems.push(error.message);
+    problems.push(error);
   };

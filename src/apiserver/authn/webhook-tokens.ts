@@ -21,7 +21,7 @@ export function webhookTokens(
     const answer = await of
       .send(server, { ...type, metadata: {}, spec: { token, audiences } }, { timeoutMs })
       .catch((error: unknown) => {
-        throw new TokenError(`the webhook has not answered: ${errorMessage(error)}`);
+        throw new TokenError(`the webhook has not answered: ${errorMessage(error)}`, "unchecked");
       });
     return resultOf(readReview(answer, type), audiences, of.audiences);
   };
@@ -42,12 +42,15 @@ export function webhookTokens(
 function readReview(answer: unknown, type: { readonly apiVersion: string; readonly kind: string }): TokenReview {
   const { apiVersion, kind } = (answer ?? {}) as { readonly apiVersion?: unknown; readonly kind?: unknown };
   if (apiVersion !== type.apiVersion || kind !== type.kind) {
-    throw new TokenError(`expected ${type.apiVersion}, Kind=${type.kind}, got ${String(apiVersion)}, ${String(kind)}`);
+    throw new TokenError(
+      `expected ${type.apiVersion}, Kind=${type.kind}, got ${String(apiVersion)}, ${String(kind)}`,
+      "unchecked",
+    );
   }
   try {
     return decodeParsed<TokenReview>(answer, "authentication/v1.TokenReview").object;
   } catch (error) {
-    throw new TokenError(`the answer of the webhook is no TokenReview: ${errorMessage(error)}`);
+    throw new TokenError(`the answer of the webhook is no TokenReview: ${errorMessage(error)}`, "unchecked");
   }
 }
 

@@ -172,6 +172,8 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     paths("get", "/kubun/v1/ca"),
     paths("post", "/kubun/v1/join /kubun/v1/membership /kubun/v1/certificates"),
   ],
+  // The handler requires permission to impersonate the new user, and creates the binding as its caller.
+  "kubun:user-requester": [paths("post", "/kubun/v1/users")],
   // Any kind can be the source of a problem.
   "kubun:alerts": [
     rule("list watch", "*", "*"),
@@ -186,7 +188,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("list watch", "networking.k8s.io", "networkpolicies"),
   ],
   "kubun:node": [
-    paths("get", "/kubun/v1/servers /kubun/v1/upgrade/binaries/*"),
+    paths("get", "/kubun/v1/revocations /kubun/v1/servers /kubun/v1/upgrade/binaries/*"),
     paths("post", "/kubun/v1/leave /kubun/v1/promotion /kubun/v1/certificates/nodes /kubun/v1/upgrade/reports"),
     paths("post", "/kubun/v1/heartbeat"),
     paths("get", "/kubun/v1/tunnel /kubun/v1/tunnel/*"),
@@ -353,6 +355,7 @@ const clusterBindings: readonly (readonly [string, readonly Subject[], string?])
   ["kubun:dns", [user("system:dns")]],
   ["kubun:ingress", [user("system:kube-proxy")]],
   ["kubun:join", [group("system:authenticated"), group("system:unauthenticated")]],
+  ["kubun:user-requester", [group("system:authenticated")]],
   ["kubun:network-policies", [user("system:kube-proxy")]],
   ["kubun:node", [group("system:nodes")]],
   ["kubun:node-autoscaler", [user("system:node-autoscaler")]],

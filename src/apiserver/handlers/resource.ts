@@ -14,6 +14,7 @@ import { addWarning, type RequestContext } from "../context.ts";
 import type { Metrics } from "../metrics.ts";
 import type { StoredObject } from "../registry/object-store.ts";
 import { resourceName } from "../registry/keys.ts";
+import { exchangeOf } from "../remote-address.ts";
 import { checkSegments, type ResourceRequestInfo } from "../request-info.ts";
 import { mainStrategy, statusStrategy, subresourceStrategy, type UpdateStrategy } from "../registry/update-strategy.ts";
 import { applyPatchTo } from "./write/apply.ts";
@@ -223,6 +224,7 @@ async function watchObjects(request: ResourceRequest): Promise<Response> {
     signal: context.request.signal,
     isLocal,
     versions,
+    exchange: exchangeOf(context.request),
     onOpen: watchObserver(metrics, definition, context.audit),
   });
   return new Response(stream as ReadableStream<Uint8Array>, {

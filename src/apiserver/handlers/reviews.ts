@@ -10,7 +10,7 @@ import {
   requirementFromExpression,
   type ResourceDefinition,
 } from "#api/index.ts";
-import { certificateKeyExtra } from "#api/kubun/index.ts";
+import { certificateDigestExtra, certificateKeyExtra, revokedReason } from "#api/kubun/index.ts";
 import type { SelfSubjectReview, TokenReview } from "#api/types/authentication.v1.ts";
 import type {
   LocalSubjectAccessReview,
@@ -59,12 +59,14 @@ export async function reviewAccess(request: ResourceRequest): Promise<Response> 
   check(request.definition, [...attributeErrors(spec), ...subjectErrors(spec)]);
   const user = subjectOf(spec);
   if (await isRevoked(request, user)) {
-    return answer(request, review, { allowed: false, denied: true, reason: "the client certificate was revoked" });
+    return answer(request, review, { allowed: false, denied: true, reason: revokedReason });
   }
   return answer(request, review, await accessOf(request, user, spec));
 }
 
 async function isRevoked({ parts }: ResourceRequest, user: UserInfo): Promise<boolean> {
+  const digest = user.extra?.[certificateDigestExtra]?.[0];
+  if (digest !== undefined && parts.userCertificates?.isRevoked(digest)) return true;
   const publicKey = user.extra?.[certificateKeyExtra]?.[0];
   return publicKey !== undefined && (await parts.isAccepted({ ...user, publicKey })) === false;
 }

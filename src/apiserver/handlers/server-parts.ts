@@ -1,10 +1,10 @@
 /** The parts of the API server that handlers use. */
-import type { World } from "#lib/base/index.ts";
+import type { OpenStreams, World } from "#lib/base/index.ts";
 import type { History, Storage } from "#store/mvcc/index.ts";
 import type { Access } from "../access.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
 import type { StaticDirectories } from "../admission/static/directories.ts";
-import type { IsAccepted } from "../authn/client-certificates.ts";
+import type { IsAccepted, UserCertificates } from "../authn/client-certificates.ts";
 import type { ServiceAccountTokens } from "../authn/service-account-tokens.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";
@@ -50,6 +50,8 @@ export interface ServerParts {
   readonly kubelet: KubeletConnector;
   readonly usage: UsageReader;
   readonly isAccepted: IsAccepted;
+  readonly userCertificates: UserCertificates | undefined;
+  readonly streams: OpenStreams;
   readonly webhooks: WebhookClient;
   readonly backends: Backends;
   readonly transport: Transport;

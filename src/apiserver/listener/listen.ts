@@ -3,6 +3,7 @@ import { totalmem } from "node:os";
 import type { ConnectionUsage, Logger } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
+import { identifyCertificate } from "#lib/pki/index.ts";
 import { setConnection } from "../remote-address.ts";
 import type { ApiServer, CertificateUser } from "../types.ts";
 
@@ -23,7 +24,7 @@ export interface Listener {
   readonly hostname: string;
   readonly port: number;
   connectionUsage(): ConnectionUsage;
-  /** New connections use these certificates; existing ones are not affected. */
+  /** New connections use these certificates. Existing ones lose access if their CA is not in `clientCa`. */
   reload(tls: ListenOptions["tls"]): void;
   /** Closes the port and all connections. Further calls do nothing. */
   close(): Promise<void>;
@@ -41,8 +42,8 @@ export async function listen(server: ApiServer, options: ListenOptions): Promise
     onClient(client) {
       const user = userOf(client);
       if (typeof user === "object") client.trust();
-      return async (request, isUpgrade) => {
-        setConnection(request, client);
+      return async (request, isUpgrade, exchange) => {
+        setConnection(request, client, exchange);
         if (user === "rejected") return server.refuse(request);
         return isUpgrade ? server.upgrade(request, user) : server.handle(request, user);
       };
@@ -54,6 +55,8 @@ export async function listen(server: ApiServer, options: ListenOptions): Promise
 /** The username is the subject's CN, and the groups are its O values. Returns undefined without a certificate. */
 function userOf({ certificate }: RequestClient): CertificateUser | "rejected" | undefined {
   if (typeof certificate !== "object") return certificate;
-  const { commonName, organizations, publicKey, notAfterMs } = certificate;
-  return commonName ? { username: commonName, groups: organizations, publicKey, notAfterMs } : "rejected";
+  const { commonName, organizations, publicKey, notAfterMs, pem, isTrusted } = certificate;
+  if (!commonName) return "rejected";
+  const presented = { ...identifyCertificate(pem), pem, notAfterMs, isTrusted };
+  return { username: commonName, groups: organizations, publicKey, certificate: presented };
 }

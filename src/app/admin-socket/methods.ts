@@ -37,6 +37,8 @@ export interface AdministeredNode {
   readonly departure?: Departure;
   /** Renews all of this node's certificates. */
   readonly rotateCertificates?: () => Promise<void>;
+  /** Records the certificates in `DataPaths.pendingCredentials`. */
+  readonly recordCredentials?: () => Promise<void>;
   /** This field and the next are set only on workers. */
   readonly checkConnection?: () => Promise<WorkerConnection>;
   readonly offerServers?: (servers: readonly ServerAddress[]) => Promise<ServerOfferAnswer>;
@@ -131,6 +133,11 @@ export const adminMethods = {
   async rotateCertificates({ rotateCertificates }: AdministeredNode) {
     if (rotateCertificates === undefined) throw new Error("the agent has not started yet; try again");
     await rotateCertificates();
+  },
+
+  async recordCredentials({ recordCredentials }: AdministeredNode) {
+    if (recordCredentials === undefined) throw new Error("the agent has not started yet");
+    await recordCredentials();
   },
 
   /** Raises an uncaught error in a component of the agent process, which then restarts. Used by `agent chaos parts`. */

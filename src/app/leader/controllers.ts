@@ -1,5 +1,6 @@
 /** Runs the controllers listed in `src/control/controllers/list.ts`. Each restarts independently. */
 import { refuseNamesOfApi } from "#cluster/certificates/index.ts";
+import type { CredentialRegistry } from "#cluster/users/index.ts";
 import { kubeletServingSigner, type LoadBalancerOptions } from "#control/controllers/index.ts";
 import { placeReplacements, planVolumeMove, takeSnapshot } from "#control/scheduler/index.ts";
 import { createBackupEngine } from "#features/backup/app/engine.ts";
@@ -24,6 +25,7 @@ import { administrator, controllerUser, systemUser } from "../server/api/identit
 import { certificates } from "../server/certificates/certificates.ts";
 import { componentMetrics } from "../server/metrics/component-metrics.ts";
 import { store } from "../server/store/store.ts";
+import { credentialRegistry } from "../server/users/credential-registry.ts";
 import { leaderKey, onSettled } from "./term.ts";
 
 type Options = Parameters<typeof startControllers>[0]["options"];
@@ -40,6 +42,7 @@ const needs = {
   onSettled,
   metrics: componentMetrics,
   nodes: nodeConnections,
+  users: credentialRegistry,
 };
 
 /** Returns the controller options that need the host: signing keys, and copying volumes between disks. */
@@ -51,7 +54,7 @@ export const controllerHostOptions = onHost(
       // Including the kubelet CA lets pods verify kubelets too. kubelet-names.ts explains why that is safe.
       rootCa: pki.ca.trusted + pki.kubeletCa.trusted,
       tokenKeyId: fingerprintOf(pki.tokenKeys[0]!),
-      certificateSigner: certificateSigner(pki, cidrsOf(config.serviceCidr)),
+      certificateSigner: certificateSigner(pki, context.users, cidrsOf(config.serviceCidr)),
       ...certificateOptions(world, config),
       chooseNodeForVolumes: async (move) => planVolumeMove(move, await schedulerSnapshot(context)),
       backups: createBackupEngine({
@@ -132,11 +135,17 @@ function schedulerSnapshot({ world, apiServer, leaderKey }: Environment & Values
   return takeSnapshot({ client, world });
 }
 
-const certificateSigner = (pki: ClusterPki, serviceCidrs: readonly Cidr[]): Options["certificateSigner"] => ({
+const certificateSigner = (
+  pki: ClusterPki,
+  users: CredentialRegistry,
+  serviceCidrs: readonly Cidr[],
+): Options["certificateSigner"] => ({
   async sign(request, options) {
     if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);
     return refuseNamesOfApi(await signCertificateRequest(pki.kubeletCa, request, options), serviceCidrs);
   },
+  record: (certificate, { requester, nowMs }) =>
+    users.record(certificate, { source: "csr", issuedBy: requester, createdMs: nowMs }),
 });
 
 function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {

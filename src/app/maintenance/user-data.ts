@@ -4,9 +4,10 @@ import { basename, dirname } from "node:path";
 import { measureDiskUsage } from "#lib/linux/io.ts";
 import { siblingPath, localDirectories, parseLabel } from "#node/kubelet/index.ts";
 import { surveyDataDirectory } from "../config/data-directory/ownership.ts";
+import { dataPaths } from "../config/data-directory/paths.ts";
 
 export interface UserData {
-  readonly type: "volume" | "snapshot" | "backup" | "keys";
+  readonly type: "volume" | "snapshot" | "backup" | "keys" | "revocations";
   readonly path: string;
   /** For a volume, the `namespace/name` of the PersistentVolumeClaim through which it was last mounted. */
   readonly claim?: string;
@@ -22,6 +23,7 @@ export function findUserData(dataDirectory: string): readonly UserData[] {
   return paths.map((path): UserData => {
     const parent = basename(dirname(path));
     if (basename(path).startsWith(keptKeysPrefix)) return { type: "keys", path };
+    if (path === dataPaths(dirname(path)).revocations) return { type: "revocations", path };
     if (parent === localDirectories.localVolumes) return { type: "volume", path, ...claimOf(path) };
     return { type: parent === localDirectories.localSnapshots ? "snapshot" : "backup", path };
   });

@@ -1,14 +1,18 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { issueCertificate } from "#lib/pki/index.ts";
+import { replaceFileSync } from "#lib/base/io.ts";
+import { identifyCertificate, issueCertificate, parseCa } from "#lib/pki/index.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { clusterExtensionOf, formatKubeconfig, serverUrl } from "../config/data-directory/kubeconfig.ts";
+import { apiEndpointsOf, formatUserKubeconfig } from "../config/data-directory/kubeconfig.ts";
 import { readNodeFile } from "../config/data-directory/node-file.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 
 const validDays = 365;
 
-/** Signs a client certificate with the CA in the data directory, for `agent kubeconfig`. */
+/**
+ * Signs a client certificate with the CA in the data directory, for `agent kubeconfig`. That needs neither a running
+ * agent nor a quorum, so the certificate is left in a directory for the agent to record.
+ */
 export async function issueKubeconfig(options: {
   readonly dataDirectory: string;
   readonly user: string;
@@ -22,7 +26,8 @@ export async function issueKubeconfig(options: {
   if (!node || !existsSync(keyFile)) {
     throw new ConfigError(`${paths.root} holds no cluster; run this as root on a server, or pass --data-dir`);
   }
-  const ca = { key: readFileSync(keyFile, "utf8"), certificate: readFileSync(join(paths.pki, "ca.crt"), "utf8") };
+  const ca = parseCa(readFileSync(join(paths.pki, "ca.crt"), "utf8"), readFileSync(keyFile, "utf8"));
+  if (ca === undefined) throw new ConfigError(`${keyFile} does not belong to ca.crt; restore both from a backup`);
   const client = await issueCertificate(ca, {
     commonName: options.user,
     organizations: options.groups,
@@ -30,27 +35,9 @@ export async function issueKubeconfig(options: {
     nowMs: Date.now(),
     validDays,
   });
-  const [best, ...further] = (node.publicHosts ?? []).map((host) => ({
-    name: host,
-    server: serverUrl(host, node.apiPort),
-  }));
-  const extension = clusterExtensionOf(node.cluster);
-  const own = { name: node.nodeName, server: best?.server ?? node.server };
-  const server = options.server ?? extension.floatingServer ?? own.server;
-  const ofOthers = node.cluster.servers
-    .filter(({ name }) => name !== node.nodeName)
-    .map(({ name, address, port, externalAddresses }) => ({
-      name,
-      server: serverUrl(externalAddresses?.[0] ?? address, port),
-    }));
-  const others = [...(server === own.server ? [] : [own]), ...further, ...ofOthers];
-  return formatKubeconfig({
-    server,
-    others,
-    extension,
-    ca: ca.certificate,
-    client,
-    user: options.user,
-    context: "kubun",
-  });
+  replaceFileSync(
+    join(paths.pendingCredentials, `${identifyCertificate(client.certificate).digest}.crt`),
+    client.certificate,
+  );
+  return formatUserKubeconfig({ ...options, endpoints: apiEndpointsOf(node), ca: ca.trusted, client });
 }

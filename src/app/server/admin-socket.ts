@@ -11,6 +11,7 @@ import { ClusterSnapshots } from "./snapshots/cluster-snapshots.ts";
 import { snapshotWatch } from "./snapshots/snapshot-watch.ts";
 import { encryption } from "./store/encryption.ts";
 import { store } from "./store/store.ts";
+import { credentialRegistry } from "./users/credential-registry.ts";
 
 export const adminSocket = defineHostComponent({
   name: "admin-socket",
@@ -26,6 +27,7 @@ export const adminSocket = defineHostComponent({
     snapshots: snapshotWatch,
     encryption,
     renewal: certificateRenewal,
+    users: credentialRegistry,
     endNode,
   },
   start({
@@ -42,6 +44,7 @@ export const adminSocket = defineHostComponent({
     snapshots,
     encryption,
     renewal,
+    users,
     endNode,
   }) {
     const clusterSnapshots = new ClusterSnapshots({ world, config, paths, store });
@@ -57,6 +60,7 @@ export const adminSocket = defineHostComponent({
       storage: store.storage,
       member: store.member,
       rotateCertificates: () => renewAllCertificates(renewal),
+      recordCredentials: () => users.reconcile(),
       departure: createDeparture({
         client,
         async beforeRemoval() {

@@ -1,10 +1,12 @@
 /** Context and helpers shared by the cluster API's handlers. */
 import { type Client, createClient } from "#api/client/index.ts";
 import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
+import type { ApiEndpoints } from "#api/kubun/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
 import type { LeaveBlocker, LeaveFacts } from "#cluster/membership/index.ts";
 import type { DirectPaths, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
+import type { CredentialRegistry } from "#cluster/users/index.ts";
 import type { Counts, IpFamily, World } from "#lib/base/index.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
 import {
@@ -34,6 +36,8 @@ export interface ClusterContext {
   /** Number of connections that each worker is relaying through this server. */
   readonly relays: Counts;
   readonly join: JoinService;
+  readonly users: CredentialRegistry;
+  readonly readEndpoints: () => ApiEndpoints;
   readonly families: readonly IpFamily[];
   /** The fields of `pki` change when certificates are renewed. */
   readonly pki: ClusterPki;

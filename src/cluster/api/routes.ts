@@ -4,7 +4,7 @@
  */
 import type { Client } from "#api/client/index.ts";
 import { unknownPath } from "#api/index.ts";
-import { heartbeatPath } from "#api/kubun/index.ts";
+import { heartbeatPath, revocationsPath, usersPath } from "#api/kubun/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
 import { servingNames } from "#cluster/certificates/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
@@ -39,6 +39,7 @@ import {
   startUpgrade,
   uploadBinary,
 } from "./upgrade-handlers.ts";
+import { addUser, listUsers, revokeUser, sendRevocations } from "./user-handlers.ts";
 
 const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`POST ${heartbeatPath}`]: takeHeartbeat,
@@ -59,6 +60,10 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`GET ${clusterPaths.tokens}`]: listTokens,
   [`POST ${clusterPaths.tokens}`]: createToken,
   [`DELETE ${clusterPaths.tokens}/:id`]: deleteToken,
+  [`GET ${usersPath}`]: listUsers,
+  [`POST ${usersPath}`]: addUser,
+  [`DELETE ${usersPath}`]: revokeUser,
+  [`GET ${revocationsPath}`]: sendRevocations,
   [`GET ${clusterPaths.members}`]: listMembers,
   [`PATCH ${clusterPaths.members}/:name`]: changeMember,
   [`DELETE ${clusterPaths.members}/:name`]: removeMember,
@@ -79,7 +84,10 @@ const route = createRouter(routes, () => {
   throw unknownPath();
 });
 
-export interface ClusterApiOptions extends Pick<ClusterContext, "nodeName" | "nodes" | "findLeaveBlockers"> {
+export interface ClusterApiOptions extends Pick<
+  ClusterContext,
+  "nodeName" | "nodes" | "findLeaveBlockers" | "users" | "readEndpoints"
+> {
   readonly world: World;
   readonly storage: Storage;
   /** Undefined with an external etcd. */
@@ -123,6 +131,8 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
     findLeaveBlockers: options.findLeaveBlockers,
     nodeName: options.nodeName,
     nodes: options.nodes,
+    users: options.users,
+    readEndpoints: options.readEndpoints,
     relays: new Counts(),
     readSnapshotSchedule: options.readSnapshotSchedule,
     clusterId: options.clusterId,

@@ -57,6 +57,7 @@ export async function createToken(call: ClusterCall): Promise<Response> {
     role,
     secretSha256: sha256Hex(token.secret),
     createdMs: nowMs,
+    createdBy: call.request.authenticatedUser.username,
     expiresMs: ttlMs === 0 ? 0 : nowMs + ttlMs,
     ...(usesMax === 0 ? {} : { usesMax }),
     ...(description === "" ? {} : { description }),
@@ -106,6 +107,13 @@ async function readTokens({ storage }: ClusterCall): Promise<readonly TokenRecor
 export async function deleteToken(call: ClusterCall, id: string): Promise<Response> {
   if (!(await deleteKey(call, tokenKey(id)))) throw notFound(`there is no token ${JSON.stringify(id)}`);
   return Response.json({ id });
+}
+
+/** Deletes the tokens that a user created, and returns their IDs. */
+export async function deleteTokensOf(call: ClusterCall, username: string): Promise<readonly string[]> {
+  const ids = (await readTokens(call)).filter(({ createdBy }) => createdBy === username).map(({ id }) => id);
+  for (const id of ids) await deleteKey(call, tokenKey(id));
+  return ids;
 }
 
 function tokenInfo(record: TokenRecord, nowMs: number): TokenInfo {

@@ -228,6 +228,8 @@ export type ProbeAnswer = "accepted" | "refused" | "none";
 export interface CertificateSigner {
   /** Takes and returns PEM. Rejects a request that is not signed with its own key. */
   sign(request: string, options: CertificateOptions): Promise<string>;
+  /** Records a user's certificate, so that it can be listed and revoked. It is published only if this resolves. */
+  record?(certificate: string, of: { readonly requester: string; readonly nowMs: number }): Promise<unknown>;
 }
 
 export interface CertificateOptions {

@@ -77,6 +77,15 @@ const problemTexts: ProblemTexts = {
     what: "{name} 서버가 인증 또는 인가 파일의 변경 내용을 무시합니다.",
     remedy: "메시지에 나온 파일을 수정하세요. 서버가 자동으로 다시 읽습니다.",
   },
+  UserCredentialExpiring: {
+    what: "사용 중인 kubeconfig가 곧 만료됩니다.",
+    remedy:
+      '"agent user add NAME --role ROLE" 명령으로 새로 발급한 뒤 "agent user revoke NAME --id ID" 명령을 실행하세요.',
+  },
+  UserCredentialsOutdated: {
+    what: "{name} 서버가 사용자 자격 증명을 기록하거나 폐기를 완료하지 못합니다.",
+    remedy: "메시지에 나온 원인을 해결하세요. 서버가 자동으로 다시 시도합니다.",
+  },
   AuthProviderUnavailable: {
     what: "{name} 서버가 인증 또는 인가 제공자에 접근할 수 없어 해당 사용자를 거부할 수 있습니다.",
     remedy: "제공자를 시작하거나 구성에서 URL과 인증 기관을 수정하세요.",

@@ -17,6 +17,7 @@ export const formats = {
   cniAttachment: only(1),
   offlineCache: only(1),
   upgradeState: only(1),
+  revocationList: only(1),
   backup: only(3),
   // In the store.
   clusterRecord: only(1),

@@ -60,3 +60,5 @@ export { randomId } from "./random-id.ts";
 export { timerMsMax } from "./world.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
 export { isWithin } from "./paths.ts";
+export { type CredentialState, OpenStreams, type StreamCredential } from "./open-streams.ts";
+export { unverifiedClaims } from "./unverified-claims.ts";

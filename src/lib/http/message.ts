@@ -188,3 +188,17 @@ export class ConnectionError extends Error {
     this.failure = failure;
   }
 }
+
+/** Lets a server end a request from outside its handler. */
+export interface OpenExchange {
+  /** Whether the request body is still arriving. */
+  readonly isReceiving: boolean;
+  /** Ends a streamed response as if it were complete. Does nothing before the response has begun. */
+  end(): void;
+  /** Replaces what `end` does, for a handler that knows where its response can end. */
+  endWith(end: () => void): void;
+  /** Resets the HTTP/2 stream or closes the HTTP/1.1 connection, even if the client does not read. */
+  abort(): void;
+  /** Sets the callback for the end of the exchange, and calls it now if the exchange is over. */
+  whenClosed(onClosed: () => void): void;
+}

@@ -1,4 +1,4 @@
-export { type CertificateAuthority, fingerprintOf, sha256Hex, splitPem } from "./authority.ts";
+export { type CertificateAuthority, fingerprintOf, parseCa, sha256Hex, splitPem } from "./authority.ts";
 export {
   type CertificateRequest,
   createCa,
@@ -31,3 +31,4 @@ export { type CertificateFacts, describeAll, describeCertificate, publicKeyIn } 
 export type { RotationStep } from "./rotate-authority.ts";
 export { seal, unseal } from "./seal.ts";
 export { openPkiDirectory, type PkiDirectory } from "./directory.ts";
+export { type CertificateIdentity, identifyCertificate, subjectOf } from "./client-certificate.ts";

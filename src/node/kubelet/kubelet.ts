@@ -199,6 +199,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       moreRoutes: (needs) => extensions.flatMap((each) => each.routes?.(forExtensions, needs) ?? []),
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,
+      revocations: options.revocations,
       offerServers: options.offerServers,
       configuration: () => configurationOf({ ...options, podPidsLimit: hostInfo.podPidsLimit }),
     }),

@@ -2,6 +2,7 @@
 import type { Client } from "#api/client/index.ts";
 import type { Pod, Taint } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
+import type { RevocationList } from "#lib/pki/io.ts";
 import type { OfflineCache } from "#node/offline-mode/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { SharedImages } from "./containers/images.ts";
@@ -19,6 +20,8 @@ export interface KubeletOptions {
   readonly client: Client;
   /** The client's offline cache, which lets the kubelet start pods without the API server. */
   readonly offlineCache?: OfflineCache | undefined;
+  /** If omitted, only the API server knows which user certificates were revoked. */
+  readonly revocations?: RevocationList;
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly nodeName: string;

@@ -31,6 +31,8 @@ export const tokenRecordSchema = v.object({
   /** Hex-encoded. The secret has 128 random bits, so a fast hash is safe. */
   secretSha256: v.string(),
   createdMs: v.number(),
+  /** Revoking this user deletes the token. */
+  createdBy: v.optional(v.string()),
   /** 0 means that the token never expires. */
   expiresMs: v.number(),
   description: v.optional(v.string()),

@@ -67,6 +67,9 @@ export function useClusters() {
       nodeName: "m1",
       // Only the tunnel handlers use this.
       nodes: {} as ClusterApiOptions["nodes"],
+      // The user handlers have their own tests.
+      users: {} as ClusterApiOptions["users"],
+      readEndpoints: () => ({ servers: [], extension: { id: "cluster-1" } }),
       version: "v1.37.0",
       votersMax: 3,
       nodeState: async () => "absent",

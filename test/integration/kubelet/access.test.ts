@@ -4,13 +4,17 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { createKubeletConnector } from "#apiserver/outbound/kubelet-connector.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
-import { createCa, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
+import { createCa, identifyCertificate, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
+import { RevocationList } from "#lib/pki/io.ts";
 import { serveKubelet, type KubeletServer } from "#node/kubelet/io.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { until } from "../../support/eventually.ts";
+import { openStream, type TestStream } from "../../support/open-stream.ts";
+import { testFolder } from "../../support/test-folder.ts";
 
 const validity = { nowMs: Date.now(), validDays: 1 };
 const revoked = new Set<string>();
+const revocations = new RevocationList(`${testFolder()}/revocations.json`);
 let t: TestKubelet;
 /** The clock for connections. It advances only on demand. */
 let world: FakeWorld;
@@ -29,7 +33,7 @@ beforeAll(async () => {
   const names = { commonName: "system:node:node-1", dnsNames: ["node-1"], ipAddresses: ["127.0.0.1"] };
   kubeletPair = await issueCertificate(authority, { ...names, usages: ["server"], ...validity });
   apiServerPair = await issue(authority, "kube-apiserver");
-  t = await startKubelet({ isAccepted: async ({ username }) => !revoked.has(username) });
+  t = await startKubelet({ revocations, isAccepted: async ({ username }) => !revoked.has(username) });
   world = createFakeWorld();
   server = await serveKubelet({
     world,
@@ -138,22 +142,22 @@ describe("authentication", () => {
     expect(await call("/metrics", { token })).toBe("401 Unauthorized");
   });
 
-  test("a revoked certificate ends within five minutes", async () => {
+  test("a revoked certificate ends within a second", async () => {
     const pair = await issue(usersAuthority, "was-admin", "system:masters");
     expect(await call("/healthz", { pair })).toBe("200 ok");
     revoked.add("was-admin");
-    await t.world.advance(5 * 60_000);
-    expect(await call("/healthz", { pair })).toStartWith("403 Forbidden (user=was-admin");
+    await t.world.advance(1_000);
+    expect(await call("/healthz", { pair })).toBe("401 Unauthorized");
   });
 
-  test("a deleted ServiceAccount ends within two minutes", async () => {
+  test("a deleted ServiceAccount ends within a second", async () => {
     const account = { metadata: { name: "leaving" } };
     await t.api.call("POST", "/api/v1/namespaces/default/serviceaccounts", account);
     await allow("leaving", { resource: "metrics", verbs: ["get"], account: "leaving" });
     const token = await tokenOf("leaving");
     expect(await call("/nothing", { token })).toStartWith("403");
     await t.api.call("DELETE", "/api/v1/namespaces/default/serviceaccounts/leaving");
-    await t.world.advance(2 * 60_000);
+    await t.world.advance(1_000);
     expect(await call("/nothing", { token })).toBe("401 Unauthorized");
   });
 });
@@ -237,6 +241,66 @@ describe("authorization", () => {
     const handshake = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: x\r\nSec-WebSocket-Version: 13";
     const head = `GET /containerLogs/default/web/app?follow=true HTTP/1.1\r\n${handshake}`;
     expect(await send(head, { pair: apiServerPair })).toStartWith("HTTP/1.1 400");
+  });
+});
+
+describe("open streams", () => {
+  const follow = (credentials: Credentials) =>
+    openStream({ port: server.port, ...credentials }, "/containerLogs/default/web/app?follow=true");
+
+  async function newReader(name: string, expirationSeconds?: number): Promise<Credentials> {
+    await t.api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name } });
+    await allow(name, { resource: "proxy", verbs: ["get", "create"], account: name });
+    return { token: await tokenOf(name, expirationSeconds) };
+  }
+
+  /** Returns how the stream ended, and advances the clock until it does. */
+  async function endOf(stream: TestStream): Promise<string> {
+    await until(() => t.world.advance(500).then(() => stream.state !== "open"));
+    return stream.state;
+  }
+
+  test("a kubelet closes a stream when its permission is removed, but not while the API is down", async () => {
+    using stream = await follow(await newReader("follower"));
+    t.isLost = () => true;
+    await t.world.advance(6 * 60_000);
+    t.isLost = () => false;
+    expect(await call("/healthz", { pair: apiServerPair })).toBe("200 ok");
+    expect(stream.state).toBe("open");
+    await t.api.call("DELETE", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/follower");
+    expect(await endOf(stream)).toBe("aborted");
+  });
+
+  test("a session outlives its token's expiry, but not its ServiceAccount", async () => {
+    const reader = await newReader("expiring", 600);
+    using log = await follow(reader);
+    const headers = { connection: "Upgrade", upgrade: "SPDY/3.1", "x-stream-protocol-version": "portforward.k8s.io" };
+    using session = await openStream({ port: server.port, ...reader }, "/portForward/default/web", headers);
+    await t.world.advance(600_000);
+    expect([await endOf(log), session.state]).toEqual(["ended", "open"]);
+    await t.api.call("DELETE", "/api/v1/namespaces/default/serviceaccounts/expiring");
+    expect(await endOf(session)).toBe("aborted");
+  });
+
+  test("a kubelet enforces a revocation while the API is down", async () => {
+    const pair = await issue(usersAuthority, "leaked", "system:masters");
+    using stream = await follow({ pair });
+    t.isLost = () => true;
+    await t.world.advance(5_000);
+    expect(await call("/containerLogs/default/web/app", { pair })).toStartWith("200");
+    revocations.add([{ ...identifyCertificate(pair.certificate), notAfterMs: 0 }], 0);
+    expect(await call("/containerLogs/default/web/app", { pair })).toBe("401 Unauthorized");
+    expect(await endOf(stream)).toBe("aborted");
+    t.isLost = () => false;
+  });
+
+  test("a kubelet closes the streams of a CA that it no longer trusts", async () => {
+    using stream = await follow({ pair: apiServerPair });
+    using control = await follow({ pair: await issue(usersAuthority, "stays", "system:masters") });
+    const tls = { ...kubeletPair, clientCa: usersAuthority.certificate };
+    server.reload({ ...tls, apiServerCa: (await createCa({ commonName: "next", ...validity })).certificate });
+    expect([await endOf(stream), control.state]).toEqual(["aborted", "open"]);
+    server.reload({ ...tls, apiServerCa: authority.certificate });
   });
 });
 

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { CompactSign, exportJWK, generateKeyPair } from "jose";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { unverifiedClaims } from "#lib/base/index.ts";
 import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { until } from "#test/support/eventually.ts";
 import type { OutboundRequest, Transport } from "../../outbound/http-transport.ts";
@@ -8,7 +9,6 @@ import { allAlgorithms } from "./algorithms.ts";
 import { JwtAuthenticator } from "./authenticator.ts";
 import type { JwtIssuer } from "./issuer.ts";
 import { readKeySet } from "./signature.ts";
-import { unverifiedClaims } from "./unverified-claims.ts";
 
 const url = "https://id.example";
 const now = 1_000_000;

@@ -1,6 +1,6 @@
 /** Authenticates JWTs of the configured issuers, such as the id tokens of OpenID Connect. */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import type { World } from "#lib/base/index.ts";
+import { unverifiedClaims, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { Transport } from "../../outbound/http-transport.ts";
 import type { UserInfo } from "../../types.ts";
@@ -8,7 +8,6 @@ import { type Authenticated, type TokenAuthenticator, TokenError, foreignGroups 
 import { checkClaims, isGoogle, type ReadUser, userReader } from "./claims.ts";
 import type { JwtIssuer } from "./issuer.ts";
 import { IssuerKeys } from "./issuer-keys.ts";
-import { unverifiedClaims } from "./unverified-claims.ts";
 
 export interface JwtSettings {
   readonly issuers: readonly JwtIssuer[];

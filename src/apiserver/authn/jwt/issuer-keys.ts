@@ -48,7 +48,8 @@ export class IssuerKeys {
     const known = await this.#keys?.verify(token, algorithms);
     if (known !== undefined) return known;
     await this.#waitForKeys();
-    if (this.#keys === undefined) throw new TokenError(`issuer ${this.#issuer.url} cannot be asked: ${this.#problem}`);
+    if (this.#keys === undefined)
+      throw new TokenError(`issuer ${this.#issuer.url} cannot be asked: ${this.#problem}`, "unchecked");
     const claims = await this.#keys.verify(token, algorithms);
     if (claims === undefined) throw new TokenError("failed to verify signature: the issuer has no such key");
     return claims;

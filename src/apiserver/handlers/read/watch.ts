@@ -1,6 +1,7 @@
 /** WATCH: initial events and termination. */
 import { badRequest, expired, forbiddenField, invalid, notSupported, type FieldError } from "#api/index.ts";
 import type { World } from "#lib/base/index.ts";
+import type { OpenExchange } from "#lib/http/index.ts";
 import {
   type WatchChunk,
   WatchStream,
@@ -28,6 +29,8 @@ export interface WatchRequest {
   readonly encoders: WatchEncoders;
   readonly parameters: URLSearchParams;
   readonly signal: AbortSignal;
+  /** Undefined for in-process requests. */
+  readonly exchange: OpenExchange | undefined;
   readonly eventLoop: Pick<EventLoop, "pauseDelivery" | "pauses" | "wakeWatcher">;
   /** Whether the watcher is in-process. It needs no socket write, so it gets events immediately. */
   readonly isLocal: boolean;
@@ -80,7 +83,7 @@ const inMicrotask = (wake: () => void): void => queueMicrotask(wake);
 
 /** The closures live as long as the watch, so they refer to neither the request nor the initial events. */
 function open(
-  { world, cache, versions, signal, onOpen }: WatchRequest,
+  { world, cache, versions, signal, exchange, onOpen }: WatchRequest,
   options: StreamOptions,
   { start, queue }: Beginning,
   durationMs: number,
@@ -93,10 +96,12 @@ function open(
     closed(why);
   };
   const stream = new WatchStream({ ...options, onClose }, start);
-  const cancelTimer = world.clock.after(durationMs, () => {
+  const end = (): void => {
     stream.bookmark(cache.revision);
     stream.end();
-  });
+  };
+  const cancelTimer = world.clock.after(durationMs, end);
+  exchange?.endWith(end);
   // Events still waiting for conversion are sent first.
   const forget = versions.whenGone(options.selection.definition, () => (queue ?? stream).end());
   const onAbort = () => stream.abandon();
@@ -169,7 +174,7 @@ function startOf({ cache, selection }: WatchRequest, parameters: WatchParameters
   return events && { events };
 }
 
-/** Maximum watch duration. Clients reconnect when a watch ends, which rechecks their permissions. */
+/** Maximum watch duration. */
 const watchMsMax = 24 * 3_600_000;
 
 function lifetimeMs({ world, limits }: WatchRequest, { timeoutSeconds }: WatchParameters): number {

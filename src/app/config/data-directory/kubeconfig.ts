@@ -2,12 +2,12 @@ import { createPrivateKey } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { dumpYaml } from "#api/index.ts";
-import { type ClusterExtension, clusterExtensionName } from "#api/kubun/index.ts";
+import { type ApiEndpoints, type ClusterExtension, clusterExtensionName } from "#api/kubun/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import { makeDirectorySync, replaceFileSync } from "#lib/base/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import { ConfigError } from "../config-error.ts";
-import type { NodeFileCluster } from "./node-file.ts";
+import type { NodeFile, NodeFileCluster } from "./node-file.ts";
 
 export interface KubeconfigOptions {
   readonly server: string;
@@ -59,6 +59,39 @@ export function formatKubeconfig(options: KubeconfigOptions): string {
     contexts: servers.map(({ name }) => ({ name, context: { cluster: name, user } })),
     "current-context": context,
   });
+}
+
+export interface UserKubeconfigOptions extends Pick<KubeconfigOptions, "ca" | "client" | "user"> {
+  readonly endpoints: ApiEndpoints;
+  /** Defaults to the floating address, or else the first endpoint. */
+  readonly server?: string | undefined;
+}
+
+/** Formats a kubeconfig for use outside the nodes. */
+export function formatUserKubeconfig({ endpoints: { servers, extension }, ...options }: UserKubeconfigOptions): string {
+  const first = servers[0]!.server;
+  const server = options.server ?? extension.floatingServer ?? first;
+  return formatKubeconfig({
+    ...options,
+    server,
+    others: servers.slice(server === first ? 1 : 0),
+    extension,
+    context: "kubun",
+  });
+}
+
+export function apiEndpointsOf({ nodeName, server, publicHosts = [], apiPort, cluster }: NodeFile): ApiEndpoints {
+  const [best, ...further] = publicHosts.map((host) => ({ name: host, server: serverUrl(host, apiPort) }));
+  const others = cluster.servers
+    .filter(({ name }) => name !== nodeName)
+    .map(({ name, address, port, externalAddresses }) => ({
+      name,
+      server: serverUrl(externalAddresses?.[0] ?? address, port),
+    }));
+  return {
+    servers: [{ name: nodeName, server: best?.server ?? server }, ...further, ...others],
+    extension: clusterExtensionOf(cluster),
+  };
 }
 
 export const serverUrl = (host: string, port: number): string => `https://${joinHostPort(host, port)}`;

@@ -13,7 +13,7 @@ import { dataPaths } from "./paths.ts";
 
 /**
  * - `state`: belongs to the node, including its contents, and is deleted with the node.
- * - `data`: a volume, snapshot, backup or backup key. It outlives the node.
+ * - `data`: a volume, snapshot, backup, backup key or revocation list. It outlives the node.
  * - `shared`: a directory that kubun writes to but that may hold other files. Its entries are classified individually.
  * - `foreign`: everything else.
  */
@@ -23,6 +23,7 @@ type Ownership = "state" | "data" | "shared" | "foreign";
 const rules: readonly (readonly [RegExp, Ownership])[] = [
   [/^(audit|backups|history|kubelet(\/(volumes|snapshots|plugins))?|providers(\/local(\/[^/]+)?)?)$/, "shared"],
   [/^encryption\.keys\.kept-[\dTZ]+$/, "data"],
+  [/^revocations\.json$/, "data"],
   [/^backups\/(nodes|kubun-\d{8}T\d{6}Z((-r\d+)?-scheduled-\w+)?\.db)$/, "data"],
   [/^backups\/(\.upload|kubun-.+\.db\.\w+\.tmp)$/, "state"],
   [/^kubelet\/(volumes\/(pvc-.+|\..+\.label)|snapshots\/snapshot-.+)$/, "data"],

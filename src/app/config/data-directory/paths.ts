@@ -16,6 +16,12 @@ export interface DataPaths {
   readonly encryptionKeys: string;
   /** Former encryption keys, needed only for older backups. */
   readonly retiredEncryptionKeys: string;
+  /** The revocations that this server knows. `agent reset` keeps them, so that a restore cannot undo them. */
+  readonly revocations: string;
+  /** The revocations that this node's kubelet knows. */
+  readonly kubeletRevocations: string;
+  /** Certificates from `agent kubeconfig` that are not yet recorded in the store. */
+  readonly pendingCredentials: string;
   readonly member: string;
   /** See store-record.ts. */
   readonly storeRecord: string;
@@ -79,6 +85,9 @@ export function dataPaths(root: string): DataPaths {
     pki: join(root, "pki"),
     encryptionKeys: join(root, "encryption.keys"),
     retiredEncryptionKeys: join(root, "encryption.keys.retired"),
+    revocations: join(root, "revocations.json"),
+    kubeletRevocations: join(root, "kubelet-revocations.json"),
+    pendingCredentials: join(root, "pending-credentials"),
     member: join(root, "member"),
     storeRecord: join(root, "store.json"),
     lostWrites: join(root, "lost-writes"),

@@ -31,6 +31,8 @@ import {
 } from "../../components/component.ts";
 import { onHost } from "../../components/on-host.ts";
 import { ownRunner } from "../../components/runner.ts";
+import { apiEndpointsOf } from "../../config/data-directory/kubeconfig.ts";
+import { readNodeFile } from "../../config/data-directory/node-file.ts";
 import { isDnsSubjectToPolicies } from "../../config/features.ts";
 import { serviceAccountIssuer } from "../../config/user-files/access-config.ts";
 import { kubernetesVersion, versionInfo } from "../../config/version.ts";
@@ -43,6 +45,7 @@ import { snapshotWatch } from "../snapshots/snapshot-watch.ts";
 import { encryption } from "../store/encryption.ts";
 import { history } from "../store/history.ts";
 import { store, storeBytesMax } from "../store/store.ts";
+import { credentialRegistry } from "../users/credential-registry.ts";
 import { accessSettings, followAccess } from "./access.ts";
 import { admissionSettings } from "./admission.ts";
 import { auditLog } from "./audit.ts";
@@ -80,6 +83,7 @@ const needs = {
   componentMetrics,
   imageRegistry,
   nodes: nodeConnections,
+  users: credentialRegistry,
 };
 
 type HostOptions = Partial<ApiServerOptions> & Pick<ApiServerOptions, "serviceAccounts" | "version" | "kubelet">;
@@ -112,6 +116,8 @@ export const apiServerHostOptions = onHost(
           votersMax: config.votersMax,
           nodeName: config.nodeName,
           nodes,
+          users: context.users,
+          readEndpoints: () => apiEndpointsOf(readNodeFile(paths.node)!),
           answersAt,
           // Imported lazily, because nodes rarely leave.
           findLeaveBlockers: async (client, facts) =>
@@ -129,6 +135,7 @@ export const apiServerHostOptions = onHost(
       kubelet: createKubeletConnector(kubeletClientTls(pki)),
       dialer: nodes.dialer,
       isAccepted: (user) => isAccepted(storage, user),
+      userCertificates: context.users,
       frontProxy: frontProxyTls(certificates),
       workerThread: createWorkerThread({ fieldTracking: "all" }),
       async moreMetrics(): Promise<string> {

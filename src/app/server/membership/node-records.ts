@@ -3,7 +3,7 @@ import { type LiveCertificates, renewCertificates } from "#cluster/certificates/
 import { NodeRecordWatcher } from "#cluster/membership/index.ts";
 import { followClockSteps, isLoopbackIp, joinHostPort, repeat } from "#lib/base/index.ts";
 import { publicKeyOf } from "#lib/pki/index.ts";
-import { keepReachedAddresses, registerServer, type ServerAddress, serverAddresses } from "#store/cluster/index.ts";
+import { keepReachedAddresses, registerServer, serverAddresses } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
 import { defineComponent, defineHostComponent, finished, started } from "../../components/component.ts";
 import { onHost } from "../../components/on-host.ts";
@@ -27,8 +27,9 @@ export const nodeRecords = defineHostComponent({
   name: "node-records",
   runsIn: "agent",
   needs: { identity: nodeIdentity, store, certificates, renewal: certificateRenewal, network: podNetwork },
-  start({ world, config, paths, print, identity, store, certificates: { pki }, renewal, network }) {
-    const writeAdminKubeconfig = (servers: readonly ServerAddress[]): void => {
+  start({ world, config, paths, print, identity, store, certificates: { pki, follow }, renewal, network }) {
+    const writeAdminKubeconfig = (): void => {
+      const servers = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
       const text = formatKubeconfig({
         server: network.addresses.server,
         ca: pki.ca.trusted,
@@ -40,7 +41,7 @@ export const nodeRecords = defineHostComponent({
       });
       for (const path of new Set([paths.kubeconfig, config.kubeconfigPath])) writeKubeconfig(path, text);
     };
-    writeAdminKubeconfig(identity.cluster.servers.filter(({ name }) => name !== config.nodeName));
+    writeAdminKubeconfig();
     print("kubeconfig", config.kubeconfigPath);
 
     const records = new NodeRecordWatcher({
@@ -52,12 +53,13 @@ export const nodeRecords = defineHostComponent({
         const servers = keepReachedAddresses({ known: identity.cluster.servers, listed });
         identity.changeCluster({ servers });
         await store.useServers(servers);
-        writeAdminKubeconfig(servers);
+        writeAdminKubeconfig();
       },
     });
     const stack = new AsyncDisposableStack();
     records.start();
     stack.defer(() => records.stop());
+    stack.defer(follow(["admin"], writeAdminKubeconfig));
     stack.defer(identity.followServers(() => records.refresh()));
     stack.defer(repeat(world.clock, renewalPeriodMs, () => records.refresh()));
     stack.defer(followClockSteps(world.clock, () => records.refresh()));

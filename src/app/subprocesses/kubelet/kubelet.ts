@@ -3,6 +3,7 @@ import { RequestMetrics } from "#api/client/index.ts";
 import { serverLabel } from "#api/index.ts";
 import { kubeletExtensions } from "#features/kubelet.ts";
 import { repeat, untilAborted } from "#lib/base/index.ts";
+import { RevocationList } from "#lib/pki/io.ts";
 import { EgressGuard } from "#node/egress/index.ts";
 import {
   createKubelet,
@@ -77,6 +78,7 @@ export const kubelet = defineComponent({
       world,
       client,
       offlineCache: cache,
+      revocations: new RevocationList(paths.kubeletRevocations),
       runtime: runtime.runtime,
       host: isSimulated ? hostForSimulation(host, paths.kubelet) : { ...host, egress },
       nodeName: config.nodeName,

@@ -1,4 +1,5 @@
-import { issueKubeconfig } from "#app/index.ts";
+import { askAgent, issueKubeconfig } from "#app/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { findDataDirectory } from "../../connection/local-node.ts";
 import { UsageError } from "../../errors.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
@@ -24,6 +25,7 @@ export const kubeconfigCommand = syntax.runs(kubeconfig);
 
 const adminUser = "kubernetes-admin";
 const adminGroup = "system:masters";
+const recordMs = 5_000;
 
 /** Signs a client certificate with the CA key in the data directory, which only root can read. */
 async function kubeconfig(io: Io, options: Options): Promise<void> {
@@ -35,4 +37,10 @@ async function kubeconfig(io: Io, options: Options): Promise<void> {
   const dataDirectory = findDataDirectory(options);
   const groups = user === undefined ? [adminGroup] : group;
   io.out(await issueKubeconfig({ dataDirectory, user: user ?? adminUser, groups, server }));
+  await askAgent({ dataDirectory, signal: AbortSignal.timeout(recordMs) }, "recordCredentials").catch(
+    (error: unknown) =>
+      io.error(
+        `Warning: "agent user" cannot list or revoke this kubeconfig until this server has recorded it: ${errorMessage(error)}\n`,
+      ),
+  );
 }

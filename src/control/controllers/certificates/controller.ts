@@ -19,6 +19,7 @@ import {
   awaitsSignature,
   expiryMs,
   hasCondition,
+  isForUser,
   kubeletClientSigner,
   kubeletServingSigner,
   mayServe,
@@ -145,6 +146,9 @@ export const certificateSigner = defineController({
         const failure = { type: "Failed", status: "True", reason: "SignerValidationFailure", message: signed.problem };
         await write(client, withCondition(request, failure), "status");
         return;
+      }
+      if (isForUser(request)) {
+        await signer.record?.(signed.certificate, { requester: request.spec.username ?? "", nowMs: world.clock.now() });
       }
       const certificate = new TextEncoder().encode(signed.certificate).toBase64();
       await write(client, { ...request, status: { ...request.status, certificate } }, "status");

@@ -30,6 +30,9 @@ export function signingProblem(
   }
 }
 
+export const isForUser = ({ spec }: CertificateSigningRequest): boolean =>
+  [clientSigner, legacySigner].includes(spec.signerName);
+
 const keyUsages = ["digital signature", "key encipherment"];
 
 function usagesProblem(

@@ -32,7 +32,7 @@ export interface DownstreamTimeouts {
 }
 
 export interface DownstreamOptions {
-  readonly onRequest: (client: HttpClient, connection: LimitedConnection) => OnRequest;
+  readonly onRequest: (client: HttpClient, connection: LimitedConnection & { shutDown(): void }) => OnRequest;
   readonly http1?: Pick<Http1ServerOptions, "limits" | "answersAfterEnd">;
   readonly http2?: Pick<Http2ServerOptions, "limits">;
   /** If absent, the listener serves plain HTTP. */

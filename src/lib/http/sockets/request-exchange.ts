@@ -1,10 +1,10 @@
 /** Adapts an HTTP exchange to a handler that takes a `Request` and returns a `Response` or a tunnel. */
 import { concatBytes, type Logger } from "#lib/base/index.ts";
 import { keepHeaderLines } from "../header-lines.ts";
-import type { BodyEvents, Header, RequestHead, ServerStream, Tunnel } from "../message.ts";
+import type { BodyEvents, Header, OpenExchange, RequestHead, ServerStream, Tunnel } from "../message.ts";
 
 /** A rejection aborts the exchange. Only an upgrade request may return a tunnel. */
-export type Serve = (request: Request, isUpgrade: boolean) => Promise<Response | Tunnel>;
+export type Serve = (request: Request, isUpgrade: boolean, exchange: OpenExchange) => Promise<Response | Tunnel>;
 
 export interface ExchangeOptions {
   readonly serve: Serve;
@@ -39,7 +39,7 @@ interface Sink {
   abort(reason: Error): void;
 }
 
-export class Exchange implements BodyEvents {
+export class Exchange implements BodyEvents, OpenExchange {
   /** Loses its headers once the `Request` has them. */
   #head: RequestHead;
   readonly #stream: ServerStream;
@@ -48,6 +48,9 @@ export class Exchange implements BodyEvents {
   #sink: Sink | undefined;
   #reader: { cancel(): Promise<void> } | undefined;
   #onDrained: (() => void) | undefined;
+  #end: (() => void) | undefined;
+  #onClosed: (() => void) | undefined;
+  #isClosed = false;
   #bodyBytes = 0;
   #heldChunkBytes = 0;
   #heldHeadBytes = 0;
@@ -83,6 +86,37 @@ export class Exchange implements BodyEvents {
     this.#sink = undefined;
     this.#reader?.cancel().catch(() => undefined);
     this.#onDrained?.();
+    this.#closed();
+  }
+
+  // --- OpenExchange
+
+  get isReceiving(): boolean {
+    return this.#sink !== undefined;
+  }
+
+  end(): void {
+    if (this.#end) this.#end();
+    else this.#reader?.cancel().catch(() => undefined);
+  }
+
+  endWith(end: () => void): void {
+    this.#end = end;
+  }
+
+  abort(): void {
+    if (!this.#isClosed) this.#fail(new Error("the server aborted the request"));
+  }
+
+  whenClosed(onClosed: () => void): void {
+    if (this.#isClosed) onClosed();
+    else this.#onClosed = onClosed;
+  }
+
+  #closed(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#onClosed?.();
   }
 
   // --- The request
@@ -191,7 +225,7 @@ export class Exchange implements BodyEvents {
     try {
       const isUpgrade = this.#head.upgrade !== undefined && body === null;
       const answer = request
-        ? await this.#options.serve(request, isUpgrade)
+        ? await this.#options.serve(request, isUpgrade, this)
         : new Response("bad request\n", { status: 400 });
       const rest = answer instanceof Response ? await this.#respond(answer) : this.#join(answer);
       if (rest === undefined) this.#finish();
@@ -239,6 +273,7 @@ export class Exchange implements BodyEvents {
     this.#stream.end();
     this.#releaseHead();
     this.#releaseChunks();
+    this.#closed();
   }
 
   /** Passes the client's bytes to the tunnel, and returns the bytes for the client. */

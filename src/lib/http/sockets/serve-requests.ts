@@ -6,6 +6,7 @@
 import { X509Certificate } from "node:crypto";
 import { type Clock, Connections, type ConnectionUsage, type Logger, networkOfClient } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
+import { isIssuedBy } from "#lib/socket/io.ts";
 import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import type { OnRequest, RequestHead, TlsMaterial } from "../message.ts";
@@ -23,6 +24,8 @@ export interface RequestClient {
   fd(): number | undefined;
   /** Marks the client as authenticated, which moves its connection to the limits for users. */
   trust(): void;
+  /** Closes the connection once its current requests have finished. */
+  shutDown(): void;
 }
 
 export interface VerifiedCertificate {
@@ -32,7 +35,10 @@ export interface VerifiedCertificate {
   /** PEM-encoded SPKI. */
   readonly publicKey: string;
   readonly notAfterMs: number;
-  isSignedBy(authorityPem: string): boolean;
+  readonly pem: string;
+  isSignedBy(bundle: string): boolean;
+  /** Returns false once `reload` has dropped the CA that verified the certificate. Cheap enough for every request. */
+  readonly isTrusted: () => boolean;
 }
 
 export interface RequestServerOptions {
@@ -56,7 +62,7 @@ export interface RequestServerOptions {
 export interface RequestServer {
   readonly port: number;
   connectionUsage(): ConnectionUsage;
-  /** New connections use these certificates; existing ones are not affected. */
+  /** New connections use these certificates. For existing ones, see `VerifiedCertificate.isTrusted`. */
   reload(tls: TlsMaterial): void;
   /** Closes the port and all connections. Further calls do nothing. */
   close(): Promise<void>;
@@ -74,12 +80,15 @@ const unauthenticatedRequestMs = 0.25;
 export function serveRequests(options: RequestServerOptions): RequestServer {
   const { hostname, port, log, headBytesMax } = options;
   let context = options.tls && loadTlsContext(options.tls);
+  let trusted = options.tls?.ca ?? "";
   const limits = new PortLimits(options);
 
-  function onRequest(client: HttpClient, connection: LimitedConnection): OnRequest {
+  function onRequest(client: HttpClient, connection: LimitedConnection & { shutDown(): void }): OnRequest {
     const trust = () => limits.promote(connection);
     const fd = () => connection.fd;
-    const serve = options.onClient({ address: client.address, certificate: certificateOf(client), fd, trust });
+    const shutDown = () => connection.shutDown();
+    const certificate = certificateOf(client, () => trusted);
+    const serve = options.onClient({ address: client.address, certificate, fd, trust, shutDown });
     const exchangeOptions = { serve, log, hold: (bytes: number) => limits.hold(connection, bytes) };
     const turnsKey = unauthenticatedClient(networkOfClient(client.address));
     return (head, stream) => {
@@ -94,7 +103,8 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
 
   const http = listenHttp({
     at: { hostname, port },
-    chooseTls: context && (() => ({ type: "terminate", context: context!, authority: "clients" })),
+    // A handshake can outlast a reload, so each connection remembers the CAs that it began with.
+    chooseTls: context && (() => ({ type: "terminate", context: context!, authority: trusted })),
     onRequest,
     limits,
     timeouts,
@@ -106,6 +116,7 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
     connectionUsage: () => limits.connections.usage,
     reload: (tls) => {
       context = loadTlsContext(tls);
+      trusted = tls.ca ?? "";
     },
     close: () => http.close(0),
   };
@@ -117,19 +128,34 @@ function parsedBytesOf({ headers }: RequestHead): number {
   return 8 * Math.min(declared, 8 * 1024);
 }
 
-function certificateOf({ certificate }: HttpClient): RequestClient["certificate"] {
+function certificateOf({ certificate }: HttpClient, trusted: () => string): RequestClient["certificate"] {
   if (certificate?.presented === undefined) return undefined;
   if (certificate.failure !== undefined) return "rejected";
-  const parsed = new X509Certificate(certificate.presented.toString());
+  const pem = certificate.presented.toString();
+  const parsed = new X509Certificate(pem);
+  const isSignedBy = (bundle: string) => isIssuedBy(parsed, bundle);
+  let verdict = { cas: certificate.authority, isTrusted: true };
   const { CN = [], O = [] } = parsed.toLegacyObject().subject ?? {};
   return {
     commonName: [CN].flat().at(-1),
     organizations: [O].flat(),
     publicKey: parsed.publicKey.export({ type: "spki", format: "pem" }).toString(),
     notAfterMs: Date.parse(parsed.validTo),
-    isSignedBy: (pem) => parsed.verify(new X509Certificate(pem).publicKey),
+    pem,
+    isSignedBy,
+    isTrusted() {
+      const cas = trusted();
+      if (cas === verdict.cas) return verdict.isTrusted;
+      // The chain is not kept, so a certificate of an intermediate CA must reconnect whenever any CA is dropped.
+      const isUnaffected = certificatesIn(certificate.authority).every((ca) => cas.includes(ca));
+      verdict = { cas, isTrusted: isUnaffected || isSignedBy(cas) };
+      return verdict.isTrusted;
+    },
   };
 }
+
+const certificatesIn = (bundle: string): readonly string[] =>
+  bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 
 /** Keeps separate limits for unauthenticated clients, so that they cannot displace users' connections. */
 class PortLimits {

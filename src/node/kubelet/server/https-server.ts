@@ -4,6 +4,7 @@
  */
 import type { World } from "#lib/base/index.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";
+import { identifyCertificate } from "#lib/pki/index.ts";
 import type { Peer } from "./access/gate.ts";
 import type { KubeletApi } from "./routes.ts";
 import { tunnelOf } from "./session.ts";
@@ -32,7 +33,7 @@ export interface KubeletTls {
 
 export interface KubeletServer {
   readonly port: number;
-  /** New connections use these certificates; existing ones are not affected. */
+  /** New connections use these certificates. Existing ones lose access if their CA is no longer listed. */
   reload(tls: KubeletTls): void;
   close(): Promise<void>;
 }
@@ -51,10 +52,12 @@ export async function serveKubelet(options: KubeletServerOptions): Promise<Kubel
     onClient(client) {
       const peer = peerOf(client, apiServerCa);
       if (peer?.type === "apiServer") client.trust();
-      return async (request, isUpgrade) => {
-        const answer = await (isUpgrade ? api.upgrade(request, peer) : api.handle(request, peer));
+      return async (request, isUpgrade, exchange) => {
+        const answer = await (isUpgrade ? api.upgrade(request, peer, exchange) : api.handle(request, peer, exchange));
         if (!(answer instanceof Response) || answer.ok) client.trust();
         if (!(answer instanceof Response)) return tunnelOf(answer);
+        // A client presents its renewed certificate only on a new connection.
+        if (peer !== undefined && answer.status === 401) client.shutDown();
         return isUpgrade ? withLength(answer) : answer;
       };
     },
@@ -80,10 +83,10 @@ const materialOf = ({ certificate, key, apiServerCa, clientCa }: KubeletTls) => 
  */
 function peerOf({ certificate }: RequestClient, apiServerCa: string): Peer {
   if (typeof certificate !== "object") return undefined;
-  const cas = apiServerCa.match(/-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g) ?? [];
-  if (cas.some((pem) => certificate.isSignedBy(pem))) return { type: "apiServer" };
-  const { commonName, organizations, publicKey } = certificate;
-  return commonName ? { type: "user", username: commonName, groups: organizations, publicKey } : undefined;
+  const { commonName, organizations: groups, publicKey, pem, notAfterMs, isTrusted } = certificate;
+  const presented = { ...identifyCertificate(pem), notAfterMs, isTrusted };
+  if (certificate.isSignedBy(apiServerCa)) return { type: "apiServer", certificate: presented };
+  return commonName ? { type: "user", username: commonName, groups, publicKey, certificate: presented } : undefined;
 }
 
 /** Adds a Content-Length, which the API server needs to read a rejected upgrade. */

@@ -6,7 +6,7 @@ import { Hono, type MiddlewareHandler } from "hono";
 import type { LocalKind } from "#api/index.ts";
 import { localKinds } from "../storage/local-directories.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
-import type { Peer, Subresource } from "./access/gate.ts";
+import type { Caller, Subresource } from "./access/gate.ts";
 import { RequestError } from "./request-error.ts";
 
 /** Legitimate transfer requests stay well below this size. */
@@ -14,7 +14,7 @@ const requestBytesMax = 2 * 1024 * 1024;
 
 /** Hono environment that gives each route the client's identity. */
 export interface PeerEnv {
-  readonly Bindings: { readonly peer: Peer };
+  readonly Bindings: Caller;
 }
 
 export function localVolumeRoutes(

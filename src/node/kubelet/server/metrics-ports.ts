@@ -56,7 +56,7 @@ export class MetricsPorts {
     const { world, nodeName, services, nodes } = options;
     this.#options = options;
     this.#tls = options.tls;
-    this.#gate = createGate(new Reviews(options), world.log);
+    this.#gate = createGate(new Reviews(options), world);
     this.#queue = createWorkQueue({ world, name: "metrics-ports", reconcile: () => this.#reconcile() });
     const wake = () => this.#queue.add(nodeName);
     void services.synced.then(wake);

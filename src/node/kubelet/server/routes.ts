@@ -4,9 +4,8 @@
  * `https-server.ts`.
  */
 import { type Context, Hono, type MiddlewareHandler } from "hono";
-import type { Client } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import type { OpenExchange } from "#lib/http/index.ts";
 import { prometheusType } from "#lib/metrics/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { RequireAccess } from "../extension.ts";
@@ -14,8 +13,8 @@ import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
 import type { Reports } from "../stats/reports.ts";
 import type { LocalVolumes } from "../storage/local-volumes.ts";
-import { createGate, type Peer, type Subresource } from "./access/gate.ts";
-import { Reviews } from "./access/reviews.ts";
+import { type Caller, createGate, type Peer, type Subresource } from "./access/gate.ts";
+import { Reviews, type ReviewsOptions } from "./access/reviews.ts";
 import { findLogged, findPod, findRunning } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";
 import { localVolumeRoutes, type PeerEnv } from "./local-volume-routes.ts";
@@ -32,15 +31,12 @@ export interface KubeletApi {
   /** Entries have the form `GET /healthz/:name`. `ALL` matches every method. */
   readonly routes: readonly string[];
   /** `peer` is the identity in the connection's client certificate. */
-  handle(request: Request, peer: Peer): Promise<Response>;
+  handle(request: Request, peer: Peer, exchange?: OpenExchange): Promise<Response>;
   /** Handles a request with an Upgrade header. A rejection is returned as an ordinary response. */
-  upgrade(request: Request, peer: Peer): Promise<Response | Session>;
+  upgrade(request: Request, peer: Peer, exchange?: OpenExchange): Promise<Response | Session>;
 }
 
-export interface KubeletApiOptions {
-  readonly world: World;
-  readonly client: Client;
-  readonly nodeName: string;
+export interface KubeletApiOptions extends ReviewsOptions {
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly pods: () => Iterable<Pod>;
@@ -65,18 +61,19 @@ interface Upgrade {
 }
 
 interface Env {
-  readonly Bindings: { readonly peer: Peer; readonly upgrade?: Upgrade };
+  readonly Bindings: Caller & { readonly upgrade?: Upgrade };
 }
 
 export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   const { world, runtime } = options;
-  const gate = createGate(new Reviews(options), world.log);
+  const reviews = new Reviews(options);
+  const gate = createGate(reviews, world);
   const app = new Hono<Env>();
   /** Permission for any one of the subresources is enough. */
   const needs =
     (subresources: readonly Subresource[], verb?: string): MiddlewareHandler<PeerEnv> =>
     async (c, next) => {
-      await gate.check(c.req.raw, c.env.peer, subresources, verb);
+      await gate.check(c.req.raw, c.env, subresources, verb);
       await next();
     };
   /**
@@ -100,6 +97,11 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
       ? Response.json(await options.offerServers(JSON.parse(c.req.query("list") ?? "null")))
       : notFound(),
   );
+  // Only a notification. The list comes from the API server, so the caller cannot choose what is revoked.
+  app.put("/revocations", needs(["proxy"]), async () => {
+    await reviews.fetchRevocations();
+    return Response.json({});
+  });
   app.put("/acceptedPaths", needs(["proxy"]), async (c) => {
     const path = c.req.query("path") ?? "";
     if (!path.startsWith("/")) throw new RequestError(400, "the path must be absolute");
@@ -203,12 +205,12 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
 
   return {
     routes: [...new Set(app.routes.map(({ method, path }) => `${method} ${path}`))],
-    handle: async (request, peer) => app.fetch(request, { peer }),
-    async upgrade(request, peer) {
+    handle: async (request, peer, exchange) => app.fetch(request, { peer, exchange }),
+    async upgrade(request, peer, exchange) {
       const transport = transportOf(request);
       if (!transport) return textResponse(400, `unable to upgrade to ${request.headers.get("Upgrade") ?? ""}`);
       const upgrade: Upgrade = { transport };
-      const response = await app.fetch(request, { peer, upgrade });
+      const response = await app.fetch(request, { peer, exchange, upgrade });
       if (upgrade.session) return upgrade.session;
       if (!response.ok) return response;
       // The body may never end, as with a followed log.

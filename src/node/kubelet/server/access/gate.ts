@@ -2,22 +2,38 @@
  * Authenticates and authorizes requests to the kubelet's ports. API servers are always allowed, without an access
  * review.
  */
-import { certificateKeyExtra } from "#api/kubun/index.ts";
-import { type Logger, lookupTable } from "#lib/base/index.ts";
+import { certificateDigestExtra, certificateKeyExtra, credentialIdExtra } from "#api/kubun/index.ts";
+import { type CredentialState, lookupTable, OpenStreams, type World } from "#lib/base/index.ts";
+import type { OpenExchange } from "#lib/http/index.ts";
+import type { CertificateIdentity } from "#lib/pki/index.ts";
 import { RequestError } from "../request-error.ts";
-import type { Reviews, Target, User } from "./reviews.ts";
+import type { Access, Reviews, Target, User } from "./reviews.ts";
 
 /** The identity in a connection's client certificate, or undefined if it has none. */
 export type Peer =
-  | { readonly type: "apiServer" }
+  | { readonly type: "apiServer"; readonly certificate?: PeerCertificate }
   | {
       readonly type: "user";
       readonly username: string;
       readonly groups: readonly string[];
       /** SPKI in PEM format. */
       readonly publicKey: string;
+      readonly certificate?: PeerCertificate;
     }
   | undefined;
+
+/** Absent only for in-process peers. */
+interface PeerCertificate extends CertificateIdentity {
+  readonly notAfterMs: number;
+  /** Returns whether its CA is still trusted. */
+  readonly isTrusted: () => boolean;
+}
+
+export interface Caller {
+  readonly peer: Peer;
+  /** Undefined for in-process requests. */
+  readonly exchange?: OpenExchange | undefined;
+}
 
 /** The `nodes` subresources that RBAC rules refer to. */
 export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats" | "volumes";
@@ -32,58 +48,101 @@ const verbs = lookupTable<string>({
 });
 
 export interface Gate {
-  /** Rejects with a RequestError unless the client may use one of the subresources. */
-  check(request: Request, peer: Peer, subresources: readonly Subresource[], verb?: string): Promise<void>;
+  /**
+   * Rejects with a RequestError unless the client may use one of the subresources. Aborts the exchange if the client
+   * loses its credential or that permission later.
+   */
+  check(request: Request, caller: Caller, subresources: readonly Subresource[], verb?: string): Promise<void>;
   /** Rejects with a RequestError unless the bearer token's user may `get` this non-resource URL. */
   checkPath(request: Request, path: string): Promise<void>;
 }
 
-export function createGate(reviews: Reviews, log: Logger): Gate {
+export function createGate(reviews: Reviews, world: World): Gate {
+  const { clock, log } = world;
+  // Reviews also reveal that a node's key was revoked. They can be frequent, because the API server's streams need none.
+  const streams = new OpenStreams(world, { reviewPeriodMs: 0 });
   return {
-    async check(request, peer, subresources, verb = verbs[request.method] ?? "") {
-      if (peer?.type === "apiServer") return;
-      const user = await userOf(request, peer);
-      for (const subresource of subresources) {
-        if (await isAllowed(user, verb, { subresource })) return;
-      }
-      const what = `resource=nodes, subresource(s)=[${subresources.join(" ")}]`;
-      throw new RequestError(403, `Forbidden (user=${user.username}, verb=${verb}, ${what})`);
+    async check(request, { peer, exchange }, subresources, verb = verbs[request.method] ?? "") {
+      if (stateOf(peer?.certificate) !== "valid") throw unauthorized();
+      const user = peer?.type === "apiServer" ? undefined : await userOf(request, peer);
+      const targets = subresources.map((subresource) => ({ subresource }));
+      if (user) await authorize(user, verb, targets, `resource=nodes, subresource(s)=[${subresources.join(" ")}]`);
+      if (exchange === undefined) return;
+      const token = peer ? undefined : tokenOf(request);
+      const check = () => (token === undefined ? stateOf(peer?.certificate) : stateOfToken(token));
+      const remove = streams.add(
+        { key: peer ?? token, check },
+        {
+          isDenied: async () =>
+            user !== undefined && ["denied", "revoked"].includes(await accessOf(user, verb, targets)),
+          abort: () => exchange.abort(),
+          // Only a followed log is both endless and resumable.
+          expire: new URL(request.url).searchParams.has("follow") ? () => exchange.end() : undefined,
+        },
+      );
+      exchange.whenClosed(remove);
     },
-    async checkPath(request, path) {
-      const user = await userOf(request, undefined);
-      if (await isAllowed(user, "get", { path })) return;
-      throw new RequestError(403, `Forbidden (user=${user.username}, verb=get, path=${path})`);
-    },
+    checkPath: async (request, path) => authorize(await userOf(request, undefined), "get", [{ path }], `path=${path}`),
   };
 
-  async function userOf(request: Request, peer: Peer): Promise<User> {
-    const user = await authenticate(request, peer).catch((error: unknown) => {
-      if (error instanceof RequestError) throw error;
-      log.warn("failed to authenticate a kubelet client", { error });
-      return null;
-    });
-    if (user === null) throw new RequestError(401, "Unauthorized");
-    return user;
+  function stateOf(certificate: PeerCertificate | undefined): CredentialState {
+    if (certificate === undefined) return "valid";
+    if (!certificate.isTrusted() || reviews.isRevoked(certificate.digest)) return "revoked";
+    return clock.now() > certificate.notAfterMs ? "expired" : "valid";
   }
 
-  async function authenticate(request: Request, peer: Peer): Promise<User | null> {
+  async function stateOfToken(token: string): Promise<CredentialState> {
+    const owner = await reviews.ownerOf(token);
+    return typeof owner === "object" ? "valid" : owner;
+  }
+
+  async function userOf(request: Request, peer: Peer): Promise<User> {
     if (peer?.type === "user") {
       // Browsers send client certificates automatically, so any web page could use its visitor's certificate.
       if (request.headers.has("origin")) throw new RequestError(403, "Forbidden: web pages have no access");
-      const { username, groups, publicKey } = peer;
-      return { username, groups: [...groups, "system:authenticated"], extra: { [certificateKeyExtra]: [publicKey] } };
+      const { username, groups, publicKey, certificate } = peer;
+      const ids = certificate && {
+        [credentialIdExtra]: [certificate.id],
+        [certificateDigestExtra]: [certificate.digest],
+      };
+      return {
+        username,
+        groups: [...groups, "system:authenticated"],
+        extra: { [certificateKeyExtra]: [publicKey], ...ids },
+      };
     }
-    const token = /^Bearer +(\S+)\s*$/i.exec(request.headers.get("authorization") ?? "")?.[1];
-    return token === undefined ? null : reviews.userOf(token);
+    const token = tokenOf(request);
+    if (token === undefined) throw unauthorized();
+    const owner = await reviews
+      .ownerOf(token)
+      .catch((error: unknown) => log.warn("failed to authenticate a kubelet client", { error }));
+    if (typeof owner !== "object") throw unauthorized();
+    return owner;
   }
 
-  async function isAllowed(user: User, verb: string, target: Target): Promise<boolean> {
-    try {
-      return await reviews.isAllowed(user, verb, target);
-    } catch (error) {
+  async function authorize(user: User, verb: string, targets: readonly Target[], what: string): Promise<void> {
+    const details = `(user=${user.username}, verb=${verb}, ${what})`;
+    const access = await accessOf(user, verb, targets).catch((error: unknown) => {
       log.warn("failed to authorize a kubelet client", { user: user.username, error });
-      const what = "path" in target ? `path=${target.path}` : `resource=nodes, subresource=${target.subresource}`;
-      throw new RequestError(500, `Authorization error (user=${user.username}, verb=${verb}, ${what})`);
+      throw new RequestError(500, `Authorization error ${details}`);
+    });
+    if (access === "revoked") throw unauthorized();
+    if (access !== "allowed") throw new RequestError(403, `Forbidden ${details}`);
+  }
+
+  /** Permission for any one target is enough. */
+  async function accessOf(user: User, verb: string, targets: readonly Target[]): Promise<Access> {
+    let result: Access = "denied";
+    for (const target of targets) {
+      const access = await reviews.accessOf(user, verb, target);
+      if (access === "allowed" || access === "revoked") return access;
+      if (access === "undecided") result = access;
     }
+    return result;
   }
 }
+
+const unauthorized = (): RequestError => new RequestError(401, "Unauthorized");
+
+const tokenOf = ({ headers }: Request): string | undefined =>
+  /^Bearer +(\S+)\s*$/i.exec(headers.get("authorization") ?? "")?.[1];

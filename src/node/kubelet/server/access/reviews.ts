@@ -2,8 +2,10 @@
 import type { TokenReview } from "#api/types/authentication.v1.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Client } from "#api/client/index.ts";
-import { Semaphore, type World } from "#lib/base/index.ts";
-import { LoadingCache } from "#lib/cache/index.ts";
+import { classifyTokenError, revocationsPath, revokedReason } from "#api/kubun/index.ts";
+import { Semaphore, unverifiedClaims, type World } from "#lib/base/index.ts";
+import type { RevocationList } from "#lib/pki/io.ts";
+import { ReviewCache } from "./review-cache.ts";
 
 export interface User {
   readonly username: string;
@@ -19,13 +21,21 @@ export interface ReviewsOptions {
   readonly world: World;
   readonly client: Client;
   readonly nodeName: string;
+  readonly revocations?: RevocationList | undefined;
 }
 
-/** Upstream's defaults for `cacheTTL`, `cacheAuthorizedTTL` and `cacheUnauthorizedTTL`. */
+export type TokenOwner = User | "expired" | "revoked";
+/** `undecided` means that an authorization webhook failed. It rejects a new request, but closes no stream. */
+export type Access = "allowed" | "denied" | "undecided" | "revoked";
+
+/**
+ * Upstream's defaults for `cacheTTL`, `cacheAuthorizedTTL` and `cacheUnauthorizedTTL`. An answer that grants access is
+ * kept that long only while the API server is unreachable, and otherwise for `grantedMs`.
+ */
 const tokenMs = 2 * 60_000;
 const allowedMs = 5 * 60_000;
 const refusedMs = 30_000;
-const bytesMax = 8 * 1024 * 1024;
+const grantedMs = 900;
 const timeoutMs = 10_000;
 /**
  * Maximum concurrent reviews. The limit is needed because unauthenticated clients can trigger any number of reviews.
@@ -40,43 +50,64 @@ export class Reviews {
   readonly #options: ReviewsOptions;
   readonly #slots = new Semaphore(concurrentReviewsMax);
   #pending = 0;
-  /** `null` means that the token is invalid. */
-  readonly #users: LoadingCache<User | null>;
-  readonly #decisions: LoadingCache<boolean>;
+  readonly #users: ReviewCache<TokenOwner>;
+  readonly #decisions: ReviewCache<Access>;
 
   constructor(options: ReviewsOptions) {
     this.#options = options;
     const { clock } = options.world;
-    this.#users = new LoadingCache(clock, { name: "token-reviews", bytesMax });
-    this.#decisions = new LoadingCache(clock, { name: "access-reviews", bytesMax });
+    this.#users = new ReviewCache(clock, {
+      name: "token-reviews",
+      freshMs: (owner) => (typeof owner === "object" || owner === "expired" ? grantedMs : tokenMs),
+      staleMs: tokenMs,
+    });
+    this.#decisions = new ReviewCache(clock, {
+      name: "access-reviews",
+      freshMs: (access) => (access === "allowed" ? grantedMs : refusedMs),
+      staleMs: allowedMs,
+    });
   }
 
-  userOf(token: string): User | null | Promise<User | null> {
-    if (token.length > tokenLengthMax) return null;
-    return this.#users.get(
-      token,
-      () => this.#reviewToken(token),
-      () => tokenMs,
-    );
+  async ownerOf(token: string): Promise<TokenOwner> {
+    if (token.length > tokenLengthMax) return "revoked";
+    const owner = await this.#users.get(token, () => this.#reviewToken(token));
+    if (typeof owner !== "object") return owner;
+    const expirySeconds = unverifiedClaims(token)?.["exp"];
+    return typeof expirySeconds === "number" && expirySeconds * 1000 <= this.#options.world.clock.now()
+      ? "expired"
+      : owner;
   }
 
-  isAllowed(user: User, verb: string, target: Target): boolean | Promise<boolean> {
-    return this.#decisions.get(
-      JSON.stringify([user, verb, target]),
-      () => this.#reviewAccess(user, verb, target),
-      (isAllowed) => (isAllowed ? allowedMs : refusedMs),
-    );
+  accessOf(user: User, verb: string, target: Target): Promise<Access> {
+    return this.#decisions.get(JSON.stringify([user, verb, target]), () => this.#reviewAccess(user, verb, target));
   }
 
-  async #reviewToken(token: string): Promise<User | null> {
+  /** Needs no API server. */
+  isRevoked(digest: string): boolean {
+    return this.#options.revocations?.has(digest) ?? false;
+  }
+
+  /** Resolves when the cluster's revocations are on this node's disk. */
+  async fetchRevocations(): Promise<void> {
+    const { client, world, revocations } = this.#options;
+    if (revocations === undefined) return;
+    revocations.merge(await (await client.raw(revocationsPath)).text(), world.clock.now());
+    revocations.save();
+  }
+
+  async #reviewToken(token: string): Promise<TokenOwner> {
     const { status } = await this.#ask<TokenReview>("authentication.k8s.io", "tokenreviews", { token });
     const user = status?.user;
-    if (status?.authenticated !== true || !user?.username) return null;
+    if (status?.authenticated !== true || !user?.username) {
+      const state = classifyTokenError(status?.error ?? "");
+      if (state === "unknown") throw new Error(status?.error);
+      return state;
+    }
     const { username, uid, groups = [], extra } = user;
     return { username, groups, ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) };
   }
 
-  async #reviewAccess({ username, ...rest }: User, verb: string, target: Target): Promise<boolean> {
+  async #reviewAccess({ username, ...rest }: User, verb: string, target: Target): Promise<Access> {
     const of = { version: "v1", resource: "nodes", name: this.#options.nodeName };
     const attributes =
       "path" in target
@@ -84,7 +115,14 @@ export class Reviews {
         : { resourceAttributes: { verb, ...of, ...target } };
     const spec = { ...rest, user: username, ...attributes };
     const { status } = await this.#ask<SubjectAccessReview>("authorization.k8s.io", "subjectaccessreviews", spec);
-    return status?.allowed === true && status.denied !== true;
+    if (status?.allowed === true && status.denied !== true) return "allowed";
+    if (status?.evaluationError) return "undecided";
+    if (status?.reason !== revokedReason) return "denied";
+    // This node missed the notification.
+    this.fetchRevocations().catch((error: unknown) =>
+      this.#options.world.log.warn("failed to fetch revocations", { error }),
+    );
+    return "revoked";
   }
 
   async #ask<Review>(group: string, plural: string, spec: object): Promise<Review> {

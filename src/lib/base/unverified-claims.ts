@@ -1,4 +1,4 @@
-/** Decodes a JWT's claims without verifying its signature. Use them only to choose the verifier. Pure. */
+/** Decodes a JWT's claims without verifying its signature. Never grant access because of them. Pure. */
 export function unverifiedClaims(token: string): Readonly<Record<string, unknown>> | undefined {
   const parts = token.split(".");
   if (parts.length !== 3) return undefined;

@@ -1,0 +1,21 @@
+/** How API servers and kubelets describe a client's credential to each other. */
+
+/** Key in a user's `extra` that identifies the certificate or token, as in Kubernetes. */
+export const credentialIdExtra = "authentication.kubernetes.io/credential-id";
+
+/**
+ * Keys in a SubjectAccessReview's `extra` for the public key (SPKI, PEM) and the digest of the client certificate that
+ * was presented to the kubelet. If it was revoked, the API server denies the review with `revokedReason`.
+ */
+export const certificateKeyExtra = "kubun.dev/certificate-key";
+export const certificateDigestExtra = "kubun.dev/certificate-digest";
+export const revokedReason = "the client certificate was revoked";
+
+/** Ends the error of a token that could not be checked, because a webhook or an OIDC issuer failed. */
+export const uncheckedTokenSuffix = " (the token may be valid)";
+
+/** Classifies the `status.error` of a TokenReview, which has no machine-readable reason. */
+export function classifyTokenError(message: string): "expired" | "revoked" | "unknown" {
+  if (message.endsWith(uncheckedTokenSuffix)) return "unknown";
+  return /\bexpired\b/i.test(message) ? "expired" : "revoked";
+}

@@ -1,0 +1,89 @@
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import { formatRole, type UserRole, userRoles } from "#api/kubun/index.ts";
+import { openSession } from "#cli/connection/session.ts";
+import { UsageError } from "#cli/errors.ts";
+import { formatData, isDataFormat } from "#cli/output/format.ts";
+import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import type { Io } from "#cli/terminal/io.ts";
+import { durationUnits, parseDuration } from "#lib/base/index.ts";
+import { requestKubeconfig } from "./request-kubeconfig.ts";
+
+const syntax = defineCommand(
+  "add <name>",
+  "grant a role to a person or CI job, and print a kubeconfig",
+  "Bind a role to a user, and print a kubeconfig with a new client certificate. The role applies to the namespace " +
+    "given with -n, or else to the whole cluster. Run it again to add a role or to renew the kubeconfig.",
+)
+  .choice("--role <role>", "view, edit, admin or cluster-admin (required)", userRoles)
+  .option("--ttl <time>", "lifetime of the kubeconfig, such as 12h or 90d (default: 365d)")
+  .outputs("json", "yaml")
+  .connected()
+  .examples("agent user add jane --role edit -n shop > jane.yaml", "agent user add ci --role edit -n shop --ttl 90d");
+
+type Options = OptionsOf<typeof syntax>;
+
+export const userAddCommand = syntax.runs(addUser);
+
+async function addUser(io: Io, name: string, options: Options): Promise<void> {
+  const { role, namespace, ttl, output } = options;
+  if (role === undefined) throw new UsageError(`--role is required; choose one of ${userRoles.join(", ")}`);
+  const ttlMs = ttl === undefined ? undefined : parseLifetime(ttl);
+  const session = await openSession(io, options);
+  const issued = await requestKubeconfig(session, { name, role, namespace, ttlMs });
+  io.out(isDataFormat(output) ? formatData(issued, output) : issued.kubeconfig);
+  io.error(
+    `User ${name} has the role ${role} in ${namespace ?? "all namespaces"}. The kubeconfig expires ${issued.expires}.\n`,
+  );
+  for (const other of issued.roles.filter((each) => each.role !== role || each.namespace !== (namespace ?? ""))) {
+    io.error(`Warning: ${name} also has the role ${formatRole(other)}, from the existing binding ${other.binding}.\n`);
+  }
+  await warnAboutRoot(io, session.client, { name, role, namespace });
+}
+
+function parseLifetime(text: string): number {
+  const ms = parseDuration(text, { ...durationUnits, d: 86_400e9 });
+  if (ms === undefined || ms <= 0)
+    throw new UsageError(`--ttl takes a duration such as 12h or 90d, not ${JSON.stringify(text)}`);
+  return ms;
+}
+
+const enforceLabel = "pod-security.kubernetes.io/enforce";
+
+/** Warns if the role lets its holder run privileged pods, and offers to prevent that. */
+async function warnAboutRoot(
+  io: Io,
+  client: Client,
+  { name, role, namespace }: { readonly name: string; readonly role: UserRole; readonly namespace: string | undefined },
+): Promise<void> {
+  if (role === "view" || (role === "cluster-admin" && namespace === undefined)) return;
+  const warn = (why: string) => io.error(`Warning: ${name} can become root on every node, ${why}\n`);
+  if (namespace === undefined) {
+    return warn(
+      "through any namespace without Pod Security. To prevent that, revoke the user and add it with -n NAMESPACE.",
+    );
+  }
+  if (role === "cluster-admin") {
+    return warn(
+      "because this role can turn off the namespace's Pod Security. To prevent that, revoke the user and add it with --role admin.",
+    );
+  }
+  const { namespaces } = resourceReferences;
+  const found = await client.get(namespaces, { name: namespace }).catch(() => undefined);
+  if (["baseline", "restricted"].includes(found?.metadata.labels?.[enforceLabel] ?? "")) return;
+  warn(
+    `${found ? "because" : "if"} namespace ${namespace} has no label that enforces Pod Security. To prevent that, run:\n` +
+      `  agent label namespace ${namespace} ${enforceLabel}=baseline --overwrite`,
+  );
+  if (!io.canAsk) return;
+  const answer = await io.ask(
+    "New pods there can then not be privileged, or use host paths or host ports. Run it now? [y/N] ",
+  );
+  if (!/^y(es)?$/i.test(answer.trim())) return;
+  await client.patch(
+    namespaces,
+    { name: namespace },
+    { metadata: { labels: { [enforceLabel]: "baseline" } } },
+    { type: "merge" },
+  );
+  io.error(`namespace/${namespace} labeled\n`);
+}

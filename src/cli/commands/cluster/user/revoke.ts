@@ -1,0 +1,52 @@
+import { formatRole, type RevocationResult, shortCredentialId, usersPath } from "#api/kubun/index.ts";
+import { requestJson } from "#cli/connection/session.ts";
+import { formatData, isDataFormat } from "#cli/output/format.ts";
+import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import type { Io } from "#cli/terminal/io.ts";
+
+const syntax = defineCommand(
+  "revoke <name>",
+  "revoke a user's credentials and roles",
+  "Revoke all of a user's credentials, close their sessions, remove the bindings that `agent user add` created, and " +
+    "delete the user's join tokens. A server replaces its own admin.kubeconfig when that is revoked.",
+)
+  .option("--id <id>", "revoke only this credential from `agent user list`, and keep the user's roles")
+  .outputs("json", "yaml")
+  .connected()
+  .examples("agent user revoke jane", "agent user revoke kubernetes-admin --id 3f9a1c07b2de");
+
+export const userRevokeCommand = syntax.runs(revokeUser);
+
+async function revokeUser(io: Io, name: string, options: OptionsOf<typeof syntax>): Promise<void> {
+  const { id, output } = options;
+  const query = new URLSearchParams({ name, ...(id !== undefined && { id }) });
+  const result = await requestJson<RevocationResult>(io, options, "DELETE", `${usersPath}?${query.toString()}`);
+  io.out(isDataFormat(output) ? formatData(result, output) : `${changesOf(result).join("\n")}\n`);
+  io.error(`${remaindersOf(result).join("\n")}\n`);
+}
+
+const changesOf = ({ name, revoked, removedBindings, deletedJoinTokens }: RevocationResult): readonly string[] => [
+  ...revoked.map((id) => `credential ${shortCredentialId(id)} of ${name} revoked`),
+  ...removedBindings.map((each) => `role ${formatRole(each)} removed`),
+  ...deletedJoinTokens.map((id) => `join token ${id} deleted`),
+];
+
+const remaindersOf = ({
+  name,
+  unconfirmedNodes,
+  remainingBindings,
+  remainingCredentials,
+}: RevocationResult): readonly string[] => [
+  ...unconfirmedNodes.map(
+    (node) => `Warning: node ${node} did not confirm the revocation. It applies it when it reconnects.`,
+  ),
+  ...remainingCredentials.map(
+    (each) =>
+      `Warning: credential ${shortCredentialId(each.id)} of ${each.name} was requested by ${each.issuedBy}, and is still ` +
+      `valid. Revoke it too if ${name} may have a copy.`,
+  ),
+  ...remainingBindings.map(
+    (each) => `The binding ${each.binding} still grants ${formatRole(each)} to any other credential named ${name}.`,
+  ),
+  `ServiceAccount tokens and Secrets that ${name} could obtain stay valid, and the user's workloads keep running.`,
+];

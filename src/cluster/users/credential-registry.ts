@@ -1,0 +1,250 @@
+/** A server's view of the issued and the revoked user credentials. */
+import { forbidden, unauthorized } from "#api/index.ts";
+import { revokedReason } from "#api/kubun/index.ts";
+import { type Cancel, errorMessage, KeyedLock, type World } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
+import { type ClusterPki, fingerprintOf, splitPem } from "#lib/pki/index.ts";
+import { type Revocation, type RevocationList, revocationSchema } from "#lib/pki/io.ts";
+import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
+import type { Compare, KeyValue, Op, Storage, StorageEvent } from "#store/mvcc/index.ts";
+import { followPrefix, rangeOf } from "./follow-prefix.ts";
+import {
+  type CredentialOrigin,
+  credentialPrefix,
+  type CredentialRecord,
+  credentialRecordSchema,
+  obsoleteRecords,
+  recordOf,
+  recordsMax,
+  revocationPrefix,
+  type Validity,
+} from "./records.ts";
+
+export interface CredentialRegistryOptions {
+  readonly world: Pick<World, "clock" | "log">;
+  readonly storage: Storage;
+  /** `ca` changes during a rotation. */
+  readonly pki: Pick<ClusterPki, "ca">;
+  readonly revocations: RevocationList;
+}
+
+/** A credential's last use is written at most this often. */
+const usePeriodMs = 3_600_000;
+const retryMs = 10_000;
+/** etcd accepts 128 operations per transaction by default. */
+const opsMax = 100;
+
+export class CredentialRegistry {
+  readonly revocations: RevocationList;
+  /** Why the last `reconcile` failed. It is retried until it succeeds. */
+  failure: string | undefined;
+  readonly #options: CredentialRegistryOptions;
+  readonly #records = new Map<string, CredentialRecord>();
+  /** When this server last tried to record a use, by digest. */
+  readonly #attempts = new Cache<string, number>({
+    name: "credential-uses",
+    bytesMax: 1024 * 1024,
+    ageMs: usePeriodMs,
+    bytesOf: () => 8,
+  });
+  readonly #reconcilers = new Set<() => Promise<void> | void>();
+  readonly #lock = new KeyedLock();
+  readonly #stack = new DisposableStack();
+  #cancelRetry: Cancel | undefined;
+  #isRepublished = false;
+
+  constructor(options: CredentialRegistryOptions) {
+    this.#options = options;
+    this.revocations = options.revocations;
+  }
+
+  /** Needs no quorum. */
+  async start(): Promise<void> {
+    const onRevocations = (events: readonly StorageEvent[]): void => {
+      if (this.#learn(events.filter(({ type }) => type === "put").map(({ kv }) => kv))) this.reconcileSoon();
+    };
+    const onRecords = (events: readonly StorageEvent[], isList: boolean): void => {
+      if (isList) this.#records.clear();
+      for (const { type, kv } of events) {
+        const digest = kv.key.slice(credentialPrefix.length);
+        if (type === "put") this.#records.set(digest, decodeRecord(credentialRecordSchema, kv));
+        else this.#records.delete(digest);
+      }
+    };
+    this.#stack.defer(await followPrefix(this.#options, revocationPrefix, onRevocations));
+    this.#stack.defer(await followPrefix(this.#options, credentialPrefix, onRecords));
+  }
+
+  stop(): void {
+    this.#cancelRetry?.();
+    this.#stack.dispose();
+  }
+
+  /** The records in the local replica, which may be stale. */
+  get records(): readonly CredentialRecord[] {
+    return [...this.#records.values()];
+  }
+
+  validity(): Validity {
+    const { world, pki, revocations } = this.#options;
+    return { nowMs: world.clock.now(), issuers: new Set(splitPem(pki.ca.trusted).map(fingerprintOf)), revocations };
+  }
+
+  isRevoked(digest: string): boolean {
+    return this.revocations.has(digest);
+  }
+
+  /** Called for every request. Costs one lookup unless a write is due, which then runs in the background. */
+  noteUse(certificate: { readonly digest: string; readonly pem: string }, nowMs: number): void {
+    const { digest } = certificate;
+    if (Math.abs(nowMs - (this.#records.get(digest)?.lastUsedMs ?? 0)) < usePeriodMs) return;
+    if (Math.abs(nowMs - (this.#attempts.get(digest) ?? 0)) < retryMs) return;
+    this.#attempts.set(digest, nowMs);
+    void this.#recordUse(certificate, nowMs);
+  }
+
+  async #recordUse({ digest, pem }: { readonly digest: string; readonly pem: string }, nowMs: number): Promise<void> {
+    const { world, storage, pki } = this.#options;
+    const key = credentialPrefix + digest;
+    try {
+      const discovered = recordOf(pem, pki.ca.trusted, { source: "discovered", issuedBy: "", createdMs: nowMs });
+      if (![pki.ca, pki.ca.published].some((own) => fingerprintOf(own.certificate) === discovered.issuer)) return;
+      const [kv] = (await storage.range({ key })).kvs;
+      if (kv === undefined && this.#records.size >= recordsMax.total) return;
+      const record = { ...(kv ? decodeRecord(credentialRecordSchema, kv) : discovered), lastUsedMs: nowMs };
+      const isUnchanged: Compare = { key, target: "modRevision", result: "=", value: kv?.modRevision ?? 0 };
+      await storage.txn({ compare: [isUnchanged], success: [put(key, record)], failure: [] });
+    } catch (error) {
+      world.log.debug("failed to record the use of a credential", { error });
+    }
+  }
+
+  /** Reads the records and the revocations from a quorum. Returns the records sorted by name and age. */
+  async list(): Promise<readonly CredentialRecord[]> {
+    const [records, revocations] = await Promise.all([this.#read(credentialPrefix), this.#read(revocationPrefix)]);
+    if (this.#learn(revocations)) this.reconcileSoon();
+    return records
+      .map((kv) => decodeRecord(credentialRecordSchema, kv))
+      .sort((a, b) => a.name.localeCompare(b.name) || a.createdMs - b.createdMs);
+  }
+
+  /**
+   * Records a certificate (PEM). Call it before you hand the certificate out.
+   *
+   * @param requester digest of the certificate that requested this one
+   * @throws Unauthorized if the requester has been revoked meanwhile, and Forbidden if there are too many records
+   */
+  async record(certificate: string, origin: CredentialOrigin, requester?: string): Promise<CredentialRecord> {
+    const { storage, pki } = this.#options;
+    const described = recordOf(certificate, pki.ca.trusted, origin);
+    const known = this.#records.get(described.digest);
+    if (known !== undefined && known.source !== "discovered") return known;
+    const obsolete = new Set(obsoleteRecords(this.records, this.validity()));
+    await this.#write([...obsolete].map(({ digest }) => ({ type: "delete", key: credentialPrefix + digest })));
+    checkLimits(
+      origin,
+      this.records.filter((each) => !obsolete.has(each)),
+    );
+    const record = { ...known, ...described };
+    const { succeeded } = await storage.txn({
+      compare: requester ? [{ key: revocationPrefix + requester, target: "version", result: "=", value: 0 }] : [],
+      success: [put(credentialPrefix + record.digest, record)],
+      failure: [],
+    });
+    if (!succeeded) throw unauthorized(revokedReason);
+    return record;
+  }
+
+  /** Resolves when the revocations are in the store, and this server rejects the certificates. */
+  async revoke(revocations: readonly Revocation[]): Promise<void> {
+    await this.#publish(revocations);
+    const stored = await this.#read(revocationPrefix);
+    if (this.#learn(stored)) this.reconcileSoon();
+    const dropped = stored.filter(({ key }) => !this.isRevoked(key.slice(revocationPrefix.length)));
+    await this.#write(dropped.map(({ key }) => ({ type: "delete", key })));
+  }
+
+  /** Resolves when this server has saved and acted on every revocation that was committed before the call. */
+  async catchUp(): Promise<void> {
+    this.#learn(await this.#read(revocationPrefix));
+    await this.reconcile();
+  }
+
+  /** Adds idempotent work to `reconcile`, which runs after each revocation. */
+  onReconcile(reconciler: () => Promise<void> | void): Cancel {
+    this.#reconcilers.add(reconciler);
+    return () => void this.#reconcilers.delete(reconciler);
+  }
+
+  /** Saves the revocation list, and runs the reconcilers. If one step fails, the others still run. */
+  reconcile(): Promise<void> {
+    return this.#lock.run("", async () => {
+      if (this.#stack.disposed) return;
+      this.#cancelRetry?.();
+      const steps = [...this.#reconcilers, () => this.revocations.save(), () => this.#republish()];
+      const results = await Promise.allSettled(steps.map(async (step) => step()));
+      const failed = results.find((each) => each.status === "rejected");
+      this.failure = failed && errorMessage(failed.reason);
+      if (failed === undefined) return;
+      if (!this.#stack.disposed)
+        this.#cancelRetry = this.#options.world.clock.after(retryMs, () => this.reconcileSoon());
+      throw failed.reason;
+    });
+  }
+
+  reconcileSoon(): void {
+    this.reconcile().catch((error: unknown) =>
+      this.#options.world.log.warn("failed to update user credentials", { error }),
+    );
+  }
+
+  /** Gives a store that was restored from an older snapshot the revocations that only this server's file has. */
+  async #republish(): Promise<void> {
+    const { entries } = this.revocations;
+    const count = this.#isRepublished || entries.length === 0 ? 0 : await this.#publish(entries);
+    if (count > 0) this.#options.world.log.warn("restored revocations that the store had lost", { count });
+    this.#isRepublished = true;
+  }
+
+  /** Returns how many of the revocations were new to the store. */
+  async #publish(revocations: readonly Revocation[]): Promise<number> {
+    const missing = new Map(
+      revocations.map(({ digest, notAfterMs }) => [revocationPrefix + digest, { digest, notAfterMs }]),
+    );
+    for (const { key } of await this.#read(revocationPrefix)) missing.delete(key);
+    await this.#write(Array.from(missing, ([key, revocation]) => put(key, revocation)));
+    return missing.size;
+  }
+
+  #learn(kvs: readonly KeyValue[]): boolean {
+    return this.revocations.add(
+      kvs.map((kv) => decodeRecord(revocationSchema, kv)),
+      this.#options.world.clock.now(),
+    );
+  }
+
+  async #read(prefix: string): Promise<readonly KeyValue[]> {
+    return (await this.#options.storage.range(rangeOf(prefix))).kvs;
+  }
+
+  async #write(ops: readonly Op[]): Promise<void> {
+    for (let at = 0; at < ops.length; at += opsMax) {
+      await this.#options.storage.txn({ compare: [], success: ops.slice(at, at + opsMax), failure: [] });
+    }
+  }
+}
+
+const put = (key: string, record: object): Op => ({ type: "put", key, value: encodeRecord(record) });
+
+/** Root on a server is exempt, so that a full list cannot lock out the administrator. */
+function checkLimits({ source, issuedBy }: CredentialOrigin, records: readonly CredentialRecord[]): void {
+  if (source === "server" || source === "kubeconfig") return;
+  const { total, perRequester } = recordsMax;
+  if (records.length < total && records.filter((each) => each.issuedBy === issuedBy).length < perRequester) return;
+  throw forbidden(
+    { group: "", resource: "users" },
+    "",
+    `a cluster has at most ${total} unexpired credentials, and ${perRequester} per requester; ` +
+      'use shorter lifetimes, or invalidate all of them with "agent certs rotate --authority ca"',
+  );
+}

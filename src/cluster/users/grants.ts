@@ -1,0 +1,121 @@
+/**
+ * A grant is an RBAC binding that `agent user add` created. It has a random label, and is revoked like a certificate. A
+ * copy that returns from a backup or from the object history is therefore recognized, and removed again.
+ */
+import {
+  type Client,
+  createInformer,
+  ifAbsent,
+  ifFound,
+  resourceReferences,
+  type ResourceReference,
+} from "#api/client/index.ts";
+import { alreadyExists } from "#api/index.ts";
+import { type BoundRole, type UserRole, userRoles } from "#api/kubun/index.ts";
+import type { RoleBinding } from "#api/types/rbac.v1.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { sha256Hex } from "#lib/pki/index.ts";
+import type { CredentialRegistry } from "./credential-registry.ts";
+
+/** A RoleBinding or a ClusterRoleBinding. */
+export type Binding = Pick<RoleBinding, "metadata" | "roleRef" | "subjects">;
+
+const grantLabel = "kubun.dev/user-grant";
+const apiGroup = "rbac.authorization.k8s.io";
+const { roleBindings, clusterRoleBindings } = resourceReferences;
+const resources: readonly ResourceReference<Binding>[] = [clusterRoleBindings, roleBindings];
+
+const resourceOf = ({ metadata }: Binding): ResourceReference<Binding> =>
+  metadata.namespace ? roleBindings : clusterRoleBindings;
+const nameOf = ({ metadata: { name = "", namespace } }: Binding) => ({ name, ...(namespace && { namespace }) });
+const bindingName = (user: string, role: UserRole): string => `kubun:user:${user}:${role}`;
+
+/** The digest covers the binding's location, so that a tenant who copies a label cannot get its original revoked. */
+export function grantOf({ metadata: { namespace = "", name, labels } }: Binding): string | undefined {
+  const label = labels?.[grantLabel];
+  return label === undefined ? undefined : sha256Hex(`${namespace}/${name}/${label}`);
+}
+
+/** Also true without the label, which a user with the `admin` role can remove. */
+export const isGrantTo = (user: string, { metadata }: Binding): boolean =>
+  userRoles.some((role) => metadata.name === bindingName(user, role));
+
+export const appliesTo = (
+  user: { readonly name: string; readonly groups: readonly string[] },
+  { subjects = [] }: Binding,
+): boolean =>
+  subjects.some(
+    ({ kind, name }) => (kind === "User" && name === user.name) || (kind === "Group" && user.groups.includes(name)),
+  );
+
+export const boundRoleOf = ({ metadata, roleRef }: Binding): BoundRole => ({
+  role: roleRef.name,
+  namespace: metadata.namespace ?? "",
+  binding: metadata.name!,
+});
+
+export async function listBindings(client: Client): Promise<readonly Binding[]> {
+  return (await Promise.all(resources.map((resource) => client.list(resource)))).flatMap(({ items }) => items);
+}
+
+/** Creates the binding, or returns the one from an earlier call. Either way, admission rejects an escalation. */
+export async function createGrant(
+  client: Client,
+  {
+    name,
+    role,
+    namespace,
+    uuid,
+  }: { readonly name: string; readonly role: UserRole; readonly namespace: string | undefined; readonly uuid: string },
+): Promise<Binding> {
+  const wanted: Binding = {
+    metadata: { name: bindingName(name, role), ...(namespace && { namespace }), labels: { [grantLabel]: uuid } },
+    roleRef: { apiGroup, kind: "ClusterRole", name: role },
+    subjects: [{ apiGroup, kind: "User", name }],
+  };
+  const resource = resourceOf(wanted);
+  const binding = (await ifAbsent(client.create(resource, wanted))) ?? (await client.get(resource, nameOf(wanted)));
+  const { roleRef } = binding;
+  if (roleRef.kind === "ClusterRole" && roleRef.name === role && appliesTo({ name, groups: [] }, binding))
+    return binding;
+  throw alreadyExists({ group: apiGroup, resource: resource.plural }, bindingName(name, role));
+}
+
+export async function removeGrant(client: Client, binding: Binding): Promise<void> {
+  const uid = binding.metadata.uid!;
+  const [resource, name] = [resourceOf(binding), nameOf(binding)];
+  await ifFound(client.delete(resource, name, { preconditions: { uid } }));
+  if (!binding.metadata.finalizers?.length) return;
+  // A binding stays in effect while a finalizer delays its deletion, and its own user may have added the finalizer.
+  await ifFound(client.patch(resource, name, { metadata: { uid, finalizers: null } }, { type: "merge" }));
+}
+
+export function isRevokedGrant(registry: CredentialRegistry, binding: Binding): boolean {
+  const grant = grantOf(binding);
+  return grant !== undefined && registry.isRevoked(grant);
+}
+
+/** Removes revoked grants whenever they appear. Watches nothing until the first revocation. */
+export function removeRevokedGrants(world: World, client: Client, registry: CredentialRegistry): Cancel {
+  const informers = resources.map((resource) => createInformer({ client, world, resource, labelSelector: grantLabel }));
+  for (const informer of informers) {
+    informer.subscribe(({ type, object }) => {
+      if (type !== "deleted" && isRevokedGrant(registry, object)) registry.reconcileSoon();
+    });
+  }
+  const cancel = registry.onReconcile(async () => {
+    if (registry.revocations.entries.length === 0) return;
+    for (const informer of informers) informer.start();
+    const revoked = informers
+      .flatMap((informer) => [...informer.list()])
+      .filter((each) => isRevokedGrant(registry, each));
+    for (const binding of revoked) {
+      await removeGrant(client, binding);
+      world.log.info("removed a binding of a revoked user", nameOf(binding));
+    }
+  });
+  return () => {
+    cancel();
+    for (const informer of informers) informer.stop();
+  };
+}

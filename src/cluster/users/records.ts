@@ -1,0 +1,98 @@
+/** The store's records of user credentials, and the decisions that follow from them. Pure. */
+import * as v from "valibot";
+import { credentialSources, type UserCredential } from "#api/kubun/index.ts";
+import type { Infer } from "#lib/base/schema/index.ts";
+import { describeCertificate, identifyCertificate, subjectOf } from "#lib/pki/index.ts";
+
+/** Both prefixes are followed by a digest. */
+export const credentialPrefix = "/kubun/credentials/";
+export const revocationPrefix = "/kubun/revocations/";
+
+export const credentialRecordSchema = v.object({
+  /** See `CertificateIdentity` for `id` and `digest`. */
+  id: v.string(),
+  digest: v.string(),
+  name: v.string(),
+  groups: v.array(v.string()),
+  source: v.picklist(credentialSources),
+  issuedBy: v.string(),
+  /** Fingerprint of the CA that signed the certificate. */
+  issuer: v.string(),
+  createdMs: v.number(),
+  notAfterMs: v.number(),
+  lastUsedMs: v.optional(v.number()),
+  /** The grant that was requested with the credential. Its binding may be gone by now, but still be in a backup. */
+  grant: v.optional(v.string()),
+});
+export type CredentialRecord = Infer<typeof credentialRecordSchema>;
+export type CredentialOrigin = Pick<CredentialRecord, "source" | "issuedBy" | "createdMs" | "grant">;
+
+/** The requester of a CertificateSigningRequest chooses the subject, so a record keeps only this much of it. */
+const subjectMax = { length: 256, groups: 16 };
+
+/** `certificate` and `trusted`, the list of CAs, are in PEM. */
+export function recordOf(certificate: string, trusted: string, origin: CredentialOrigin): CredentialRecord {
+  const { issuer, notAfterMs } = describeCertificate(certificate, trusted);
+  const { name, groups } = subjectOf(certificate);
+  return {
+    ...identifyCertificate(certificate),
+    name: name.slice(0, subjectMax.length),
+    groups: groups.slice(0, subjectMax.groups).map((group) => group.slice(0, subjectMax.length)),
+    issuer,
+    notAfterMs,
+    ...origin,
+  };
+}
+
+export interface Validity {
+  readonly nowMs: number;
+  /** Fingerprints of the trusted CAs. */
+  readonly issuers: ReadonlySet<string>;
+  readonly revocations: { has(digest: string): boolean };
+}
+
+export function statusOf(
+  record: CredentialRecord,
+  { nowMs, issuers, revocations }: Validity,
+): UserCredential["status"] {
+  if (revocations.has(record.digest)) return "revoked";
+  if (nowMs > record.notAfterMs) return "expired";
+  return issuers.has(record.issuer) ? "active" : "invalid";
+}
+
+const dayMs = 86_400_000;
+
+/** Limits on unexpired credentials. The second keeps one requester from using up the first. */
+export const recordsMax = { total: 10_000, perRequester: 2_000 };
+
+/** Returns the records to delete: a week after they expire, or in a long list as soon as they can never work again. */
+export function obsoleteRecords(records: readonly CredentialRecord[], { nowMs, issuers }: Validity) {
+  const isCrowded = records.length >= recordsMax.perRequester;
+  return records.filter(({ notAfterMs, issuer }) =>
+    isCrowded ? nowMs > notAfterMs || !issuers.has(issuer) : nowMs > notAfterMs + 7 * dayMs,
+  );
+}
+
+/**
+ * Returns the credentials that are in use and in the last third of their lifetime, at most 30 days before they expire. A
+ * credential is in use if it was used in the last 30 days, and its user has not been given a replacement since.
+ */
+export function expiringRecords(records: readonly CredentialRecord[], validity: Validity): readonly CredentialRecord[] {
+  const { nowMs } = validity;
+  const active = records.filter((record) => statusOf(record, validity) === "active");
+  return active.filter(({ name, createdMs, notAfterMs, lastUsedMs = -Infinity }) => {
+    const isDue = notAfterMs - nowMs < Math.min(30 * dayMs, (notAfterMs - createdMs) / 3);
+    const replaces = (other: CredentialRecord) =>
+      other.name === name && other.notAfterMs > notAfterMs && other.createdMs >= lastUsedMs;
+    return isDue && nowMs - lastUsedMs < 30 * dayMs && !active.some(replaces);
+  });
+}
+
+/** Returns the credentials that this user requested, those that their users requested, and so on. */
+export function descendantsOf(name: string, records: readonly CredentialRecord[]): readonly CredentialRecord[] {
+  const requested = records.filter(({ source }) => source === "user-add" || source === "csr");
+  const byRequester = Map.groupBy(requested, ({ issuedBy }) => issuedBy);
+  const names = new Set([name]);
+  for (const each of names) for (const record of byRequester.get(each) ?? []) names.add(record.name);
+  return requested.filter(({ issuedBy }) => names.has(issuedBy));
+}

@@ -1,0 +1,1 @@
+export { type Revocation, RevocationList, revocationSchema } from "./revocation-list.ts";

@@ -1,0 +1,71 @@
+/**
+ * The revocations that a node has learned of, kept in a file. Nothing that the node learns later removes an entry, so
+ * neither a stale replica nor a store that was restored from an older snapshot can undo a revocation.
+ */
+import { existsSync, readFileSync } from "node:fs";
+import * as v from "valibot";
+import { formats } from "#lib/base/index.ts";
+import { replaceFileSync } from "#lib/base/io.ts";
+import { decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
+
+export const revocationSchema = v.object({
+  digest: v.string(),
+  /** When the revoked certificate expires. The entry is kept at least this long. */
+  notAfterMs: v.number(),
+});
+export type Revocation = Infer<typeof revocationSchema>;
+
+const listSchema = v.object({ revocations: v.array(revocationSchema) });
+
+/** Expired entries are dropped only beyond this number, so that a wrong clock revives no certificate. */
+const keptMax = 10_000;
+
+export class RevocationList {
+  readonly #path: string;
+  readonly #entries = new Map<string, Revocation>();
+  #isSaved = true;
+
+  /** Throws if the file exists but is invalid. The first revocation creates the file. */
+  constructor(path: string) {
+    this.#path = path;
+    if (!existsSync(path)) return;
+    for (const each of decode(readFileSync(path, "utf8"), path)) this.#entries.set(each.digest, each);
+  }
+
+  get entries(): readonly Revocation[] {
+    return [...this.#entries.values()];
+  }
+
+  has(digest: string): boolean {
+    return this.#entries.has(digest);
+  }
+
+  /** Takes effect immediately, but is durable only after `save`. Returns whether any entry was new. */
+  add(revocations: readonly Revocation[], nowMs: number): boolean {
+    const added = revocations.filter(({ digest }) => !this.has(digest));
+    if (added.length === 0) return false;
+    for (const each of added) this.#entries.set(each.digest, each);
+    const surplus = this.entries.toSorted((a, b) => b.notAfterMs - a.notAfterMs).slice(keptMax);
+    for (const { digest, notAfterMs } of surplus) if (notAfterMs < nowMs) this.#entries.delete(digest);
+    this.#isSaved = false;
+    return true;
+  }
+
+  /** Adds the entries in the result of another list's `encode`. Throws if the text is invalid. */
+  merge(encoded: string, nowMs: number): void {
+    this.add(decode(encoded, "the revocation list"), nowMs);
+  }
+
+  encode(): string {
+    return JSON.stringify({ format: formats.revocationList.writes, revocations: this.entries });
+  }
+
+  /** Writes the file if the list has changed. */
+  save(): void {
+    if (!this.#isSaved) replaceFileSync(this.#path, this.encode());
+    this.#isSaved = true;
+  }
+}
+
+const decode = (text: string, what: string) =>
+  decodeVersionedJson("revocationList", listSchema, text, what).revocations;
