@@ -237,3 +237,14 @@ describe("routes", () => {
     expect(warnings.join()).toContain("a.example is not served");
   });
 });
+
+test("a secret file that a container can replace with a symlink is mounted, and not read", () => {
+  const isCopied = (mount: string) => {
+    const project = {
+      services: { web: { image: "web", volumes: [mount], secrets: ["key"] } },
+      secrets: { key: { file: "./data/key" } },
+    };
+    return convert(JSON.stringify(project), {}, { "data/key": "x" }).keys.some((key) => /^secret/i.test(key));
+  };
+  expect([isCopied("./data:/data"), isCopied("./data:/data:ro")]).toEqual([false, true]);
+});

@@ -391,7 +391,11 @@ function fileOf(
   }
   const stat = files.stat(file);
   if (stat === undefined) return notes.reject([section, key], `${file} does not exist`);
-  if (stat.isFile && stat.sizeBytes <= fileBytesMax) return copyOfFile(context, section, file, { mountPath, mode });
+  // A container could replace the file with a symlink, which only the kubelet confines. That protects nothing if the
+  // container can change the Compose file too.
+  const isReplaceable = isWritten(project, file) && !isWritten(project, context.directory);
+  if (stat.isFile && stat.sizeBytes <= fileBytesMax && !isReplaceable)
+    return copyOfFile(context, section, file, { mountPath, mode });
   return bindOf(context, { type: "bind", source: file, target: mountPath }, { mountPath, readOnly: true }, path);
 }
 
