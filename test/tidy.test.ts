@@ -225,6 +225,7 @@ const features: Record<string, readonly string[]> = {
   compose: ["backup", "registry"],
   health: ["backup", "volumes", "ingress"],
   alerts: [],
+  users: [],
   deploy: ["health", "ingress"],
   local: ["compose", "registry"],
   applications: ["backup", "compose"],

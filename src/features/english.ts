@@ -4,6 +4,7 @@ import { applicationEnglish } from "./applications/ui/en.ts";
 import { backupEnglish } from "./backup/ui/en.ts";
 import { composeEnglish } from "./compose/ui/en.ts";
 import { ingressEnglish } from "./ingress/ui/en.ts";
+import { userEnglish } from "./users/ui/en.ts";
 import { volumeEnglish } from "./volumes/ui/en.ts";
 
 export const featureEnglish = {
@@ -12,5 +13,6 @@ export const featureEnglish = {
   ...backupEnglish,
   ...composeEnglish,
   ...ingressEnglish,
+  ...userEnglish,
   ...volumeEnglish,
 };

@@ -9,6 +9,7 @@ import { composeKorean } from "./compose/ui/ko.ts";
 import { healthProblemsKorean } from "./health/problems/ko.ts";
 import { ingressProblemsKorean } from "./ingress/problems/ko.ts";
 import { ingressKorean } from "./ingress/ui/ko.ts";
+import { userKorean } from "./users/ui/ko.ts";
 import { volumeProblemsKorean } from "./volumes/problems/ko.ts";
 import { volumeKorean } from "./volumes/ui/ko.ts";
 
@@ -18,6 +19,7 @@ export const featureKorean = {
   ...backupKorean,
   ...composeKorean,
   ...ingressKorean,
+  ...userKorean,
   ...volumeKorean,
 };
 

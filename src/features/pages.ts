@@ -4,6 +4,7 @@ import { alertPages } from "./alerts/ui/index.ts";
 import { applicationPages } from "./applications/ui/index.ts";
 import { backupPages } from "./backup/ui/index.ts";
 import { ingressPages } from "./ingress/ui/index.ts";
+import { userPages } from "./users/ui/index.ts";
 import { volumePages } from "./volumes/ui/index.ts";
 
 export const featurePages: readonly FeaturePage[] = [
@@ -12,4 +13,5 @@ export const featurePages: readonly FeaturePage[] = [
   ...volumePages,
   ...backupPages,
   ...alertPages,
+  ...userPages,
 ];

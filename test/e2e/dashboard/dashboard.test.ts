@@ -54,6 +54,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     dns: /Add more with a DNSConfig/,
     alerts: /Get notified in ntfy/,
     members: "Leader",
+    users: "kubernetes-admin",
     kinds: "APIService",
     deploy: "Host name",
     applications: /No application is running/,
@@ -90,6 +91,23 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       );
     },
   );
+
+  test("users open the dashboard with their kubeconfig, until an administrator revokes them there", async () => {
+    const kubeconfig = `${cluster.dataDirectory}/jane.yaml`;
+    await Bun.write(kubeconfig, (await cluster.cli(["user", "add", "jane", "--role", "view", "-n", "shop"])).stdout);
+    await using own = await startCommand(kubeconfig);
+    const jane = (await visit(browser, own.link)).page;
+    await jane.getByRole("link", { name: "Pods" }).first().click();
+    await jane.getByText("database-0").first().waitFor();
+    await jane.close();
+    await goTo(page, "users");
+    const row = page.getByRole("row").filter({ hasText: "jane" });
+    await row.hover();
+    await row.getByRole("button", { name: "Revoke" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Revoke" }).click();
+    await row.getByText("Revoked").waitFor();
+    expect((await cluster.cli(["get", "pods", "--kubeconfig", kubeconfig])).stderr).toContain("Unauthorized");
+  });
 
   test.each(Object.keys(tasks))("a person can %s, with the clicks that the documentation names", async (name) => {
     await person.begin();
