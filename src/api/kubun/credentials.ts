@@ -19,3 +19,12 @@ export function classifyTokenError(message: string): "expired" | "revoked" | "un
   if (message.endsWith(uncheckedTokenSuffix)) return "unknown";
   return /\bexpired\b/i.test(message) ? "expired" : "revoked";
 }
+
+interface TokenUser {
+  readonly username: string;
+  readonly groups: readonly string[];
+}
+
+/** A webhook or a changed claim mapping can take a group away from a token that stays valid. */
+export const keepsIdentity = (before: TokenUser, now: TokenUser): boolean =>
+  before.username === now.username && before.groups.every((group) => now.groups.includes(group));

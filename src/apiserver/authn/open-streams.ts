@@ -1,5 +1,5 @@
 /** Keeps authenticating and authorizing the requests that stay open: watches, sessions, logs, proxies and uploads. */
-import { classifyTokenError } from "#api/kubun/index.ts";
+import { classifyTokenError, keepsIdentity } from "#api/kubun/index.ts";
 import type { Clock, OpenStreams, StreamCredential } from "#lib/base/index.ts";
 import type { OpenExchange } from "#lib/http/index.ts";
 import { type Attributes, requiredAttributes } from "../authz/attributes.ts";
@@ -40,7 +40,7 @@ export function trackStream(checks: StreamChecks, context: RequestContext, isAgg
   ];
   const credential = connectionUser
     ? certificateCredential(checks, connectionUser)
-    : tokenCredential(checks, tokenOf(context));
+    : tokenCredential(checks, tokenOf(context), authenticatedUser);
   // A client can resume a watch or a log with a new credential, but not a session or an upload.
   const isResumable = info.type === "resource" && (info.verb === "watch" || info.subresource === "log");
   register(checks, exchange, { credential, permissions, endsAtExpiry: isResumable || !(isUpgradable || mountedApi) });
@@ -82,12 +82,17 @@ const certificateCredential = (
 });
 
 /** Without a token, the client is anonymous. */
-const tokenCredential = ({ credentials }: StreamChecks, token: string | undefined): StreamCredential => ({
+const tokenCredential = (
+  { credentials }: StreamChecks,
+  token: string | undefined,
+  owner: UserInfo,
+): StreamCredential => ({
   key: `Bearer ${token ?? ""}`,
   async check() {
+    if (token === undefined) return "valid";
     try {
-      if (token !== undefined) await credentials.tokens.authenticate(token, [credentials.audience]);
-      return "valid";
+      const { user } = await credentials.tokens.authenticate(token, [credentials.audience]);
+      return keepsIdentity(owner, user) ? "valid" : "revoked";
     } catch (error) {
       if (error instanceof TokenError) return classifyTokenError(error.message);
       throw error;

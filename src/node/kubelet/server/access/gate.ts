@@ -2,7 +2,7 @@
  * Authenticates and authorizes requests to the kubelet's ports. API servers are always allowed, without an access
  * review.
  */
-import { certificateDigestExtra, certificateKeyExtra, credentialIdExtra } from "#api/kubun/index.ts";
+import { certificateDigestExtra, certificateKeyExtra, credentialIdExtra, keepsIdentity } from "#api/kubun/index.ts";
 import { type CredentialState, lookupTable, OpenStreams, type World } from "#lib/base/index.ts";
 import type { OpenExchange } from "#lib/http/index.ts";
 import type { CertificateIdentity } from "#lib/pki/index.ts";
@@ -69,7 +69,7 @@ export function createGate(reviews: Reviews, world: World): Gate {
       if (user) await authorize(user, verb, targets, `resource=nodes, subresource(s)=[${subresources.join(" ")}]`);
       if (exchange === undefined) return;
       const token = peer ? undefined : tokenOf(request);
-      const check = () => (token === undefined ? stateOf(peer?.certificate) : stateOfToken(token));
+      const check = () => (user && token ? stateOfToken(token, user) : stateOf(peer?.certificate));
       const remove = streams.add(
         { key: peer ?? token, check },
         {
@@ -91,9 +91,10 @@ export function createGate(reviews: Reviews, world: World): Gate {
     return clock.now() > certificate.notAfterMs ? "expired" : "valid";
   }
 
-  async function stateOfToken(token: string): Promise<CredentialState> {
+  async function stateOfToken(token: string, user: User): Promise<CredentialState> {
     const owner = await reviews.ownerOf(token);
-    return typeof owner === "object" ? "valid" : owner;
+    if (typeof owner !== "object") return owner;
+    return keepsIdentity(user, owner) ? "valid" : "revoked";
   }
 
   async function userOf(request: Request, peer: Peer): Promise<User> {
