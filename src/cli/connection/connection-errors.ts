@@ -92,7 +92,7 @@ export function explainRefusal({ server, kubeconfig, credentials }: Endpoint): C
     return new ConnectionError(`the client certificate in ${kubeconfig} expired on ${day}; ${printAnother}`);
   }
   return new ConnectionError(
-    `${server} does not accept the credentials in ${kubeconfig} (Unauthorized); if the cluster was reset, ${printAnother}`,
+    `${server} does not accept the credentials in ${kubeconfig} (Unauthorized); if they were revoked or the cluster was reset, ${printAnother}`,
   );
 }
 

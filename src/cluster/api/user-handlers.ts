@@ -26,7 +26,7 @@ import {
   statusOf,
   type Validity,
 } from "#cluster/users/index.ts";
-import { within } from "#lib/base/index.ts";
+import { errorMessage, within } from "#lib/base/index.ts";
 import { isPublicKey, signCertificate } from "#lib/pki/index.ts";
 import { readNodes } from "#store/cluster/index.ts";
 import { callerClient, type ClusterCall, conflict, notFound, readJson } from "./cluster-call.ts";
@@ -49,7 +49,7 @@ export async function addUser(call: ClusterCall): Promise<Response> {
   await checkImpersonation(caller, "users", name);
   for (const group of groups) await checkImpersonation(caller, "groups", group);
   // An interrupted revocation or a restore may have left bindings, which must not apply to the new credential.
-  await users.catchUp();
+  await users.readRevocations();
   for (const each of await listBindings(client)) if (isRevokedGrant(users, each)) await removeGrant(client, each);
   const grant = role && grantOf(await createGrant(caller, { name, role, namespace, uuid: world.random.uuid() }));
   const nowMs = world.clock.now();
@@ -120,7 +120,11 @@ export async function revokeUser(call: ClusterCall): Promise<Response> {
     notifyNodes(call),
     users.reconcile(),
     ...grants.map((each) => removeGrant(client, each)),
-  ]);
+  ]).catch((error: unknown) => {
+    throw conflict(
+      `the credentials are revoked, but the cleanup failed: ${errorMessage(error)}; revoke the user again`,
+    );
+  });
   const [records, bindings] = await Promise.all([users.list(), listBindings(client)]);
   const validity = users.validity();
   const result: RevocationResult = {
@@ -198,8 +202,10 @@ async function notifyNodes({ world, client, storage, nodeName }: ClusterCall): P
   return [...unconfirmed].sort();
 }
 
+/** Responds only after this server has saved the revocations and acted on them. */
 export async function sendRevocations({ users }: ClusterCall): Promise<Response> {
-  await users.catchUp();
+  await users.readRevocations();
+  await users.reconcile();
   return new Response(users.revocations.encode(), { headers: { "content-type": "application/json" } });
 }
 

@@ -61,7 +61,7 @@ export class CredentialRegistry {
   /** Needs no quorum. */
   async start(): Promise<void> {
     const onRevocations = (events: readonly StorageEvent[]): void => {
-      if (this.#learn(events.filter(({ type }) => type === "put").map(({ kv }) => kv))) this.reconcileSoon();
+      this.#learn(events.filter(({ type }) => type === "put").map(({ kv }) => kv));
     };
     const onRecords = (events: readonly StorageEvent[], isList: boolean): void => {
       if (isList) this.#records.clear();
@@ -121,8 +121,7 @@ export class CredentialRegistry {
 
   /** Reads the records and the revocations from a quorum. Returns the records sorted by name and age. */
   async list(): Promise<readonly CredentialRecord[]> {
-    const [records, revocations] = await Promise.all([this.#read(credentialPrefix), this.#read(revocationPrefix)]);
-    if (this.#learn(revocations)) this.reconcileSoon();
+    const [records] = await Promise.all([this.#read(credentialPrefix), this.readRevocations()]);
     return records
       .map((kv) => decodeRecord(credentialRecordSchema, kv))
       .sort((a, b) => a.name.localeCompare(b.name) || a.createdMs - b.createdMs);
@@ -158,16 +157,16 @@ export class CredentialRegistry {
   /** Resolves when the revocations are in the store, and this server rejects the certificates. */
   async revoke(revocations: readonly Revocation[]): Promise<void> {
     await this.#publish(revocations);
-    const stored = await this.#read(revocationPrefix);
-    if (this.#learn(stored)) this.reconcileSoon();
+    const stored = await this.readRevocations();
     const dropped = stored.filter(({ key }) => !this.isRevoked(key.slice(revocationPrefix.length)));
     await this.#write(dropped.map(({ key }) => ({ type: "delete", key })));
   }
 
-  /** Resolves when this server has saved and acted on every revocation that was committed before the call. */
-  async catchUp(): Promise<void> {
-    this.#learn(await this.#read(revocationPrefix));
-    await this.reconcile();
+  /** Resolves when this server knows every revocation that was committed before the call. */
+  async readRevocations(): Promise<readonly KeyValue[]> {
+    const stored = await this.#read(revocationPrefix);
+    this.#learn(stored);
+    return stored;
   }
 
   /** Adds idempotent work to `reconcile`, which runs after each revocation. */
@@ -216,11 +215,9 @@ export class CredentialRegistry {
     return missing.size;
   }
 
-  #learn(kvs: readonly KeyValue[]): boolean {
-    return this.revocations.add(
-      kvs.map((kv) => decodeRecord(revocationSchema, kv)),
-      this.#options.world.clock.now(),
-    );
+  #learn(kvs: readonly KeyValue[]): void {
+    const revocations = kvs.map((kv) => decodeRecord(revocationSchema, kv));
+    if (this.revocations.add(revocations, this.#options.world.clock.now())) this.reconcileSoon();
   }
 
   async #read(prefix: string): Promise<readonly KeyValue[]> {

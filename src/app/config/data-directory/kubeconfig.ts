@@ -17,6 +17,8 @@ export interface KubeconfigOptions {
   readonly user: string;
   /** Name of both the cluster and the context. */
   readonly context: string;
+  /** The default namespace of all contexts. */
+  readonly namespace?: string | undefined;
   /** Each gets a context named `<context>-<name>`, because kubectl does not fail over between servers. */
   readonly others?: readonly OtherServer[];
   /** Lets kubun's commands fail over between the servers. */
@@ -30,7 +32,7 @@ export interface OtherServer {
 
 export function formatKubeconfig(options: KubeconfigOptions): string {
   const base64 = (text: string) => Buffer.from(text).toString("base64");
-  const { context, user, server, others = [], extension } = options;
+  const { context, user, namespace, server, others = [], extension } = options;
   const { floatingServer = server } = extension ?? {};
   const floating = floatingServer === server ? [] : [{ name: "floating", server: floatingServer }];
   // kubectl rejects duplicate context names, and a server's name can also be a `--tls-san`.
@@ -56,12 +58,12 @@ export function formatKubeconfig(options: KubeconfigOptions): string {
         },
       },
     ],
-    contexts: servers.map(({ name }) => ({ name, context: { cluster: name, user } })),
+    contexts: servers.map(({ name }) => ({ name, context: { cluster: name, user, ...(namespace && { namespace }) } })),
     "current-context": context,
   });
 }
 
-export interface UserKubeconfigOptions extends Pick<KubeconfigOptions, "ca" | "client" | "user"> {
+export interface UserKubeconfigOptions extends Pick<KubeconfigOptions, "ca" | "client" | "user" | "namespace"> {
   readonly endpoints: ApiEndpoints;
   /** Defaults to the floating address, or else the first endpoint. */
   readonly server?: string | undefined;

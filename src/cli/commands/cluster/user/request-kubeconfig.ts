@@ -26,6 +26,7 @@ export async function requestKubeconfig(
     ca,
     client: { certificate, key },
     user: request.name,
+    namespace: request.namespace,
   });
   return { ...credential, kubeconfig };
 }
