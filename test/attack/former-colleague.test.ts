@@ -15,6 +15,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createCa, createKey, identifyCertificate, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { RevocationList } from "#lib/pki/io.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
+import { establish } from "../integration/apiserver/establish.ts";
 import { mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { admin, startServer, type TestServer } from "../integration/apiserver/harness.ts";
 import { pki as ownPki, settings } from "../integration/cluster/harness.ts";
@@ -210,6 +211,37 @@ describe("issuing", () => {
   });
 });
 
+test("the guide's policy confines a CI job to its own images", async () => {
+  const guide = await Bun.file("docs/guides/users.md").text();
+  const [policy, binding] = Bun.YAML.parse(/```yaml.*\n([^`]+)/.exec(guide)![1]!) as object[];
+  await establish(api, "clusterimages.kubun.dev");
+  await api.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies", policy);
+  await api.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings", binding);
+  const digest = `sha256:${"0".repeat(64)}`;
+  const push = (reference: string) => {
+    const spec = {
+      reference,
+      architecture: "amd64",
+      id: digest,
+      digest,
+      sizeBytes: 1,
+      nodeName: "up",
+      nodeRole: "server",
+    };
+    return api.call(
+      "POST",
+      "/apis/kubun.dev/v1alpha1/clusterimages",
+      { metadata: { generateName: "image-" }, spec },
+      { user: { ...admin, username: "ci" } },
+    );
+  };
+  expect(await push("docker.io/library/nginx:1")).toMatchObject({
+    code: 422,
+    text: expect.stringContaining("only to shop/"),
+  });
+  for (const host of ["kubun.local", "192.0.2.1:6443"]) expect((await push(`${host}/shop/web:1`)).code).toBe(201);
+});
+
 describe("revocation", () => {
   test("loses its connections and streams", async () => {
     const pair = await add("jane");
@@ -350,6 +382,41 @@ describe("open connections", () => {
     await expectAfter(21_000, streams, allOpen);
     await api.call("DELETE", `${rbac}/clusterrolebindings/actor`);
     await expectAfter(21_000, streams, allAborted);
+  });
+
+  test("streams close when a token loses a group, but not when its webhook fails", async () => {
+    let groups: readonly string[] | undefined = ["system:masters"];
+    const type = { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview" };
+    let reviews = 0;
+    await using provider = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      tls,
+      fetch() {
+        reviews++;
+        return Response.json(
+          groups ? { ...type, status: { authenticated: true, user: { username: "sso", groups } } } : {},
+        );
+      },
+    });
+    const webhook = {
+      server: { url: provider.url.href, trust: { isInsecure: true } },
+      version: "v1",
+      cacheMs: 0,
+    } as const;
+    api.server.configureAccess({ ...defaultAccess, authentication: { ...defaultAccess.authentication, webhook } });
+    const streams = await openStreams({ token: "opaque" });
+    const recheckUntil = (isDone: () => boolean) =>
+      until(() => {
+        api.server.reviewStreams();
+        return isDone();
+      });
+    [groups, reviews] = [undefined, 0];
+    await recheckUntil(() => reviews > 1);
+    await expectAfter(0, streams, allOpen);
+    groups = [];
+    await recheckUntil(() => streams.every(({ state }) => state === "aborted"));
+    api.server.configureAccess(defaultAccess);
   });
 
   test("expiry ends requests and watches, and only revocation ends a session", async () => {

@@ -87,6 +87,13 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
     await expect(open("leaked", 3, 10250)).rejects.toThrow("HTTP/1.1 401");
   });
 
+  test("closes the watches of a worker that is removed", async () => {
+    copyFileSync(join(worker.dataDirectory, "kubelet.kubeconfig"), fileOf("worker"));
+    using watch = await open("worker", 2, 6443, "/api/v1/services?watch=1");
+    await agent("delete node n3");
+    await eventually("the end of the watch", async () => watch.state === "aborted");
+  });
+
   test("status warns before a credential in use expires", async () => {
     await agent("user add ci --role view --ttl 30s", { saveAs: "ci" });
     await agent(`get pods --kubeconfig ${fileOf("ci")}`);

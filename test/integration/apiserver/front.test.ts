@@ -96,6 +96,7 @@ describe("identity", () => {
   test("is read from CN and O of the certificate", async () => {
     const { body } = await whoAmI(pki.admin);
     expect(body.status.userInfo).toEqual({
+      extra: { "authentication.kubernetes.io/credential-id": [expect.stringMatching(/^X509SHA256=[0-9a-f]{64}$/)] },
       username: "kubernetes-admin",
       groups: ["system:masters", "another:group", "system:authenticated"],
     });
