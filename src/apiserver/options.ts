@@ -6,7 +6,7 @@ import type { AccessSettings } from "./access-settings.ts";
 import type { Additions } from "./additions.ts";
 import type { AdmissionSettings, DefaultTolerationSeconds } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
-import type { UserCertificates } from "./authn/client-certificates.ts";
+import type { MemberCheck, UserCertificates } from "./authn/client-certificates.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { MountedApi } from "./context.ts";
 import type { HealthCheck } from "./discovery/health.ts";
@@ -16,7 +16,6 @@ import type { Transport } from "./outbound/http-transport.ts";
 import type { FieldTracking } from "./registry/field-owners.ts";
 import type {
   ApiServer,
-  CertificateUser,
   ExtensionRequest,
   FrontProxy,
   KubeletConnector,
@@ -65,7 +64,7 @@ export interface ApiServerOptions {
    * is then checked against the public keys that kubelets have registered. Called for every request, because a
    * certificate can be revoked while its connection is open.
    */
-  readonly isAccepted?: (user: CertificateUser) => Promise<boolean | undefined> | undefined;
+  readonly isAccepted?: MemberCheck;
   /** If absent, user certificates cannot be revoked. */
   readonly userCertificates?: UserCertificates;
   readonly defaultTolerationSeconds?: DefaultTolerationSeconds;

@@ -129,7 +129,8 @@ async function openStreams(credentials: { pair: KeyPair } | { token: string }, h
   ]);
 }
 
-const [allOpen, allAborted] = ["open,open,open,open", "aborted,aborted,aborted,aborted"];
+const allOpen = "open,open,open,open";
+const allAborted = "aborted,aborted,aborted,aborted";
 
 async function expectAfter(ms: number, streams: readonly TestStream[], expected: string): Promise<void> {
   const states = () => streams.map(({ state }) => state).join();
@@ -248,7 +249,8 @@ describe("revocation", () => {
     const namesake = await sign(otherCa, "jane");
     using connection = connectAs(pair);
     expect(await connection.get()).toBe(200);
-    const [streams, control] = [await openStreams({ pair }), await openStreams({ pair: namesake })];
+    const streams = await openStreams({ pair });
+    const control = await openStreams({ pair: namesake });
     expect(await revoke("jane")).toMatchObject({
       revoked: [pair.id],
       unconfirmedNodes: ["down"],
@@ -282,7 +284,8 @@ describe("revocation", () => {
   });
 
   test("by ID spares the user's other credentials and roles", async () => {
-    const [lost, kept] = [await add("laptop"), await add("laptop")];
+    const lost = await add("laptop");
+    const kept = await add("laptop");
     await revoke(`laptop&id=${lost.id}`);
     expect([await codeFor(lost), await codeFor(kept)]).toEqual([401, 200]);
   });
@@ -312,7 +315,8 @@ describe("revocation", () => {
     await add("hidden", {}, as("decoy"));
     await allowImpersonation("boss", ["x"]);
     const tokenOf = async (user: UserInfo) => (await api.call("POST", "/kubun/v1/tokens", {}, { user })).body.id;
-    const [own, other] = [await tokenOf(as("boss")), await tokenOf(admin)];
+    const own = await tokenOf(as("boss"));
+    const other = await tokenOf(admin);
     expect(await revoke("boss")).toMatchObject({
       deletedJoinTokens: [own],
       remainingCredentials: [{ name: "decoy" }, { name: "hidden" }],

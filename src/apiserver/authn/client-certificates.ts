@@ -5,7 +5,6 @@
 import type { CredentialState } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodeNameOf } from "../authz/node-authorizer.ts";
-import type { ApiServerOptions } from "../options.ts";
 import { readKubeletKeys } from "../registry/lifecycle/kubelet-keys.ts";
 import type { CertificateUser, PresentedCertificate } from "../types.ts";
 
@@ -31,11 +30,14 @@ export function certificateState(
  */
 export type IsAccepted = (user: CertificateUser) => Promise<boolean> | undefined;
 
+/** See `ApiServerOptions.isAccepted`. */
+export type MemberCheck = (user: CertificateUser) => Promise<boolean | undefined> | undefined;
+
 /**
  * `ofMembers` checks the certificates of nodes that joined with a join token. All other nodes registered their keys
  * through a CertificateSigningRequest, and are checked against those keys.
  */
-export function certificateCheck(storage: Storage, ofMembers: ApiServerOptions["isAccepted"]): IsAccepted {
+export function certificateCheck(storage: Storage, ofMembers: MemberCheck | undefined): IsAccepted {
   return (user) => {
     const node = user.publicKey === undefined ? undefined : nodeNameOf(user);
     const known = ofMembers?.(user);

@@ -4,7 +4,7 @@ import { revokedReason } from "#api/kubun/index.ts";
 import { type Cancel, errorMessage, KeyedLock, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { type ClusterPki, fingerprintOf, splitPem } from "#lib/pki/index.ts";
-import { type Revocation, type RevocationList, revocationSchema } from "#lib/pki/io.ts";
+import type { Revocation, RevocationList } from "#lib/pki/io.ts";
 import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
 import type { Compare, KeyValue, Op, Storage, StorageEvent } from "#store/mvcc/index.ts";
 import { followPrefix, rangeOf } from "./follow-prefix.ts";
@@ -17,6 +17,7 @@ import {
   recordOf,
   recordsMax,
   revocationPrefix,
+  revocationRecordSchema,
   type Validity,
 } from "./records.ts";
 
@@ -216,7 +217,7 @@ export class CredentialRegistry {
   }
 
   #learn(kvs: readonly KeyValue[]): void {
-    const revocations = kvs.map((kv) => decodeRecord(revocationSchema, kv));
+    const revocations = kvs.map((kv) => decodeRecord(revocationRecordSchema, kv));
     if (this.revocations.add(revocations, this.#options.world.clock.now())) this.reconcileSoon();
   }
 

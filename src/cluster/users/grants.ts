@@ -83,7 +83,8 @@ export async function createGrant(
 
 export async function removeGrant(client: Client, binding: Binding): Promise<void> {
   const uid = binding.metadata.uid!;
-  const [resource, name] = [resourceOf(binding), nameOf(binding)];
+  const resource = resourceOf(binding);
+  const name = nameOf(binding);
   await ifFound(client.delete(resource, name, { preconditions: { uid } }));
   if (!binding.metadata.finalizers?.length) return;
   // A binding stays in effect while a finalizer delays its deletion, and its own user may have added the finalizer.

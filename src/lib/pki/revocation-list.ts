@@ -8,7 +8,7 @@ import { formats } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
 
-export const revocationSchema = v.object({
+const revocationSchema = v.object({
   digest: v.string(),
   /** When the revoked certificate expires. The entry is kept at least this long. */
   notAfterMs: v.number(),
