@@ -14,7 +14,11 @@ import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import { Agent, request as requestHttps } from "node:https";
 import { join } from "node:path";
 import { openAuditLog } from "#apiserver/index.ts";
+import { CredentialRegistry } from "#cluster/users/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
+import { parseCa, sha256Hex } from "#lib/pki/index.ts";
+import { RevocationList } from "#lib/pki/io.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { quantile } from "#lab/bench/figures.ts";
 import { listenLocally, testPki, type TestPki } from "#test/integration/apiserver/certificates.ts";
 import { configMaps, mergePatch, pod, pods, serviceAccount } from "#test/integration/apiserver/fixtures.ts";
@@ -55,12 +59,12 @@ const options = {
 };
 const figures: Figures[] = [];
 const audit = await openAudit(flag("--audit", "off"));
-const api = await startServer(audit ? { audit: audit.log } : {});
+const pki = await testPki();
+const api = await startServer({ ...(audit && { audit: audit.log }), userCertificates: await startRegistry(pki) });
 const emptyBytes = await usedBytes();
 await prepare(api, options.objects);
 const bytesPerObject = ((await usedBytes()) - emptyBytes) / options.objects;
 for (const kind of ["mutating", "validating"]) await configureWebhooks(api, kind);
-const pki = await testPki();
 const listener = await listenLocally(api);
 for (const open of [inProcess, inProcessProtobuf, http1, http2]) {
   const way = open(api, pki, listener.port);
@@ -347,4 +351,22 @@ function report(): void {
   );
   lines.push("", `memory: ${(bytesPerObject / 1024).toFixed(1)} KiB a pod`);
   process.stdout.write(`${lines.join("\n")}\n`);
+}
+
+/** Requests over TLS are checked against 1,000 revocations, and their use is recorded, as on a real server. */
+async function startRegistry({ ca }: TestPki): Promise<CredentialRegistry> {
+  const world = createSystemWorld({ level: "error" });
+  const revocations = new RevocationList(join(testFolder(), "revocations.json"));
+  revocations.add(
+    Array.from({ length: 1_000 }, (_, index) => ({ digest: sha256Hex(String(index)), notAfterMs: 0 })),
+    0,
+  );
+  const registry = new CredentialRegistry({
+    world,
+    storage: createMemoryStorage(world),
+    pki: { ca: parseCa(ca.certificate, ca.key)! },
+    revocations,
+  });
+  await registry.start();
+  return registry;
 }
