@@ -77,6 +77,21 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
     await eventually("the end of the watch", async () => watch.state === "aborted");
   });
 
+  test("ends kubectl's watch, attach and port-forward", async () => {
+    await agent("user add dave --role edit -n default", { saveAs: "dave" });
+    await n1.must(["run", "web", "--image=example.com/web"]);
+    await n1.must(["wait", "pod/web", "--for=condition=Ready", "--timeout=120s"]);
+    const commands = ["get secrets --watch", "attach web", "port-forward web :80"];
+    const running = commands.map((each) => n1.kubectl(["--kubeconfig", fileOf("dave"), ...each.split(" ")]));
+    let ended = 0;
+    for (const each of running) void each.then(() => ended++);
+    const audit = () => readFileSync(join(n1.dataDirectory, "audit/audit.log"), "utf8");
+    await eventually("three streams", async () => audit().match(/"ResponseStarted".*"dave"/g)?.length === 3);
+    expect(ended).toBe(0);
+    await agent("user revoke dave");
+    await eventually("the end of the commands", async () => ended === 3);
+  });
+
   test("replaces a leaked admin.kubeconfig, and names a node that is down", async () => {
     copyFileSync(join(n2.dataDirectory, "admin.kubeconfig"), fileOf("leaked"));
     await worker.stop();

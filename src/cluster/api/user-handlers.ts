@@ -92,7 +92,7 @@ function parseRequest(body: unknown): CredentialRequest {
     ttlMs: v.optional(
       v.pipe(
         v.number(),
-        v.check((ms) => ms >= 1_000 && ms <= 10 * yearMs, "must be between a second and ten years"),
+        v.check((ms) => ms >= 1_000 && ms <= 10 * yearMs, "the lifetime must be between a second and ten years"),
       ),
     ),
   });

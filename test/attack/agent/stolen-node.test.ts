@@ -157,7 +157,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
     for (const each of [node, other])
       await cluster.refuses(revoked, () => fetchAs(cluster, each, clusterPaths.servers));
     await cluster.refuses([401, "no node called removed has joined with this key"], renew);
-    expect((await kubelet("/pods", { cert: node.files["pki/kubelet.crt"]!, key: node.key })).status).toBe(403);
+    expect((await kubelet("/pods", { cert: node.files["pki/kubelet.crt"]!, key: node.key })).status).toBe(401);
   });
 
   test("has nothing left when its Node is deleted, nor have the tokens of its pods", async () => {

@@ -5,7 +5,7 @@ import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { durationUnits, parseDuration } from "#lib/base/index.ts";
+import { parseDays } from "../certs/certificates.ts";
 import { requestKubeconfig } from "./request-kubeconfig.ts";
 
 const syntax = defineCommand(
@@ -27,7 +27,7 @@ export const userAddCommand = syntax.runs(addUser);
 async function addUser(io: Io, name: string, options: Options): Promise<void> {
   const { role, namespace, ttl, output } = options;
   if (role === undefined) throw new UsageError(`--role is required; choose one of ${userRoles.join(", ")}`);
-  const ttlMs = ttl === undefined ? undefined : parseLifetime(ttl);
+  const ttlMs = ttl === undefined ? undefined : parseDays(ttl);
   const session = await openSession(io, options);
   const issued = await requestKubeconfig(session, { name, role, namespace, ttlMs });
   io.out(isDataFormat(output) ? formatData(issued, output) : issued.kubeconfig);
@@ -38,13 +38,6 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
     io.error(`Warning: ${name} also has the role ${formatRole(other)}, from the existing binding ${other.binding}.\n`);
   }
   await warnAboutRoot(io, session.client, { name, role, namespace });
-}
-
-function parseLifetime(text: string): number {
-  const ms = parseDuration(text, { ...durationUnits, d: 86_400e9 });
-  if (ms === undefined || ms <= 0)
-    throw new UsageError(`--ttl takes a duration such as 12h or 90d, not ${JSON.stringify(text)}`);
-  return ms;
 }
 
 const enforceLabel = "pod-security.kubernetes.io/enforce";
