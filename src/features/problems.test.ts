@@ -708,6 +708,8 @@ test("the browser bundle is small", async () => {
     entrypoints: [`${import.meta.dir}/problems.ts`],
     target: "browser",
     minify: true,
+    // The real bundles use crc32.browser.ts instead.
+    external: ["node:zlib"],
   });
   expect(outputs[0]!.size).toBeLessThan(110_000);
 });
