@@ -62,6 +62,7 @@ test("a token identifies the CA, and only the hash of its secret is stored", asy
     id,
     role: "worker",
     secretSha256: sha256Hex(secret),
+    createdBy: "kubernetes-admin",
     createdMs: world.clock.now(),
     expiresMs: 0,
   });
