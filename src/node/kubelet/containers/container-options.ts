@@ -75,6 +75,12 @@ export function differencesFromDocker(config: ContainerConfig, input: OptionsInp
   const lacksDockerDns = dockerDns !== undefined && familyOf(dockerDns.address) === "IPv6";
   return [
     ...differencesOfImage(config, input),
+    ...config.mounts
+      .filter(({ containerPath, isResolved }) => isResolved && input.options.fillFromImage?.includes(containerPath))
+      .map(
+        ({ containerPath }) =>
+          `${containerPath} is not populated from the image, because others can change its path on the node.`,
+      ),
     ...(lacksVirtualIps ? [withoutVirtualIps] : []),
     ...(lacksDockerDns
       ? [`Cluster DNS uses IPv6, so nothing answers at 127.0.0.11. If it needs a resolver, use ${dockerDns.address}.`]
