@@ -103,6 +103,15 @@ const layers: Record<string, readonly string[]> = {
   "node/dns": ["api/client", "api", "lib/metrics", "lib/linux", "lib/netlink", "lib/socket", "lib/cache", "lib/base"],
 
   "cluster/certificates": ["api/client", "api", "store/cluster", "store/mvcc", "lib/pki", "lib/base"],
+  "cluster/credential-rotation": [
+    "cluster/certificates",
+    "api/client",
+    "api",
+    "store/cluster",
+    "store/mvcc",
+    "lib/pki",
+    "lib/base",
+  ],
   "cluster/membership": [
     "cluster/certificates",
     "api/client",
@@ -128,6 +137,7 @@ const layers: Record<string, readonly string[]> = {
   "cluster/users": ["api/client", "api", "store/cluster", "store/mvcc", "lib/pki", "lib/cache", "lib/base"],
   "cluster/api": [
     "cluster/users",
+    "cluster/credential-rotation",
     "cluster/reverse-tunnel",
     "cluster/upgrade",
     "cluster/membership",
@@ -189,6 +199,7 @@ const layers: Record<string, readonly string[]> = {
   cli: [
     "app",
     "cluster/api",
+    "cluster/credential-rotation",
     "cluster/upgrade",
     "cluster/membership",
     "cluster/certificates",
@@ -226,6 +237,7 @@ const features: Record<string, readonly string[]> = {
   health: ["backup", "volumes", "ingress"],
   alerts: [],
   users: [],
+  rotation: ["backup", "ingress"],
   deploy: ["health", "ingress"],
   local: ["compose", "registry"],
   applications: ["backup", "compose"],

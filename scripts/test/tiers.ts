@@ -46,6 +46,7 @@ export const table: readonly Row[] = [
   ["test/{sim/churn,fuzz/time/time}", "long", "shared"],
 
   // End-to-end tests of the promises in the README and the threat model.
+  ["test/attack/agent/thief", "default", "binary", "restic"],
   ["test/e2e/{backup/{hostile,one-node},power/commands}", "default", "binary", "restic"],
   ["test/e2e/backup/new-machine", "default", "binary", "restic", "faketime"],
   ["test/e2e/join", "default", "binary", "etcdctl"],

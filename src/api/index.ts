@@ -109,3 +109,4 @@ export {
 } from "./openapi/index.ts";
 export { familiesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
 export { isPlaceholder, placeholderVersion, placeholderWarnings } from "./kinds/apiextensions/v1/placeholder.ts";
+export { tokenKeyIdOf } from "./meta/token-key-id.ts";

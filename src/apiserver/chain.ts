@@ -7,6 +7,7 @@ import type { AuditRecord } from "./audit/record.ts";
 import { certificateState, type IsAccepted, type UserCertificates } from "./authn/client-certificates.ts";
 import { impersonate } from "./authn/impersonation.ts";
 import { authenticate, type Credentials, isOpenPath } from "./authn/index.ts";
+import { attemptOf, type Quarantine } from "./authn/quarantine.ts";
 import { denial, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, Decision } from "./authz/authorizer.ts";
 import { anonymous, type Handler, type MountedApi, readBodyAhead, type RequestContext } from "./context.ts";
@@ -35,6 +36,7 @@ export interface ChainOptions {
   readonly isAccepted: IsAccepted;
   readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
+  readonly quarantine: Quarantine;
   readonly flowControl: FlowControl;
   /** Returns the resource's object count, because long lists take several seats. */
   readonly countOf: (info: ResourceRequestInfo) => number;
@@ -56,6 +58,7 @@ export function chain(options: ChainOptions): readonly Middleware[] {
     authenticateRequest(options),
     options.audit.auditRequest,
     impersonateUser(options.authorizer),
+    applyQuarantine(options.quarantine),
     limitUnauthenticatedBody(options.limits),
     takeSeat(options),
     limitRequestsPerTurn,
@@ -65,12 +68,13 @@ export function chain(options: ChainOptions): readonly Middleware[] {
 }
 
 /** Returns the middlewares for an item of a batch. The batch itself has passed authentication and flow control. */
-export function itemChain({ world, metrics, audit, authorizer }: ChainOptions): readonly Middleware[] {
+export function itemChain({ world, metrics, audit, authorizer, quarantine }: ChainOptions): readonly Middleware[] {
   return [
     answerErrors(world.log, metrics),
     countRequest(world, metrics),
     audit.auditResponse,
     audit.auditRequest,
+    applyQuarantine(quarantine),
     authorizeRequest(authorizer),
   ];
 }
@@ -335,6 +339,13 @@ const impersonateUser =
   async (context, next) => {
     const user = impersonate(context.request.headers, context.user, authorizer);
     context.user = user instanceof Promise ? await user : user;
+    return next(context);
+  };
+
+const applyQuarantine =
+  (quarantine: Quarantine): Middleware =>
+  (context, next) => {
+    if (quarantine.isActive) quarantine.admit(attemptOf(context));
     return next(context);
   };
 

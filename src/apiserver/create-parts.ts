@@ -9,6 +9,7 @@ import { allPlugins, reuseDependencies } from "./admission/index.ts";
 import { createPluginContext } from "./admission/plugin-context.ts";
 import { StaticDirectories } from "./admission/static/directories.ts";
 import { certificateCheck } from "./authn/client-certificates.ts";
+import { Quarantine } from "./authn/quarantine.ts";
 import { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { createTokenSignature } from "./authn/token-signature.ts";
 import type { AuthorizerMode } from "./authz/authorizer.ts";
@@ -142,6 +143,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
   const objectChanges = objects.changes(reuseDependencies);
   const usage = new UsageReader({ ...world, read: kubeletReader({ objects, registry, versions, kubelet }) });
 
+  const streams = new OpenStreams(world, { reviewPeriodMs: 20_000 });
   return {
     world,
     storage,
@@ -170,7 +172,8 @@ export function createParts(options: ApiServerOptions): ServerParts {
     components: options.components ?? [],
     isAccepted: certificateCheck(storage, options.isAccepted),
     userCertificates: options.userCertificates,
-    streams: new OpenStreams(world, { reviewPeriodMs: 20_000 }),
+    streams,
+    quarantine: new Quarantine(() => streams.review()),
     disruptionBudgets: new DisruptionBudgets(
       storage,
       versions,

@@ -74,6 +74,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       return () => aggregation.apiServices.stop();
     },
     configureAccess: (settings) => parts.access.configure(settings),
+    quarantine: parts.quarantine,
     reviewStreams: () => parts.streams.review(),
     accessProblems: () => parts.access.problems(),
     storeProblem: () => parts.storeQuota.problem(),
@@ -175,6 +176,7 @@ function createHandlers(
     isAccepted: parts.isAccepted,
     userCertificates: parts.userCertificates,
     streams: parts.streams,
+    quarantine: parts.quarantine,
     countOf: ({ group, resource }: { readonly group: string; readonly resource: string }) =>
       objects.resource({ group, resource })?.size ?? 0,
     isOpen: () => state.isOpen,

@@ -93,7 +93,22 @@ export interface PresentedCertificate extends CertificateIdentity {
   readonly isTrusted: () => boolean;
 }
 
+export interface ReplacementKeys {
+  /** Reports whether the new CA has signed this certificate, given in PEM. */
+  readonly hasSigned: (certificate: string) => boolean;
+  readonly tokenKeyId: string;
+}
+
+/** See authn/quarantine.ts. */
+export interface QuarantineControl {
+  /** Begins the quarantine of everything that these keys have not signed, or ends it. */
+  set(keys: ReplacementKeys | undefined): void;
+  /** Returns the pods that have made a request during the quarantine, by the key of their latest token. */
+  tokenUsers(): { readonly old: readonly string[]; readonly new: readonly string[] };
+}
+
 export interface ApiServer {
+  readonly quarantine: QuarantineControl;
   /**
    * Serves one request as `user` through the whole chain. Without a user, the request is authenticated by its bearer
    * token, or is anonymous. With `leaderKey`, its writes fail once there is a newer leader. Never rejects.

@@ -158,6 +158,12 @@ const controllers: readonly Deputy[] = [
     administratorIn: ["app/leader/controllers.ts", "features/backup/app/restored-backup.ts"],
   },
   {
+    trigger: "Root on a server runs `agent rotate-credentials`.",
+    action: "Removes the named nodes, deletes bootstrap tokens, and removes the pod network keys of former members.",
+    check: "Only the admin socket starts a rotation, and its owner can read the CA keys anyway.",
+    administratorIn: ["app/leader/keys.ts", "app/server/admin-socket.ts"],
+  },
+  {
     trigger: "A tenant writes an Ingress, a Gateway or a route.",
     action: "Claims hosts, orders certificates, reads and writes Secrets, and creates a Service for a Gateway.",
     check:

@@ -12,6 +12,7 @@ import type { ResetOptions, ResetOutcome } from "./maintenance/reset.ts";
 import type { RestoreOptions, RestoreOutcome } from "./maintenance/restore.ts";
 import type { Restart, RunningNode, StartOptions } from "./node.ts";
 
+export type { AdminTarget } from "./admin-socket/client.ts";
 export type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 export type { EncryptionStatus } from "#apiserver/encryption/index.ts";
 export type { AgentStatus, ReplicaStatus, WorkerConnection } from "./admin-socket/methods.ts";

@@ -11,7 +11,7 @@ import { apiServiceAvailability } from "./leader/api-services.ts";
 import { controllers } from "./leader/controllers.ts";
 import { credentialExpiry } from "./leader/credential-expiry.ts";
 import { dnsPolicyCheck } from "./leader/dns-policies.ts";
-import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
+import { authorityRotation, certificateWarnings, encryptionKeys, rotationPhases } from "./leader/keys.ts";
 import { deletedWorkers, raftMembership, restoredNodes } from "./leader/membership.ts";
 import { scheduledSnapshots, snapshotWarnings } from "./leader/scheduled-snapshots.ts";
 import { scheduler } from "./leader/scheduler.ts";
@@ -27,6 +27,7 @@ export const leaderComponents: ComponentList = [
   encryptionKeys,
   deletedWorkers,
   authorityRotation,
+  rotationPhases,
   certificateWarnings,
   credentialExpiry,
   controllers,

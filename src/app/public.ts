@@ -27,7 +27,7 @@ export { certificates, firstAddresses } from "./server/certificates/certificates
 export { encryption } from "./server/store/encryption.ts";
 export { type LocalCaller, localClient } from "./server/api/identities.ts";
 export { publicNodeKey } from "./server/membership/node-records.ts";
-export { fetchAuthorities, quorum, releaseClusterPorts } from "./server/store/quorum.ts";
+export { quorum, releaseClusterPorts } from "./server/store/quorum.ts";
 export { openReplicaIo } from "./server/store/replica-io.ts";
 export { snapshotWatch } from "./server/snapshots/snapshot-watch.ts";
 export { store } from "./server/store/store.ts";

@@ -32,6 +32,7 @@ import { apiSocket } from "./server/api/api-socket.ts";
 import { auditLog } from "./server/api/audit.ts";
 import { certificateRenewal } from "./server/certificates/certificate-renewal.ts";
 import { certificates, firstAddresses } from "./server/certificates/certificates.ts";
+import { credentialRotation } from "./server/certificates/credential-rotation.ts";
 import { nodeRecords, registration } from "./server/membership/node-records.ts";
 import { serverPodNetwork } from "./server/membership/pod-cidr.ts";
 import { earlyPodNetwork } from "./server/membership/pod-network.ts";
@@ -82,6 +83,7 @@ export const serverComponents: ComponentList = [
   serverPodNetwork,
   certificateRenewal,
   revocations,
+  credentialRotation,
   adminSocket,
   apiListeners,
   nodeRecords,

@@ -11,6 +11,7 @@ import { findStartFailure, healthCommands, isMachineFit, readStatusLine } from "
 import { ingressCertsCommands } from "#features/ingress/cli/index.ts";
 import { localCommands } from "#features/local/cli/index.ts";
 import { registryImageCommands } from "#features/registry/cli/index.ts";
+import { rotationCommands } from "#features/rotation/cli/index.ts";
 import { volumeListCommands, volumeRecoveryCommands } from "#features/volumes/cli/index.ts";
 import type { AgentCommand } from "./program/command.ts";
 import { createRoot } from "./program/root.ts";
@@ -66,6 +67,7 @@ const clusterCommands: readonly CommandEntry[] = [
     { name: "rotate", load: async () => (await import("./commands/cluster/certs/rotate.ts")).certsRotateCommand },
   ]),
   { name: "encryption", load: async () => (await import("./commands/cluster/encryption/index.ts")).encryptionCommand },
+  ...rotationCommands,
   defineCommand("volume", "list, move and restore volumes, and set backup rules").subcommands([
     ...volumeListCommands,
     ...volumeBackupCommands,

@@ -107,8 +107,8 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
     expect(read(third, "peer-ca.crt")).not.toContain(old.peer);
     const present = await third.must(["get", "configmaps", "-o", "name"]);
     for (const name of written) expect(present).toContain(`${name}\n`);
-    expect((await first.kubectl(["get", "nodes", "--kubeconfig", old.kubeconfig])).stderr).toContain(
-      "unknown authority",
+    expect((await first.kubectl(["get", "nodes", "--kubeconfig", old.kubeconfig])).stderr).toMatch(
+      /Unauthorized|provide credentials|Username/,
     );
     const published = await first.must(["get", "configmap", "kube-root-ca.crt", "-o", "jsonpath={.data.ca\\.crt}"]);
     expect(new X509Certificate(published).raw).toEqual(new X509Certificate(read(first, "ca.crt")).raw);

@@ -131,6 +131,23 @@ export const componentProblemDefinitions = {
     what: "The cluster restore on server {name} is incomplete.",
     remedy: "Fix the cause given in the message. The server retries automatically.",
   },
+  AccessRestored: {
+    severity: "warning",
+    what: "This cluster was restored, so users, tokens, nodes and keys that were revoked after the backup may work again.",
+    remedy:
+      'Check "agent user list", "agent token list" and "agent member list". After a theft, run "agent rotate-credentials" on a server. Otherwise run "agent rotate-credentials --dismiss".',
+  },
+  RemovedServerHasKeys: {
+    severity: "warning",
+    what: "The disk of a removed server still holds keys that give full control of this cluster.",
+    remedy:
+      'Run "agent rotate-credentials" on a server. If the disk is wiped or safe, run "agent rotate-credentials --dismiss".',
+  },
+  CredentialRotationIncomplete: {
+    severity: "warning",
+    what: "The cluster's credentials are being replaced. Meanwhile, old credentials may be restricted, backups wait, and no node can join.",
+    remedy: 'If "agent rotate-credentials" is no longer running, run it again on a server.',
+  },
   AccessConfigInvalid: {
     severity: "critical",
     what: "Server {name} is ignoring changes to its authentication or authorization files.",

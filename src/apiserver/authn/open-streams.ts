@@ -11,6 +11,7 @@ import type { CertificateUser, UserInfo } from "../types.ts";
 import { certificateState, type IsAccepted, type UserCertificates } from "./client-certificates.ts";
 import { impersonationAttributes } from "./impersonation.ts";
 import { type Credentials, tokenOf } from "./index.ts";
+import { type Attempt, attemptOf, type Quarantine } from "./quarantine.ts";
 import { TokenError } from "./token-authenticator.ts";
 
 export interface StreamChecks {
@@ -20,6 +21,7 @@ export interface StreamChecks {
   readonly isAccepted: IsAccepted;
   readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
+  readonly quarantine: Quarantine;
 }
 
 type Permission = readonly [UserInfo, Attributes];
@@ -43,23 +45,30 @@ export function trackStream(checks: StreamChecks, context: RequestContext, isAgg
     : tokenCredential(checks, tokenOf(context), authenticatedUser);
   // A client can resume a watch or a log with a new credential, but not a session or an upload.
   const isResumable = info.type === "resource" && (info.verb === "watch" || info.subresource === "log");
-  register(checks, exchange, { credential, permissions, endsAtExpiry: isResumable || !(isUpgradable || mountedApi) });
+  register(checks, exchange, {
+    credential,
+    permissions,
+    attempt: attemptOf(context),
+    endsAtExpiry: isResumable || !(isUpgradable || mountedApi),
+  });
 }
 
 const permissionsOf = (user: UserInfo, all: readonly Attributes[]): Permission[] => all.map((each) => [user, each]);
 
 /** A separate function, so that an open stream does not retain its request through a closure. */
 function register(
-  { streams, authorizer }: StreamChecks,
+  { streams, authorizer, quarantine }: StreamChecks,
   exchange: OpenExchange,
   of: {
     readonly credential: StreamCredential;
     readonly permissions: readonly Permission[];
+    readonly attempt: Attempt;
     readonly endsAtExpiry: boolean;
   },
 ): void {
   const remove = streams.add(of.credential, {
     async isDenied() {
+      if (!quarantine.allows(of.attempt)) return true;
       for (const [user, attributes] of of.permissions) {
         const { allowed, error } = await authorizer.authorize(user, attributes);
         if (!allowed && error === undefined) return true;

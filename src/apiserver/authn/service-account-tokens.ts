@@ -184,11 +184,11 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     if (known !== undefined) return known;
     const [header = "", body = "", signed = "", ...rest] = token.split(".");
     if (rest.length > 0) return undefined;
-    const head = decodeJson(header) as { alg?: unknown } | undefined;
+    const head = decodeJson(header) as { alg?: unknown; kid?: unknown } | undefined;
     const payload = decodeJson(body) as Payload | undefined;
     if (head?.alg !== signature.algorithm || payload?.iss !== issuer || !isPayload(payload)) return undefined;
     const bytes = decodeBase64Url(signed);
-    if (bytes === undefined || !signature.verify(utf8(`${header}.${body}`), bytes)) return undefined;
+    if (bytes === undefined || !signature.verify(utf8(`${header}.${body}`), bytes, head.kid)) return undefined;
     this.#verified.set(token, payload);
     return payload;
   }

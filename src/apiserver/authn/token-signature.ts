@@ -12,7 +12,8 @@ export interface TokenSignature {
   /** All verification keys, with `kid` and `alg`. Replaced with a new array when the keys change. */
   readonly publicJwks: readonly Readonly<Record<string, unknown>>[];
   sign(data: Uint8Array): Uint8Array;
-  verify(data: Uint8Array, signature: Uint8Array): boolean;
+  /** With a `keyId`, only that key counts, so that the `kid` of a valid token tells which key has signed it. */
+  verify(data: Uint8Array, signature: Uint8Array, keyId?: unknown): boolean;
 }
 
 /** Rereads the fields of `keys` on every use, because they change on key rotation. */
@@ -34,7 +35,8 @@ export function createTokenSignature(keys: ServiceAccountKeys): TokenSignature {
       return current().publicJwks;
     },
     sign: (data) => current().signing.sign(data),
-    verify: (data, signature) => current().verifying.some((key) => key.verify(data, signature)),
+    verify: (data, signature, keyId) =>
+      current().verifying.some((key) => (keyId ?? key.keyId) === key.keyId && key.verify(data, signature)),
   };
 }
 

@@ -190,7 +190,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   "kubun:node": [
     paths("get", "/kubun/v1/revocations /kubun/v1/servers /kubun/v1/upgrade/binaries/*"),
     paths("post", "/kubun/v1/leave /kubun/v1/promotion /kubun/v1/certificates/nodes /kubun/v1/upgrade/reports"),
-    paths("post", "/kubun/v1/heartbeat"),
+    paths("post", "/kubun/v1/heartbeat /kubun/v1/rotation/reports"),
     paths("get", "/kubun/v1/tunnel /kubun/v1/tunnel/*"),
   ],
   "kubun:node-autoscaler": [

@@ -5,6 +5,7 @@ import type { Access } from "../access.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
 import type { StaticDirectories } from "../admission/static/directories.ts";
 import type { IsAccepted, UserCertificates } from "../authn/client-certificates.ts";
+import type { Quarantine } from "../authn/quarantine.ts";
 import type { ServiceAccountTokens } from "../authn/service-account-tokens.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";
@@ -52,6 +53,7 @@ export interface ServerParts {
   readonly isAccepted: IsAccepted;
   readonly userCertificates: UserCertificates | undefined;
   readonly streams: OpenStreams;
+  readonly quarantine: Quarantine;
   readonly webhooks: WebhookClient;
   readonly backends: Backends;
   readonly transport: Transport;

@@ -18,6 +18,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import { readKeys } from "../config/data-directory/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
+import { type RotationAdministration, rotationMethods } from "./credential-rotation.ts";
 import { startKeyRotation } from "./encryption.ts";
 
 export interface AdministeredNode {
@@ -49,6 +50,7 @@ export interface AdministeredNode {
   ) => Promise<SavedSnapshot>;
   readonly snapshotSchedule?: { readonly status: () => Promise<ScheduleStatus>; readonly target: SnapshotLocation };
   readonly encryption?: Encryption;
+  readonly rotation?: RotationAdministration;
   readonly storage?: Storage;
   /** Absent with an external etcd. */
   readonly member?: Member;
@@ -102,9 +104,13 @@ export const adminMethods = {
   /** Returns the name of the new key. */
   rotateEncryptionKey: async (node: AdministeredNode) =>
     startKeyRotation(encryptionOf(node), await readMemberInfos(node.storage!, node.member)),
+  /** Unlike `rotateEncryptionKey`, never resumes an earlier rotation, whose key may be stolen too. */
+  addEncryptionKey: async (node: AdministeredNode) => encryptionOf(node).rotate(),
   /** Returns the key names. */
   importEncryptionKeys: async (node: AdministeredNode, { path }: { readonly path: string }) =>
     encryptionOf(node).import(readKeys(path)),
+
+  ...rotationMethods,
 
   /** Begins a graceful shutdown, unless one has begun. The caller polls, and so notices if the node hangs. */
   async stopPods({ stopPods }: AdministeredNode) {
@@ -117,7 +123,7 @@ export const adminMethods = {
   readVolumeMoves: async (node: AdministeredNode) => departureOf(node).readMoves(),
   evictPods: async (node: AdministeredNode) => departureOf(node).evict(),
   /** The agent exits shortly after it has responded. */
-  leave: async (node: AdministeredNode) => departureOf(node).finish(),
+  leave: async (node: AdministeredNode, options: { readonly willWipe: boolean }) => departureOf(node).finish(options),
 
   /** Called by the kubelet to forward the server list that the leader of a restored cluster sent to it. */
   async offerServers({ offerServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {

@@ -1,4 +1,5 @@
 /** Runs the kubelet subprocess. Its components are listed in `subprocesses/kubelet/index.ts`. */
+import { KubeletRenewal } from "#cluster/credential-rotation/index.ts";
 import { equalJson, errorMessage, followClockSteps } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { defineComponent, defineHostComponent, type Live, started, stoppedBy } from "../components/component.ts";
@@ -70,6 +71,20 @@ export const kubeletClock = defineComponent({
   },
 });
 
+function startedKubelet(subprocesses: Subprocesses) {
+  const subprocess = subprocesses.find("kubelet");
+  if (subprocess === undefined) throw new Error("the kubelet has not started yet; try again");
+  return subprocess;
+}
+
+export const createKubeletRenewal = (config: NodeConfig, subprocesses: Subprocesses): KubeletRenewal =>
+  new KubeletRenewal({
+    refreshTokens: async (keyId) =>
+      hasKubelet(config) ? startedKubelet(subprocesses).call("refreshTokens", keyId) : [],
+    replaceNetworkKeys: async (id) =>
+      !hasKubelet(config) || startedKubelet(subprocesses).call("replaceNetworkKeys", id),
+  });
+
 /**
  * Returns image commands that run in the kubelet subprocess and wait while it restarts. Returns undefined unless the
  * runtime is the embedded one.
@@ -85,9 +100,7 @@ export function remoteImageCommands(
     async (...parameters: readonly unknown[]): Promise<never> => {
       await kubelet.afterRestart();
       // Images are available before the kubelet has reached the API server, which may never happen.
-      const subprocess = subprocesses.find("kubelet");
-      if (subprocess === undefined) throw new Error("the kubelet has not started yet; try again");
-      return subprocess.call("callImages", method, parameters) as Promise<never>;
+      return startedKubelet(subprocesses).call("callImages", method, parameters) as Promise<never>;
     };
   return {
     list: remote("list"),

@@ -47,7 +47,7 @@ export function otherNodes(kvs: readonly KeyValue[], nodeName: string, choice: N
 }
 
 export function newClusterContents(
-  old: Parameters<typeof contentsForNewCluster>[0],
+  old: Parameters<typeof contentsForNewCluster>[0] & { readonly savedTime?: string },
   nodeName: string,
   nodes: readonly OtherNode[],
 ): ReturnType<typeof contentsForNewCluster> {
@@ -55,6 +55,8 @@ export function newClusterContents(
   const excluded = nodes.filter(({ isExcluded }) => isExcluded).map(({ name }) => name);
   // Deleting an excluded node's record is not enough: it could still use a certificate obtained through a CSR.
   const claims = new Set(excluded.map(kubeletKeysClaim));
-  const kvs = planRestoredNodes({ ...contents, nodeName, excluded }).filter(({ key }) => !claims.has(key));
+  const kvs = planRestoredNodes({ ...contents, nodeName, excluded, savedTime: old.savedTime }).filter(
+    ({ key }) => !claims.has(key),
+  );
   return { ...contents, kvs };
 }

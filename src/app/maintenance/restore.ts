@@ -91,7 +91,7 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
     for (const [path, bytes] of snapshot.files) if (path.startsWith("pki/")) replaceFileSync(join(root, path), bytes);
     // The original cluster may still be running, and must keep its floating address.
     const restored = snapshot.kvs.filter(({ key }) => key !== apiAddressKey);
-    const contents = newClusterContents({ ...snapshot, kvs: restored }, nodeName, nodes);
+    const contents = newClusterContents({ ...snapshot, kvs: restored, savedTime: snapshot.info.time }, nodeName, nodes);
     const world = createSystemWorld({ level: "warn" });
     const identity = await restoreMember({ world, disk: createFileDisk(), directory: paths.member, ...contents });
     options.writeMore?.(paths);

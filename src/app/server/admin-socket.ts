@@ -1,4 +1,5 @@
 import { renewAllCertificates } from "#cluster/certificates/index.ts";
+import { RotationCoordinator } from "#cluster/credential-rotation/index.ts";
 import { createDeparture } from "#cluster/membership/index.ts";
 import { commonAdministration } from "../common/admin-socket.ts";
 import { kubeletProcess } from "../common/kubelet.ts";
@@ -6,6 +7,8 @@ import { adminSocketServer, endNode, nodeClient, nodeIdentity } from "../common/
 import { subprocesses } from "../common/subprocesses.ts";
 import { defineHostComponent, stoppedBy, whileRunning } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
+import { apiServer } from "./api/api-server.ts";
+import { administrator } from "./api/identities.ts";
 import { certificateRenewal } from "./certificates/certificate-renewal.ts";
 import { ClusterSnapshots } from "./snapshots/cluster-snapshots.ts";
 import { snapshotWatch } from "./snapshots/snapshot-watch.ts";
@@ -28,6 +31,7 @@ export const adminSocket = defineHostComponent({
     encryption,
     renewal: certificateRenewal,
     users: credentialRegistry,
+    apiServer,
     endNode,
   },
   start({
@@ -45,6 +49,7 @@ export const adminSocket = defineHostComponent({
     encryption,
     renewal,
     users,
+    apiServer,
     endNode,
   }) {
     const clusterSnapshots = new ClusterSnapshots({ world, config, paths, store });
@@ -57,6 +62,12 @@ export const adminSocket = defineHostComponent({
         await store.useServers(servers);
       },
       encryption,
+      rotation: {
+        coordinator: new RotationCoordinator({ world, storage: store.storage, pki: renewal.certificates.pki }),
+        client: apiServer.clientFor({ user: administrator, userAgent: "agent" }),
+        snapshotLocation: config.snapshotLocation,
+        encryptionConfigFile: config.encryptionConfigFile,
+      },
       storage: store.storage,
       member: store.member,
       rotateCertificates: () => renewAllCertificates(renewal),

@@ -77,6 +77,9 @@ export interface KubeletMethods {
   /** Must be called after `prepare`. */
   readonly start: (setup: KubeletSetup) => Promise<void>;
   readonly useCertificates: (tls: NodeTls) => void;
+  /** This method and the next are described in `KubeletCredentials`. */
+  readonly refreshTokens: (keyId: string) => readonly string[];
+  readonly replaceNetworkKeys: (rotationId: string) => boolean;
   /** Begins a graceful node shutdown, unless one has begun. */
   readonly stopPods: () => ShutdownProgress;
   readonly callImages: (method: keyof ImageCommands, parameters: readonly unknown[]) => Promise<unknown>;

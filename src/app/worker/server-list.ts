@@ -1,16 +1,19 @@
 /**
- * Keeps the server list up to date in the forwarders and in `node.json`. The same poll announces promotions and
- * upgrades.
+ * Keeps the server list up to date in the forwarders and in `node.json`. The same poll announces promotions,
+ * upgrades and credential rotations.
  */
 import { join } from "node:path";
+import { followAsWorker } from "#cluster/credential-rotation/index.ts";
 import { answerServerOffer, ServerListFollower } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { keepReachedAddresses, type ServerAddress } from "#store/cluster/index.ts";
+import { createKubeletRenewal } from "../common/kubelet.ts";
 import { askAsNode } from "../common/membership.ts";
 import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
 import { reverseTunnels } from "../common/reverse-tunnels.ts";
+import { subprocesses } from "../common/subprocesses.ts";
 import { upgradeAgent } from "../common/upgrade-agent.ts";
 import { defineHostComponent, started, whileRunning } from "../components/component.ts";
 import { paceOf } from "../config/network/pace.ts";
@@ -26,9 +29,10 @@ export const serverList = defineHostComponent({
     apiPortForPods,
     tunnels: reverseTunnels,
     upgrades: whileRunning(upgradeAgent),
+    subprocesses,
     endNode,
   },
-  start({ world, config, paths, identity, client, apiPort, apiPortForPods, tunnels, upgrades, endNode }) {
+  start({ world, config, paths, identity, client, apiPort, apiPortForPods, tunnels, upgrades, subprocesses, endNode }) {
     const forwarders = [apiPort, ...apiPortForPods];
     const forward = (): void => {
       for (const forwarder of forwarders) forwarder.setServers(identity.cluster.servers);
@@ -62,6 +66,10 @@ export const serverList = defineHostComponent({
       else use(offered);
       return answer;
     };
+    const { log } = world;
+    const kubelet = createKubeletRenewal(config, subprocesses);
+    const worker = { log, client, kubelet, nodeName: config.nodeName, folder: openPkiDirectory(paths.pki) };
+    let following: Promise<void> | undefined;
     const follower = new ServerListFollower({
       world,
       client,
@@ -69,6 +77,11 @@ export const serverList = defineHostComponent({
       periodMs: paceOf(config).listMs,
       onServers: (listed, clusterId) => use(asReached(listed), clusterId),
       onUpgrade: () => upgrades.current()?.start(),
+      onRotationNotice(notice) {
+        following ??= followAsWorker(worker, notice)
+          .catch((error: unknown) => log.warn("failed to follow the credential rotation, will retry", { error }))
+          .finally(() => (following = undefined));
+      },
       onPromoted({ memberId, files, clusterId }) {
         for (const [path, text] of Object.entries(files)) replaceFileSync(join(paths.root, path), text);
         identity.changeCluster({ role: "server", memberId, clusterId });

@@ -7,8 +7,14 @@ import { resourceReferences } from "#api/client/index.ts";
 import { type ApiError, badRequest, serverLabel, tooManyRequests, unauthorized } from "#api/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
 import { isNameOfApi } from "#cluster/certificates/index.ts";
+import {
+  acceptWorkerReport,
+  isWorkerExposed,
+  withApprovedKeys,
+  workerReportSchema,
+} from "#cluster/credential-rotation/index.ts";
 import { findNode, joinAnswerFormat, promotionFormat, rejoinAdvice } from "#cluster/membership/index.ts";
-import { type CertificateAuthority, caFiles, fingerprintOf, isPublicKey, keyProof, seal } from "#lib/pki/index.ts";
+import { type CertificateAuthority, fingerprintOf, isPublicKey, keyProof } from "#lib/pki/index.ts";
 import {
   contestNode,
   JoinRejection,
@@ -73,23 +79,31 @@ export async function sendMembership(call: ClusterCall): Promise<Response> {
   return Response.json({ ...membership, claim } satisfies Membership);
 }
 
-/** Issues new certificates for the keys that a worker joined with, or sends all CAs to a server that was offline. */
+/** Issues new certificates for the keys in a worker's record. */
 export async function renewCertificates(call: ClusterCall): Promise<Response> {
   const body = await readJson(call);
   if (!v.is(renewalRequestSchema, body)) throw badRequest("name and proof must be strings");
   const { name, proof } = body;
-  const record = await readNode(call.storage, name);
-  const { role, keys, nodeKey } = record ?? {};
-  const isProof = (key: string | undefined): boolean =>
-    key !== undefined && keyProof.isValid(key, renewalText(name), proof);
-  if (role === "server" && isProof(nodeKey)) {
-    const sealed = seal(nodeKey!, JSON.stringify(caFiles(call.pki)));
-    return Response.json({ files: {}, sealed } satisfies Renewal);
-  }
-  if (role !== "worker" || keys === undefined || !isProof(keys.kubelet)) {
-    throw unauthorized(`no node called ${name} has joined with this key; ${rejoinAdvice}`);
-  }
-  return Response.json({ files: await call.workerFiles({ ...record!, keys }) } satisfies Renewal);
+  const stored = await readNode(call.storage, name);
+  const isProven = [stored?.keys, stored?.formerKeys].some(
+    (keys) => keys !== undefined && keyProof.isValid(keys.kubelet, renewalText(name), proof),
+  );
+  if (!isProven) throw unauthorized(`no node called ${name} has joined with this key; ${rejoinAdvice}`);
+  const record = await withApprovedKeys(call.storage, stored!);
+  if (record?.keys === undefined) throw conflict(`the administrator has not approved new keys for ${name}`);
+  return Response.json({ files: await call.workerFiles({ ...record, keys: record.keys }) } satisfies Renewal);
+}
+
+/** Receives a worker's new keys and its progress during a credential rotation. */
+export async function reportRotation(call: ClusterCall): Promise<Response> {
+  const name = callingNode(call);
+  if (name === undefined) throw badRequest("only workers report on a rotation");
+  const { success, output: report } = v.safeParse(workerReportSchema, await readJson(call), { abortEarly: true });
+  if (!success) throw badRequest("the body is not a report on a rotation");
+  const record = await findNodeRecord(call, name);
+  if (!(await acceptWorkerReport(call.storage, record, { report, nowMs: call.world.clock.now() })))
+    throw unauthorized(`the report is not signed by the key of ${name}`);
+  return Response.json({});
 }
 
 /**
@@ -97,9 +111,11 @@ export async function renewCertificates(call: ClusterCall): Promise<Response> {
  * that the caller holds the key in the record, not just the name.
  */
 export async function sendServerFiles(call: ClusterCall): Promise<Response> {
-  const { name, role, memberId, isEligible } = await findNodeRecord(call, callingNode(call) ?? "");
+  const record = await findNodeRecord(call, callingNode(call) ?? "");
+  const { name, role, memberId, isEligible } = record;
   if (!call.request.user.groups.includes(workerGroup(name))) throw conflict(`this is not the worker ${name}`);
   if (role !== "server" || !isEligible) throw conflict(`${name} is a worker and has not been promoted`);
+  if (await isWorkerExposed(call.storage, record)) throw conflict(`${name} has not switched to its new keys yet`);
   return new Response(promotionFormat.pack({ memberId, clusterId: call.clusterId, files: call.serverFiles() }));
 }
 

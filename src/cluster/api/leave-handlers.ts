@@ -29,6 +29,7 @@ const steps: Readonly<Record<LeaveStep, (call: ClusterCall, node: NodeRecord) =>
   evict: (call, { name }) => evictPods(callerClient(call), name),
   resign,
   forget,
+  forgetAndWipe: (call, node) => forget(call, node, { willWipe: true }),
 };
 
 /** A node calls this for itself. */
@@ -75,10 +76,10 @@ async function startMoves(call: ClusterCall, { name: from }: NodeRecord): Promis
 }
 
 /** The record goes last, because the node cannot repeat this request without it. */
-async function forget(call: ClusterCall, node: NodeRecord): Promise<void> {
+async function forget(call: ClusterCall, node: NodeRecord, { willWipe = false } = {}): Promise<void> {
   await checkRemoval(call, node);
   const object = await findNode(call.client, node.name);
   if (object !== undefined && node.role === "worker") await retainTaints(call.storage, object);
   await deleteNodeAndPods(call.client, node.name);
-  await removeRecord(call, node);
+  await removeRecord(call, node, { willWipe });
 }

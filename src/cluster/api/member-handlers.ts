@@ -1,6 +1,7 @@
 /** Handlers that list the cluster's nodes, change their Raft role, and remove them. */
 import { badRequest, isNodeReady } from "#api/index.ts";
 import { kubeletKeysClaim } from "#apiserver/index.ts";
+import { readRotationNotice } from "#cluster/credential-rotation/index.ts";
 import { findNode, readMemberInfos } from "#cluster/membership/index.ts";
 import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
 import {
@@ -13,6 +14,7 @@ import {
   onlyServerRefusal,
   readNode,
   readNodes,
+  recordRemovedServer,
   RoleChangeError,
   serverAddresses,
   type ServerList,
@@ -28,6 +30,7 @@ export async function listServers(call: ClusterCall): Promise<Response> {
     role: caller?.role ?? "worker",
     clusterId: call.clusterId,
     isUpgrading: isUnderWay((await readUpgrade(call.storage, true)).upgrade),
+    ...(await readRotationNotice(call.storage)),
   } satisfies ServerList);
 }
 
@@ -89,13 +92,18 @@ export async function resign({ roles }: ClusterCall, record: NodeRecord): Promis
  * through CertificateSigningRequests. Those keys are consulted only for nodes without a record, so they would otherwise
  * become valid once the record is gone.
  */
-export async function removeRecord({ roles, storage, client }: ClusterCall, record: NodeRecord): Promise<void> {
+export async function removeRecord(
+  { roles, storage, client }: ClusterCall,
+  record: NodeRecord,
+  { willWipe = false } = {},
+): Promise<void> {
   const { name } = record;
   const former: FormerMember = { keys: identifyingKeys(record) };
   // A former member's keys are kept only until its Node is deleted.
   const hasNode = (await findNode(client, name)) !== undefined;
   const keyChanges = [
     { type: "delete", key: kubeletKeysClaim(name) } as const,
+    ...(record.role === "server" && !willWipe ? [recordRemovedServer(name)] : []),
     ...(hasNode ? [{ type: "put", key: formerMemberKey(name), value: encodeRecord(former) } as const] : []),
   ];
   if (roles && record.role === "server") return roles.remove(record, keyChanges).catch(throwAsApiError);

@@ -19,7 +19,7 @@ export function isAccepted(
   const hasKey = async (serializable: boolean): Promise<boolean | undefined> => {
     const record = await readNode(storage, name, { serializable });
     if (record === undefined) return worker === undefined ? undefined : false;
-    return Object.values(record.keys ?? {}).includes(publicKey);
+    return [record.keys, record.formerKeys].some((keys) => Object.values(keys ?? {}).includes(publicKey));
   };
   // Retry with a linearizable read, because this replica may not have seen the join yet.
   return hasKey(true).then((isKnown) => (isKnown === false ? hasKey(false) : isKnown));

@@ -26,7 +26,14 @@ import { listCertificates, reportCertificates } from "./certificate-handlers.ts"
 import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
 import { takeHeartbeat } from "./heartbeat-handler.ts";
 import { serverFiles, workerFiles } from "./join-files.ts";
-import { joinNode, renewCertificates, sendAuthority, sendMembership, sendServerFiles } from "./join-handlers.ts";
+import {
+  joinNode,
+  renewCertificates,
+  reportRotation,
+  sendAuthority,
+  sendMembership,
+  sendServerFiles,
+} from "./join-handlers.ts";
 import { leaveNode } from "./leave-handlers.ts";
 import { changeMember, listMembers, listServers, removeMember } from "./member-handlers.ts";
 import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
@@ -51,6 +58,7 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`POST ${clusterPaths.nodeCertificates}`]: reportCertificates,
   [`POST ${clusterPaths.authorities}`]: rotateAuthorities,
   [`PATCH ${clusterPaths.authorities}`]: hurryRotations,
+  [`POST ${clusterPaths.rotationReports}`]: reportRotation,
   [`POST ${clusterPaths.promotion}`]: sendServerFiles,
   [`GET ${clusterPaths.servers}`]: listServers,
   [`POST ${clusterPaths.leave}`]: leaveNode,

@@ -4,18 +4,16 @@ export { certificateSource } from "./certificate-source.ts";
 export { certificateWarnings, earliestEnd } from "./certificate-warnings.ts";
 export { isNameOfApi, refuseNamesOfApi, type ServingNames, servingNames } from "./kubelet-names.ts";
 export { LiveCertificates } from "./live-certificates.ts";
+export { createAuthorityRecord, replaceCaRecords } from "./new-authorities.ts";
+export { nextWorkerKeys } from "./next-keys.ts";
 export { describeNode } from "./node-certificates.ts";
 export { purposeOf } from "./purposes.ts";
 export { continueRotations } from "./rotation-task.ts";
-export {
-  catchUpWithAuthorities,
-  renewAllCertificates,
-  renewCertificates,
-  type RenewingServer,
-} from "./server-renewal.ts";
-export { followRotations, signRotation } from "./rotation-proofs.ts";
+export { renewAllCertificates, renewCertificates, type RenewingServer } from "./server-renewal.ts";
+export { followRotations } from "./rotation-proofs.ts";
 export { reportCertificateWarnings } from "./warning-events.ts";
 export {
+  isIdentityFile,
   isWorkerKey,
   joiningKeys,
   type JoiningKeys,

@@ -8,6 +8,7 @@ import {
   planRotation,
   readCaRecords,
   readCertificates,
+  readCredentialRotation,
   readNodes,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
@@ -32,11 +33,12 @@ export function continueRotations(options: RotationTaskOptions): () => void {
 export async function takeNextSteps({ world, storage, leaderKey }: RotationTaskOptions): Promise<void> {
   const records = await readCaRecords(storage, true);
   const [nodes, certificates] = await Promise.all([readNodes(storage, true), readCertificates(storage, true)]);
+  const phase = (await readCredentialRotation(storage, true))?.phase;
   for (const record of records) {
     const { name, replacement } = record;
     if (replacement === undefined) continue;
     const nowMs = world.clock.now();
-    const plan = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs });
+    const plan = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs, phase });
     // Restart the step if the clock was set back.
     const next = isFromFuture(replacement.stepMs, nowMs) ? replacement.step : plan.next;
     if (next === undefined) continue;

@@ -1,70 +1,53 @@
-/** Keeps a server's CAs in sync with its cluster, during a rotation and after the server was offline. */
-import * as v from "valibot";
-import { getKey, joinHostPort, type World } from "#lib/base/index.ts";
-import { decodeJson, dictionary } from "#lib/base/schema/index.ts";
-import { keyProof, type PkiDirectory, rotateCaFiles, unseal, writeCaFiles } from "#lib/pki/index.ts";
-import { type CaRecord, readCaRecords, readNodes, type RenewalRequest, renewalText } from "#store/cluster/index.ts";
+/** Applies the steps of CA rotations to a server's files. */
+import { crossCertificateFile, type PkiDirectory, rotateCaFiles, unseal } from "#lib/pki/index.ts";
+import { type CaRecord, readCaRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import type { CertificateSource } from "./certificate-source.ts";
 import { describeNode } from "./node-certificates.ts";
 
 export interface ServerIdentity {
-  readonly world: Pick<World, "log">;
   readonly storage: Storage;
   readonly nodeName: string;
   readonly folder: PkiDirectory;
-  /** PEM. */
-  readonly nodeKey: string;
-  /** Returns a source that queries the server at a URL. */
-  readonly sourceAt: (url: string) => CertificateSource;
 }
 
-/** Updates the CA files to match the cluster's records. Returns the CAs that are no longer trusted, in PEM. */
+/**
+ * Updates the CA files to match the cluster's records. Returns the CAs that are no longer trusted, in PEM.
+ *
+ * @throws Error if this server was not given a new CA key. It cannot ask for one, or a copy of its disk could too.
+ */
 export async function updateAuthorities(server: ServerIdentity): Promise<readonly string[]> {
-  const records = await readCaRecords(server.storage, true);
+  const { storage, folder, nodeName } = server;
+  const records = await readCaRecords(storage, true);
   if (records.length === 0) return [];
-  const { authorities } = describeNode(server.folder, server.nodeName);
+  const { authorities } = describeNode(folder, nodeName);
   const lacking = records.filter((record) => {
     if (record.replacement !== undefined) return !takeStep(server, record);
     return !authorities.some(({ name, fingerprint }) => name === record.name && fingerprint === record.newest);
   });
-  if (lacking.length > 0) await receiveAuthorities(server);
+  if (lacking.length > 0) {
+    throw new Error(
+      `this server missed the rotation of ${lacking.map(({ name }) => name).join(", ")}; ` +
+        `run "agent member remove ${nodeName}" on another server, and join again with a new token`,
+    );
+  }
+  for (const record of records) saveCrossCertificate(folder, record);
   return records
     .filter(({ replacement }) => replacement === undefined || replacement.step === "remove")
     .flatMap(({ successions }) => successions.map(({ before }) => before));
 }
 
 /** Returns false if the record has no copy of the new CA key for this server. */
-function takeStep({ folder, nodeName, nodeKey }: ServerIdentity, { name, replacement }: CaRecord): boolean {
+function takeStep({ folder, nodeName }: ServerIdentity, { name, replacement }: CaRecord): boolean {
   const { certificate, keys, step } = replacement!;
-  const next = { certificate };
-  if (rotateCaFiles(folder, name, { next, step })) return true;
-  const sealed = getKey(keys, nodeName);
-  return sealed !== undefined && rotateCaFiles(folder, name, { next: { ...next, key: unseal(nodeKey, sealed) }, step });
+  if (rotateCaFiles(folder, name, { next: { certificate }, step })) return true;
+  if (!Object.hasOwn(keys, nodeName)) return false;
+  const key = unseal(folder.read("node.key"), keys[nodeName]!);
+  return rotateCaFiles(folder, name, { next: { certificate, key }, step });
 }
 
-/**
- * Fetches all CAs from another server, authenticating with the node key. The server list comes from the local replica,
- * so this works without a quorum. Returns whether any server responded.
- */
-export async function receiveAuthorities(server: ServerIdentity): Promise<boolean> {
-  const { storage, nodeName, folder, nodeKey, world } = server;
-  const others = (await readNodes(storage, true)).filter(({ name, role }) => role === "server" && name !== nodeName);
-  const ways = others.flatMap((each) =>
-    [each.address, ...(each.externalAddresses ?? [])].map((address) => ({ ...each, address })),
-  );
-  const request: RenewalRequest = { name: nodeName, proof: keyProof.create(nodeKey, renewalText(nodeName)) };
-  for (const { name, address, apiPort } of ways) {
-    try {
-      const trusted = folder.read("ca.crt");
-      const { sealed } = await server.sourceAt(`https://${joinHostPort(address, apiPort)}`).renew(request, trusted);
-      if (sealed === undefined) continue;
-      writeCaFiles(folder, decodeJson(dictionary(v.string()), unseal(nodeKey, sealed), `the response from ${name}`));
-      world.log.info("received the cluster's CAs", { from: name });
-      return true;
-    } catch (error) {
-      world.log.info("failed to fetch the cluster's CAs", { server: name, error });
-    }
-  }
-  return false;
+/** Keeps the previous cross-certificate until the new CA signs the serving certificate. */
+function saveCrossCertificate(folder: PkiDirectory, { crossCertificate, replacement }: CaRecord): void {
+  if (crossCertificate === undefined || replacement?.step === "trust" || replacement?.step === "sign") return;
+  const isSaved = folder.has(crossCertificateFile) && folder.read(crossCertificateFile) === crossCertificate;
+  if (!isSaved) folder.write(crossCertificateFile, crossCertificate);
 }

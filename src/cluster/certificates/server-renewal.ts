@@ -4,11 +4,10 @@ import { type ClusterPki, type PkiDirectory, restoreCaFiles } from "#lib/pki/ind
 import { certificatesKey, encodeRecord, type NodeRecord, readNodes } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { putCertificates } from "./certificate-list.ts";
-import type { CertificateSource } from "./certificate-source.ts";
 import type { LiveCertificates } from "./live-certificates.ts";
 import { describeNode } from "./node-certificates.ts";
 import { purposes } from "./purposes.ts";
-import { receiveAuthorities, type ServerIdentity, updateAuthorities } from "./server-authorities.ts";
+import { updateAuthorities } from "./server-authorities.ts";
 
 export interface RenewingServer {
   readonly world: Pick<World, "log">;
@@ -21,8 +20,6 @@ export interface RenewingServer {
    * `nodes`.
    */
   readonly load: (nodes: readonly NodeRecord[]) => Promise<ClusterPki>;
-  /** Returns a source that queries the server at a URL. */
-  readonly sourceAt: (url: string) => CertificateSource;
 }
 
 /** Renews what is due, and reports the certificates to the cluster. A failed renewal becomes part of that report. */
@@ -55,7 +52,7 @@ async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Prom
     if (restoreCaFiles(folder, certificates.pki)) {
       world.log.warn("restored missing CA files", { directory: folder.path });
     }
-    const replaced = await updateAuthorities(identityOf(server));
+    const replaced = await updateAuthorities(server);
     for (const authority of replaced) certificates.replaced.add(authority);
     certificates.replace(await server.load(nodes));
   });
@@ -69,23 +66,6 @@ async function report({ nodeName, storage, folder }: RenewingServer, problem: st
   const { kvs } = await storage.range({ key: certificatesKey(own.node), serializable: true });
   const isKnown = kvs[0] !== undefined && Buffer.from(kvs[0].value).equals(encodeRecord(own));
   if (!isKnown) await putCertificates(storage, own);
-}
-
-/**
- * Fetches the CAs from another server. Called by a server that cannot reach a quorum, in case the CAs were rotated
- * while it was offline.
- */
-export async function catchUpWithAuthorities(server: RenewingServer): Promise<void> {
-  const { world, certificates } = server;
-  await attempt(world, () =>
-    certificates.exclusively(async () => {
-      if (await receiveAuthorities(identityOf(server))) certificates.replace(await server.load([]));
-    }),
-  );
-}
-
-function identityOf({ world, nodeName, storage, folder, certificates, sourceAt }: RenewingServer): ServerIdentity {
-  return { world, nodeName, storage, folder, sourceAt, nodeKey: certificates.pki.nodeKey };
 }
 
 /** Returns the error message if `work` fails. */

@@ -22,6 +22,7 @@ import {
   type WorkerKeys,
 } from "#store/cluster/index.ts";
 import type { CertificateSource } from "./certificate-source.ts";
+import { adoptKeysOf, isKeyOf, nextKeysFile } from "./next-keys.ts";
 import { describeNode } from "./node-certificates.ts";
 
 /** The keys that a node uses for its join request. */
@@ -54,6 +55,7 @@ export function removeWorkerKeys(folder: PkiDirectory): void {
     folder.remove(`${name}.key`);
     folder.remove(`${name}.crt`);
   }
+  folder.remove(nextKeysFile);
 }
 
 /** Returns whether a file in `pki` is one of a worker's private keys. */
@@ -83,7 +85,9 @@ export async function renewWorkerCertificates(
   const read = (file: string): string => folder.read(file);
   const isValid = (): boolean => {
     const want = { nowMs: world.clock.now(), marginDays: renewBeforeDays };
-    return workerCertificates.every((name) => isValidFor(read(`${name}.crt`), want));
+    // A crash while adopting new keys can leave one of them with the old certificate.
+    const pairs = workerCertificates.map((name) => readWorkerPair(folder, name));
+    return pairs.every(({ certificate, key }) => isValidFor(certificate, want) && isKeyOf(certificate, key));
   };
   const isDue = isForced || !isValid();
   const present = await source.authorities().catch((error: unknown) => {
@@ -98,6 +102,7 @@ export async function renewWorkerCertificates(
     // During a CA rotation, some servers are a step behind the others.
     const isUseful = isDue || usesAuthorities((file) => files[`pki/${file}`] ?? "", present!);
     if (!isUseful) return false;
+    adoptKeysOf(folder, files);
     for (const [path, text] of Object.entries(files)) folder.write(basename(path), text);
     if (isValid()) return true;
     return report(
@@ -152,8 +157,13 @@ function usesAuthorities(read: (file: string) => string, { authorities }: Public
   });
 }
 
-/** Signs a text with each key that a cluster may know the node by: a worker's kubelet key, and a server's node key. */
+/** The keys that a cluster may know a node by: a worker's kubelet key, and a server's node key. */
+const identityKeys = ["kubelet.key", "node.key"];
+
+/** Reports whether the holder of this file in `pki` could prove to be the node. */
+export const isIdentityFile = (file: string): boolean =>
+  [...identityKeys, nextKeysFile].some((name) => file.startsWith(name));
+
+/** Signs a text with each of the node's identity keys. */
 export const proveIdentity = (folder: PkiDirectory, text: string): readonly string[] =>
-  ["kubelet.key", "node.key"]
-    .filter((file) => folder.has(file))
-    .map((file) => keyProof.create(folder.read(file), text));
+  identityKeys.filter((file) => folder.has(file)).map((file) => keyProof.create(folder.read(file), text));

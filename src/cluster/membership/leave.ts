@@ -6,7 +6,15 @@ import { readJsonAnswer } from "#lib/base/schema/index.ts";
 import { clusterPaths } from "#store/cluster/index.ts";
 import { type LeavePlan, leavePlanSchema } from "./leave-plan.ts";
 
-export const leaveStepSchema = v.picklist(["plan", "startMoves", "readMoves", "evict", "resign", "forget"]);
+export const leaveStepSchema = v.picklist([
+  "plan",
+  "startMoves",
+  "readMoves",
+  "evict",
+  "resign",
+  "forget",
+  "forgetAndWipe",
+]);
 export type LeaveStep = v.InferOutput<typeof leaveStepSchema>;
 
 /** The steps of `agent leave`, in order. Each can be repeated. */
@@ -19,8 +27,8 @@ export interface Departure {
   readMoves(): Promise<readonly VolumeMove[]>;
   /** Cordons the node, and evicts the pods that disruption budgets allow. Returns the pods that are not gone yet. */
   evict(): Promise<readonly string[]>;
-  /** Hands over the node's vote, and ends its membership. */
-  finish(): Promise<void>;
+  /** Hands over the node's vote, and ends its membership. With `willWipe`, the cluster advises no credential rotation. */
+  finish(options?: { readonly willWipe?: boolean | undefined }): Promise<void>;
 }
 
 export interface DepartureOptions {
@@ -40,11 +48,11 @@ export function createDeparture({ client, beforeRemoval, onRemoved }: DepartureO
     startMoves: () => moves("startMoves"),
     readMoves: () => moves("readMoves"),
     evict: async () => readJsonAnswer(v.array(v.string()), await post("evict"), "the server"),
-    async finish() {
+    async finish({ willWipe } = {}) {
       // The vote goes first, so that a node that has to stay still has its kubelet.
       await post("resign");
       await beforeRemoval();
-      await post("forget");
+      await post(willWipe ? "forgetAndWipe" : "forget");
       onRemoved();
     },
   };

@@ -72,9 +72,9 @@ test("reopens closed watches once, unless it is stopped", async () => {
   await add("w1");
   expect(await countsAfter(999)).toEqual([0]);
   expect(await countsAfter(1)).toEqual([0, 1]);
-  watches[2]!.fail();
-  await watcher.stop();
   watches[3]!.fail();
+  await watcher.stop();
+  watches[4]!.fail();
   watcher.start();
-  expect([watches.length, world.pendingTimers]).toEqual([4, 0]);
+  expect([watches.length, world.pendingTimers]).toEqual([6, 0]);
 });

@@ -1,6 +1,13 @@
-/** Watches the node and CA records, and calls back with all nodes whenever one of them changes. */
+/** Watches the node, CA and rotation records, and calls back with all nodes whenever one of them changes. */
 import { type Cancel, within, type World } from "#lib/base/index.ts";
-import { caRecordPrefix, nodePrefix, nodePrefixEnd, type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import {
+  caRecordPrefix,
+  nodePrefix,
+  nodePrefixEnd,
+  type NodeRecord,
+  readNodes,
+  rotationKey,
+} from "#store/cluster/index.ts";
 import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
 
 export interface NodeRecordWatcherOptions {
@@ -48,6 +55,7 @@ export class NodeRecordWatcher {
     const ranges = [
       { key: nodePrefix, rangeEnd: nodePrefixEnd },
       { key: caRecordPrefix, rangeEnd: "/kubun/authorities0" },
+      { key: rotationKey },
     ];
     this.#watches = ranges.map((range) => this.#options.storage.watch(range, callbacks));
     this.refresh();

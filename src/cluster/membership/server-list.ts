@@ -1,13 +1,19 @@
 /**
- * Polls a server for what a worker needs to know, since it has no replica of the store: the servers, its role, and
- * upgrades.
+ * Polls a server for what a worker needs to know, since it has no replica of the store: the servers, its role,
+ * upgrades and credential rotations.
  */
 import type { Client } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import { readJsonAnswer } from "#lib/base/schema/index.ts";
-import { clusterPaths, type Promotion, type ServerAddress, serverListSchema } from "#store/cluster/index.ts";
+import {
+  clusterPaths,
+  type Promotion,
+  type RotationNotice,
+  type ServerAddress,
+  serverListSchema,
+} from "#store/cluster/index.ts";
 import { promotionFormat } from "./formats.ts";
 import { rejoinAdvice } from "./join-client.ts";
 
@@ -20,6 +26,8 @@ export interface ServerListOptions {
   /** Called after every poll, even if the servers are unchanged. */
   readonly onServers: (servers: readonly ServerAddress[], clusterId: string) => void;
   readonly onUpgrade: () => void;
+  /** Called after every poll. */
+  readonly onRotationNotice: (notice: RotationNotice) => void;
   /** Called once, when the leader has promoted this node to a server. Polling then stops. */
   readonly onPromoted: (promotion: Promotion) => void;
 }
@@ -47,10 +55,14 @@ export class ServerListFollower {
   }
 
   async #ask(): Promise<void> {
-    const { client, nodeName, onServers, onUpgrade } = this.#options;
+    const { client, nodeName, onServers, onUpgrade, onRotationNotice } = this.#options;
     try {
       const response = await client.raw(clusterPaths.servers);
-      const { servers, role, isUpgrading, clusterId } = await readJsonAnswer(serverListSchema, response, "the server");
+      const { servers, role, isUpgrading, clusterId, ...notice } = await readJsonAnswer(
+        serverListSchema,
+        response,
+        "the server",
+      );
       if (this.#state === "stopped") return;
       this.#state = "member";
       // Without this filter, a newly promoted worker would forward connections to itself.
@@ -59,6 +71,7 @@ export class ServerListFollower {
         clusterId,
       );
       if (isUpgrading) onUpgrade();
+      onRotationNotice(notice);
       if (role === "server") await this.#becomeServer();
     } catch (error) {
       this.#report(error);

@@ -73,6 +73,20 @@ const problemTexts: ProblemTexts = {
     what: "{name} 서버에서 클러스터 복원이 완료되지 않았습니다.",
     remedy: "메시지에 나온 원인을 해결하세요. 서버가 자동으로 다시 시도합니다.",
   },
+  AccessRestored: {
+    what: "클러스터가 복원되어, 백업 이후에 폐기한 사용자, 토큰, 노드, 키가 다시 유효할 수 있습니다.",
+    remedy:
+      '"agent user list", "agent token list", "agent member list"를 확인하세요. 도난이 있었다면 서버에서 "agent rotate-credentials"를, 아니라면 "agent rotate-credentials --dismiss"를 실행하세요.',
+  },
+  RemovedServerHasKeys: {
+    what: "제거된 서버의 디스크에 이 클러스터를 완전히 제어할 수 있는 키가 남아 있습니다.",
+    remedy:
+      '서버에서 "agent rotate-credentials"를 실행하세요. 디스크를 지웠거나 안전하게 보관 중이라면 "agent rotate-credentials --dismiss"를 실행하세요.',
+  },
+  CredentialRotationIncomplete: {
+    what: "클러스터의 자격 증명을 교체하는 중입니다. 그동안 이전 자격 증명이 제한될 수 있고, 백업은 대기하며, 노드가 합류할 수 없습니다.",
+    remedy: '"agent rotate-credentials"가 실행 중이 아니라면 서버에서 다시 실행하세요.',
+  },
   AccessConfigInvalid: {
     what: "{name} 서버가 인증 또는 인가 파일의 변경 내용을 무시합니다.",
     remedy: "메시지에 나온 파일을 수정하세요. 서버가 자동으로 다시 읽습니다.",

@@ -15,10 +15,15 @@ const dayMs = 86_400_000;
 /** The encoder is loaded on first use: a restart with valid certificates signs none. */
 const loadEncoder = () => import("./encode-certificate.ts");
 
-/** Creates a self-signed CA, which can sign leaf certificates but not other CAs. */
+/** Creates a self-signed CA, which can sign leaf certificates and cross-sign its successor. */
 export async function createCa(request: CertificateContent): Promise<KeyPair> {
   const { key } = createKey();
   return { certificate: (await loadEncoder()).encodeCa(key, request), key };
+}
+
+/** Signs another CA's certificate. A server that sends the result is also trusted by clients of `authority`. */
+export async function crossSign(authority: KeyPair, certificate: string): Promise<string> {
+  return (await loadEncoder()).encodeCrossCertificate(authority, certificate);
 }
 
 export async function issueCertificate(authority: KeyPair, request: CertificateRequest): Promise<KeyPair> {

@@ -22,6 +22,11 @@ export interface ClusterPki {
   /** The API server's serving certificate. */
   readonly apiServer: KeyPair;
   /**
+   * Sent along with `apiServer`, for pods that read `ca.crt` before the last rotation and never again. Empty if `ca` has
+   * not been rotated.
+   */
+  readonly crossCertificate: string;
+  /**
    * Signs both ends of API server-to-kubelet connections. No other client certificate is therefore valid on port 10250,
    * and API clients do not trust kubelet certificates.
    */
@@ -46,7 +51,7 @@ export interface ClusterPki {
   readonly peer: KeyPair | undefined;
   /** Private keys for ServiceAccount tokens (ES256, PEM). The first signs, and all verify. */
   readonly tokenKeys: readonly string[];
-  /** PEM key that identifies this server to other nodes and decrypts what they send it. */
+  /** PEM key that identifies this server and decrypts new CA keys. No snapshot or backup contains it. */
   readonly nodeKey: string;
 }
 
@@ -84,6 +89,7 @@ export const caNames = {
 export type CaName = keyof typeof caNames;
 /** File name of `ClusterPki.tokenKeys`, without the extension. */
 export const tokenKeyName = "service-account";
+export const crossCertificateFile = "ca-cross.crt";
 
 const leafDays = 365;
 /** Certificates are renewed this many days before they expire, at startup or while the node runs. */
@@ -133,6 +139,7 @@ export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promis
     ca,
     kubeletCa,
     apiServer,
+    crossCertificate: options.folder.has(crossCertificateFile) ? options.folder.read(crossCertificateFile) : "",
     kubeletServer,
     kubeletClient,
     frontProxyCa,
@@ -196,8 +203,7 @@ export function rotateCaFiles(
 const ownerOf = (pem: string): string =>
   pem.includes("BEGIN CERTIFICATE") ? describeCertificate(pem, "").publicKeyFingerprint : fingerprintOf(pem);
 
-/** Stores the result of another server's `caFiles`. */
-export function writeCaFiles(folder: PkiDirectory, texts: Readonly<Record<string, string>>): void {
+function writeCaFiles(folder: PkiDirectory, texts: Readonly<Record<string, string>>): void {
   const files = new PkiFiles(folder, 0);
   for (const name of [...Object.keys(caNames), tokenKeyName]) {
     const wanted = { certificates: texts[`${name}.crt`] ?? "", keys: texts[`${name}.key`] ?? "" };

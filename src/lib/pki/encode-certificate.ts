@@ -36,11 +36,35 @@ export function encodeCa(key: string, content: CertificateContent): string {
     subjectPublicKeyInfo,
     validity: validityOf(content, Infinity),
     extensions: new asn.Extensions([
-      critical(asn.id_ce_basicConstraints, new asn.BasicConstraints({ cA: true, pathLenConstraint: 0 })),
+      critical(asn.id_ce_basicConstraints, new asn.BasicConstraints({ cA: true, pathLenConstraint: 1 })),
       critical(asn.id_ce_keyUsage, new asn.KeyUsage(keyCertSign | cRLSign)),
       extension(asn.id_ce_subjectKeyIdentifier, new asn.SubjectKeyIdentifier(keyIdOf(subjectPublicKeyInfo))),
     ]),
   });
+}
+
+/** Returns the certificate of another CA, issued again by `authority` (a cross-certificate, RFC 5280 §3.2). */
+export function encodeCrossCertificate(
+  authority: { readonly certificate: string; readonly key: string },
+  certificate: string,
+): string {
+  const issuer = contentOf(authority.certificate);
+  const { subject, subjectPublicKeyInfo, validity, extensions = [] } = contentOf(certificate);
+  return signed(authority.key, {
+    subject,
+    issuer: issuer.subject,
+    subjectPublicKeyInfo,
+    validity,
+    extensions: new asn.Extensions([...extensions, authorityKeyIdOf(issuer)]),
+  });
+}
+
+const contentOf = (certificate: string): asn.TBSCertificate =>
+  AsnConvert.parse(new X509Certificate(certificate).raw, asn.Certificate).tbsCertificate;
+
+function authorityKeyIdOf({ subjectPublicKeyInfo }: asn.TBSCertificate): asn.Extension {
+  const keyIdentifier = new asn.KeyIdentifier(keyIdOf(subjectPublicKeyInfo));
+  return extension(asn.id_ce_authorityKeyIdentifier, new asn.AuthorityKeyIdentifier({ keyIdentifier }));
 }
 
 /** Returns a certificate for `publicKey` that expires no later than its CA. Keys and certificates are PEM. */
@@ -49,8 +73,7 @@ export function encodeLeaf(
   publicKey: string,
   content: LeafContent,
 ): string {
-  const issuer = AsnConvert.parse(new X509Certificate(authority.certificate).raw, asn.Certificate).tbsCertificate;
-  const keyIdentifier = new asn.KeyIdentifier(keyIdOf(issuer.subjectPublicKeyInfo));
+  const issuer = contentOf(authority.certificate);
   const names = [
     ...(content.dnsNames ?? []).map((dNSName) => new asn.GeneralName({ dNSName })),
     ...(content.ipAddresses ?? []).map((iPAddress) => new asn.GeneralName({ iPAddress })),
@@ -64,7 +87,7 @@ export function encodeLeaf(
       critical(asn.id_ce_basicConstraints, new asn.BasicConstraints({ cA: false })),
       critical(asn.id_ce_keyUsage, new asn.KeyUsage(asn.KeyUsageFlags.digitalSignature)),
       extension(asn.id_ce_extKeyUsage, new asn.ExtendedKeyUsage(content.usages.map((usage) => usageOids[usage]))),
-      extension(asn.id_ce_authorityKeyIdentifier, new asn.AuthorityKeyIdentifier({ keyIdentifier })),
+      authorityKeyIdOf(issuer),
       ...(names.length > 0 ? [extension(asn.id_ce_subjectAltName, new asn.SubjectAlternativeName(names))] : []),
     ]),
   });

@@ -3,6 +3,7 @@ export {
   type CertificateRequest,
   createCa,
   createKey,
+  crossSign,
   issueCertificate,
   isPublicKey,
   isValidFor,
@@ -19,12 +20,12 @@ export {
   type ClusterPki,
   type ClusterPkiOptions,
   createSuccessor,
+  crossCertificateFile,
   frontProxyName,
   loadOrCreateClusterPki,
   renewBeforeDays,
   rotateCaFiles,
   restoreCaFiles,
-  writeCaFiles,
 } from "./cluster-pki.ts";
 export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
 export { type CertificateFacts, describeAll, describeCertificate, publicKeyIn } from "./describe.ts";

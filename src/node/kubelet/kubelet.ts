@@ -25,7 +25,7 @@ import type { ShutdownPeriod } from "./shutdown/plan.ts";
 import { measureRuntime } from "./stats/measured-runtime.ts";
 import { createReports } from "./stats/reports.ts";
 import { WorkMetrics } from "./stats/work-metrics.ts";
-import { createVolumesPart } from "./volumes/volumes-part.ts";
+import { createVolumesPart, type VolumesPart } from "./volumes/volumes-part.ts";
 
 export interface Kubelet {
   /** Resolves once the node is registered or in offline mode, and every admitted pod has a PodWorker. */
@@ -42,6 +42,7 @@ export interface Kubelet {
   problems(): readonly ComponentProblem[];
   /** Returns the local state of the pods, which the API server may not know yet. */
   readonly localPods: () => readonly LocalPod[];
+  readonly refreshTokens: VolumesPart["refreshTokens"];
   /** Returns the pods that the node should run. */
   readonly pods: () => readonly Pod[];
   /** The Node as last read or written. */
@@ -218,6 +219,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       ...pods.statuses.problems(),
       ...volumes.problems(),
     ],
+    refreshTokens: volumes.refreshTokens,
     localPods: () => pods.offline?.list() ?? [],
     pods: pods.list,
     services: containers.services,

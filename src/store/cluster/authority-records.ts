@@ -37,7 +37,7 @@ const rotationSchema = v.object({
   certificate: v.string(),
   /** The new private key, encrypted for each server, by server name. */
   keys: dictionary(v.string()),
-  /** Nodes that the rotation does not wait for. */
+  /** Workers that the rotation does not wait for. */
   without: v.array(v.string()),
 });
 export type Rotation = Infer<typeof rotationSchema>;
@@ -62,6 +62,8 @@ const caRecordSchema = v.object({
   replacement: v.optional(rotationSchema),
   /** Chain of proofs from the first replaced CA to the newest. */
   successions: v.array(rotationProofSchema),
+  /** The newest CA, signed by its predecessor, in PEM. Only `ca` has one. */
+  crossCertificate: v.optional(v.string()),
 });
 export type CaRecord = Infer<typeof caRecordSchema>;
 

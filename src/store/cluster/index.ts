@@ -76,6 +76,7 @@ export {
   registerServer,
   replaceNode,
   workerCertificates,
+  workerKeysSchema,
 } from "./records.ts";
 export { onlyServerRefusal } from "./role-change-plan.ts";
 export { RoleChangeError, RoleChanger } from "./role-changer.ts";
@@ -102,3 +103,16 @@ export {
 export type { TokenRecord, TokenRole } from "./token.ts";
 export { leaderKeyName } from "./election.ts";
 export { apiAddressKey, ApiAddressLease, readApiAddress } from "./api-address.ts";
+export {
+  type CredentialRotation,
+  readCredentialRotation,
+  readRotationReports,
+  reportedPodsMax,
+  rotationKey,
+  type RotationNotice,
+  rotationRange,
+  type RotationReport,
+  rotationReportKey,
+  rotationReportSchema,
+} from "./credential-rotation.ts";
+export { exposureRange, readExposures, recordRemovedServer } from "./exposures.ts";

@@ -5,6 +5,8 @@
 import { familyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { readApiAddress } from "./api-address.ts";
+import { readCredentialRotation } from "./credential-rotation.ts";
+import { recordRemovedServer } from "./exposures.ts";
 import {
   type ClusterSettings,
   type JoinAnswer,
@@ -99,12 +101,15 @@ export class JoinService {
   async join(request: JoinRequest, seenAs = request.node.address): Promise<JoinAnswer> {
     const { role } = await this.#checkToken(request);
     this.#checkRequest(request);
+    await this.#refuseDuringRotation();
     const isNear = role !== "server" || request.node.wants === "worker" || (await this.#isNear(request.node, seenAs));
     const record = await this.#admit(request, { isNear });
     const { clusterId, settings } = this.#options;
     const records = await this.#records();
     const servers = serverAddresses(records, record);
     const files = await this.#options.files(record);
+    // Checked again, so that the files cannot hold the keys of a rotation that began in the meantime.
+    await this.#refuseDuringRotation();
     const awaitsPeering = (record.awaitsPeering && this.#needsServer(records, record.wants)) || undefined;
     return { role: record.role, clusterId, memberId: record.memberId, settings, servers, files, seenAs, awaitsPeering };
   }
@@ -173,6 +178,15 @@ export class JoinService {
     throw new JoinRejection("Unauthorized", refusal);
   }
 
+  /** A thief may have created the token. */
+  async #refuseDuringRotation(): Promise<void> {
+    if ((await readCredentialRotation(this.#options.storage)) === undefined) return;
+    throw new JoinRejection(
+      "Conflict",
+      'its credentials are being replaced; let "agent rotate-credentials" finish, and then join with a new token',
+    );
+  }
+
   #checkRequest({ version, nowMs, node }: JoinRequest): void {
     const { world } = this.#options;
     if (minorOf(version) !== minorOf(this.#options.version)) {
@@ -222,7 +236,8 @@ export class JoinService {
       if (usedUp !== undefined) throw new JoinRejection("Unauthorized", usedUp);
       if (isRepeated && token.role !== "server" && previous.role === "worker")
         return { ...previous, keys: previous.keys! };
-      if (!(await this.#isOwnerOf(node.name, previous, { text: rejoinText(request), proofs }))) {
+      const isOwner = await this.#isOwnerOf(node.name, previous, { text: rejoinText(request), proofs });
+      if (!isOwner) {
         const state = await this.#options.nodeState(node.name);
         // The Node object of a node that has just rejoined may still show its previous status.
         if (state === "ready" && !(isRepeated && proofs.length > 0)) throw nameInUse(node.name);
@@ -240,6 +255,7 @@ export class JoinService {
         success: [
           { type: "put", key: nodeKey(node.name), value: encodeRecord(record) },
           { type: "delete", key: formerMemberKey(node.name) },
+          ...(previous?.nodeKey !== undefined && !isOwner ? [recordRemovedServer(node.name)] : []),
           { type: "put", key: tokenKey(token.id), value: encodeRecord(withUse(token, user, world.clock.now())) },
         ],
         failure: [],

@@ -3,6 +3,7 @@ import * as v from "valibot";
 import { ipFamilies } from "#lib/base/index.ts";
 import { dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { rotationProofSchema } from "./authority-records.ts";
+import { rotationNoticeSchema } from "./credential-rotation.ts";
 import { workerCertificates } from "./records.ts";
 import { tokenRoleSchema } from "./token.ts";
 
@@ -19,6 +20,8 @@ export const clusterPaths = {
   nodeCertificates: "/kubun/v1/certificates/nodes",
   /** Administrators rotate CAs with POST and PATCH. */
   authorities: "/kubun/v1/authorities",
+  /** Workers POST their new keys and their progress during a credential rotation. */
+  rotationReports: "/kubun/v1/rotation/reports",
   /** Nodes GET a ServerList. */
   servers: "/kubun/v1/servers",
   /** POSTed by a worker whose record has the role `server`. Returns a Promotion. */
@@ -168,9 +171,8 @@ export const publicCasSchema = v.object({
 export type PublicCas = Infer<typeof publicCasSchema>;
 
 /**
- * A certificate renewal request. The node's certificates may have expired, so it signs the request: a worker with its
- * kubelet key, a server with its node key. Replay is harmless, because the response either certifies the keys in the
- * node's record or is encrypted for the node key.
+ * A worker's certificate renewal request. Its certificates may have expired, so it signs the request with its kubelet
+ * key. Replay is harmless, because the response only certifies the keys in the worker's record.
  */
 export const renewalRequestSchema = v.object({
   name: v.string(),
@@ -182,10 +184,8 @@ export type RenewalRequest = Infer<typeof renewalRequestSchema>;
 export const renewalText = (name: string): string => `certificates of ${name}`;
 
 export const renewalSchema = v.object({
-  /** For a worker: its certificates, by path relative to the data directory. */
+  /** The worker's certificates, by path relative to the data directory. */
   files: dictionary(v.string()),
-  /** For a server: all CA certificates and keys as JSON, encrypted for its node key. */
-  sealed: v.optional(v.string()),
 });
 export type Renewal = Infer<typeof renewalSchema>;
 
@@ -220,6 +220,7 @@ export const serverListSchema = v.object({
   role: tokenRoleSchema,
   /** Whether an upgrade is in progress, in which case the node should fetch its upgrade instructions. */
   isUpgrading: v.optional(v.boolean()),
+  ...rotationNoticeSchema.entries,
   clusterId: v.string(),
 });
 export type ServerList = Infer<typeof serverListSchema>;

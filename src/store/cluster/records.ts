@@ -10,7 +10,7 @@ import { tokenRoleSchema } from "./token.ts";
 export const workerCertificates = ["kubelet-server", "kubelet", "proxy", "dns"] as const;
 export type WorkerCertificate = (typeof workerCertificates)[number];
 /** Public keys, as SPKI PEM. */
-const workerKeysSchema = v.object(v.entriesFromList(workerCertificates, v.string()));
+export const workerKeysSchema = v.object(v.entriesFromList(workerCertificates, v.string()));
 export type WorkerKeys = Infer<typeof workerKeysSchema>;
 
 export const nodeRecordSchema = v.object({
@@ -47,6 +47,8 @@ export const nodeRecordSchema = v.object({
    * The keys that the node joined with. Removed once it runs as a server, because servers issue their own certificates.
    */
   keys: v.optional(workerKeysSchema),
+  /** During a credential rotation, the replaced keys. They are accepted until the worker has switched. */
+  formerKeys: v.optional(workerKeysSchema),
   /** The server's public key (SPKI, PEM), set once it has started. CA keys are encrypted for it. */
   nodeKey: v.optional(v.string()),
 });

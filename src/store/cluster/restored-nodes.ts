@@ -2,6 +2,8 @@
 import * as v from "valibot";
 import { type Infer } from "#lib/base/schema/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
+import { rotationReportKey } from "./credential-rotation.ts";
+import { type Exposure, exposureKey } from "./exposures.ts";
 import {
   decodeRecord,
   encodeRecord,
@@ -65,22 +67,30 @@ export interface RestoredNodesInput {
   /** Name of the new cluster's only server, which writes its own record at startup. */
   readonly nodeName: string;
   readonly excluded: readonly string[];
+  /** When the data was saved, in RFC 3339. Absent if the data is a server's own replica. */
+  readonly savedTime?: string | undefined;
 }
 
 /**
  * Returns the new store's contents, sorted by key. Keeps node records only for workers that are expected to reconnect.
  */
-export function planRestoredNodes({ kvs, revision, nodeName, excluded }: RestoredNodesInput): readonly KeyValue[] {
+export function planRestoredNodes(input: RestoredNodesInput): readonly KeyValue[] {
+  const { kvs, revision, nodeName, excluded, savedTime } = input;
   const records = recordsIn(kvs);
   const kept = new Map(kvs.filter(({ key }) => !isReplaced(key)).map((kv) => [kv.key, kv]));
-  const put = (key: string, record: NodeRecord | RestoredNode | FormerMember): void => {
+  const put = (key: string, record: NodeRecord | RestoredNode | FormerMember | Exposure): void => {
     const value = encodeRecord(record);
     kept.set(key, { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0 });
   };
+  const expose = (exposure: Exposure): void => put(exposureKey(exposure), exposure);
+  if (savedTime !== undefined) expose({ type: "restore", time: savedTime });
+  // A snapshot has no node key, so the restored server would contest its own report.
+  kept.delete(rotationReportKey(nodeName));
   for (const { name, role } of oldNodesIn(kvs)) {
     const state = excluded.includes(name) ? "excluded" : "awaited";
     put(restoredNodeKey(name), { name, role, state, revision });
     const record = records.get(name);
+    if (state === "excluded" && role === "server") expose({ type: "removedServer", node: name });
     if (state === "excluded" || name === nodeName) kept.delete(formerMemberKey(name));
     else if (role === "worker") put(nodeKey(name), { ...record!, role, memberId: 0 });
     else if (role === "server") put(formerMemberKey(name), { keys: identifyingKeys(record!) });

@@ -1,5 +1,6 @@
 /** Plans a CA rotation, which advances to the next step once all nodes have completed the current one. Pure. */
 import type { CaName, CaRecord, NodeCertificates, Rotation, RotationStep } from "./authority-records.ts";
+import type { CredentialRotation } from "./credential-rotation.ts";
 import type { NodeRecord } from "./records.ts";
 
 export interface RotationPlan {
@@ -24,8 +25,10 @@ export function planRotation(of: {
   readonly nodes: readonly Pick<NodeRecord, "name" | "role">[];
   readonly certificates: readonly NodeCertificates[];
   readonly nowMs: number;
+  /** The phase of the credential rotation that this rotation belongs to, if any. */
+  readonly phase?: CredentialRotation["phase"] | undefined;
 }): RotationPlan {
-  const { record, nodes, certificates, nowMs } = of;
+  const { record, nodes, certificates, nowMs, phase } = of;
   const { step, stepMs, overlapMs, without } = record.replacement;
   const waitingFor = nodes
     .filter(({ role }) => role === "server" || ofWorkers.has(record.name))
@@ -39,8 +42,13 @@ export function planRotation(of: {
     )
     .map(({ name }) => name);
   const lastsMs = Math.max(stepMsMin, step === "sign" ? overlapMs : 0);
-  const isOver = waitingFor.length === 0 && nowMs - stepMs >= lastsMs;
-  return { next: isOver ? following[step] : undefined, waitingFor };
+  // New tokens must not be readable with the old certificates, and old tokens must work until pods have new ones.
+  const isHeld =
+    record.name === "service-account" && (phase === "authorities" || (phase === "tokens" && step === "sign"));
+  const isOver = !isHeld && waitingFor.length === 0 && nowMs - stepMs >= lastsMs;
+  // The token key signs no serving certificates.
+  const next = record.name === "service-account" && step === "sign" ? "remove" : following[step];
+  return { next: isOver ? next : undefined, waitingFor };
 }
 
 function hasFollowed(

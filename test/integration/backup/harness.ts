@@ -100,6 +100,7 @@ export class BackupCluster implements AsyncDisposable {
   refuses: Fault = () => false;
   /** The requests that `refuses` has failed, as `NODE ROUTE`. */
   readonly refused: string[] = [];
+  isPasswordExposed = (): boolean => false;
   /** Locations that restic cannot reach. */
   readonly unreachable = new Set<string>();
   /** Keyed by token. */
@@ -265,6 +266,7 @@ export class BackupCluster implements AsyncDisposable {
       },
       passwordOf: async (userPassword, name) => btoa(`${name} ${userPassword}`),
       isRestorePending: () => false,
+      isPasswordExposed: async () => this.isPasswordExposed(),
       stageState: async (backup) => {
         const path = `state/${crypto.randomUUID()}`;
         this.files.set(path, JSON.stringify(backup));

@@ -48,6 +48,7 @@ export async function createEngine(api: SharedApi) {
     administrator: api.client,
     passwordOf: async () => "derived",
     isRestorePending: () => false,
+    isPasswordExposed: async () => false,
     stageState: async () => ({ path: "state", [Symbol.dispose]: () => undefined }),
   };
   /** Creates the repository `PLACE NAME`. */

@@ -11,7 +11,7 @@ import { putCertificates } from "#cluster/certificates/certificate-list.ts";
 import type { CertificateSource } from "#cluster/certificates/certificate-source.ts";
 import { describeNode } from "#cluster/certificates/node-certificates.ts";
 import { takeNextSteps } from "#cluster/certificates/rotation-task.ts";
-import { type ServerIdentity, updateAuthorities } from "#cluster/certificates/server-authorities.ts";
+import { updateAuthorities } from "#cluster/certificates/server-authorities.ts";
 import { followRotations } from "#cluster/certificates/rotation-proofs.ts";
 import { renewWorkerCertificates } from "#cluster/certificates/worker-certificates.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
@@ -28,7 +28,7 @@ import {
   publicKeyOf,
 } from "#lib/pki/index.ts";
 import { type NodeRecord, putNode, workerCertificates, type WorkerKeys } from "#store/cluster/index.ts";
-import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
+import { createMemoryStorage, type LeaderKey, type Storage } from "#store/mvcc/index.ts";
 import { testFolder } from "../../support/test-folder.ts";
 
 export class CertificateCluster {
@@ -97,15 +97,17 @@ export class CertificateCluster {
     await hurryRotations(this.anyServer().call("/kubun/v1/authorities", body));
   }
 
-  /** Runs the leader's periodic step. */
-  async lead(): Promise<void> {
+  /** Runs the leader's periodic step, and returns the leader's key. */
+  async lead(): Promise<LeaderKey> {
     const key = "/kubun/leader";
     const { kvs } = await this.storage.range({ key });
     if (kvs[0] === undefined) {
       await this.storage.txn({ compare: [], success: [{ type: "put", key, value: new Uint8Array() }], failure: [] });
       return this.lead();
     }
-    await takeNextSteps({ ...this, leaderKey: { key, modRevision: kvs[0].modRevision } });
+    const leaderKey = { key, modRevision: kvs[0].modRevision };
+    await takeNextSteps({ ...this, leaderKey });
+    return leaderKey;
   }
 
   /** Returns the connections between running nodes that would fail now. */
@@ -217,15 +219,7 @@ export class Server extends TestNode {
   }
 
   async check(): Promise<void> {
-    const identity: ServerIdentity = {
-      world: this.world,
-      storage: this.cluster.storage,
-      nodeName: this.name,
-      folder: this.folder,
-      nodeKey: this.pki.nodeKey,
-      sourceAt: (url) => this.sourceAt(() => this.cluster.servers.find(({ name }) => url.includes(addressOf(name)))!),
-    };
-    await updateAuthorities(identity);
+    await updateAuthorities({ storage: this.cluster.storage, nodeName: this.name, folder: this.folder });
     await this.load();
     await putCertificates(this.cluster.storage, describeNode(this.folder, this.name));
   }
@@ -264,11 +258,15 @@ export class Worker extends TestNode {
     this.#running = new Map(files.map((file) => [file, this.folder.read(file)]));
   }
 
-  async check(): Promise<void> {
+  renew({ isForced = true } = {}) {
     const { world, name: nodeName, folder } = this;
     const source = this.sourceAt(() => this.cluster.anyServer());
-    if ((await renewWorkerCertificates({ world, nodeName, folder, source })) === true) this.restart();
-    await putCertificates(this.cluster.storage, describeNode(folder, nodeName));
+    return renewWorkerCertificates({ world, nodeName, folder, source }, { isForced });
+  }
+
+  async check(): Promise<void> {
+    if ((await this.renew({ isForced: false })) === true) this.restart();
+    await putCertificates(this.cluster.storage, describeNode(this.folder, this.name));
   }
 
   end(certificate: string, authority: string): End {

@@ -1,8 +1,9 @@
 /** Tests CA rotation with all nodes online, and with some offline. */
 import { expect, test } from "bun:test";
 import { LiveCertificates, renewAllCertificates } from "#cluster/certificates/index.ts";
-import { authorities, readCaRecords } from "#store/cluster/index.ts";
+import { authorities, nodeKey, readCaRecords } from "#store/cluster/index.ts";
 import { isLongRun } from "../../support/long-run.ts";
+import { deleteRecord } from "../../support/node-records.ts";
 import { CertificateCluster } from "./cluster.ts";
 
 async function startCluster(seed: number): Promise<CertificateCluster> {
@@ -54,22 +55,30 @@ test("a replacement waits for a node that is off", async () => {
   await untilReplaced(cluster);
 });
 
-test("a server and a worker that were off during two replacements find back with their keys", async () => {
+test("a worker that was off during two rotations renews its certificates with its keys", async () => {
   const cluster = await startCluster(5);
-  const [, , server] = cluster.servers;
   const [worker] = cluster.workers;
-  server!.isOff = worker!.isOff = true;
+  worker!.isOff = true;
   for (let round = 0; round < 2; round++) {
     await cluster.replace(...authorities);
-    await cluster.exclude(server!.name, worker!.name);
+    await cluster.exclude(worker!.name);
     await untilReplaced(cluster);
   }
-  server!.isOff = worker!.isOff = false;
+  worker!.isOff = false;
   expect(cluster.failures()).not.toEqual([]);
-  await server!.check();
   await worker!.check();
   expect(cluster.failures()).toEqual([]);
-  expect(server!.pki.tokenKeys).toEqual(cluster.servers[0]!.pki.tokenKeys);
+});
+
+test("a server cannot be skipped, and one that has missed a rotation gets no key", async () => {
+  const cluster = await startCluster(6);
+  const server = cluster.servers[2]!;
+  server.isOff = true;
+  await cluster.replace("etcd-ca");
+  await expect(cluster.exclude(server.name)).rejects.toThrow('there is no worker "s3"');
+  await deleteRecord(cluster.storage, nodeKey(server.name));
+  await untilReplaced(cluster);
+  await expect(server.check()).rejects.toThrow("this server missed the rotation of etcd-ca");
 });
 
 test("a requested renewal that fails is an error", async () => {
@@ -79,5 +88,5 @@ test("a requested renewal that fails is an error", async () => {
     throw new Error("the disk is full");
   };
   const server = { world, nodeName, folder, storage: cluster.storage, certificates: new LiveCertificates(pki) };
-  await expect(renewAllCertificates({ ...server, load: fail, sourceAt: fail })).rejects.toThrow("the disk is full");
+  await expect(renewAllCertificates({ ...server, load: fail })).rejects.toThrow("the disk is full");
 });

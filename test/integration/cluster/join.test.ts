@@ -11,7 +11,7 @@ import {
   UnansweredJoin,
 } from "#cluster/membership/index.ts";
 import type { JoinOptions, MembershipQuestion } from "#cluster/membership/join-client.ts";
-import { caFiles, createKey, fingerprintOf, keyProof, publicKeyIn, unseal } from "#lib/pki/index.ts";
+import { createKey, fingerprintOf, keyProof, publicKeyIn } from "#lib/pki/index.ts";
 import {
   caRecordKey,
   clusterPaths,
@@ -149,17 +149,11 @@ describe("renewing certificates", () => {
     expect(text).not.toContain("PRIVATE KEY");
   });
 
-  test("a server gets the CAs, encrypted for its node key", async () => {
-    const { body } = await renew(serverRecord(2, { name: "w1", nodeKey: own.publicKey }));
-    expect([body.files, JSON.parse(unseal(own.key, body.sealed))]).toEqual([{}, caFiles(pki)]);
-  });
-
   test.each([
     ["another node's key", workerRecord("w2", { keys })],
     ["a worker's proxy key", workerRecord("w1", { keys: { ...keys, kubelet: other.publicKey, proxy: own.publicKey } })],
     ["a worker's node key", workerRecord("w1", { nodeKey: own.publicKey })],
-    ["a server's kubelet key", serverRecord(2, { name: "w1", keys })],
-    ["the wrong node key", serverRecord(2, { name: "w1", nodeKey: other.publicKey })],
+    ["a server's node key, which a stolen disk has", serverRecord(2, { name: "w1", nodeKey: own.publicKey })],
   ])("fails with %s", async (_title, record) => {
     expect(failureOf(await renew(record))).toStartWith("401 no node called w1 has joined with this key; to join again");
   });

@@ -1,5 +1,5 @@
 /** Loads or issues a server's certificates, covering every name and address that clients use to reach it. */
-import { certificateSource, LiveCertificates, type RenewingServer } from "#cluster/certificates/index.ts";
+import { LiveCertificates, type RenewingServer } from "#cluster/certificates/index.ts";
 import { addressAt, cidrsOf, equalJson, isIp, type World } from "#lib/base/index.ts";
 import { type ClusterPki, loadOrCreateClusterPki, openPkiDirectory, type PkiDirectory } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
@@ -59,7 +59,6 @@ export function renewingServer(storage: Storage, live: LiveCertificates, subject
     folder: folderOf(config),
     certificates: live,
     load: (nodes) => loadPki(subject, nodes),
-    sourceAt: certificateSource,
   };
 }
 

@@ -4,9 +4,9 @@ import type { LiveCertificates } from "#cluster/certificates/index.ts";
 import { type ClusterPki, frontProxyName, publicKeyOf } from "#lib/pki/index.ts";
 import type { NodeTls } from "../../subprocesses/protocol.ts";
 
-export const apiServerTls = ({ apiServer, ca }: ClusterPki) => ({
+export const apiServerTls = ({ apiServer, crossCertificate, ca }: ClusterPki) => ({
   key: apiServer.key,
-  cert: apiServer.certificate,
+  cert: apiServer.certificate + crossCertificate,
   clientCa: ca.trusted,
 });
 

@@ -17,6 +17,7 @@ import { servesEtcd } from "../../preflight/preflight.ts";
 import { apiListeners } from "../api/api-listeners.ts";
 import { certificateRenewal } from "../certificates/certificate-renewal.ts";
 import { certificates } from "../certificates/certificates.ts";
+import { credentialRotation } from "../certificates/credential-rotation.ts";
 import { store } from "../store/store.ts";
 
 /** How often certificates are checked. Polling also copes with changes of the system clock. */
@@ -26,8 +27,15 @@ const renewalPeriodMs = 60_000;
 export const nodeRecords = defineHostComponent({
   name: "node-records",
   runsIn: "agent",
-  needs: { identity: nodeIdentity, store, certificates, renewal: certificateRenewal, network: podNetwork },
-  start({ world, config, paths, print, identity, store, certificates: { pki, follow }, renewal, network }) {
+  needs: {
+    identity: nodeIdentity,
+    store,
+    certificates,
+    renewal: certificateRenewal,
+    rotation: credentialRotation,
+    network: podNetwork,
+  },
+  start({ world, config, paths, print, identity, store, certificates: { pki, follow }, renewal, rotation, network }) {
     const writeAdminKubeconfig = (): void => {
       const servers = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
       const text = formatKubeconfig({
@@ -48,6 +56,7 @@ export const nodeRecords = defineHostComponent({
       world,
       storage: store.storage,
       async onNodes(nodes) {
+        await rotation.refresh();
         await renewCertificates(renewal, nodes);
         const listed = serverAddresses(nodes, undefined).filter(({ name }) => name !== config.nodeName);
         const servers = keepReachedAddresses({ known: identity.cluster.servers, listed });

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { formatTime } from "#api/index.ts";
+import { isIdentityFile } from "#cluster/certificates/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import {
@@ -69,10 +70,11 @@ export class ClusterSnapshots {
   }
 }
 
-/** Returns the CA keys and certificates, and node.json. */
+/** Returns the CA keys and certificates, and node.json. A node's identity stays on its machine. */
 function filesOf(paths: DataPaths): ReadonlyMap<string, Uint8Array> {
   const files = new Map<string, Uint8Array>();
-  for (const name of readdirSync(paths.pki)) files.set(`pki/${name}`, readFileSync(join(paths.pki, name)));
+  for (const name of readdirSync(paths.pki).filter((file) => !isIdentityFile(file)))
+    files.set(`pki/${name}`, readFileSync(join(paths.pki, name)));
   files.set("node.json", readFileSync(paths.node));
   return files;
 }

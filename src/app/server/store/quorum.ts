@@ -1,5 +1,4 @@
 /** Blocks startup until this replica has caught up with everything that the cluster had committed. */
-import { catchUpWithAuthorities } from "#cluster/certificates/index.ts";
 import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { cidrsOf, type Logger, sleep, untilAborted } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
@@ -13,14 +12,13 @@ import { ownRunner } from "../../components/runner.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
 import { withPreferredAddresses } from "../../config/network/preferred-addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
-import { certificates, firstAddresses, renewingServer } from "../certificates/certificates.ts";
 import { store } from "./store.ts";
 
 const pollMs = 100;
 /** A message is printed after waiting this long. */
 const announceMs = 1_000;
 /**
- * After waiting this long for a quorum, the server checks whether leftover Service proxy rules or outdated CAs are
+ * After waiting this long for a quorum, the server checks whether leftover Service proxy rules are
  * keeping it from reaching the other servers.
  */
 const suspicionMs = 5_000;
@@ -34,10 +32,6 @@ export const releaseClusterPorts = onHost(async (config: NodeConfig, log: Logger
   if (count > 0) log.warn(`removed ${count} Service rules that redirected traffic between servers`);
 });
 
-export const fetchAuthorities = onHost((...server: Parameters<typeof renewingServer>) =>
-  catchUpWithAuthorities(renewingServer(...server)),
-);
-
 export const quorum = defineComponent({
   name: "quorum",
   runsIn: "agent",
@@ -46,15 +40,12 @@ export const quorum = defineComponent({
     socket: adminSocketServer,
     subprocesses,
     identity: nodeIdentity,
-    certificates,
     store,
-    addresses: firstAddresses,
     endNode,
     releaseClusterPorts,
-    fetchAuthorities,
   },
   async start(context, { signal, waitsFor }) {
-    const { world, config, print, runner, subprocesses, identity, certificates, addresses } = context;
+    const { world, config, print, runner, subprocesses, identity } = context;
     const { storage, member } = context.store;
     const others = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
     const listed = (servers: readonly ServerAddress[]) =>
@@ -97,9 +88,6 @@ export const quorum = defineComponent({
         world.log.warn(
           `this server reaches no quorum. If it was removed or the cluster was restored, it is no longer a member; ${rejoinAdvice}`,
         );
-      }
-      if (waitedMs % suspicionMs === 0 && waitedMs > 0) {
-        await context.fetchAuthorities(storage, certificates, { world, config, identity, addresses });
       }
       await sleep(world.clock, pollMs);
     }

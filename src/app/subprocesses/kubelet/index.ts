@@ -46,6 +46,12 @@ export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
       runner.get(kubelet).useCertificates(tls);
       runner.get(sharedImages)?.useCertificates(tls);
     },
+    refreshTokens: (keyId) => runner.get(kubelet).refreshTokens(keyId),
+    replaceNetworkKeys(rotationId) {
+      // The routes start before the kubelet, unless they are disabled.
+      if (runner.get(whileRunning(kubelet)).current() === undefined) return false;
+      return runner.get(whileRunning(peerRoutes)).current()?.replaceKeys(rotationId) ?? true;
+    },
     stopPods: () => runner.get(kubelet).stopPods(),
     async callImages(method, parameters) {
       const commands = runner.get(whileRunning(sharedImages)).current()?.commands;

@@ -178,7 +178,10 @@ export const kubelet = defineComponent({
         .then(() => (progress = "done"));
       return (progress = "stopping");
     };
-    return started({ useCertificates, stopPods, problems, localPods: instance.localPods }, stack.move());
+    return started(
+      { useCertificates, stopPods, problems, localPods: instance.localPods, refreshTokens: instance.refreshTokens },
+      stack.move(),
+    );
   },
 });
 

@@ -63,6 +63,7 @@ test("routes are applied on change and periodically, even while the API rejects 
     createMesh: () => ({
       apply,
       record: () => record,
+      replaceKeys: () => undefined,
       segments: () => [],
       paths: new Map(),
       problem: undefined,

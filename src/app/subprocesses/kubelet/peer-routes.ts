@@ -103,6 +103,15 @@ export class PeerRoutes {
     return node && this.#memberOf(node);
   }
 
+  /** Replaces this node's keys, once for each ID. Returns whether the other nodes can know only the new keys. */
+  replaceKeys(rotationId: string): boolean {
+    const published = this.self?.record;
+    if (this.#mesh === undefined) return this.#options.nodes.hasSynced && published === undefined;
+    this.#mesh.replaceKeys(rotationId);
+    const { probeKey, wireguard } = this.#mesh.record();
+    return published?.probeKey === probeKey && published.wireguard?.key === wireguard?.key;
+  }
+
   pathTo(nodeName: string): AppliedPath | undefined {
     return this.#mesh?.paths.get(nodeName);
   }

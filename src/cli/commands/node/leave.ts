@@ -1,6 +1,14 @@
 /** `agent leave`: moves everything off this machine's node, removes the node from its cluster, and stops it. */
 import { resolve } from "node:path";
-import { askAgent, defaultDataDirectory, loadRemoval, loadStop, resetNode } from "#app/index.ts";
+import {
+  askAgent,
+  dataPaths,
+  defaultDataDirectory,
+  loadRemoval,
+  loadStop,
+  readNodeFile,
+  resetNode,
+} from "#app/index.ts";
 import type { LeaveBlocker, LeavePlan } from "#cluster/membership/index.ts";
 import { errorMessage, sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
@@ -11,6 +19,7 @@ import { dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax
 import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
+import { keysOnDiskWarning } from "../cluster/exposure-warnings.ts";
 import { announceDeletion, reportKeptData, reportLeftPaths } from "./user-data.ts";
 
 const syntax = defineCommand(
@@ -72,9 +81,9 @@ async function leave(io: Io, options: Options): Promise<number> {
       ),
     );
     // From here on, Ctrl-C does not stop the agent from leaving, so the command waits for the result.
-    await withProgress(io, "removing the node", () => askAgent({ dataDirectory }, "leave")).catch(
-      unlessRemoved('The node is drained, but its removal is not confirmed. Run "agent leave" again.'),
-    );
+    await withProgress(io, "removing the node", () =>
+      askAgent({ dataDirectory }, "leave", { willWipe: deleteVolumes === true }),
+    ).catch(unlessRemoved('The node is drained, but its removal is not confirmed. Run "agent leave" again.'));
   }
   // The pods of DaemonSets are still running.
   const { stopNode } = await loadStop();
@@ -85,7 +94,10 @@ async function leave(io: Io, options: Options): Promise<number> {
   if (deleteVolumes) {
     const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes });
     reportLeftPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
-  } else await reportKeptData(io, dataDirectory);
+  } else {
+    await reportKeptData(io, dataDirectory);
+    if (readNodeFile(dataPaths(dataDirectory).node)?.cluster.role === "server") io.error(keysOnDiskWarning);
+  }
   const reset = deleteVolumes ? "" : `  agent reset --data-dir ${dataDirectory}\n`;
   io.out(`Next:\n\n${reset}  agent uninstall    # is enough if the node is a service\n`);
   return 0;

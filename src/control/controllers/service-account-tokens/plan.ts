@@ -1,4 +1,5 @@
 /** Builds and checks the data of a ServiceAccount token Secret. Pure. */
+import { tokenKeyIdOf } from "#api/index.ts";
 import type { Secret, ServiceAccount } from "#api/types/core.v1.ts";
 
 const nameAnnotation = "kubernetes.io/service-account.name";
@@ -22,16 +23,7 @@ export function isComplete(secret: Secret, account: ServiceAccount, present: Pre
 /** Reports whether the Secret has a token signed with the current key, which does not need to be reissued. */
 export function hasToken({ data = {} }: Secret, { tokenKeyId }: Present): boolean {
   const token = data["token"];
-  return !!token && (tokenKeyId === undefined || keyIdOf(atob(token)) === tokenKeyId);
-}
-
-function keyIdOf(token: string): unknown {
-  try {
-    const header = Uint8Array.fromBase64(token.split(".")[0]!, { alphabet: "base64url" });
-    return (JSON.parse(new TextDecoder().decode(header)) as { readonly kid?: unknown }).kid;
-  } catch {
-    return undefined;
-  }
+  return !!token && (tokenKeyId === undefined || tokenKeyIdOf(atob(token)) === tokenKeyId);
 }
 
 export function filledSecret(secret: Secret, account: ServiceAccount, rootCa: string, token: string): Secret {

@@ -12,7 +12,9 @@ import { removeTreeSync } from "#lib/linux/io.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { receiveFromSocket } from "#node/images/io.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
+import { readCredentialRotation } from "#store/cluster/index.ts";
 import { clusterRepository, snapshotContents } from "../api/backups.ts";
+import { passwordRotationStep } from "../api/generations.ts";
 import type { BackupEngine } from "../controllers/engine.ts";
 import { createRestic, deriveClusterPassword, deriveNodePassword } from "../restic/io.ts";
 import { stateFiles } from "./pending-restore.ts";
@@ -68,6 +70,10 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
     passwordOf: (userPassword, name) =>
       name === clusterRepository ? deriveClusterPassword(userPassword) : deriveNodePassword(userPassword, name),
     isRestorePending: () => existsSync(paths.pendingRestore),
+    async isPasswordExposed() {
+      const rotation = await readCredentialRotation(options.store.storage);
+      return rotation !== undefined && !rotation.completedSteps.includes(passwordRotationStep);
+    },
     async stageState(backup, passwords) {
       using stack = new DisposableStack();
       const path = join(stack.use(newFolder()).path, snapshotContents.state);

@@ -15,6 +15,7 @@ import {
   snapshotContents,
   tagOf,
 } from "../api/backups.ts";
+import { generationOfPassword, repositoryDirectory } from "../api/generations.ts";
 import type { Snapshot } from "../restic/index.ts";
 import { createRestic, deriveClusterPassword } from "../restic/io.ts";
 import { type CredentialOptions, givenPassword, parseTarget, secretDataOf } from "./target.ts";
@@ -38,9 +39,10 @@ export async function openSource(io: Io, options: SourceOptions) {
     throw new UsageError("the backup password is required; pass --password-file FILE, or set RESTIC_PASSWORD");
   using stack = new DisposableStack();
   const { path: folder } = stack.use(temporaryDirectory("kubun-restore-"));
-  const label = `the repository ${clusterRepository} in ${url}`;
+  const name = repositoryDirectory(clusterRepository, generationOfPassword(password));
+  const label = `the repository ${name} in ${url}`;
   const restic = createRestic({ folder, ...(process.platform === "linux" && { agentCommand: agentCommand() }) });
-  const location = { url: repositoryUrl(url, clusterRepository), label, credentials };
+  const location = { url: repositoryUrl(url, name), label, credentials };
   // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
   const repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
   const all = await withProgress(io, `reading ${url}`, () => repository.snapshots());

@@ -26,6 +26,7 @@ import {
 import { backends, variablesFor } from "#features/backup/restic/index.ts";
 import { trimPassword } from "#features/backup/restic/io.ts";
 import { parseDuration } from "#lib/base/index.ts";
+import { formerPasswordsIn } from "../api/generations.ts";
 
 export const credentialFlags = defineFlags()
   .option("--password-file <file>", "password or key file (default: $RESTIC_PASSWORD_FILE, $RESTIC_PASSWORD)")
@@ -140,6 +141,13 @@ export async function prepareTarget(
   const present = await readSecret(name);
   const stored = present?.data?.["password"];
   const given = givenPassword(options);
+  const newest = known[0] && (await readSecret(known[0].secretName));
+  const replaced = [present, newest].flatMap((secret) => formerPasswordsIn(secret?.data ?? {}));
+  if (replaced.some((former) => trimPassword(former) === given)) {
+    throw new UsageError(
+      '"agent rotate-credentials" has replaced this password; omit it, and unset RESTIC_PASSWORD and RESTIC_PASSWORD_FILE',
+    );
+  }
   const isUsed = usable.some(({ spec }) => spec.target.location === location);
   // A password that was re-entered after its Secret was lost may be wrong. Only a later successful backup proves that
   // the password is right.
@@ -160,7 +168,7 @@ export async function prepareTarget(
       `the Secret ${namespace}/${name} with the password for ${location} is missing; pass the password that you saved with --password-file`,
     );
   }
-  const inherited = known[0] && (await readSecret(known[0].secretName))?.data?.["password"];
+  const inherited = newest?.data?.["password"];
   const chosen = (isUsed && !mayReplace ? stored : undefined) ?? given ?? stored ?? inherited;
   const password = chosen ?? btoa(newPassword());
   const secret = {
@@ -194,7 +202,10 @@ function parseLimit(flag: string, text: string | undefined): number | undefined 
   throw new UsageError(`${flag} must be a duration from 1s to ${backupLimitSecondsMax / 3600}h, such as 30m`);
 }
 
-const newPassword = (): string => crypto.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");
+/** Matches the names that `prepareTarget` chooses. */
+export const isTargetSecretName = (name: string): boolean => /^backup-[0-9a-f]{10}$/.test(name);
+
+export const newPassword = (): string => crypto.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");
 
 function localNodeFor(folder: string, options: LocalNodeOptions): string {
   const paths = dataPaths(findDataDirectory(options));

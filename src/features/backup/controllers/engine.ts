@@ -49,6 +49,11 @@ export interface BackupEngine {
    * original cluster.
    */
   isRestorePending(): boolean;
+  /**
+   * Returns true from the start of a credential rotation until it has replaced the backup password. A backup in between
+   * would store the new keys under the stolen password.
+   */
+  isPasswordExposed(): Promise<boolean>;
 }
 
 export interface BackupOptions {

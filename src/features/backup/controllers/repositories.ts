@@ -18,6 +18,14 @@ import {
   type RepositoryListing,
   repositoryUrl,
 } from "../api/backups.ts";
+import {
+  findPassword,
+  formerKeyOf,
+  generationOf,
+  generationOfPassword,
+  repositoryDirectory,
+  storageCredentialsIn,
+} from "../api/generations.ts";
 import { jobReportSchema, repositoryListingSchema } from "../api/job-reports.ts";
 import { type Backup, backups, type BackupTarget, type RepositoryName } from "../api/kinds/backup.ts";
 import {
@@ -64,12 +72,13 @@ interface OpenTarget {
 }
 
 export class Repositories implements Disposable {
+  readonly generation: string;
   readonly #context: BackupContext;
   readonly #target: BackupTarget;
   readonly #deadlines = new DisposableStack();
   readonly #userPassword: string;
   readonly #credentials: Readonly<Record<string, string>>;
-  /** All Backups in the cluster. They hold the pinned key digests. */
+  /** All Backups of this generation. They hold the pinned key digests. */
   readonly #backups: readonly Backup[];
   /** Repositories whose key matched the pinned digest, by `keyOfRepository`. */
   readonly #identities = new Map<string, Identity>();
@@ -80,16 +89,27 @@ export class Repositories implements Disposable {
     Promise<Pick<Repository, "url" | "credentials" | "isOnNode" | "repositoryHost">>
   >();
 
-  /** Rejects if the target's Secret is missing or has no password. */
-  static async open(context: BackupContext, target: BackupTarget): Promise<Repositories> {
+  /** Opens the repositories that hold the backup. Rejects if the target's Secret lacks their password. */
+  static of(context: BackupContext, backup: Backup): Promise<Repositories> {
+    return Repositories.open(context, backup.spec.target, generationOf(backup));
+  }
+
+  /** Opens the repositories of a generation, by default those for new backups. Rejects like `of`. */
+  static async open(context: BackupContext, target: BackupTarget, generation?: string): Promise<Repositories> {
     const { secretName: name } = target;
     const secret = await ifFound(
       context.client.get(resourceReferences.secrets, { namespace: backupSecretNamespace, name }),
     );
-    const { password, ...others } = secret?.data ?? {};
-    if (!password)
+    const data = secret?.data ?? {};
+    if (!data["password"])
       throw new Error(`the Secret ${backupSecretNamespace}/${name} does not exist, or has no key "password"`);
-    const decoded = Object.entries(others).map(([key, value]) => [
+    const password = generation === undefined ? data["password"] : findPassword(data, generation);
+    if (password === undefined) {
+      throw new Error(
+        `the backup has an earlier password; add it to the Secret ${backupSecretNamespace}/${name} as ${formerKeyOf(generation!)}`,
+      );
+    }
+    const decoded = storageCredentialsIn(data).map(([key, value]) => [
       key,
       new TextDecoder().decode(Uint8Array.fromBase64(value)),
     ]);
@@ -110,7 +130,8 @@ export class Repositories implements Disposable {
     this.#target = target;
     this.#userPassword = userPassword;
     this.#credentials = credentials;
-    this.#backups = all;
+    this.generation = generationOfPassword(userPassword);
+    this.#backups = all.filter((backup) => generationOf(backup) === this.generation);
   }
 
   /** Rejects with SubstitutionError if the repository's key does not match the pinned digest. */
@@ -202,7 +223,8 @@ export class Repositories implements Disposable {
     );
   }
 
-  async #reach({ place, name }: RepositoryName, user: string, access: RepositoryAccess) {
+  async #reach({ place, name: owner }: RepositoryName, user: string, access: RepositoryAccess) {
+    const name = repositoryDirectory(owner, this.generation);
     const repositoryHost = repositoryHostOf(place);
     if (repositoryHost === undefined) return { url: repositoryUrl(place, name), credentials: this.#credentials };
     const { nodeName, folder } = repositoryHost;

@@ -61,6 +61,8 @@ const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as con
 const pollMs = 2_000;
 const pollMsMax = 120_000;
 const attemptsMax = 4;
+/** The reason code from RFC 5280 §5.3.1. */
+const keyCompromise = 1;
 
 export async function createAccountKey(): Promise<AccountKey> {
   const { privateKey } = await crypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
@@ -81,6 +83,7 @@ interface Directory {
   readonly newNonce: string;
   readonly newAccount: string;
   readonly newOrder: string;
+  readonly revokeCert: string;
 }
 
 interface Answer<T> {
@@ -147,6 +150,23 @@ export class AcmeClient {
     const order = await this.#poll<Order>(created.location, ({ status }) => status === "valid" || status === "invalid");
     if (order.certificate === undefined) throw problem(order.error, "the order failed");
     return (await this.#postText(order.certificate, undefined)).body;
+  }
+
+  /** Revokes a certificate of this account, given in DER, because its key is compromised (RFC 8555 §7.6). Idempotent. */
+  async revoke(certificate: Uint8Array): Promise<void> {
+    await this.#register();
+    const { revokeCert } = await this.#directoryOnce();
+    try {
+      await this.#postText(revokeCert, { certificate: base64url(certificate), reason: keyCompromise });
+    } catch (error) {
+      if (!(error instanceof AcmeError && error.type === "alreadyRevoked")) throw error;
+    }
+  }
+
+  /** Makes the server reject all further requests with the account's key (RFC 8555 §7.3.6). */
+  async deactivate(): Promise<void> {
+    await this.#register();
+    await this.#post(this.#account!, { status: "deactivated" });
   }
 
   async #register(): Promise<void> {

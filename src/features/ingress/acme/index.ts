@@ -1,6 +1,7 @@
 export {
   type AccountKey,
   AcmeClient,
+  AcmeError,
   type AcmeOptions,
   type Challenge,
   challengePath,

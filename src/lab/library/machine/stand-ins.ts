@@ -97,7 +97,6 @@ export function provideHostFunctions(runner: ComponentRunner, boot: Boot): void 
     };
   });
   runner.provide(app.releaseClusterPorts, async () => undefined);
-  runner.provide(app.fetchAuthorities, async () => undefined);
   runner.provide(app.publicNodeKey, nothing);
   runner.provide(app.localClient, (api, caller) => boot.clientFor(caller, api));
   runner.provide(app.controllerHostOptions, () => ({ rootCa, certificateSigner }));

@@ -1,5 +1,5 @@
 /** Service account tokens for the projected volumes of pods, renewed before they expire. */
-import { parseTime } from "#api/index.ts";
+import { parseTime, tokenKeyIdOf } from "#api/index.ts";
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { TokenRequest, TokenRequestStatus } from "#api/types/authentication.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -10,7 +10,9 @@ import { VolumeError } from "./volume-error.ts";
 
 interface Token {
   readonly text: string;
-  readonly renewAtMs: number;
+  renewAtMs: number;
+  /** Whether the pod's volume has this token. */
+  isWritten?: boolean;
 }
 
 /** A token is renewed after 80% of its lifetime, or after one day if that is sooner. */
@@ -58,6 +60,21 @@ export class ServiceAccountTokens {
   /** Returns the tokens of a pod by `tokenKey`. */
   of(podUid: string): ReadonlyMap<string, string> {
     return new Map([...(this.#tokens.get(podUid) ?? [])].map(([key, { text }]) => [key, text]));
+  }
+
+  markWritten(podUid: string): void {
+    for (const token of this.#tokens.get(podUid)?.values() ?? []) token.isWritten = true;
+  }
+
+  /** Makes the tokens that another key has signed due. Returns whether the pod's volumes may still have such a token. */
+  expire(pod: Pod, keyId: string): boolean {
+    const known = this.#tokens.get(pod.metadata.uid!);
+    const tokens = (specOf(pod).volumes ?? [])
+      .flatMap(({ projected }) => projected?.sources ?? [])
+      .flatMap(({ serviceAccountToken: projection }) => (projection ? [known?.get(tokenKey(projection))] : []));
+    const outdated = tokens.filter((token) => token !== undefined).filter(({ text }) => tokenKeyIdOf(text) !== keyId);
+    for (const token of outdated) token.renewAtMs = 0;
+    return outdated.length > 0 || tokens.some((token) => !token?.isWritten);
   }
 
   forget(podUid: string): void {

@@ -30,6 +30,8 @@ export interface VolumeManager {
    * refresh, since tokens and certificates expire. Rejects with a VolumeError.
    */
   setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<{ readonly refreshAtMs: number | undefined }>;
+  /** Makes the next `setUp` replace tokens that another key has signed. Returns whether the pod's files may have one. */
+  expireTokens(pod: Pod, keyId: string): boolean;
   /** Unmounts the pod's claim, CSI and NFS volumes. Idempotent. */
   unmountStorage(podUid: string): Promise<void>;
   /** Unmounts and removes all of the pod's volumes. Idempotent. */
@@ -164,6 +166,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
           throw new VolumeError(volume.name!, error);
         }
       }
+      tokens.markWritten(pod.metadata.uid!);
       const sources = usedVolumesOf(pod).map((volume) => ({
         volume,
         persistent: storage.boundVolume(pod, volume.name!),
@@ -179,6 +182,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       const due = times.filter((each) => each !== undefined);
       return { refreshAtMs: due.length > 0 ? Math.min(...due) : undefined };
     },
+    expireTokens: (pod, keyId) => tokens.expire(pod, keyId),
     unmountStorage,
     async tearDown(podUid) {
       admitted.delete(podUid);

@@ -1,5 +1,6 @@
 /** The kubelet part that prepares a pod's volumes and devices before its containers start. */
 import { dirname } from "node:path/posix";
+import { keyOf } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { KubeletBase } from "../base.ts";
@@ -37,6 +38,11 @@ export interface VolumesPart extends Disposable {
   readonly hasBrokenMount: MountMonitor["hasBrokenMount"];
   readonly wasFrozen: Freezes["wasFrozen"];
   readonly measureClaims: PodStorage["measure"];
+  /**
+   * Starts to replace the projected tokens that another key has signed. Returns the running pods that still have such a
+   * token, as `namespace/name`.
+   */
+  readonly refreshTokens: (keyId: string) => readonly string[];
   /** Returns the uids of the pods for which drivers have prepared or mounted something. */
   readonly podsOfDrivers: () => readonly string[];
   /** Reports problems with volume views, CSI drivers, mounts and pod devices. */
@@ -161,6 +167,13 @@ export function createVolumesPart(
     hasBrokenMount: (podUid) => storage.monitor.hasBrokenMount(podUid),
     wasFrozen: (podUid, sinceMs) => storage.freezes.wasFrozen(podUid, sinceMs),
     measureClaims: (pod) => storage.pods.measure(pod),
+    refreshTokens(keyId) {
+      const stale = [...boundPods()].filter((pod) => volumes.expireTokens(pod, keyId));
+      for (const { metadata } of stale) if (!metadata.deletionTimestamp) onChange(metadata.uid);
+      return stale
+        .filter(({ metadata, status }) => status?.phase === "Running" && !metadata.deletionTimestamp)
+        .map(keyOf);
+    },
     podsOfDrivers: () => [...devices.podUids(), ...storage.csi.podUids()],
     problems: () => [
       ...storage.paths.problems,

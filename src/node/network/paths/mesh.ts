@@ -106,6 +106,13 @@ export class Mesh {
     return this.#state.problem;
   }
 
+  /** Replaces the probe key and the WireGuard key, once for each ID. */
+  replaceKeys(rotationId: string): void {
+    if (!this.#state.replaceKeys(rotationId)) return;
+    this.#prober.renewSecrets();
+    this.#options.onChange();
+  }
+
   /** Returns the record that this node should currently publish. */
   record(): NetworkRecord {
     const { mode, address } = this.#options;

@@ -51,7 +51,7 @@ const challengesMax = 8;
 
 interface Session {
   target: ProbeTarget;
-  readonly secret: Uint8Array;
+  secret: Uint8Array;
   mtu: number | undefined;
   endpoint: Endpoint | undefined;
   unanswered: number;
@@ -74,6 +74,12 @@ export class PathProber {
     this.#options = options;
     this.#id = idOf(options.self);
     this.#sequence = Math.floor(options.world.random.float() * 2 ** 47);
+  }
+
+  /** Call this when this node's own key has changed. */
+  renewSecrets(): void {
+    for (const session of this.#sessions.values())
+      session.secret = this.#options.secretWith(session.target.peer.record!.probeKey);
   }
 
   /** A new target starts from the result of `formerOf`, which an earlier process may have measured. */

@@ -14,6 +14,8 @@ const stateSchema = v.object({
   /** Newest first. During a rotation, the old key stays in use until the peers know the new key. */
   wireguardSeeds: v.array(v.string()),
   createdMs: v.number(),
+  /** The last credential rotation that has replaced the keys. */
+  rotationId: v.optional(v.string()),
   endpoints: dictionary(endpointSchema),
 });
 type State = Infer<typeof stateSchema>;
@@ -66,6 +68,15 @@ export class StateFile {
   addWireGuardKey(): void {
     const wireguardSeeds = [this.#newSeed(), ...this.#state.wireguardSeeds];
     this.#change({ wireguardSeeds, createdMs: this.#world.clock.now() });
+  }
+
+  /** Returns false if this rotation has replaced the keys already. */
+  replaceKeys(rotationId: string): boolean {
+    if (this.#state.rotationId === rotationId) return false;
+    // The oldest key is the one in use.
+    const wireguardSeeds = [this.#newSeed(), this.#state.wireguardSeeds.at(-1)!];
+    this.#change({ rotationId, wireguardSeeds, probeSeed: this.#newSeed(), createdMs: this.#world.clock.now() });
+    return true;
   }
 
   dropFormerKeys(): void {

@@ -14,7 +14,7 @@ const syntax = defineCommand(
   "renew certificates, or rotate certificate authorities",
   "Renew this node's certificates now. With --authority, rotate the cluster's certificate authorities (CAs) without " +
     "downtime: all nodes first trust the new CA, then switch to it, and finally the old CA is removed. The command " +
-    "returns when the old CA is gone, or when only its overlap is left.",
+    "returns when the old CA is gone, or when only its overlap is left. After a theft, use `agent rotate-credentials` instead.",
 )
   .repeatable(
     "--authority <name>",
@@ -22,7 +22,7 @@ const syntax = defineCommand(
   )
   .option("--overlap <time>", "how long the old CA stays trusted (default: 25h for CAs that clients use)")
   .option("--finish", "end the overlap of all running rotations now")
-  .repeatable("--without <node>", "do not wait for this node, which must then fetch the new CAs itself")
+  .repeatable("--without <node>", "do not wait for this worker, which renews its certificates when it returns")
   .option("--no-wait", "return as soon as the rotation has started")
   .connected()
   .examples("sudo agent certs rotate", "agent certs rotate --authority ca", "agent certs rotate --finish --without m3");
@@ -83,10 +83,18 @@ async function refuseDownNodes(
   const { nodes } = await request<UpgradeStatus>("GET", "/kubun/v1/upgrade");
   const unknown = without.find((name) => !nodes.some((node) => node.name === name));
   if (unknown !== undefined) throw new UsageError(`there is no node ${JSON.stringify(unknown)} in the cluster`);
+  const server = nodes.find(({ name, role }) => role !== "worker" && without.includes(name));
+  if (server !== undefined) {
+    throw new UsageError(
+      `cannot skip ${server.name}, because a server that misses a rotation never gets the new keys. ` +
+        `Start it, or run "agent member remove ${server.name}" and join it again later`,
+    );
+  }
   const down = nodes.find(({ name, trouble }) => trouble !== undefined && ![...without, ...skipped].includes(name));
   if (down === undefined) return;
+  const remedy = down.role === "worker" ? `pass --without ${down.name}` : `run "agent member remove ${down.name}"`;
   throw new UsageError(
-    `cannot rotate a CA, because ${down.name} ${down.trouble}. Nothing was changed. Start that node, or pass --without ${down.name}`,
+    `cannot rotate a CA, because ${down.name} ${down.trouble}. Nothing was changed. Start that node, or ${remedy}`,
   );
 }
 
@@ -100,7 +108,7 @@ function awaitRotations(io: Io, request: Request, names: readonly string[]): Pro
     read: () => request("GET", listPath),
     pendingOf: ({ replacements }) => replacements.filter(isPending).map(describeRotation)[0],
     stallMsMax,
-    advice: `${continues} To skip a node, run "agent certs rotate --without NODE".`,
+    advice: `${continues} To skip a worker, run "agent certs rotate --without NODE".`,
   });
 }
 

@@ -1,10 +1,10 @@
-import { askAgent, type EncryptionStatus } from "#app/index.ts";
+import { type AdminTarget, askAgent, type EncryptionStatus } from "#app/index.ts";
 import { awaitResult } from "#cli/changes/await-result.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { askStatus, dataDirectoryOf, documentOf, summaryOf } from "./key-status.ts";
+import { dataDirectoryOf, documentOf, summaryOf } from "./key-status.ts";
 
 const syntax = defineCommand(
   "rotate",
@@ -28,13 +28,7 @@ async function rotateKey(io: Io, options: Options): Promise<void> {
   const name = await askAgent({ dataDirectory }, "rotateEncryptionKey");
   io.error(`rotating to the key ${name}\n`);
   if (options.wait === false) return io.error('See "agent encryption status" for the progress.\n');
-  const status = await awaitResult(io, {
-    activity: "encrypting the store with the new key",
-    read: () => askStatus(options),
-    pendingOf: (now) => (isRotationDone(now, name) ? undefined : summaryOf({ ...now, unreadable: [] })),
-    stallMsMax: 120_000,
-    advice: 'The rotation continues in the cluster. Start the servers that are down, or run "agent member remove".',
-  });
+  const status = await awaitReencryption(io, { dataDirectory }, name);
   if (status.unreadable.length > 0) {
     throw new UsageError(
       `the new key is in use, but not for all values. ${summaryOf(status)}\nAdd their key with "agent encryption import".`,
@@ -42,6 +36,17 @@ async function rotateKey(io: Io, options: Options): Promise<void> {
   }
   if (isDataFormat(options.output)) io.out(formatData(documentOf(status), options.output));
   else io.out(`${summaryOf(status)}\n`);
+}
+
+/** Waits until every readable value is encrypted with the key `name`. */
+export function awaitReencryption(io: Io, agent: AdminTarget, name: string): Promise<EncryptionStatus> {
+  return awaitResult(io, {
+    activity: "encrypting the store with the new key",
+    read: () => askAgent(agent, "encryptionStatus"),
+    pendingOf: (now) => (isRotationDone(now, name) ? undefined : summaryOf({ ...now, unreadable: [] })),
+    stallMsMax: 120_000,
+    advice: 'The rotation continues in the cluster. Start the servers that are down, or run "agent member remove".',
+  });
 }
 
 /**

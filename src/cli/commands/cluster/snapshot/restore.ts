@@ -3,6 +3,7 @@ import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
+import { restoredAccessWarning } from "../exposure-warnings.ts";
 import { askAboutNodes, describeNodes, formatNodes, nodeChoiceFlags } from "../other-nodes.ts";
 import { readTarget, s3Flags } from "./location.ts";
 
@@ -41,6 +42,7 @@ async function restoreSnapshot(io: Io, target: string, options: Options): Promis
   const outcome = await withProgress(io, `restoring into ${dataDirectory}`, () =>
     restoreNode(snapshot, { ...given, ...choice }),
   );
+  io.error(restoredAccessWarning);
   if (isDataFormat(options.output)) {
     io.out(formatData(outcome, options.output));
     return 0;

@@ -48,6 +48,8 @@ export interface BackupStatus {
   readonly attempts?: number;
   /** Orders backups without relying on clocks. A backup that starts later has a higher number. */
   readonly sequence?: number;
+  /** Identifies the password and the repositories, if a credential rotation has replaced them. See generations.ts. */
+  readonly passwordGeneration?: string;
   readonly startTime?: string;
   readonly completionTime?: string;
   /** Repositories that any attempt may have written to. */
@@ -235,6 +237,7 @@ export const { reference: backups, definition: backupDefinition } = defineOwnKin
     errors: listOf(text),
     attempts: count,
     sequence: count,
+    passwordGeneration: text,
     startTime: text,
     completionTime: text,
     repositories: listOf(object({ place: text, name: text, keyDigest: text })),

@@ -11,6 +11,7 @@ import {
   resolveConfig,
   restoreNode,
 } from "#app/index.ts";
+import { restoredAccessWarning } from "#cli/commands/cluster/exposure-warnings.ts";
 import { askAboutNodes, describeNodes, formatNodes } from "#cli/commands/cluster/other-nodes.ts";
 import { installNode } from "#cli/commands/node/install.ts";
 import { up } from "#cli/commands/node/up.ts";
@@ -117,7 +118,7 @@ async function writeDataDirectory(
     }),
   );
   for (const error of saved.status!.errors ?? []) io.error(`Warning: this backup is incomplete: ${oneLine(error)}\n`);
-  io.error(describeSkipped(saved) + describeOtherVolumes(saved, nodeName, outcome.nodes));
+  io.error(describeSkipped(saved) + describeOtherVolumes(saved, nodeName, outcome.nodes) + restoredAccessWarning);
   if (isDataFormat(options.output)) io.out(formatData({ backup: saved.metadata.name, ...outcome }, options.output));
   else {
     io.out(

@@ -23,6 +23,7 @@ import {
   sequenceOfSnapshot,
   snapshotContents,
 } from "../../api/backups.ts";
+import { generationOf } from "../../api/generations.ts";
 import { saveOutcomeSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import {
@@ -124,10 +125,17 @@ export class BackupRun {
     }
   }
 
-  async #saveAll(begun: BackupStatus): Promise<BackupStatus> {
-    const { world, engine, signal } = this.#context;
+  async #saveAll(running: BackupStatus): Promise<BackupStatus> {
+    const { world, client, engine, signal } = this.#context;
     const { target } = this.#backup.spec;
+    // A rotation that starts after this check waits for the backup, whose status is already Running.
+    if (await engine.isPasswordExposed())
+      throw new Error('"agent rotate-credentials" is replacing the backup password');
     using repositories = await Repositories.open(this.#context, target);
+    const { generation: passwordGeneration } = repositories;
+    if (passwordGeneration !== generationOf(this.#backup))
+      await patchStatus(client, this.#backup, { passwordGeneration });
+    const begun = { ...running, ...(passwordGeneration && { passwordGeneration }) };
     const { plan, images } = await this.#plan();
     if (plan.cluster.length === 0) {
       throw new Error('no other node is ready to store the backup; specify a target with "--to"');
@@ -282,7 +290,9 @@ export class BackupRun {
   #prepare(repositories: Repositories, name: RepositoryName): Promise<void> {
     return this.#prepared.getOrInsertComputed(keyOfRepository(name), async () => {
       try {
-        const keyDigest = await this.#retry(name, () => repositories.prepare(name, () => this.#onMissing(name)));
+        const keyDigest = await this.#retry(name, () =>
+          repositories.prepare(name, () => this.#onMissing(name, repositories.generation)),
+        );
         this.#touched.set(keyOfRepository(name), { ...name, keyDigest });
         await this.#writeRepositories();
       } catch (error) {
@@ -317,11 +327,12 @@ export class BackupRun {
   }
 
   /** An unmounted disk looks like an empty directory, so a missing repository must not be recreated silently. */
-  async #onMissing(name: RepositoryName): Promise<void> {
+  async #onMissing(name: RepositoryName, generation: string): Promise<void> {
     const { target, recreate } = this.#backup.spec;
     const key = keyOfRepository(name);
-    const affected = this.#earlier.filter((backup) =>
-      snapshotsOf(backup).some((copy) => keyOfRepository(copy) === key),
+    const affected = this.#earlier.filter(
+      (backup) =>
+        generationOf(backup) === generation && snapshotsOf(backup).some((copy) => keyOfRepository(copy) === key),
     );
     const newestSequence = Math.max(...this.#earlier.map(sequenceOf));
     // Node repositories are prepared after the cluster repository, which proves that the disk is mounted.

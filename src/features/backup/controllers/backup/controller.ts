@@ -7,6 +7,7 @@ import { type ControllerDescriptor, watch } from "#control/controllers/controlle
 import { deleteObject } from "#control/controllers/shared/writes.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { compareBackups, hasBackupEnded, isVerificationPending } from "../../api/backups.ts";
+import { generationOf } from "../../api/generations.ts";
 import { type Backup, backups, type BackupStatus } from "../../api/kinds/backup.ts";
 import { identity, LongRuns, permissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
@@ -18,6 +19,9 @@ import { patchStatus } from "../status.ts";
  */
 const attemptsMax = 8;
 const discardRetryMs = 60_000;
+
+/** Poll interval while a backup waits for a credential rotation. */
+const heldMs = 2_000;
 
 export const backupController: ControllerDescriptor<BackupOptions> = {
   name: "backup-controller",
@@ -94,12 +98,15 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
         const kept = all.filter(({ spec }) => !spec.discard);
         const pauseMs = (discardPausedUntil.get(location) ?? 0) - world.clock.monotonicMs();
         if (pauseMs <= 0) discardPausedUntil.delete(location);
-        const unfinished = kept.find((each) => !hasBackupEnded(each));
+        const waiting = kept.find((each) => !hasBackupEnded(each));
+        const isHeld = waiting !== undefined && waiting.status === undefined && (await engine.isPasswordExposed());
+        const unfinished = isHeld ? undefined : waiting;
         const unverified = kept.find(isVerificationPending);
         // Delete backups first, to free space.
         const due = discarded.filter(({ status }) => pauseMs <= 0 || status?.discardError === undefined);
-        if (due.length > 0) await discard(location, due);
-        else if (unfinished)
+        if (due.length > 0) {
+          for (const group of Map.groupBy(due, generationOf).values()) await discard(location, group);
+        } else if (unfinished)
           await make(
             unfinished,
             kept.filter(hasBackupEnded),
@@ -110,6 +117,7 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
             unverified,
             nextOf(all, ({ verification }) => verification?.sequence),
           );
+        else if (isHeld) return { requeueAfterMs: heldMs };
         else return pauseMs > 0 ? { requeueAfterMs: pauseMs } : undefined;
         return { requeueAfterMs: 0 };
       },

@@ -19,7 +19,7 @@ export interface VerificationResult {
 
 /** Reads and checks all data in the repositories that contain part of the backup. */
 export async function verifyBackup(context: BackupContext, backup: Backup): Promise<VerificationResult> {
-  using repositories = await Repositories.open(context, backup.spec.target);
+  using repositories = await Repositories.of(context, backup);
   const errors: unknown[] = [];
   const failedRepositories: RepositoryName[] = [];
   if (backup.status?.phase === "Failed") errors.push(new Error("the backup failed"));
@@ -45,7 +45,7 @@ export async function verifyBackup(context: BackupContext, backup: Backup): Prom
 }
 
 /**
- * Deletes the snapshots of backups that share a target. A failing repository does not stop the others.
+ * Deletes the snapshots of backups that share a target and a generation. A failing repository does not stop the others.
  *
  * @returns the error for each backup that still has data
  */
@@ -56,7 +56,7 @@ export async function discardBackups(
   const failures = new Map<Backup, string>();
   const names = distinctRepositories(discarded.flatMap(({ status }) => status?.repositories ?? []));
   if (names.length === 0) return failures;
-  using repositories = await Repositories.open(context, discarded[0]!.spec.target);
+  using repositories = await Repositories.of(context, discarded[0]!);
   const tags = new Set(discarded.map(uidTagOf));
   for (const name of names) {
     try {

@@ -7,7 +7,8 @@ import { formatTime, isNodeReady } from "#api/index.ts";
 import { type ControllerDescriptor, watch, watchChanges } from "#control/controllers/controller.ts";
 import { createIfAbsent } from "#control/controllers/shared/writes.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
-import { endedBackups, hasBackupEnded } from "../../api/backups.ts";
+import { endedBackups, hasBackupEnded, sequenceOf } from "../../api/backups.ts";
+import { generationOf } from "../../api/generations.ts";
 import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
 import { identity, LongRuns, permissions, restorePendingMs } from "../descriptor.ts";
@@ -39,8 +40,8 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
     const schedules = informers.informer(backupSchedules);
     const allRestores = informers.informer(restores);
     const nodes = informers.informer(resourceReferences.nodes);
-    /** Both maps are keyed by location. */
-    const checks = new Map<string, CopyCheck>();
+    /** Both maps are keyed by location. Each password generation has its own repositories, and so its own check. */
+    const checks = new Map<string, Map<string, CopyCheck>>();
     const replacements = new Map<string, Replacements>();
     const locationOf = ({ spec }: Backup) => spec.target.location;
 
@@ -84,11 +85,18 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
           return undefined;
         }
         const { CopyCheck } = await import("./copy-check.ts");
-        const check = checks.getOrInsertComputed(location, () => new CopyCheck(context, (name) => nodes.get(name)));
-        const { hasChanged, suspect } = await check.run(ended, all);
-        if (suspect !== undefined) {
+        const byGeneration = checks.getOrInsert(location, new Map());
+        let hasChanged = false;
+        for (const [generation, group] of Map.groupBy(ended, generationOf)) {
+          const check = byGeneration.getOrInsertComputed(
+            generation,
+            () => new CopyCheck(context, (name) => nodes.get(name)),
+          );
+          const outcome = await check.run(group, all, sequenceOf(ended[0]!));
+          hasChanged ||= outcome.hasChanged;
+          if (outcome.suspect === undefined) continue;
           const spec = { verificationRequest: formatTime(world.clock.now()) };
-          await client.patch(backups, { name: suspect.metadata.name! }, { spec }, { type: "merge" });
+          await client.patch(backups, { name: outcome.suspect.metadata.name! }, { spec }, { type: "merge" });
         }
         // If the check changed a status, the informer requeues this location.
         if (!hasChanged) await replaceLost(location);

@@ -7,7 +7,8 @@
 import { isNodeReady, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { repositoryHostOf, sequenceOf } from "../../api/backups.ts";
+import { repositoryHostOf } from "../../api/backups.ts";
+import { generationOf, repositoryDirectory } from "../../api/generations.ts";
 import type { Backup, RepositoryName } from "../../api/kinds/backup.ts";
 import { copiedRepositories, distinctRepositories, keyOfRepository } from "../backup/plan.ts";
 import { withDeadline } from "../deadline.ts";
@@ -46,10 +47,11 @@ export class CopyCheck {
   }
 
   /**
-   * @param ended the location's finished backups, newest first, read before this call
+   * @param ended the location's finished backups of one password generation, newest first, read before this call
    * @param all all backups in the cluster
+   * @param newestSequence the sequence number of the location's newest backup, of any generation
    */
-  async run(ended: readonly Backup[], all: readonly Backup[]): Promise<CheckOutcome> {
+  async run(ended: readonly Backup[], all: readonly Backup[], newestSequence: number): Promise<CheckOutcome> {
     this.#forgetCountsAfterPruning(ended, all);
     const names = distinctRepositories(ended.flatMap(copiedRepositories));
     const onNodes = names.filter(({ place }) => repositoryHostOf(place) !== undefined);
@@ -59,7 +61,6 @@ export class CopyCheck {
       const listing = await this.#list(name, ended[0]!);
       if (listing !== undefined) listings.set(keyOfRepository(name), listing);
     };
-    const newestSequence = Math.max(...ended.map(sequenceOf));
     const findChanges = () =>
       ended.flatMap((backup) => {
         const next = judgeCopies(backup, listings, newestSequence);
@@ -112,7 +113,7 @@ export class CopyCheck {
     }
   }
 
-  async #read(name: RepositoryName, { spec }: Backup): Promise<Listing> {
+  async #read(name: RepositoryName, backup: Backup): Promise<Listing> {
     const message = `${labelOf(name)} did not respond within ${listMsMax / 1000} s`;
     using context = withDeadline(this.#context, { ms: listMsMax, message });
     const host = repositoryHostOf(name.place);
@@ -120,9 +121,12 @@ export class CopyCheck {
       const node = this.#nodeOf(host.nodeName);
       if (node === undefined) return { snapshotIds: [] };
       if (!isNodeReady(node)) throw new Error(`the node ${host.nodeName} is not ready`);
-      return await listOnNode(context, host.nodeName, { folder: host.folder, name: name.name });
+      return await listOnNode(context, host.nodeName, {
+        folder: host.folder,
+        name: repositoryDirectory(name.name, generationOf(backup)),
+      });
     }
-    using repositories = await Repositories.open(context, spec.target);
+    using repositories = await Repositories.of(context, backup);
     try {
       return { snapshotIds: (await repositories.listSnapshots(name)).map(({ id }) => id) };
     } catch (error) {

@@ -128,7 +128,7 @@ async function restoreImages(context: BackupContext, backup: Backup) {
   const { images } = context.engine;
   if (images === undefined)
     throw new Error("the leader cannot load images because it does not use the embedded runtime");
-  using repositories = await (await import("../repositories.ts")).Repositories.open(context, backup.spec.target);
+  using repositories = await (await import("../repositories.ts")).Repositories.of(context, backup);
   const { names, skipped } = await fromAnyCopy("loaded images", backup.status!.images, async (name, snapshotId) =>
     images.load((await repositories.onLeader(name, "read")).dump(snapshotId, snapshotContents.images)),
   );

@@ -124,7 +124,7 @@ export class HostPathRestore {
       ...(this.#isNamed && { asideSuffix: this.#asideSuffix() }),
       mountPoints: await this.#mountPoints(),
     };
-    using repositories = await Repositories.open(this.#context, target);
+    using repositories = await Repositories.of(this.#context, this.#backup);
     // Try without a snapshot first: a node that already has the files needs no repository.
     const ask = async (job: HostPathJob): Promise<HostPathOutcome> => {
       using context = withDeadline(this.#context, timeoutOf(target, `the node ${nodeName}`));

@@ -123,7 +123,7 @@ async function restoreClaims(
 }
 
 async function readObjects(context: BackupContext, backup: Backup, namespace: string): Promise<readonly KubeObject[]> {
-  using repositories = await Repositories.open(context, backup.spec.target);
+  using repositories = await Repositories.of(context, backup);
   return await fromAnyCopy("the objects", backup.status!.objects, async (name, snapshotId) => {
     const bytes = (await repositories.onLeader(name, "read")).dump(snapshotId, snapshotContents.objects);
     const objects: KubeObject[] = [];

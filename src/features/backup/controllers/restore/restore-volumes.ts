@@ -128,7 +128,7 @@ export class VolumeRestore {
   }
 
   async #fill(destinations: readonly Destination[], nodeName: string, folders: readonly string[]): Promise<void> {
-    using repositories = await Repositories.open(this.#context, this.#backup.spec.target);
+    using repositories = await Repositories.of(this.#context, this.#backup);
     for (const [index, { saved, volume }] of destinations.entries()) {
       const sizes = { capacityBytes: storageBytes(volume.spec!.capacity), sizeBytes: saved.sizeBytes };
       const read: Parameters<typeof fromAnyCopy>[2] = async (name, snapshotId) => {

@@ -1,10 +1,15 @@
 /** Issues certificates for Ingress hosts, from the cluster's ingress CA or from an ACME server. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
-import type { World } from "#lib/base/index.ts";
+import type { Clock, World } from "#lib/base/index.ts";
 import { createCa, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
 import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "../../acme/index.ts";
-import type { HostCertificateIssuer, IssuedCertificate } from "../../controllers/ingress/host-certificates.ts";
+import type {
+  AcmeSettings,
+  CertificatePair,
+  HostCertificateIssuer,
+  IssuedCertificate,
+} from "../../controllers/ingress/host-certificates.ts";
 import type { DnsZone } from "./acme-dns-file.ts";
 import { type IngressPorts, isAnswered } from "./challenge-check.ts";
 import { publishRecords, zoneOf } from "./dns-records.ts";
@@ -24,13 +29,8 @@ export interface OwnNode extends IngressPorts {
 
 export function hostCertificateIssuer(world: World, own: OwnNode, zones: readonly DnsZone[]): HostCertificateIssuer {
   const { clock } = world;
-  const accountOf = (text: string): AccountKey => JSON.parse(text) as AccountKey;
   return {
-    async createCa() {
-      const commonName = "kubun Ingresses";
-      const { certificate, key } = await createCa({ commonName, nowMs: clock.now(), validDays: caValidDays });
-      return { cert: certificate, key };
-    },
+    createCa: () => createIngressCa(clock),
     async sign({ cert: certificate, key }, hosts) {
       const request = { commonName: hosts[0]!.slice(0, 64), dnsNames: hosts, usages: ["server"] as const };
       const authority = { certificate, key };
@@ -68,14 +68,27 @@ export function hostCertificateIssuer(world: World, own: OwnNode, zones: readonl
     createAccount: async () => JSON.stringify(await createAccountKey()),
     thumbprint: (account) => thumbprintOf(accountOf(account)),
     isAnswered: ({ name, address }, probe) => isAnswered(own, name === own.name ? own.address : address, probe),
-    async order({ email, server: directory }, account, hosts, challenge) {
-      const send = (request: Request) => fetch(request, { signal: AbortSignal.timeout(requestMsMax) });
-      const client = new AcmeClient({ directory, email, accountKey: accountOf(account), send, clock });
+    async order(acme, account, hosts, challenge) {
+      const client = createAcmeClient(clock, acme, account);
       const { key, request } = await createSigningRequest(hosts);
       return issued(await client.order(hosts, request, challenge), key);
     },
   };
 }
+
+/** A replacement has the ID of its rotation in its name, because some clients find an issuer by name alone. */
+export async function createIngressCa(clock: Clock, rotationId = ""): Promise<CertificatePair> {
+  const commonName = `kubun Ingresses ${rotationId}`.trim();
+  const { certificate, key } = await createCa({ commonName, nowMs: clock.now(), validDays: caValidDays });
+  return { cert: certificate, key };
+}
+
+export function createAcmeClient(clock: Clock, { email, server }: AcmeSettings, account: string): AcmeClient {
+  const send = (request: Request) => fetch(request, { signal: AbortSignal.timeout(requestMsMax) });
+  return new AcmeClient({ directory: server, email, accountKey: accountOf(account), send, clock });
+}
+
+const accountOf = (text: string): AccountKey => JSON.parse(text) as AccountKey;
 
 const issued = (cert: string, key: string): IssuedCertificate => ({
   cert,

@@ -7,7 +7,7 @@ import { ownClassName } from "#api/kubun/index.ts";
 import type { ControllerContext } from "#control/controllers/controller.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import type { Challenge } from "../../acme/index.ts";
-import { keepSecret } from "./certificate-secrets.ts";
+import { accountSecretName, keepSecret } from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
   annotations,
@@ -17,7 +17,6 @@ import {
   type IssuedCertificate,
 } from "./host-certificates.ts";
 
-const accountName = "kubun-acme-account";
 /** Time allowed for all nodes to see an annotation and create a challenge certificate. */
 const spreadMsMax = 10_000;
 const askAgainMs = 200;
@@ -45,7 +44,7 @@ export async function orderCertificate(
       { metadata: { annotations: { [name]: value } } },
       { type: "merge" },
     );
-  const { data } = await keepSecret(client, accountName, async () => ({ key: await issuer.createAccount() }));
+  const { data } = await keepSecret(client, accountSecretName, async () => ({ key: await issuer.createAccount() }));
   const account = atob(data!["key"]!);
   if (challenge === "dns-01") return issuer.order(acme, account, hosts, { type: challenge, publish: issuer.publish });
   const thumbprint = await issuer.thumbprint(account);

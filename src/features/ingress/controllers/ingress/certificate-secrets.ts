@@ -14,6 +14,10 @@ import {
 
 const { secrets } = resourceReferences;
 export const ownNamespace = "kube-system";
+export const caSecretName = "kubun-ingress-ca";
+export const accountSecretName = "kubun-acme-account";
+/** In the CA's Secret after a credential rotation: the CA's certificate, signed by its predecessor. */
+export const crossCertificateKey = "cross.crt";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -24,7 +28,7 @@ export const pairOf = ({ data = {} }: Pick<Secret, "data">): CertificatePair => 
 
 export const textsOf = ({ cert, key }: CertificatePair): Texts => ({ "tls.crt": cert, "tls.key": key });
 
-const encode = (texts: Texts): Texts =>
+export const encode = (texts: Texts): Texts =>
   Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, btoa(text)]));
 
 /** Reads or creates a Secret in `ownNamespace`. If two leaders race, both use the first Secret created. */

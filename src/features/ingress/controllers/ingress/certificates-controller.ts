@@ -21,7 +21,15 @@ import { keyOfOwner, type RouteCertificate } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { followRouting } from "../routing.ts";
 import { orderCertificate } from "./acme-order.ts";
-import { keepSecret, ownNamespace, pairOf, textsOf, writeCertificate } from "./certificate-secrets.ts";
+import {
+  caSecretName,
+  crossCertificateKey,
+  keepSecret,
+  ownNamespace,
+  pairOf,
+  textsOf,
+  writeCertificate,
+} from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
   acmeSettings,
@@ -39,7 +47,6 @@ import {
 /** Each issuer is its own queue key, so new hosts do not wait for ACME orders, which take seconds or minutes. */
 const issuers: readonly Issuer[] = ["cluster", "acme"];
 const all = "all";
-const caSecretName = "kubun-ingress-ca";
 /** Interval between expiry checks. */
 const periodMs = 3_600_000;
 /** Interval while an Ingress is waiting for a user-provided Secret. */
@@ -155,7 +162,10 @@ class Certificates {
   #sign(by: HostCertificateIssuer, need: Need): Promise<void> {
     const sign = async (): Promise<IssuedCertificate> => {
       const authority = await keepSecret(this.#context.client, caSecretName, () => by.createCa().then(textsOf));
-      return by.sign(pairOf(authority), need.certificate.hosts);
+      const cross = authority.data?.[crossCertificateKey];
+      const pair = pairOf(authority);
+      // The cross-certificate has the same subject and key, and takes the CA's place in the chain.
+      return by.sign(cross ? { ...pair, cert: atob(cross) } : pair, need.certificate.hosts);
     };
     const remark = `; to trust it, give clients tls.crt from the Secret ${caSecretName} in ${ownNamespace}`;
     return this.#issue(need, { issuer: "cluster", signer: "the cluster", remark, sign });

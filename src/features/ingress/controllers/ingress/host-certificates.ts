@@ -81,6 +81,10 @@ export const annotations = {
   hosts: `${prefix}hosts`,
   notAfter: `${prefix}not-after`,
   renewAt: `${prefix}renew-at`,
+  /** The ID of the last credential rotation that has handled this Secret. */
+  rotation: `${prefix}credential-rotation`,
+  /** The certificate with the stolen key, until it is revoked. */
+  replacedCertificate: `${prefix}replaced-certificate`,
 } as const;
 
 export type Issuer = "cluster" | "acme";

@@ -1,0 +1,143 @@
+/**
+ * Restricts the old credentials while `agent rotate-credentials` replaces them (decision 0202). They must stay valid
+ * until nodes and pods have new ones, but a thief can forge them. So they keep only what running workloads need, and
+ * nothing that could reveal or create a new credential.
+ */
+import { ApiError, tokenKeyIdOf } from "#api/index.ts";
+import type { RequestContext } from "../context.ts";
+import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
+import type { CertificateUser, QuarantineControl, ReplacementKeys, UserInfo } from "../types.ts";
+import { tokenOf } from "./index.ts";
+import { workerGroup, workerOf } from "./worker-group.ts";
+
+/** An authenticated request. */
+export interface Attempt {
+  readonly info: RequestInfo;
+  /** The user before impersonation. */
+  readonly user: UserInfo;
+  readonly isImpersonating: boolean;
+  readonly connectionUser?: CertificateUser | undefined;
+  readonly token: string | undefined;
+}
+
+/** Call this after impersonation. */
+export function attemptOf(context: RequestContext): Attempt {
+  const { info, connectionUser, user, authenticatedUser = user } = context;
+  return {
+    info,
+    connectionUser,
+    user: authenticatedUser,
+    isImpersonating: user !== authenticatedUser,
+    token: tokenOf(context),
+  };
+}
+
+const trackedPodsMax = 1_000;
+
+export class Quarantine implements QuarantineControl {
+  readonly #onBegin: () => void;
+  #keys: ReplacementKeys | undefined;
+  #isOldCertificate = new WeakMap<object, boolean>();
+  /** Whether each pod's latest token was old, by `namespace/name`. */
+  readonly #pods = new Map<string, boolean>();
+
+  /** `onBegin` must check the open streams again. */
+  constructor(onBegin: () => void) {
+    this.#onBegin = onBegin;
+  }
+
+  get isActive(): boolean {
+    return this.#keys !== undefined;
+  }
+
+  set(keys: ReplacementKeys | undefined): void {
+    if (keys?.tokenKeyId === this.#keys?.tokenKeyId) return;
+    this.#keys = keys;
+    this.#isOldCertificate = new WeakMap();
+    this.#pods.clear();
+    if (keys !== undefined) this.#onBegin();
+  }
+
+  tokenUsers() {
+    const having = (isOld: boolean) => [...this.#pods.keys()].filter((pod) => this.#pods.get(pod) === isOld);
+    return { old: having(true), new: having(false) };
+  }
+
+  allows(attempt: Attempt): boolean {
+    return !this.covers(attempt) || isHarmless(attempt);
+  }
+
+  /** Like `allows`, but throws Forbidden, and records the request for `tokenUsers`. */
+  admit(attempt: Attempt): void {
+    const pod = podOf(attempt.user);
+    const isTracked = pod !== undefined && (this.#pods.has(pod) || this.#pods.size < trackedPodsMax);
+    if (isTracked) this.#pods.set(pod, this.covers(attempt));
+    if (this.allows(attempt)) return;
+    const message = 'this credential is restricted, because "agent rotate-credentials" is replacing it';
+    throw new ApiError({
+      kind: "Status",
+      apiVersion: "v1",
+      metadata: {},
+      status: "Failure",
+      message,
+      reason: "Forbidden",
+      code: 403,
+    });
+  }
+
+  /** Reports whether the quarantine applies to a valid credential. */
+  covers({ connectionUser, token, user: { username } }: Pick<Attempt, "user" | "token" | "connectionUser">): boolean {
+    const keys = this.#keys;
+    if (keys === undefined) return false;
+    const certificate = connectionUser?.certificate;
+    if (certificate)
+      return this.#isOldCertificate.getOrInsertComputed(certificate, () => !keys.hasSigned(certificate.pem));
+    if (connectionUser !== undefined || token === undefined) return false;
+    if (username.startsWith(accountPrefix)) return tokenKeyIdOf(token) !== keys.tokenKeyId;
+    return username.startsWith("system:bootstrap:");
+  }
+}
+
+const accountPrefix = "system:serviceaccount:";
+
+const namespaceOf = ({ username }: UserInfo): string | undefined =>
+  username.startsWith(accountPrefix) ? username.split(":")[2] : undefined;
+
+function podOf(user: UserInfo): string | undefined {
+  const pod = `${namespaceOf(user) ?? ""}/${user.extra?.["authentication.kubernetes.io/pod-name"]?.[0] ?? ""}`;
+  return /^[a-z0-9-]{1,63}\/[a-z0-9.-]{1,253}$/.test(pod) ? pod : undefined;
+}
+
+const readVerbs: ReadonlySet<string> = new Set(["get", "head", "list", "watch"]);
+const reviewGroups: ReadonlySet<string> = new Set(["authentication.k8s.io", "authorization.k8s.io"]);
+/** What leader election and event recording write. */
+const lockResources: ReadonlySet<string> = new Set(["leases", "events"]);
+/** Older locks, such as Patroni's. In kube-system, these objects configure the cluster. */
+const legacyLockResources: ReadonlySet<string> = new Set(["configmaps", "endpoints"]);
+
+function isHarmless({ info, user, isImpersonating, connectionUser }: Attempt): boolean {
+  if (isImpersonating) return false;
+  if (connectionUser && isWorker(connectionUser))
+    return info.type === "path" || info.group !== "certificates.k8s.io" || readVerbs.has(info.verb);
+  if (info.type === "path") return readVerbs.has(info.verb) && !info.path.startsWith("/kubun/v1/tunnel");
+  if (info.resource === "secrets" || !["", "status", "scale"].includes(info.subresource)) return false;
+  return readVerbs.has(info.verb) || reviewGroups.has(info.group) || isOwnLock(info, user);
+}
+
+const isOwnLock = ({ resource, namespace }: ResourceRequestInfo, user: UserInfo): boolean =>
+  podOf(user) !== undefined &&
+  (lockResources.has(resource) ||
+    (legacyLockResources.has(resource) && namespace === namespaceOf(user) && namespace !== "kube-system"));
+
+/**
+ * A worker's certificate counts only with a key in that worker's record, so the CA key alone cannot forge it. But a
+ * thief with both keys could add to its subject.
+ */
+function isWorker({ username, groups }: CertificateUser): boolean {
+  const name = workerOf(groups);
+  if (name === undefined) return false;
+  const others = groups.filter((group) => group !== workerGroup(name)).join();
+  return username === `system:node:${name}` ? others === "system:nodes" : others === "" && workerServices.has(username);
+}
+
+const workerServices: ReadonlySet<string> = new Set(["system:kube-proxy", "system:dns"]);

@@ -1,0 +1,37 @@
+/** The keys that a worker generates for a credential rotation. It adopts them when a server certifies them. */
+import * as v from "valibot";
+import { decodeJson } from "#lib/base/schema/index.ts";
+import { createKey, type PkiDirectory, publicKeyIn, publicKeyOf } from "#lib/pki/index.ts";
+import { type Renewal, workerCertificates, type WorkerKeys, workerKeysSchema } from "#store/cluster/index.ts";
+
+export const nextKeysFile = "next-keys.json";
+const nextKeysSchema = v.object({ rotationId: v.string(), privateKeys: workerKeysSchema });
+
+const read = (folder: PkiDirectory) =>
+  folder.has(nextKeysFile) ? decodeJson(nextKeysSchema, folder.read(nextKeysFile), nextKeysFile) : undefined;
+
+const mapKeys = (keyOf: (name: keyof WorkerKeys) => string): WorkerKeys =>
+  Object.fromEntries(workerCertificates.map((name) => [name, keyOf(name)])) as WorkerKeys;
+
+/** Returns the public keys for this rotation. The keys of an earlier rotation may be stolen, and are never reused. */
+export function nextWorkerKeys(folder: PkiDirectory, rotationId: string): WorkerKeys {
+  const saved = read(folder);
+  const isSaved = saved?.rotationId === rotationId;
+  const privateKeys = isSaved ? saved.privateKeys : mapKeys(() => createKey().key);
+  if (!isSaved) folder.write(nextKeysFile, JSON.stringify({ rotationId, privateKeys }));
+  return mapKeys((name) => publicKeyOf(privateKeys[name]));
+}
+
+export const isKeyOf = (certificate: string, privateKey: string): boolean =>
+  publicKeyIn(certificate) === publicKeyOf(privateKey);
+
+/** Installs the private keys of renewed certificates. Throws if this machine does not have them. */
+export function adoptKeysOf(folder: PkiDirectory, files: Renewal["files"]): void {
+  for (const name of workerCertificates) {
+    const certificate = files[`pki/${name}.crt`]!;
+    if (isKeyOf(certificate, folder.read(`${name}.key`))) continue;
+    const next = read(folder)?.privateKeys[name];
+    if (next === undefined || !isKeyOf(certificate, next)) throw new Error("another machine has replaced its keys");
+    folder.write(`${name}.key`, next);
+  }
+}

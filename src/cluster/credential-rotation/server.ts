@@ -1,0 +1,59 @@
+/** A server's part of a credential rotation. */
+import type { Logger } from "#lib/base/index.ts";
+import { createKey, type PkiDirectory, publicKeyOf } from "#lib/pki/index.ts";
+import {
+  type CredentialRotation,
+  readCredentialRotation,
+  readNode,
+  readRotationReports,
+  replaceNode,
+  reportedPodsMax,
+  type RotationReport,
+} from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+import type { KubeletRenewal } from "./kubelet-renewal.ts";
+import { fingerprintOfKeys, readRotationNotice, replaceReport } from "./state.ts";
+
+export interface RotatingServer {
+  readonly log: Logger;
+  readonly nodeName: string;
+  readonly folder: PkiDirectory;
+  readonly storage: Storage;
+  readonly kubelet: KubeletRenewal;
+  readonly tokenUsers: () => NonNullable<RotationReport["tokenUsers"]>;
+}
+
+/** Does what the current phase asks, and reports it. Call it every few seconds until it returns `idle`. */
+export async function followAsServer(server: RotatingServer): Promise<"busy" | "idle"> {
+  const { storage, kubelet } = server;
+  const notice = await readRotationNotice(storage);
+  const unrefreshedPods = await kubelet.follow(notice);
+  const rotation = notice.rotation && (await readCredentialRotation(storage));
+  if (rotation !== undefined) await report(server, rotation, unrefreshedPods);
+  return rotation === undefined && kubelet.hasTokensOf(notice) ? "idle" : "busy";
+}
+
+async function report(
+  server: RotatingServer,
+  rotation: CredentialRotation,
+  unrefreshedPods: readonly string[] | undefined,
+): Promise<void> {
+  const { log, nodeName: node, folder, storage } = server;
+  const stored = (await readRotationReports(storage, rotation, node)).get(node);
+  if (rotation.phase === "nodeKeys" && stored?.nodeKey === undefined) {
+    const { key, publicKey } = createKey();
+    folder.write("node.key", key);
+    log.warn("generated new node keys", { fingerprint: fingerprintOfKeys(publicKey) });
+  }
+  const nodeKey = publicKeyOf(folder.read("node.key"));
+  const record = await readNode(storage, node);
+  if (record === undefined || !(await replaceNode(storage, { record, next: { ...record, nodeKey } }))) return;
+  const users = server.tokenUsers();
+  const tokenUsers = { old: users.old.slice(0, reportedPodsMax), new: users.new.slice(0, reportedPodsMax) };
+  const progress = unrefreshedPods && { unrefreshedPods, tokenUsers };
+  const next: RotationReport =
+    stored?.nodeKey !== undefined && stored.nodeKey !== nodeKey
+      ? { ...stored, isContested: true }
+      : { ...stored, rotationId: rotation.id, node, nodeKey, ...progress };
+  await replaceReport(storage, rotation, { stored, next });
+}

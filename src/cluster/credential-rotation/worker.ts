@@ -1,0 +1,33 @@
+/** A worker's part of a credential rotation. */
+import type { Client } from "#api/client/index.ts";
+import { nextWorkerKeys } from "#cluster/certificates/index.ts";
+import type { Logger } from "#lib/base/index.ts";
+import { keyProof, type PkiDirectory } from "#lib/pki/index.ts";
+import { clusterPaths, type RotationNotice } from "#store/cluster/index.ts";
+import type { KubeletRenewal } from "./kubelet-renewal.ts";
+import { newKeysOf } from "./plan.ts";
+import { fingerprintOfKeys } from "./state.ts";
+import { reportText, type WorkerReport } from "./worker-keys.ts";
+
+export interface RotatingWorker {
+  readonly log: Logger;
+  readonly nodeName: string;
+  readonly folder: PkiDirectory;
+  /** Acts as this node. */
+  readonly client: Pick<Client, "raw">;
+  readonly kubelet: KubeletRenewal;
+}
+
+/** Does what the notice asks, and reports it. Called with each server list. */
+export async function followAsWorker(worker: RotatingWorker, notice: RotationNotice): Promise<void> {
+  const { log, nodeName, folder, client, kubelet } = worker;
+  const unrefreshedPods = await kubelet.follow(notice);
+  if (notice.rotation === undefined) return;
+  const { id: rotationId, phase } = notice.rotation;
+  const report = { rotationId, workerKeys: nextWorkerKeys(folder, rotationId), unrefreshedPods };
+  if (phase === "nodeKeys")
+    log.warn("generated new node keys", { fingerprint: fingerprintOfKeys(newKeysOf({ role: "worker" }, report)!) });
+  const proof = keyProof.create(folder.read("kubelet.key"), reportText(nodeName, report));
+  const body = JSON.stringify({ ...report, proof } satisfies WorkerReport);
+  await client.raw(clusterPaths.rotationReports, { method: "POST", body });
+}

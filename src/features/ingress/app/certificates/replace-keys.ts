@@ -1,0 +1,126 @@
+/**
+ * Replaces the Ingress's stolen keys, for `agent rotate-credentials`. Call `replaceIngressCa` and
+ * `expireHostCertificates`, wait for the certificates controller, and then call `retireAcmeAccount`. Each can be repeated.
+ */
+import { X509Certificate } from "node:crypto";
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { ownClassName } from "#api/kubun/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import type { Clock } from "#lib/base/index.ts";
+import { crossSign } from "#lib/pki/index.ts";
+import { AcmeError } from "../../acme/index.ts";
+import {
+  accountSecretName,
+  caSecretName,
+  crossCertificateKey,
+  encode,
+  ownNamespace as namespace,
+  pairOf,
+  textsOf,
+} from "../../controllers/ingress/certificate-secrets.ts";
+import { acmeSettings, annotations } from "../../controllers/ingress/host-certificates.ts";
+import { createAcmeClient, createIngressCa } from "./host-certificates.ts";
+
+const { secrets, ingressClasses } = resourceReferences;
+const merge = { type: "merge" } as const;
+
+/** Reports whether these functions replace the Secret's keys. */
+export const isIngressSecret = ({ metadata }: Secret): boolean =>
+  metadata.annotations?.[annotations.issuer] !== undefined ||
+  (metadata.namespace === namespace && [caSecretName, accountSecretName].includes(metadata.name!));
+
+/** The old CA signs the new one, so that its clients keep working. Returns false if there is no Ingress CA. */
+export async function replaceIngressCa(client: Client, clock: Clock, rotationId: string): Promise<boolean> {
+  const secret = await ifFound(client.get(secrets, { namespace, name: caSecretName }));
+  if (secret === undefined) return false;
+  if (secret.metadata.annotations?.[annotations.rotation] === rotationId) return true;
+  const { cert: certificate, key } = pairOf(secret);
+  const next = await createIngressCa(clock, rotationId);
+  const data = encode({ ...textsOf(next), [crossCertificateKey]: await crossSign({ certificate, key }, next.cert) });
+  const metadata = {
+    ...secret.metadata,
+    annotations: { ...secret.metadata.annotations, [annotations.rotation]: rotationId },
+  };
+  await client.update(secrets, { ...secret, metadata, data });
+  return true;
+}
+
+/** Makes every certificate that kubun has issued due for renewal, which replaces its key. */
+export async function expireHostCertificates(client: Client, rotationId: string): Promise<void> {
+  for (const { metadata, data } of await listHostCertificates(client)) {
+    if (metadata.annotations![annotations.rotation] === rotationId) continue;
+    const marks = {
+      [annotations.rotation]: rotationId,
+      [annotations.renewAt]: expired,
+      ...(isFromAcme({ metadata }) && {
+        [annotations.replacedCertificate]: data?.["tls.crt"]?.slice(0, chainBytesMax),
+      }),
+    };
+    const name = { namespace: metadata.namespace, name: metadata.name! };
+    await ifFound(client.patch(secrets, name, { metadata: { annotations: marks } }, merge));
+  }
+}
+
+const expired = "2000-01-01T00:00:00Z";
+const chainBytesMax = 16 * 1024;
+
+/** Returns the certificates that still have their old key. The controller renews only those that a route uses. */
+export const findExpiredCertificates = async (client: Client): Promise<readonly Secret[]> =>
+  (await listHostCertificates(client)).filter(isExpired);
+
+const isExpired = ({ metadata }: Secret): boolean => metadata.annotations![annotations.renewAt] === expired;
+
+export const isFromAcme = ({ metadata }: Secret): boolean => metadata.annotations![annotations.issuer] === "acme";
+
+async function listHostCertificates(client: Client): Promise<readonly Secret[]> {
+  const { items } = await client.list(secrets, { fieldSelector: "type=kubernetes.io/tls" });
+  return items.filter(({ metadata }) => metadata.annotations?.[annotations.issuer] !== undefined);
+}
+
+/**
+ * Revokes the replaced ACME certificates, and deactivates the account, whose authorizations would let a thief order new
+ * ones. The next order creates a new account.
+ *
+ * @returns what the ACME server refused. Rejects if it cannot be reached.
+ */
+export async function retireAcmeAccount(client: Client, clock: Clock): Promise<readonly string[]> {
+  const account = await ifFound(client.get(secrets, { namespace, name: accountSecretName }));
+  if (account === undefined) return [];
+  const acme = acmeSettings((await ifFound(client.get(ingressClasses, { name: ownClassName })))?.metadata ?? {});
+  const refusals = acme ? [] : ["deactivate the ACME account: ACME is turned off, so its server is unknown"];
+  const attempt = (what: string, request: Promise<void>): Promise<unknown> =>
+    request.catch((error: unknown) => {
+      if (!(error instanceof AcmeError) || !finalErrors.has(error.type)) throw error;
+      refusals.push(`${what}: ${error.message}`);
+    });
+  if (acme !== undefined) {
+    const server = createAcmeClient(clock, acme, atob(account.data!["key"]!));
+    const all = await listHostCertificates(client);
+    // A tenant can put any certificate into the annotation, so never revoke one that is being served.
+    const inUse = new Set(all.map(({ data }) => leafOf(data?.["tls.crt"])?.serialNumber));
+    for (const secret of all) {
+      const name = { namespace: secret.metadata.namespace, name: secret.metadata.name! };
+      const replaced = leafOf(secret.metadata.annotations![annotations.replacedCertificate]);
+      if (replaced === undefined || inUse.has(replaced.serialNumber)) continue;
+      await attempt(`revoke the old certificate of ${name.namespace}/${name.name}`, server.revoke(replaced.raw));
+      await ifFound(
+        client.patch(secrets, name, { metadata: { annotations: { [annotations.replacedCertificate]: null } } }, merge),
+      );
+    }
+    await attempt("deactivate the ACME account", server.deactivate());
+  }
+  await ifFound(client.delete(secrets, { namespace, name: accountSecretName }));
+  return refusals;
+}
+
+/** The errors that a retry cannot fix (RFC 8555 §6.7). */
+const finalErrors: ReadonlySet<string> = new Set(["unauthorized", "malformed", "badRevocationReason", "unsupported"]);
+
+/** Returns undefined unless `chain` is PEM in base64. */
+function leafOf(chain = ""): X509Certificate | undefined {
+  try {
+    return new X509Certificate(atob(chain));
+  } catch {
+    return undefined;
+  }
+}

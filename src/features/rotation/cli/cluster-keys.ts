@@ -1,0 +1,111 @@
+/** The phases of a rotation that the nodes carry out: node keys, CAs and ServiceAccount tokens. */
+import { askAgent } from "#app/index.ts";
+import { awaitResult } from "#cli/changes/await-result.ts";
+import { UsageError } from "#cli/errors.ts";
+import { formatTable } from "#cli/output/table.ts";
+import type { Io } from "#cli/terminal/io.ts";
+import type { UpgradeStatus } from "#cluster/api/index.ts";
+import type { RotationProgress } from "#cluster/credential-rotation/index.ts";
+import { findRunningBackup } from "#features/backup/cli/replace-password.ts";
+import type { RotationContext } from "./context.ts";
+
+/** Longer than the interval at which a remote worker checks its certificates. */
+const stallMsMax = 180_000;
+
+/** Returns the nodes to remove. Throws if a new rotation would wait for a node that is down. */
+export function checkNodes(
+  io: Io,
+  nodes: UpgradeStatus["nodes"],
+  { without, isResuming }: { readonly without: readonly string[]; readonly isResuming: boolean },
+): readonly string[] {
+  const named = new Set(without.flatMap((list) => list.split(",")));
+  const unknown = [...named.difference(new Set(nodes.map(({ name }) => name)))];
+  // A misspelled name would leave the stolen node in the cluster. But the interrupted run has removed its nodes.
+  if (unknown.length > 0 && !isResuming)
+    throw new UsageError(`${unknown.join(", ")} is not a member; if you have removed it already, omit --without`);
+  for (const name of unknown) io.error(`${name} is not a member.\n`);
+  const down = nodes.find(({ name, trouble }) => trouble !== undefined && !named.has(name));
+  if (down !== undefined && !isResuming) {
+    throw new UsageError(
+      `cannot replace the credentials, because ${down.name} ${down.trouble}. Nothing was changed.\n` +
+        `Start that node, or remove it from the cluster with --without ${down.name}.`,
+    );
+  }
+  return nodes.map(({ name }) => name).filter((name) => named.has(name));
+}
+
+/** Returns false, and cancels the rotation, if the administrator rejects the keys. */
+export async function approveNodeKeys(
+  context: RotationContext,
+  id: string,
+  { yes }: { readonly yes?: boolean },
+): Promise<boolean> {
+  const { io, agent, connect } = context;
+  const { phase, fingerprints } = await awaitProgress(
+    context,
+    id,
+    (now) => now.phase !== "nodeKeys" || now.waitingFor.length === 0,
+  );
+  if (phase !== "nodeKeys") return true;
+  if (fingerprints.length > 1) {
+    const rows = fingerprints.map(({ node, fingerprint }) => [node, fingerprint]);
+    io.error(
+      `Only these nodes will get the new credentials:\n\n${formatTable(["NODE", "NEW KEYS"], rows)}\n` +
+        'If the disk of one of them was copied, compare its value with "generated new node keys" in its own log.\n',
+    );
+    if (!yes && !io.canAsk) throw new UsageError("there is no terminal to ask on; to approve these nodes, add --yes");
+    if (!yes && !/^y(es)?$/i.test((await io.ask("Are all of these nodes yours? [y/N] ")).trim())) {
+      await askAgent(agent, "cancelRotation", { id });
+      io.error("The rotation was canceled. To remove a node, run the command again with --without NODE.\n");
+      return false;
+    }
+  }
+  const client = await connect();
+  await awaitResult(io, {
+    activity: "waiting for a backup that uses the old password",
+    read: () => findRunningBackup(client),
+    pendingOf: (name) => name,
+    stallMsMax,
+    advice: 'Let it finish, or cancel it with "agent backup delete".',
+  });
+  await askAgent(agent, "approveRotation", { id, fingerprints });
+  return true;
+}
+
+/** Waits until no old certificate or token works anymore. */
+export const awaitClusterKeys = (context: RotationContext, id: string): Promise<RotationProgress> =>
+  awaitProgress(context, id, ({ phase }) => phase === "secrets");
+
+async function awaitProgress(
+  { io, agent }: RotationContext,
+  id: string,
+  isDone: (progress: RotationProgress) => boolean,
+): Promise<RotationProgress> {
+  const progress = await awaitResult(io, {
+    activity: "replacing credentials",
+    read: () => askAgent(agent, "rotationProgress"),
+    pendingOf: (now) => (now?.id !== id || now.contested.length > 0 || isDone(now) ? undefined : describeProgress(now)),
+    stallMsMax,
+    advice: 'See "agent status" and the log of the node. To continue without a node, pass --without NODE.',
+  });
+  if (progress?.id !== id) throw new UsageError("another command has ended this rotation");
+  const [contested] = progress.contested;
+  if (contested === undefined) return progress;
+  throw new UsageError(
+    `two machines claim to be ${contested}, so someone is using a copy of its disk.\n` +
+      `Pass --without ${contested}, and afterwards join the real machine with a new token.`,
+  );
+}
+
+const caSteps = ["trust", "sign", "serve", "remove"];
+
+function describeProgress({ phase, step = "remove", waitingFor }: RotationProgress): string {
+  const { [phase]: activity } = {
+    nodeKeys: "node keys",
+    authorities: `CAs and certificates (step ${caSteps.indexOf(step) + 1} of ${caSteps.length})`,
+    tokens: "ServiceAccount tokens",
+    tokenKey: "the token signing key",
+    secrets: "stored secrets",
+  };
+  return waitingFor.length === 0 ? activity : `${activity}, waiting for ${waitingFor.slice(0, 10).join(", ")}`;
+}

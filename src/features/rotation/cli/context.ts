@@ -1,0 +1,12 @@
+import type { Client } from "#api/client/index.ts";
+import type { AdminTarget } from "#app/index.ts";
+import type { Io } from "#cli/terminal/io.ts";
+
+/** What each part of the command works with. */
+export interface RotationContext {
+  readonly io: Io;
+  /** This server's admin socket. */
+  readonly agent: AdminTarget;
+  /** Connects with this server's admin kubeconfig, which the rotation replaces. */
+  readonly connect: () => Promise<Client>;
+}

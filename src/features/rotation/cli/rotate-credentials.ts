@@ -1,0 +1,86 @@
+import { askAgent, dataPaths } from "#app/index.ts";
+import { findDataDirectory } from "#cli/connection/local-node.ts";
+import { openSession } from "#cli/connection/session.ts";
+import { UsageError } from "#cli/errors.ts";
+import { formatData, isDataFormat } from "#cli/output/format.ts";
+import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { isConfirmed } from "#cli/terminal/confirm.ts";
+import type { Io } from "#cli/terminal/io.ts";
+import { withProgress } from "#cli/terminal/progress.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { approveNodeKeys, awaitClusterKeys, checkNodes } from "./cluster-keys.ts";
+import type { RotationContext } from "./context.ts";
+import { collectReport, describePlan, formatReport } from "./report.ts";
+import { replaceStoredSecrets } from "./stored-secrets.ts";
+
+const syntax = defineCommand(
+  "rotate-credentials",
+  "replace all of the cluster's keys after a theft",
+  "Replace or revoke every secret of kubun that a stolen disk, snapshot or backup contains, and list those that only " +
+    "you can replace. Run it on a server. Applications keep serving, but all kubeconfigs outside the nodes stop " +
+    "working. It takes a few minutes. If it is interrupted, run it again on any server.",
+)
+  .with(dataDirFlag)
+  .repeatable("--without <node>", "remove this stolen or unreachable node; it can join again with a new token")
+  .option("--dismiss", "replace nothing, and stop `agent status` from advising this command")
+  .option("-y, --yes", "do not ask for confirmation, and approve the nodes' new keys unseen")
+  .outputs("table", "json", "yaml")
+  .examples("sudo agent rotate-credentials", "sudo agent rotate-credentials --without m3");
+
+type Options = OptionsOf<typeof syntax>;
+
+export const rotateCredentialsCommand = syntax.runs(rotateCredentials);
+
+const resume = 'The rotation is not finished. To continue it, run "agent rotate-credentials" again.';
+
+/** Returns the exit code. */
+async function rotateCredentials(io: Io, options: Options): Promise<number> {
+  const dataDirectory = findDataDirectory(options);
+  const agent = { dataDirectory, signal: io.signal };
+  const connect = async () => (await openSession(io, { kubeconfig: dataPaths(dataDirectory).kubeconfig })).client;
+  const context: RotationContext = { io, agent, connect };
+  const running = await withProgress(io, "checking the cluster", () => askAgent(agent, "rotationProgress"));
+  if (options.dismiss) {
+    if (running) throw new UsageError(`cannot dismiss a rotation that has begun.\n${resume}`);
+    return dismissAdvice(context, options);
+  }
+
+  const survey = await askAgent(agent, "surveyForRotation");
+  const removals = checkNodes(io, survey.nodes, { without: options.without ?? [], isResuming: running !== undefined });
+  io.error(
+    running
+      ? `Continuing the rotation that began at ${new Date(running.startedMs).toISOString()}.\n`
+      : describePlan(survey),
+  );
+  const removal = removals.length === 0 ? "" : `This removes ${removals.join(", ")} from the cluster. `;
+  const mustAsk = !options.yes && (!running || removals.length > 0);
+  if (mustAsk && !(await isConfirmed(io, `${removal}Continue?`))) return 1;
+  for (const name of removals)
+    await withProgress(io, `removing ${name}`, () => askAgent(agent, "removeMember", { name }));
+
+  const id = running?.id ?? (await askAgent(agent, "startRotation"));
+  try {
+    if (!(await approveNodeKeys(context, id, options))) return 1;
+    const progress = await awaitClusterKeys(context, id);
+    const stored = await replaceStoredSecrets(context, progress);
+    const report = await collectReport(await connect(), { ...survey, ...stored, stalePods: progress.stalePods });
+    // Printed first, because a run that is interrupted before its end shows the new password again.
+    io.out(isDataFormat(options.output) ? formatData(report, options.output) : formatReport(report));
+    await askAgent(agent, "finishRotation", { id });
+    return 0;
+  } catch (error) {
+    // After Ctrl-C, no error is printed.
+    if (io.signal.aborted) io.error(`${resume}\n`);
+    throw new UsageError(`${errorMessage(error)}\n${resume}`);
+  }
+}
+
+async function dismissAdvice({ io, agent }: RotationContext, { output, without }: Options): Promise<number> {
+  if (without?.length) throw new UsageError("--dismiss removes no node; omit --without");
+  const dismissed = await askAgent(agent, "dismissRotationAdvice");
+  const text = dismissed
+    ? "The advice was dismissed. No credential was replaced.\n"
+    : "There is no advice to dismiss.\n";
+  io.out(isDataFormat(output) ? formatData({ dismissed }, output) : text);
+  return 0;
+}

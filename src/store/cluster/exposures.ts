@@ -1,0 +1,29 @@
+/** Reasons to believe that the cluster's keys are outside of it. `agent status` advises a rotation while any exists. */
+import * as v from "valibot";
+import type { Infer } from "#lib/base/schema/index.ts";
+import type { Op, Storage } from "#store/mvcc/index.ts";
+import { decodeRecord, encodeRecord } from "./records.ts";
+
+const exposureSchema = v.variant("type", [
+  /** A server left the cluster with the keys on its disk. */
+  v.object({ type: v.literal("removedServer"), node: v.string() }),
+  /** The cluster was restored, and cannot know which access was revoked after `time` (RFC 3339). */
+  v.object({ type: v.literal("restore"), time: v.string() }),
+]);
+export type Exposure = Infer<typeof exposureSchema>;
+
+export const exposureRange = { key: "/kubun/exposures/", rangeEnd: "/kubun/exposures0" } as const;
+
+export const exposureKey = (exposure: Exposure): string =>
+  exposureRange.key + (exposure.type === "restore" ? "restore" : `servers/${exposure.node}`);
+
+export function recordRemovedServer(node: string): Op {
+  const exposure: Exposure = { type: "removedServer", node };
+  return { type: "put", key: exposureKey(exposure), value: encodeRecord(exposure) };
+}
+
+/** Reads the local replica. */
+export async function readExposures(storage: Storage): Promise<readonly Exposure[]> {
+  const { kvs } = await storage.range({ ...exposureRange, serializable: true });
+  return kvs.map((kv) => decodeRecord(exposureSchema, kv));
+}
