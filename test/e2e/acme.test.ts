@@ -4,13 +4,15 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { Resolver } from "node:dns/promises";
+import { AcmeClient } from "#features/ingress/acme/index.ts";
+import { systemClock } from "#lib/base/io.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { builtGoModule } from "#scripts/go-programs.ts";
 import { cachedTool, debianArchitecture } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testFolder } from "../support/test-folder.ts";
-import { Cluster, skipReason } from "./harness.ts";
+import { agentPath, Cluster, run, skipReason } from "./harness.ts";
 
 const pebble = builtGoModule("pebble");
 const knot = cachedTool("knot");
@@ -128,6 +130,37 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
     const resolver = new Resolver();
     resolver.setServers([`${address}:${dnsPort}`]);
     await expect(resolver.resolveTxt("_acme-challenge.apps.home.test")).rejects.toMatchObject({ code: "ENOTFOUND" });
+  });
+
+  test("a credential rotation replaces and revokes the certificates, and deactivates the account", async () => {
+    const stolen = await certified("a.example.com");
+    const account = await cluster.must([
+      "get",
+      "secret",
+      "-n",
+      "kube-system",
+      "kubun-acme-account",
+      "-o",
+      "jsonpath={.data.key}",
+    ]);
+    const rotate = [agentPath, "rotate-credentials", "--yes", "--data-dir", cluster.dataDirectory];
+    const { code, stdout, stderr } = await run(rotate, { timeoutMs: 4 * patienceMs });
+    expect([code, /ACME provider|still have their old keys/.test(stdout)], stdout + stderr).toEqual([0, false]);
+    await certified("a.example.com", (serial) => serial !== stolen);
+
+    const send = (request: Request) => fetch(request, { tls: { rejectUnauthorized: false } });
+    const status = await send(new Request(`https://${address}:14001/cert-status-by-serial/${stolen}`));
+    expect(await status.json()).toMatchObject({ Status: "Revoked", Reason: 1 });
+    const settings = {
+      directory: `https://${address}:14000/dir`,
+      email: "thief@example.com",
+      send,
+      clock: systemClock,
+    };
+    const thief = new AcmeClient({ ...settings, accountKey: JSON.parse(atob(account)) });
+    await expect(thief.order(["a.example.com"], new Uint8Array(), { type: "http-01" })).rejects.toThrow("deactivated");
+    await route("b", "b.example.com");
+    await certified("b.example.com");
   });
 
   test("an Event says why another namespace gets no wildcard, and that the name server refuses a key", async () => {
