@@ -1,5 +1,5 @@
 /** The administrator's commands, and the state that each of them promises when it exits with 0. */
-import { appendFileSync, copyFileSync, statSync } from "node:fs";
+import { appendFileSync, copyFileSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { demand, type SeededRandom } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -8,6 +8,7 @@ import type { Agent } from "../agent.ts";
 import { findProcessesOf } from "../machine-processes.ts";
 import type { ClusterState, CommandResult, Fleet } from "./fleet.ts";
 import type { Ledger, RowRange } from "./ledger.ts";
+import type { Users } from "./users.ts";
 
 export interface Operation {
   readonly name: string;
@@ -20,6 +21,7 @@ export interface Operation {
 export interface OperationContext {
   readonly fleet: Fleet;
   readonly ledger: Ledger;
+  readonly users: Users;
   readonly random: SeededRandom;
   /** The state of the healthy cluster before the step. */
   readonly state: ClusterState;
@@ -61,6 +63,9 @@ export const operations: readonly Operation[] = [
   { name: "renew", weight: 1, draw: renewCertificates },
   { name: "rotate", weight: 1, draw: rotateCa },
   { name: "upgrade", weight: 1, draw: upgrade },
+  { name: "add-user", weight: 2, draw: addUser },
+  { name: "revoke-user", weight: 3, draw: revokeUser },
+  { name: "rotate-credentials", weight: 1, draw: rotateCredentials },
 ];
 
 function commandStep(fleet: Fleet, on: Agent, words: readonly string[]): Pick<Step, "title" | "on" | "run"> {
@@ -122,8 +127,15 @@ function leave({ fleet, state: before, target }: OperationContext): Step {
       const remains = [...names, ...state.pods.map(({ node }) => node), state.volumeNode].includes(target.name);
       demand(!remains, () => `the cluster still refers to ${target.name}`);
     },
+    followUp: () => confirmWipe(fleet),
   };
 }
+
+/** The run erases every machine that is no longer a member. */
+const confirmWipe = (fleet: Fleet): Promise<void> =>
+  fleet.eventually("the advice cannot be dismissed", 60_000, () =>
+    fleet.must(fleet.running[0]!, ["rotate-credentials", "--dismiss"]),
+  );
 
 /** Destroys a machine, and then runs the command that `agent status` prints as the remedy. */
 async function removeLostNode({ fleet, state: before, here, target }: OperationContext): Promise<Step | undefined> {
@@ -142,7 +154,7 @@ async function removeLostNode({ fleet, state: before, here, target }: OperationC
     ...step,
     isOutage: true,
     verify: (state) => demand(!isMember(state, target), () => `${target.name} is still a member`),
-    followUp: () => fleet.must(here, ["delete", "node", target.name]),
+    followUp: () => fleet.must(here, ["delete", "node", target.name]).then(() => confirmWipe(fleet)),
   };
 }
 
@@ -246,14 +258,61 @@ function renewCertificates({ fleet, here }: OperationContext): Step {
   };
 }
 
-function rotateCa({ fleet, random, here }: OperationContext): Step {
+function rotateCa({ fleet, users, random, here }: OperationContext): Step {
   const ca = random.pick(["ca", "peer-ca", "kubelet-client-ca"]);
   const old = here.pem(`${ca}.crt`).trim();
   return {
     ...commandStep(fleet, here, ["certs", "rotate", "--authority", ca, "--overlap", "1s"]),
     verify() {
+      if (ca === "ca") users.revoke();
       for (const agent of fleet.members)
         demand(!agent.pem(`${ca}.crt`).includes(old), () => `${agent.name} still trusts the old CA`);
+    },
+  };
+}
+
+/** There are few names, so that revoked names are added again. */
+function addUser({ fleet, users, random, here }: OperationContext): Step {
+  const name = random.pick(["jane", "ci"]);
+  const step = commandStep(fleet, here, ["user", "add", name, "--role", "view"]);
+  return {
+    ...step,
+    async run(signal) {
+      const result = await step.run(signal);
+      if (result.isSuccess) users.add(name, result.output);
+      return result;
+    },
+    verify: () => users.verify([here]),
+  };
+}
+
+function revokeUser({ fleet, users, random, here }: OperationContext): Step | undefined {
+  if (users.names.length === 0) return undefined;
+  const name = random.pick(users.names);
+  return {
+    ...commandStep(fleet, here, ["user", "revoke", name]),
+    verify() {
+      users.revoke(name);
+      return users.verify(fleet.running);
+    },
+  };
+}
+
+/** The keys of `target` count as stolen. */
+function rotateCredentials({ fleet, users, here, target }: OperationContext): Step {
+  const names = ["node", "service-account", "ca", "peer-ca", "etcd-ca", "kubelet-client-ca", "front-proxy-ca"];
+  const stolen = names.map((name) => ({ file: `${name}.key`, key: target.pem(`${name}.key`) }));
+  const kubeconfig = readFileSync(target.kubeconfig, "utf8");
+  return {
+    ...commandStep(fleet, here, ["rotate-credentials", "--yes"]),
+    verify() {
+      for (const agent of fleet.members) {
+        for (const { file, key } of stolen)
+          demand(!agent.pem(file).includes(key), () => `${agent.name} still has the old ${file}`);
+      }
+      users.add("the thief", kubeconfig);
+      users.revoke();
+      return users.verify(fleet.running);
     },
   };
 }

@@ -14,6 +14,7 @@ import { Segment } from "../segment.ts";
 import { type ClusterState, type CommandResult, Fleet, type ReportedProblem } from "./fleet.ts";
 import { Ledger, podCount, type RowRange } from "./ledger.ts";
 import { type Operation, operations, type Step } from "./operations.ts";
+import { Users } from "./users.ts";
 
 export interface MaintenanceOptions {
   readonly seed: number;
@@ -101,6 +102,7 @@ interface RunOptions extends MaintenanceOptions {
 class Run {
   readonly #options: RunOptions;
   readonly #backups = new Map<string, RowRange>();
+  readonly #users = new Users();
   readonly #remedies: string[] = [];
 
   constructor(options: RunOptions) {
@@ -156,6 +158,7 @@ class Run {
         : this.#runInterrupted(step, before, { condition, afterMs: random.skewed(100, 4_000) }));
     await step.followUp?.();
     await this.#settle();
+    await this.#users.verify(fleet.running);
     await this.#checkStatus(random);
     for (const agent of fleet.members) agent.trimLog();
     onProgress(`   ${outcome} (${Math.round((world.clock.monotonicMs() - startedMs) / 1000)} s)`);
@@ -178,6 +181,7 @@ class Run {
         here: pickMember(),
         target: pickMember(),
         backups: this.#backups,
+        users: this.#users,
       });
       if (step !== undefined) return { operation: name, step };
     }
