@@ -1,5 +1,5 @@
 /** Applies the steps of CA rotations to a server's files. */
-import { crossCertificateFile, type PkiDirectory, rotateCaFiles, unseal } from "#lib/pki/index.ts";
+import { crossCertificateFile, fingerprintOf, type PkiDirectory, rotateCaFiles, unseal } from "#lib/pki/index.ts";
 import { type CaRecord, readCaRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { describeNode } from "./node-certificates.ts";
@@ -20,21 +20,25 @@ export async function updateAuthorities(server: ServerIdentity): Promise<readonl
   const records = await readCaRecords(storage, true);
   if (records.length === 0) return [];
   const { authorities } = describeNode(folder, nodeName);
-  const lacking = records.filter((record) => {
-    if (record.replacement !== undefined) return !takeStep(server, record);
-    return !authorities.some(({ name, fingerprint }) => name === record.name && fingerprint === record.newest);
-  });
+  const trusted = new Set(authorities.map(({ fingerprint }) => fingerprint));
+  const lacking = records.filter((record) =>
+    record.replacement ? !takeStep(server, record) : isBehind(record, trusted),
+  );
   if (lacking.length > 0) {
     throw new Error(
       `this server missed the rotation of ${lacking.map(({ name }) => name).join(", ")}; ` +
         `run "agent member remove ${nodeName}" on another server, and join again with a new token`,
     );
   }
-  for (const record of records) saveCrossCertificate(folder, record);
+  for (const record of records.filter(({ newest }) => trusted.has(newest))) saveCrossCertificate(folder, record);
   return records
     .filter(({ replacement }) => replacement === undefined || replacement.step === "remove")
     .flatMap(({ successions }) => successions.map(({ before }) => before));
 }
+
+/** A server whose CA is in no record is ahead of them, because `agent recover` has used an older snapshot. */
+const isBehind = ({ newest, successions }: CaRecord, trusted: ReadonlySet<string>): boolean =>
+  !trusted.has(newest) && successions.some(({ before }) => trusted.has(fingerprintOf(before)));
 
 /** Returns false if the record has no copy of the new CA key for this server. */
 function takeStep({ folder, nodeName }: ServerIdentity, { name, replacement }: CaRecord): boolean {

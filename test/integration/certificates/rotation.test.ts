@@ -1,9 +1,9 @@
 /** Tests CA rotation with all nodes online, and with some offline. */
 import { expect, test } from "bun:test";
 import { LiveCertificates, renewAllCertificates } from "#cluster/certificates/index.ts";
-import { authorities, nodeKey, readCaRecords } from "#store/cluster/index.ts";
+import { authorities, caRecordKey, nodeKey, readCaRecords } from "#store/cluster/index.ts";
 import { isLongRun } from "../../support/long-run.ts";
-import { deleteRecord } from "../../support/node-records.ts";
+import { deleteRecord, putRecord } from "../../support/node-records.ts";
 import { CertificateCluster } from "./cluster.ts";
 
 async function startCluster(seed: number): Promise<CertificateCluster> {
@@ -79,6 +79,19 @@ test("a server cannot be skipped, and one that has missed a rotation gets no key
   await deleteRecord(cluster.storage, nodeKey(server.name));
   await untilReplaced(cluster);
   await expect(server.check()).rejects.toThrow("this server missed the rotation of etcd-ca");
+});
+
+test("a server keeps its CA when its store is recovered from before the last rotation", async () => {
+  const cluster = new CertificateCluster(7);
+  const server = await cluster.addServer();
+  const rotate = () => cluster.replace("ca").then(() => untilReplaced(cluster));
+  await rotate();
+  const [older] = await readCaRecords(cluster.storage);
+  await rotate();
+  const before = server.pki;
+  await putRecord(cluster.storage, caRecordKey("ca"), older!);
+  await server.check();
+  expect(server.pki).toEqual(before);
 });
 
 test("a requested renewal that fails is an error", async () => {
