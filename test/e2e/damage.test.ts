@@ -124,6 +124,10 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
         expect(await namesIn(cluster)).toEqual(["before"]);
         expect(await cluster.must(["get", "secret", "s", "-o", "jsonpath={.data.k}"])).toBe(btoa("v"));
       }
+      await eventually("the status warns", async () =>
+        (await problemsOf(cluster)).some(({ code }) => code === "AccessRestored"),
+      );
+      await on(cluster, "rotate-credentials", "--dismiss");
       await untilHealthy(cluster);
     },
     timeoutMs,

@@ -47,7 +47,7 @@ export function otherNodes(kvs: readonly KeyValue[], nodeName: string, choice: N
 }
 
 export function newClusterContents(
-  old: Parameters<typeof contentsForNewCluster>[0] & { readonly savedTime?: string },
+  old: Parameters<typeof contentsForNewCluster>[0] & { readonly savedTime?: string | undefined },
   nodeName: string,
   nodes: readonly OtherNode[],
 ): ReturnType<typeof contentsForNewCluster> {

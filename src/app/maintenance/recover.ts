@@ -53,7 +53,8 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
   await refuseLiveCluster(node);
   const { kvs, leases, revision, uncertainEntries, members, damage } = await findIntactState(paths, node);
   const others = otherNodes(kvs, node.nodeName, options);
-  const contents = newClusterContents({ kvs, leases, info: { revision } }, node.nodeName, others.nodes);
+  const savedTime = damage?.snapshot?.time;
+  const contents = newClusterContents({ kvs, leases, info: { revision }, savedTime }, node.nodeName, others.nodes);
   const kept = freeName(`${paths.member}.lost`);
   const report: RecoveryReport = {
     dataDirectory: paths.root,
