@@ -49,16 +49,16 @@ async function roles(of: Cluster): Promise<Record<string, string>> {
   return Object.fromEntries(members.map(({ name, role }) => [name, role]));
 }
 
-/**
- * Waits until `agent status` reports exactly these node problems. No volume owns the directory of `volumeFile`, so it
- * is reported as unknown.
- */
+/** No volume owns the directory of `volumeFile`, and every disaster ends with the advice to rotate the credentials. */
+const unrelatedCodes = ["VolumeUnknown", "AccessRestored", "RemovedServerHasKeys"];
+
+/** Waits until `agent status` reports exactly these node problems. */
 async function expectProblems(of: Cluster, ...expected: readonly string[]): Promise<void> {
   const read = async (): Promise<void> => {
     const { stdout } = await of.cli(["status", "-o", "json", "--data-dir", of.dataDirectory]);
     const { problems } = JSON.parse(stdout) as { problems: { code: string; object: { kind: string; name: string } }[] };
     const found = problems
-      .filter(({ code, object }) => object.kind === "Node" && code !== "VolumeUnknown")
+      .filter(({ code, object }) => object.kind === "Node" && !unrelatedCodes.includes(code))
       .map(({ code, object }) => `${object.name} ${code}`);
     expect(found.sort()).toEqual([...expected]);
   };
@@ -235,6 +235,12 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
       return pods === "n1 Running,".repeat(4);
     });
     await expectProblems(restored);
+    const advice = async () =>
+      (await restored.cli(["status", "-o", "json"])).stdout.match(/"code": "(AccessRestored|RemovedServerHasKeys)"/g) ??
+      [];
+    await eventually("the status advises a rotation", async () => new Set(await advice()).size === 2);
+    await local(restored, "rotate-credentials", "--dismiss");
+    await eventually("the advice is gone", async () => (await advice()).length === 0);
     const volumes =
       "jsonpath={range .items[*]}{.status.phase}{.metadata.deletionTimestamp}{.metadata.ownerReferences},{end}";
     expect(await restored.must(["get", "pv,pvc", "-o", volumes])).toBe("Bound,Bound,");

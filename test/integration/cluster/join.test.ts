@@ -2,6 +2,7 @@ import { describe, expect, mock, test } from "bun:test";
 import { serverLabel } from "#api/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
 import { isAccepted } from "#cluster/api/index.ts";
+import { RotationCoordinator } from "#cluster/credential-rotation/index.ts";
 import {
   askMembership,
   findNode,
@@ -66,6 +67,15 @@ async function setUp(role = "worker") {
   };
   return { ...cluster, token, join };
 }
+
+test("no node joins while the credentials are being replaced", async () => {
+  const { join, storage, world } = await setUp("server");
+  const coordinator = new RotationCoordinator({ world, storage, pki });
+  const id = await coordinator.start();
+  expect(failureOf(await join())).toStartWith("409 its credentials are being replaced");
+  await coordinator.cancel(id);
+  expect((await join()).code).toBe(201);
+});
 
 describe("a join request", () => {
   const malformed = "400 the body is not a request to join; is the other node running the same version?";

@@ -14,7 +14,15 @@ import {
   requestPodCidr,
   startMove,
 } from "#cluster/membership/index.ts";
-import { formerMemberKey, nodeKey, putNode, readNode, readNodes, registerServer } from "#store/cluster/index.ts";
+import {
+  formerMemberKey,
+  nodeKey,
+  putNode,
+  readExposures,
+  readNode,
+  readNodes,
+  registerServer,
+} from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
 import {
   deleteRecord,
@@ -167,6 +175,16 @@ describe("members", () => {
 });
 
 describe("leaving", () => {
+  test.each([
+    ["forget", 1],
+    ["forgetAndWipe", 0],
+  ])("with the step %s, a server leaves %d reasons to rotate the credentials", async (step, count) => {
+    const { call, storage, addNode } = await newCluster({ member: undefined });
+    await addNode(serverRecord(2));
+    expect((await call("POST", "leave", { step }, nodeUser("m2"))).code).toBe(200);
+    expect(await readExposures(storage)).toHaveLength(count);
+  });
+
   test("is rejected for the only server, for other users, and with invalid steps", async () => {
     const { call, storage } = await newCluster();
     await putNode(storage, workerRecord("w1"));
