@@ -195,8 +195,10 @@ const readAs = (object: Record<string, unknown>, type: StructType): ReadResult =
   type.isCustom ? readCustomObject(object, type) : readObject(object, type);
 
 function readMembers(object: Record<string, unknown>, type: StructType, names: readonly string[]): ReadResult {
-  const members: Record<string, unknown> = {};
-  for (const name of names) if (Object.hasOwn(object, name)) members[name] = object[name];
+  // Assigning the members would set the prototype for `__proto__`.
+  const members = Object.fromEntries(
+    names.filter((name) => Object.hasOwn(object, name)).map((name) => [name, object[name]]),
+  );
   const result = readAs(members, type);
   for (const name of names) {
     if (Object.hasOwn(members, name)) object[name] = members[name];
