@@ -115,7 +115,7 @@ describe("a kubelet's Node", () => {
 
   test.each<[Fields, string, string, string]>([
     [tainted, admitted, "modify taints", "modify taints"],
-    [owned, admitted, "modify ownerReferences", "modify ownerReferences"],
+    [owned, "modify ownerReferences", "modify ownerReferences", "modify ownerReferences"],
     [
       configured,
       "create pods with a non-nil configSource",

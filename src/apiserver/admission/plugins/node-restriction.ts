@@ -168,10 +168,7 @@ const checkNode: Check = ({ operation, subresource, object, old, name, user }, n
   if (!semanticallyEqual(next.spec?.podCIDRs ?? [], (old as Node | undefined)?.spec?.podCIDRs ?? [])) {
     return `node ${quoted(node)} is not allowed to modify podCIDR`;
   }
-  if (
-    old !== undefined &&
-    !semanticallyEqual(next.metadata.ownerReferences ?? [], old.metadata.ownerReferences ?? [])
-  ) {
+  if (!semanticallyEqual(next.metadata.ownerReferences ?? [], old?.metadata.ownerReferences ?? [])) {
     return `node ${quoted(node)} is not allowed to modify ownerReferences`;
   }
   // Local volumes have node affinity to this label. A kubelet that set it to another node's name would attract that
