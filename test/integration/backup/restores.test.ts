@@ -481,6 +481,12 @@ describe("a host path restore", () => {
     expect(await api.names(pods)).toContain("web (terminating)");
   });
 
+  test("fails at once if the node refuses the snapshot", async () => {
+    const { step, kubelet } = await start({ hostPath, when: "Missing" });
+    kubelet.answer = ({ snapshot }) => ({ result: snapshot ? { refusal: "forged" } : { needsSnapshot: true } });
+    expect(await step(2)).toMatchObject({ phase: "Failed", error: "forged" });
+  });
+
   test("that nobody requested waits for the node, and replaces neither files nor pods", async () => {
     await savePath({ isFile: true });
     const { step, kubelet, uid } = await start({ hostPath, when: "Missing" });

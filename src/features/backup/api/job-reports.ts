@@ -18,6 +18,8 @@ export type RepositoryListing = Infer<typeof repositoryListingSchema>;
 
 export const hostPathOutcomeSchema = v.object({
   needsSnapshot: v.optional(v.boolean()),
+  /** Why the node will never restore this snapshot. */
+  refusal: v.optional(v.string()),
   isKept: v.optional(v.boolean()),
   setAside: v.optional(v.boolean()),
 });

@@ -84,6 +84,12 @@ describe("restoring a host path", () => {
     expect(download).not.toHaveBeenCalled();
   });
 
+  test("passes on the refusal of a snapshot, and records nothing", async () => {
+    const { host, restores, end } = start();
+    end.mockResolvedValue({ refusal: "forged" });
+    expect([await restores.restore(job, signal), host.files.size]).toEqual([{ refusal: "forged" }, 0]);
+  });
+
   test("replaces nothing without a complete download", async () => {
     const { host, restores, download, end, discard } = start();
     expect(await restores.restore({ ...job, snapshot: undefined }, signal)).toEqual({ needsSnapshot: true });

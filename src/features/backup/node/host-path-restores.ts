@@ -89,7 +89,9 @@ export class HostPathRestores {
         if (snapshot === undefined) return { needsSnapshot: true };
         await restic.open(snapshot.repository, signal).restore(snapshot.snapshotId, `${start.stage}/${fill.inner}`);
         await this.#options.paths.distrust(job.path);
-        outcome = await host.storage.endHostFill(fill, start.stage);
+        const end = await host.storage.endHostFill(fill, start.stage);
+        if (typeof end !== "string") return end;
+        outcome = end;
       } finally {
         await host.storage.discardHostFill(start.stage);
       }

@@ -94,7 +94,7 @@ export interface StorageHost {
   /**
    * Checks the files in `stage`, and moves them into place. `replaced` means that the previous files were set aside.
    */
-  endHostFill(fill: HostFill, stage: string): Promise<"restored" | "replaced" | "kept">;
+  endHostFill(fill: HostFill, stage: string): Promise<HostFillEnd>;
   discardHostFill(stage: string): Promise<void>;
   /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
@@ -231,6 +231,9 @@ export interface HostFill extends HostPathTarget, Pick<HostPathQuery, "reserved"
  */
 export type HostFillStart =
   { readonly state: "kept" | "restored" } | { readonly state: "staged"; readonly stage: string };
+
+/** A `refusal` says why the snapshot's content is unacceptable, which no retry can change. */
+export type HostFillEnd = "restored" | "replaced" | "kept" | { readonly refusal: string };
 
 export interface RestingView {
   readonly folders: readonly Pick<LocalCopyPaths, "from" | "isResolved" | "to">[];

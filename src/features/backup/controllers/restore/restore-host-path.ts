@@ -81,7 +81,8 @@ export class HostPathRestore {
     const nodeName = this.#restore.status!.node!;
     if (!isNodeReady(await ifFound(client.get(nodes, { name: nodeName }))))
       return { phase: "Pending", node: nodeName, message: `the node ${nodeName} is not ready` };
-    const { isKept, setAside } = await this.#fill(nodeName);
+    const { isKept, setAside, refusal } = await this.#fill(nodeName);
+    if (refusal !== undefined) throw new PermanentRestoreError(refusal);
     const isMove = nodeName !== this.#saved.node && this.#path === this.#saved.hostPath?.path;
     const named = this.#saved.claim
       ? await ifFound(client.get(persistentVolumes, { name: this.#saved.name }))

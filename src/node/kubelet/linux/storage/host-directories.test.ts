@@ -15,7 +15,7 @@ const writeRows = (directory: string) => fs.writeFileSync(join(directory, "rows"
 const rowsIn = (directory: string) => fs.readFileSync(join(directory, "rows"), "utf8");
 
 /** `unpack` stands in for restic. */
-async function restore(path: string, more: Partial<HostFill> = {}, unpack = writeRows): Promise<string> {
+async function restore(path: string, more: Partial<HostFill> = {}, unpack = writeRows) {
   const fill = { path, inner: "volume", isFile: false, sizeBytes: 1, mountPoints: [], reserved: [], ...more };
   const start = await beginHostFill(fill, []);
   if (start.state !== "staged") return start.state;
@@ -71,8 +71,12 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
     const root = testFolder();
     const outside = testFolder();
     const linkAs = (name: string) => (directory: string) => fs.symlinkSync(outside, join(directory, name));
-    await expect(restore(join(root, "a"), { isFile: true }, linkAs("file"))).rejects.toThrow("holds no file");
-    await expect(restore(join(root, "a"), { mountPoints: ["db/x"] }, linkAs("db"))).rejects.toThrow("symbolic link");
+    expect(await restore(join(root, "a"), { isFile: true }, linkAs("file"))).toEqual({
+      refusal: "the backup holds no file",
+    });
+    expect(await restore(join(root, "a"), { mountPoints: ["db/x"] }, linkAs("db"))).toEqual({
+      refusal: expect.stringContaining("symbolic link"),
+    });
     expect(fs.readdirSync(root)).toEqual([]);
 
     await restore(join(root, "a"), {}, (directory) => {

@@ -11,7 +11,7 @@ import { renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
 import { O } from "#lib/linux/index.ts";
 import { mountPointsBelow, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
 import { holdsNoData, innerStageName, savedFileName } from "../../storage/host-path-layout.ts";
-import type { HostFill, HostFillStart, HostPathQuery } from "../../storage/storage-host.ts";
+import type { HostFill, HostFillEnd, HostFillStart, HostPathQuery } from "../../storage/storage-host.ts";
 import { isHostDevice } from "./devices.ts";
 import { withDirectory } from "./directory-calls.ts";
 import { guardDisk } from "./local-disk.ts";
@@ -76,7 +76,7 @@ export async function beginHostFill(fill: HostFill, reserves: readonly DiskReser
  * Moves the unpacked files into place. Returns "kept" if files have appeared at the path in the meantime and the
  * restore is not allowed to set them aside.
  */
-export function endHostFill(fill: HostFill, stagePath: string): "restored" | "replaced" | "kept" {
+export function endHostFill(fill: HostFill, stagePath: string): HostFillEnd {
   const { path, inner, isFile, asideSuffix } = fill;
   const real = realPathOf(path);
   using stage = pin(stagePath);
@@ -85,13 +85,13 @@ export function endHostFill(fill: HostFill, stagePath: string): "restored" | "re
   // The content comes from a node that may be compromised. A symlink here could point pods at any host path.
   const info = fs.lstatSync(source);
   if (!(isFile ? info.isFile() : info.isDirectory()))
-    throw new Error(`the backup holds no ${isFile ? "file" : "directory"}`);
+    return { refusal: `the backup holds no ${isFile ? "file" : "directory"}` };
   const locate = (each: string) => (isWithin(each, real) ? source + each.slice(real.length) : each);
   const linked = fill.mountPoints.find((relative) => !isWithin(tracePath(join(real, relative), locate).realPath, real));
   if (linked !== undefined) {
-    throw new Error(
-      `the backup has a symbolic link in place of ${join(path, linked)}, which pods mount; to inspect its files, pass --path`,
-    );
+    return {
+      refusal: `the backup has a symbolic link in place of ${join(path, linked)}, which pods mount; to inspect its files, pass --path`,
+    };
   }
   removePrivileges(unpacked.path);
   withDirectory(stage.path, syncFileSystem);
