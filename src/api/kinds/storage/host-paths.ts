@@ -29,6 +29,18 @@ export const isSystemPath = (path: string): boolean =>
   /\.sock(et)?$/.test(path) ||
   systemDirectories.some((directory) => isInDirectory(path, directory));
 
+/** Trees that the kernel or a known node agent manages, and whose symlinks lead elsewhere by design. */
+const agentTrees = [
+  /^\/(proc|sys|dev\/(block|char|disk|mapper)|(usr\/)?lib\/modules|etc\/(ssl\/certs|systemd)|opt\/cni)(\/|$)/,
+  /^\/var\/log\/(containers|journal|pods)(\/|$)/,
+  /^\/(run|var\/run|var\/lib)\/(calico|cilium|containerd|flannel|netns|systemd|udev)(\/|$)/,
+  driverDirectories,
+];
+
+/** Narrower than `isSystemPath`: false for an application's directory in a system directory, such as /var/log/app. */
+export const isNodeAgentPath = (path: string): boolean =>
+  systemRoots.test(path) || systemDirectories.includes(path) || agentTrees.some((tree) => tree.test(path));
+
 /** Returns the host paths that the containers mount, without sockets, devices and system paths. */
 export function hostMountsOf(spec: PodSpec | undefined): readonly HostMount[] {
   const volumes = spec?.volumes?.filter(({ hostPath }) => hostPath && !specialTypes.has(hostPath.type ?? "")) ?? [];

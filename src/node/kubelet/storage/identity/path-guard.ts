@@ -4,7 +4,7 @@
  * @see docs/decisions/0198-a-path-is-not-an-identity.md
  */
 import { dirname } from "node:path/posix";
-import { isSystemPath, pathsOverlap } from "#api/index.ts";
+import { isNodeAgentPath, isSystemPath, pathsOverlap } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, isWithin, repeat } from "#lib/base/index.ts";
@@ -101,12 +101,12 @@ export class PathGuard {
 
   /** Call this at each use of a host path, and use only the result. See `UntrustedDirectories.resolve`. */
   async resolve(path: string): Promise<ResolvedPath> {
-    return this.#isLocalVolume(path) ? { path } : this.#untrusted.resolve(path, { remembers: this.tracks(path) });
+    return this.#isLocalVolume(path) ? { path } : this.#untrusted.resolve(path, { remembers: !isNodeAgentPath(path) });
   }
 
-  /** Call this before a container or a restore can write to a directory. Root's own directories are exempt. */
+  /** Call this before a container or a restore can write to a directory. Those of node agents are exempt. */
   async distrust(path: string): Promise<void> {
-    if (this.tracks(path) && !this.#isLocalVolume(path)) await this.#untrusted.add(path);
+    if (!isNodeAgentPath(path) && !this.#isLocalVolume(path)) await this.#untrusted.add(path);
   }
 
   /** Like `accept`, but also trusts a symlink at `path`, which only an administrator may do. */
