@@ -203,6 +203,8 @@ export interface Files {
   read(path: string): Uint8Array | undefined;
   /** Follows symlinks. Returns undefined if the path does not exist. */
   stat(path: string): FileStat | undefined;
+  /** Returns whether `path` is in `directory`, but a symlink leads it out. Absent if there are no symlinks. */
+  escapes?(path: string, directory: string): boolean;
 }
 
 export interface FileStat {

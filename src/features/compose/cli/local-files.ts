@@ -1,12 +1,14 @@
-import { statSync } from "node:fs";
+import { existsSync, realpathSync, statSync } from "node:fs";
 import { homedir } from "node:os";
-import type { Files } from "../api/index.ts";
+import { type Files, isBelow } from "../api/index.ts";
 import { readBounded } from "./read-bounded.ts";
 
 export const localFiles: Files = {
   home: homedir(),
   // Pipes, as from `-f <(…)`, are allowed too.
   read: (path) => (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false ? readBounded(path) : undefined),
+  escapes: (path, directory) =>
+    isBelow(path, directory) && existsSync(path) && !isBelow(realpathSync(path), realpathSync(directory)),
   stat(path) {
     const stat = statSync(path, { throwIfNoEntry: false });
     if (stat === undefined) return undefined;

@@ -69,7 +69,10 @@ interface EnvFile {
 
 /** Reads `env_file` and `label_file`, and fills variables that have no value from the user's environment. */
 export function withEnvironment(project: Project, surroundings: Surroundings): Project {
-  const { variables } = surroundings;
+  const { files, notes, variables } = surroundings;
+  const writable = Object.values(project.services)
+    .flatMap(({ volumes = [] }) => volumes)
+    .flatMap(({ type, source, read_only: isReadOnly }) => (type === "bind" && source && !isReadOnly ? [source] : []));
   const resolved = (own: ComposeService["environment"]) =>
     mapValues(own, (value, key) => value ?? variables.get(key) ?? null);
   const services = mapValues(project.services, (given, name): ComposeService => {
@@ -79,6 +82,15 @@ export function withEnvironment(project: Project, surroundings: Surroundings): P
     };
     const own = resolved(service.environment);
     const labelFiles = (service.label_file ?? []).map((path) => ({ path }));
+    for (const { path } of files.escapes ? [...envFiles, ...labelFiles] : []) {
+      const directory = writable.find((each) => files.escapes!(path, each));
+      if (directory === undefined) continue;
+      notes.reject(
+        ["services", name],
+        `a symlink leads ${path} out of ${directory}, which a container can write to; if you made the link, specify its target instead`,
+      );
+      return service;
+    }
     const environment = { ...readFiles(envFiles, ["services", name, "env_file"], own, surroundings), ...own };
     const labels = { ...readFiles(labelFiles, ["services", name, "label_file"], {}, surroundings), ...service.labels };
     const args = Object.entries(resolved(service.build?.args)).filter(([, value]) => value !== null);
