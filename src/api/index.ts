@@ -61,6 +61,7 @@ export {
   resourceClaimName,
 } from "./kinds/core/v1/pod/resource-claims.ts";
 export * from "./kinds/core/v1/pod/sources.ts";
+export { isEmptyDirOnDisk } from "./kinds/core/v1/pod/empty-dir.ts";
 export { isSidecar } from "./kinds/core/v1/pod/sidecar.ts";
 export { mayRestartIn } from "./kinds/core/v1/pod/validate-update.ts";
 export { defineResource, listKindOf, separateStatus, statusSubresource } from "./kinds/resource-definition.ts";

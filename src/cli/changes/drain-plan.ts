@@ -1,5 +1,5 @@
 /** Decides which pods `drain` evicts, skips or is blocked by. The messages match kubectl's. */
-import { controllerOf, isMirrorPod, keyOf, usesVolume } from "#api/index.ts";
+import { controllerOf, isEmptyDirOnDisk, isMirrorPod, keyOf, usesVolume } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { volumeLabel } from "#cluster/membership/index.ts";
 
@@ -50,7 +50,7 @@ export function planDrain(
     },
     {
       // Unlike kubectl, this ignores volumes in memory, which any reboot would erase too.
-      pods: running.filter(({ spec }) => spec?.volumes?.some(({ emptyDir }) => emptyDir && !emptyDir.medium)),
+      pods: running.filter(({ spec }) => spec?.volumes?.some(({ emptyDir }) => isEmptyDirOnDisk(emptyDir))),
       isAllowed: permissions.deleteEmptydirData,
       warning: "deleting Pods with local storage",
       refusal: "cannot delete Pods with local storage (use --delete-emptydir-data to override)",

@@ -16,6 +16,8 @@ export interface DiskSpace {
 export interface MeasureOptions {
   /** Idle time after every `sliceMs` of work. */
   readonly pauseMs: number;
+  /** The walk gives up after about this many directory entries. Unlimited by default. */
+  readonly entriesMax?: number;
 }
 
 /** Duration of one work slice, during which the thread is blocked. */
@@ -24,12 +26,18 @@ const sliceMs = 4;
 const nestingMax = 500;
 const bytesPerBlock = 512;
 
-/** Returns zero for a missing path. Rejects with a RangeError if the tree is nested too deeply. */
-export async function measureDiskUsage(path: string, { pauseMs }: MeasureOptions): Promise<DiskSpace> {
+/** Returns zero for a missing path. Rejects with a RangeError if the tree is too deep or too large. */
+export async function measureDiskUsage(
+  path: string,
+  { pauseMs, entriesMax = Infinity }: MeasureOptions,
+): Promise<DiskSpace> {
   const walk = new Walk();
   try {
     walk.visit(path);
-    while (!walk.advance(sliceMs)) await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    while (!walk.advance(sliceMs)) {
+      if (walk.entries > entriesMax) throw new RangeError("a directory has too many files to be measured");
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    }
     return { bytes: walk.bytes, inodes: walk.inodes };
   } finally {
     walk.close();
@@ -46,6 +54,7 @@ interface Level {
 class Walk {
   bytes = 0;
   inodes = 0;
+  entries = 0;
   readonly #levels: Level[] = [];
   /** Hard-linked inodes seen so far, so that each counts once. */
   readonly #linked = new Set<string>();
@@ -69,6 +78,7 @@ class Walk {
   }
 
   visit(path: string | Buffer): void {
+    this.entries++;
     const info = ifPresent(() => lstatSync(path));
     this.#device ??= info?.dev;
     if (!info || (info.dev !== this.#device && !this.#isInSubvolume(path))) return;

@@ -32,9 +32,11 @@ export interface KubeletHost {
   /** Unmounts everything below `path`, then removes the tree. Does nothing for a missing path. */
   removeTree(path: string): Promise<void>;
   /** Returns the disk usage of a tree. Sleeps for `pauseMs` after every few milliseconds of work. */
-  diskUsage(path: string, options: { readonly pauseMs: number }): Promise<DiskSpace>;
+  diskUsage(path: string, options: { readonly pauseMs: number; readonly entriesMax?: number }): Promise<DiskSpace>;
   /** Returns the deleted files in a pod's ephemeral storage that its processes still hold. Sleeps like `diskUsage`. */
   deletedFileUsage(podUid: string, options: { readonly pauseMs: number }): Promise<readonly DeletedFile[]>;
+  /** Returns the bytes that a pod has written to any disk since it started, or 0 if the kernel does not count them. */
+  writtenBytes(podUid: string): Promise<number>;
   /** Mounts a tmpfs, or a hugetlbfs if `pageBytes` is given. Returns false if it is already mounted. */
   mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<boolean>;
   /**

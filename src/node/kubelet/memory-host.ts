@@ -155,6 +155,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       notify(path);
     },
     setDiskUsage: (path, usage) => void diskUsages.set(path, usage),
+    writtenBytes: async () => 0,
     deletedFileUsage: async () => [],
     diskUsage: async (path) => diskUsages.get(path) ?? { bytes: 0, inodes: 0 },
     onHttp: ({ url }) => {

@@ -21,6 +21,7 @@ export const hostForSimulation = (host: KubeletHost, directory: string): Kubelet
   connectTcp: nothing,
   checkGrpc: async () => grpcServing,
   writeVolume: (path, files) => host.writeVolume(path, files, {}),
+  writtenBytes: async () => 0,
   deletedFileUsage: async () => [],
   setGroup: nothing,
   mountTmpfs: async () => false,

@@ -91,7 +91,10 @@ export interface Runtime {
    * Measures disk usage, in time proportional to the number of files. Sleeps for `pauseMs` after every few milliseconds
    * of work.
    */
-  containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace>;
+  containerDiskUsage(
+    containerId: string,
+    options: { readonly pauseMs: number; readonly entriesMax?: number },
+  ): Promise<ContainerDiskSpace>;
 
   readonly images: ImageService;
   /**

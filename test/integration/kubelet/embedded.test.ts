@@ -285,6 +285,33 @@ test.skipIf(!canRun)("everything that a container writes counts against its limi
   expect(pods.get("default/control")?.status?.phase).toBe("Running");
 });
 
+test.skipIf(!canRun)("a pod's written bytes include those of its exited children", async () => {
+  await create("writer", { containers: [shell("head -c 8000000 /dev/zero > /f; sleep 900")] });
+  await phase("writer", "Running");
+  const host = createLinuxHost({ directory: harness.directory });
+  const uid = pods.get("default/writer")!.metadata.uid!;
+  await eventually("the writes are counted", async () => (await host.writtenBytes(uid)) >= 8_000_000);
+});
+
+test.skipIf(!canRun)("an emptyDir hides no data behind a subPath or an unknown medium", async () => {
+  const whole = { name: "v", mountPath: "/v" };
+  await create("unknown-medium", {
+    volumes: [{ name: "v", emptyDir: { medium: "Disk" } }],
+    containers: [shell("sleep 900", { volumeMounts: [whole] })],
+  });
+  await create("mounted", {
+    volumes: [{ name: "v", emptyDir: { sizeLimit: "1Mi" } }],
+    initContainers: [shell("touch /v/f", { name: "init", volumeMounts: [whole] })],
+    containers: [
+      shell("rm /v/f; head -c 3000000 /dev/zero > /f; sleep 900", {
+        volumeMounts: [whole, { name: "v", mountPath: "/f", subPath: "f" }],
+      }),
+    ],
+  });
+  await eventually("it is evicted", async () => pods.get("default/mounted")?.status?.reason === "Evicted", 30_000);
+  expect(pods.get("default/unknown-medium")?.status?.phase).toBe("Pending");
+});
+
 test.skipIf(!canRun)(
   "a container's symlink leads no pod out of its host path, until an administrator accepts it",
   async () => {

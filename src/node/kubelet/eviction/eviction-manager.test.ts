@@ -3,6 +3,8 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { KubeletEvents } from "../events.ts";
 import { defaultEviction } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
+import type { MeasurePod } from "./measure-pod.ts";
+import { StorageWatch } from "./storage-watch.ts";
 
 interface Moment {
   /** Time since the first reading after startup. */
@@ -71,5 +73,57 @@ describe("a shortage of memory", () => {
   test("that persists evicts a pod, even while the kernel keeps killing processes", async () => {
     const read = ({ ms, evicted }: Moment) => ({ isShort: evicted.length === 0, oomKills: 1 + ms });
     expect(await evictedWith(["large", "innocent"], read)).toEqual(["large"]);
+  });
+});
+
+describe("a pod whose disk usage takes forever to measure", () => {
+  function setUp(names: readonly string[], sizeLimit?: string) {
+    const evicted: string[] = [];
+    const measurePod: MeasurePod = async ({ metadata }, { type }) =>
+      metadata.name === "endless" && type === "disks"
+        ? new Promise(() => {})
+        : { containers: [], volumes: new Map([["data", { bytes: 4096, inodes: 1 }]]) };
+    const spec = { containers: [], volumes: [{ name: "data", emptyDir: { sizeLimit } }] };
+    const pods = () =>
+      names
+        .filter((name) => !evicted.includes(name))
+        .map((name) => ({ pod: { metadata: { name, uid: name }, spec }, evict: async () => void evicted.push(name) }));
+    return { world: createFakeWorld(), evicted, measurePod, pods };
+  }
+
+  test("suspends no other pod's limit", async () => {
+    const node = setUp(["endless", "large"], "1Ki");
+    new StorageWatch(node).start();
+    await node.world.advance(15_000);
+    expect(node.evicted).toEqual(["large"]);
+  });
+
+  test("delays no memory eviction, and is evicted first under disk pressure", async () => {
+    const node = setUp(["large", "innocent", "endless"]);
+    const supply = (isShort: boolean) => ({ available: isShort ? 0 : 2 ** 30, capacity: 2 ** 31 });
+    let hasGrown = false;
+    const supplies = () => ({
+      "memory.available": supply(hasGrown && !node.evicted.includes("large")),
+      "nodefs.available": supply(!node.evicted.includes("endless")),
+    });
+    await new EvictionManager({
+      ...node,
+      runtime: {
+        nodeStats: async () => ({ supplies: supplies(), hasDedicatedImageFs: false, oomKills: 0 }),
+        usage: async () => [],
+      },
+      events: { node() {} } as unknown as KubeletEvents,
+      directory: "/",
+      policy: defaultEviction,
+      reclaimPods: async () => {},
+      reclaimImages: async () => {},
+      onConditionsChanged() {},
+    }).start();
+    await node.world.advance(5_000);
+    hasGrown = true;
+    await node.world.advance(3_000);
+    expect(node.evicted).toEqual(["large"]);
+    await node.world.advance(60_000);
+    expect(node.evicted).toEqual(["large", "endless"]);
   });
 });

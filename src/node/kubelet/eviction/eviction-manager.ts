@@ -10,7 +10,15 @@ import type { NodeStats, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { diskWarningOf } from "./disk-warning.ts";
 import type { MeasurePod, MeasureWhat } from "./measure-pod.ts";
-import { isRelieved, nextPressure, noPressure, type Pressure, type PressurePolicy } from "./pressure.ts";
+import {
+  conditionOf,
+  deficitOf,
+  isRelieved,
+  nextPressure,
+  noPressure,
+  type Pressure,
+  type PressurePolicy,
+} from "./pressure.ts";
 import { type Candidate, evictionMessage, rankForEviction } from "./ranking.ts";
 import type { Threshold } from "./thresholds.ts";
 import { resourceOf } from "./usage.ts";
@@ -57,6 +65,8 @@ export interface EvictionManagerOptions {
 const observePeriodMs = 2_000;
 /** Retry delay if nothing could be reclaimed or evicted. */
 const attemptPeriodMs = 10_000;
+/** A pod whose measurement takes longer counts as unmeasurable, and is evicted first. */
+const measureMsMax = 30_000;
 /** How long to wait for an evicted pod to terminate, as upstream. */
 export const evictionTimeoutMs = 30_000;
 /** Time for a killed process's memory to show up as available. */
@@ -71,6 +81,7 @@ export class EvictionManager {
   #pressure: Pressure = noPressure;
   #cancel: Cancel = () => undefined;
   #isStopped = false;
+  #isRelievingDisks = false;
   #stats: NodeStats | undefined;
   #oomKillSeenAtMs = Number.NEGATIVE_INFINITY;
 
@@ -117,12 +128,36 @@ export class EvictionManager {
   /** Returns the delay until the next call. */
   async #synchronize(): Promise<number> {
     const stats = await this.#observe();
-    const [threshold] = this.#pressure.due;
-    if (!threshold) return observePeriodMs;
+    if (!this.#isRelievingDisks) void this.#relieveDisks(stats);
+    const threshold = this.#pressure.due.find((each) => !isOfDisk(each));
+    return threshold ? this.#relieve(threshold, stats) : observePeriodMs;
+  }
+
+  /** Runs beside the main loop, because disks are slow and a shortage of memory cannot wait. */
+  async #relieveDisks(stats: NodeStats): Promise<void> {
+    const { clock, log } = this.#options.world;
+    this.#isRelievingDisks = true;
+    try {
+      for (let latest = stats; !this.#isStopped; latest = await this.#observe()) {
+        const threshold = this.#pressure.due.find(isOfDisk);
+        if (!threshold) return;
+        await sleep(clock, await this.#relieve(threshold, latest));
+        if (this.#isStopped) return;
+      }
+    } catch (error) {
+      log.error("failed to relieve disk pressure", { error });
+      await sleep(clock, attemptPeriodMs);
+    } finally {
+      this.#isRelievingDisks = false;
+    }
+  }
+
+  /** Returns the delay until the next attempt. */
+  async #relieve(threshold: Threshold, stats: NodeStats): Promise<number> {
     const { events, policy, runtime, reclaimPods, reclaimImages, directory } = this.#options;
     const { signal } = threshold;
     events.node("Warning", "EvictionThresholdMet", `Attempting to reclaim ${resourceOf(signal)}`);
-    if (signal.startsWith("imagefs") || signal.startsWith("nodefs")) {
+    if (isOfDisk(threshold)) {
       await reclaimPods();
       if (signal.startsWith("imagefs") || !stats.hasDedicatedImageFs) await reclaimImages();
       const { supplies } = await runtime.nodeStats(directory);
@@ -152,13 +187,14 @@ export class EvictionManager {
     const candidates = await Promise.all(
       pods().map(async ({ pod, evict }) => ({ pod, evict, usage: await this.#usageOf(pod, what) })),
     );
-    const [first] = rankForEviction(candidates, { signal: threshold.signal, hasDedicatedImageFs });
-    if (!first) return attemptPeriodMs;
     // Re-check the pressure. If the pod that caused the pressure exited before the pods were measured, an innocent pod
     // now ranks first.
     if (what.type === "disks") await this.#options.reclaimPods();
     const { supplies } = await this.#observe();
     if (this.#isStopped || !this.#pressure.due.includes(threshold)) return observePeriodMs;
+    const deficit = deficitOf(threshold, supplies, "withReclaim");
+    const [first] = rankForEviction(candidates, { signal: threshold.signal, hasDedicatedImageFs, deficit });
+    if (!first) return attemptPeriodMs;
     const isMemory = threshold.signal === "memory.available";
     if (isMemory && this.#waitsForFreedMemory(threshold)) return afterKillMs;
     const message = evictionMessage(first, threshold, supplies);
@@ -178,15 +214,18 @@ export class EvictionManager {
   }
 
   async #whatToMeasure({ signal }: Threshold): Promise<MeasureWhat> {
-    if (signal !== "memory.available" && signal !== "pid.available") return { type: "disks", pauseMs: 1 };
+    if (signal !== "memory.available" && signal !== "pid.available")
+      return { type: "disks", pauseMs: 1, countsWrites: true };
     const used = await this.#options.runtime.usage();
     return { type: "memoryAndProcesses", running: new Map(used.flatMap(({ containers }) => [...containers])) };
   }
 
   async #usageOf(pod: Pod, what: MeasureWhat): Promise<Candidate["usage"]> {
     const { measurePod, world } = this.#options;
+    const timeout = Promise.withResolvers<never>();
+    const cancel = world.clock.after(measureMsMax, () => timeout.reject(new Error("the measurement timed out")));
     try {
-      return await measurePod(pod, what);
+      return await Promise.race([measurePod(pod, what), timeout.promise]);
     } catch (error) {
       world.log.warn("failed to measure a pod's usage", {
         pod: pod.metadata.name,
@@ -194,9 +233,13 @@ export class EvictionManager {
         error,
       });
       return undefined;
+    } finally {
+      cancel();
     }
   }
 }
+
+const isOfDisk = ({ signal }: Threshold): boolean => conditionOf(signal) === "DiskPressure";
 
 const isEqual = <T>(a: ReadonlySet<T>, b: ReadonlySet<T>): boolean =>
   a.size === b.size && [...a].every((x) => b.has(x));

@@ -6,25 +6,28 @@ import type { KubeletHost } from "../host.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
 import type { RuntimeCache } from "../pod/runtime-cache.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
+import { exceededLimit } from "./storage-limits.ts";
 import type { PodUsage } from "./usage.ts";
 
 export interface MeasurePodOptions {
   readonly runtime: Pick<Runtime, "containerDiskUsage">;
   readonly runtimeCache: RuntimeCache;
-  readonly host: Pick<KubeletHost, "diskUsage" | "deletedFileUsage">;
+  readonly host: Pick<KubeletHost, "diskUsage" | "deletedFileUsage" | "writtenBytes">;
   readonly podDirectory: (podUid: string) => string;
   readonly volumes: Pick<VolumeManager, "emptyDirsOnDisk">;
 }
 
 export type MeasureWhat =
   /** Disk usage is measured by walking files. See `containerDiskUsage` for `pauseMs`. */
-  | { readonly type: "disks"; readonly pauseMs: number }
+  | { readonly type: "disks"; readonly pauseMs: number; readonly countsWrites?: boolean }
   /** `running` is keyed by container ID. */
   | { readonly type: "memoryAndProcesses"; readonly running: ReadonlyMap<string, ContainerUsage> };
 
-/** Rejects with a RangeError if the pod has nested its directories too deeply to be measured. */
+/** Rejects with a RangeError if the pod has too many files to be measured, or has nested them too deeply. */
 export type MeasurePod = (pod: Pod, what: MeasureWhat) => Promise<PodUsage>;
 
+/** Applies to each writable layer and volume. */
+const entriesMax = 5_000_000;
 const nothing: DiskSpace = { bytes: 0, inodes: 0 };
 const plus = (a: DiskSpace, b: DiskSpace): DiskSpace => ({ bytes: a.bytes + b.bytes, inodes: a.inodes + b.inodes });
 
@@ -51,20 +54,23 @@ export function createMeasurePod({
       return usage;
     }
 
+    const walk = { pauseMs: what.pauseMs, entriesMax };
     const generated = generatedPathsOf(podDirectory(uid));
     const sharedPaths = new Set([generated.hosts]);
     for (const { id, name, attempt } of containers) {
-      const disk = await runtime.containerDiskUsage(id, what).catch(ignoreRemoved);
+      const disk = await runtime.containerDiskUsage(id, walk).catch(ignoreRemoved);
       if (disk === undefined) continue;
       const use = uses.get(name)!;
-      const message = await host.diskUsage(terminationMessageFile(podDirectory(uid), name, attempt), what);
+      const message = await host.diskUsage(terminationMessageFile(podDirectory(uid), name, attempt), walk);
       use.layer = plus(use.layer, disk.layer);
       use.logs = [disk.logs, message].reduce(plus, use.logs);
       for (const path of disk.addedMounts ?? []) sharedPaths.add(path);
     }
-    for (const path of sharedPaths) usage.shared = plus(usage.shared, await host.diskUsage(path, what));
+    for (const path of sharedPaths) usage.shared = plus(usage.shared, await host.diskUsage(path, walk));
     const emptyDirs = volumes.emptyDirsOnDisk(pod);
-    for (const { name, path } of emptyDirs) usage.volumes.set(name, await host.diskUsage(path, what));
+    for (const { name, path } of emptyDirs) usage.volumes.set(name, await host.diskUsage(path, walk));
+    // The pod will be evicted anyway, and must not be able to delay that with its descriptors.
+    if (exceededLimit(pod, usage) !== undefined) return usage;
     for (const { containerId, mountRoot, bytes } of await host.deletedFileUsage(uid, what)) {
       const file = { bytes, inodes: 1 };
       const volume = emptyDirs.find(({ path }) => `${mountRoot}/`.includes(`${path.slice(path.indexOf(uid))}/`));
@@ -73,7 +79,7 @@ export function createMeasurePod({
       else if (use) use.layer = plus(use.layer, file);
       else usage.shared = plus(usage.shared, file);
     }
-    return usage;
+    return what.countsWrites ? { ...usage, writtenBytes: await host.writtenBytes(uid) } : usage;
   };
 }
 

@@ -59,11 +59,19 @@ export function nextPressure(
 export const isRelieved = ({ thresholds }: PressurePolicy, supplies: Supplies): boolean =>
   !thresholds.some((each) => isShort(each, supplies, "withReclaim"));
 
-function isShort({ signal, value, minimumReclaim }: Threshold, supplies: Supplies, how?: "withReclaim"): boolean {
+const isShort = (threshold: Threshold, supplies: Supplies, how?: "withReclaim"): boolean =>
+  deficitOf(threshold, supplies, how) > 0;
+
+/** Returns how far the supply is below the threshold, in the unit of its signal. */
+export function deficitOf(
+  { signal, value, minimumReclaim }: Threshold,
+  supplies: Supplies,
+  how?: "withReclaim",
+): number {
   const supply: Supply | undefined = supplies[signal];
-  if (!supply) return false;
+  if (!supply) return 0;
   const reclaim = how && minimumReclaim ? amountOf(minimumReclaim, supply) : 0;
-  return supply.available < amountOf(value, supply) + reclaim;
+  return amountOf(value, supply) + reclaim - supply.available;
 }
 
 /** Memory comes first, because the OOM killer is about to act. Hard thresholds come before soft ones. */

@@ -48,6 +48,25 @@ describe("order of eviction", () => {
     ]);
   });
 
+  test("disks: a pod that hides what it wrote is first, unless measured usage explains the shortage", () => {
+    const wrote = (writtenBytes: number, bytes: number) => ({
+      ...using({ layer: { bytes, inodes: 1 } }),
+      writtenBytes,
+    });
+    const volumes = [{ name: "data", persistentVolumeClaim: { claimName: "data" } }];
+    const candidates = [
+      { pod: pod("database", { volumes }), usage: wrote(9000 * mebibyte, 1024) },
+      { pod: pod("innocent"), usage: wrote(8192, 4096) },
+      { pod: pod("hider", { priority: 1 }), usage: wrote(500 * mebibyte, 0) },
+    ];
+    const orderAt = (deficit: number) =>
+      rankForEviction(candidates, { signal: "nodefs.available", hasDedicatedImageFs: false, deficit }).map(
+        (each) => each.pod.metadata.name,
+      );
+    expect(orderAt(100 * mebibyte)).toEqual(["hider", "innocent", "database"]);
+    expect(orderAt(4096)).toEqual(["innocent", "database", "hider"]);
+  });
+
   test("process ids: low priority, then most processes", () => {
     const candidates = [
       { pod: pod("important bomb", { priority: 1 }), usage: using({ processes: 9000 }) },
@@ -136,6 +155,7 @@ describe("limits of local storage", () => {
   });
 
   test("only pods with such limits are measured", () => {
+    expect(hasStorageLimit(pod("web", { volumes: volumes("1Mi", "Disk") }))).toBe(true);
     expect(hasStorageLimit(limited("1Mi"))).toBe(true);
     expect(hasStorageLimit(pod("web", { volumes: volumes("1Mi") }))).toBe(true);
     expect(hasStorageLimit(pod("web", { volumes: volumes("1Mi", "Memory") }))).toBe(false);

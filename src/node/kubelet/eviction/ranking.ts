@@ -13,6 +13,8 @@ export interface Candidate {
   readonly usage: PodUsage | undefined;
 }
 
+/** Metadata and rewritten files account for smaller differences. */
+const hiddenBytesMin = 4 * 2 ** 20;
 const systemCriticalPriority = 2_000_000_000;
 
 /** Critical pods are never evicted, and are admitted even under pressure. */
@@ -22,20 +24,43 @@ export const isCritical = (pod: Pod): boolean =>
 /**
  * Sorts the candidates in upstream's eviction order: unmeasurable pods first, then pods that exceed their request, then
  * by lowest priority, then by largest excess over the request. Requests are ignored for PIDs. A pod above its storage
- * limit also ranks first, because it is about to be evicted anyway.
+ * limit also ranks first, because it is about to be evicted anyway. Pods that may be hiding data come next.
  */
 export function rankForEviction<T extends Candidate>(candidates: readonly T[], shortage: Shortage): readonly T[] {
   const isPids = shortage.signal === "pid.available";
-  return candidates
-    .filter(({ pod }) => !isCritical(pod))
+  const evictable = candidates.filter(({ pod }) => !isCritical(pod));
+  const measured = evictable.reduce((sum, { usage }) => sum + (usage ? usageOf(usage, shortage) : 0), 0);
+  const isUnexplained = resourceOf(shortage.signal) === "ephemeral-storage" && measured < (shortage.deficit ?? 0);
+  return evictable
     .map((candidate) => {
       const { pod, usage } = candidate;
       const excess = usage ? usageOf(usage, shortage) - requestOf(pod, shortage.signal) : Number.POSITIVE_INFINITY;
-      const group = usage === undefined || exceededLimit(pod, usage) !== undefined ? 0 : isPids || excess > 0 ? 1 : 2;
-      return { candidate, excess, group, priority: specOf(pod).priority ?? 0 };
+      const hidden = isUnexplained ? hiddenBytesOf(candidate) : 0;
+      const group =
+        usage === undefined || exceededLimit(pod, usage) !== undefined ? 0 : isPids || excess > 0 || hidden > 0 ? 1 : 2;
+      return { candidate, excess, group, hidden, priority: specOf(pod).priority ?? 0 };
     })
-    .sort((a, b) => a.group - b.group || a.priority - b.priority || (a.excess === b.excess ? 0 : b.excess - a.excess))
+    .sort(
+      (a, b) =>
+        a.group - b.group ||
+        b.hidden - a.hidden ||
+        a.priority - b.priority ||
+        (a.excess === b.excess ? 0 : b.excess - a.excess),
+    )
     .map(({ candidate }) => candidate);
+}
+
+/**
+ * Returns the bytes that a pod has written but that were not found. Returns 0 for a pod with persistent storage,
+ * because the kernel does not count writes by volume, and a database would otherwise always rank first.
+ */
+function hiddenBytesOf({ pod, usage }: Candidate): number {
+  const isPersistent = specOf(pod).volumes?.some(
+    (each) => each.persistentVolumeClaim ?? each.ephemeral ?? each.hostPath ?? each.nfs,
+  );
+  if (isPersistent || usage?.writtenBytes === undefined) return 0;
+  const bytes = usage.writtenBytes - usageOf(usage, { signal: "nodefs.available", hasDedicatedImageFs: false });
+  return bytes < hiddenBytesMin ? 0 : bytes;
 }
 
 /** Returns upstream's message, in which every sentence ends with a space. */

@@ -1,5 +1,5 @@
 /** Checks ephemeral storage limits. The file system does not enforce them, so a pod that exceeds one is evicted. */
-import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
+import { canonicalQuantity, formatQuantity, isEmptyDirOnDisk, quantityFromValue } from "#api/index.ts";
 import { podAmounts } from "#api/quota/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
@@ -12,7 +12,7 @@ export function hasStorageLimit(pod: Pod): boolean {
   const { containers, initContainers = [], volumes = [] } = specOf(pod);
   return (
     [...containers, ...initContainers].some(({ resources }) => units(resources?.limits?.[resource]) > 0) ||
-    volumes.some(({ emptyDir }) => !emptyDir?.medium && units(emptyDir?.sizeLimit) > 0)
+    volumes.some(({ emptyDir }) => isEmptyDirOnDisk(emptyDir) && units(emptyDir?.sizeLimit) > 0)
   );
 }
 
@@ -20,7 +20,7 @@ export function hasStorageLimit(pod: Pod): boolean {
 export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
   const { containers, initContainers = [], volumes = [] } = specOf(pod);
   for (const { name = "", emptyDir } of volumes) {
-    const limit = emptyDir?.medium ? 0 : units(emptyDir?.sizeLimit);
+    const limit = isEmptyDirOnDisk(emptyDir) ? units(emptyDir?.sizeLimit) : 0;
     if (limit > 0 && (usage.volumes.get(name)?.bytes ?? 0) > limit) {
       return `Usage of EmptyDir volume "${name}" exceeds the limit "${canonicalQuantity(emptyDir!.sizeLimit!)}". `;
     }

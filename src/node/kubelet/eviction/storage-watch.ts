@@ -23,6 +23,8 @@ export class StorageWatch {
   readonly #options: StorageWatchOptions;
   #cancel: Cancel = () => undefined;
   #isStopped = false;
+  /** When each pod may be measured again, by UID. Infinite during a measurement. */
+  readonly #dueAtMs = new Map<string, number>();
 
   constructor(options: StorageWatchOptions) {
     this.#options = options;
@@ -38,18 +40,24 @@ export class StorageWatch {
   }
 
   #continueIn(delayMs: number): void {
-    if (!this.#isStopped) this.#cancel = this.#options.world.clock.after(delayMs, () => void this.#checkAll());
+    if (!this.#isStopped) this.#cancel = this.#options.world.clock.after(delayMs, () => this.#checkAll());
   }
 
-  async #checkAll(): Promise<void> {
+  /** Waits for no measurement, so that a slow one delays only its own pod. */
+  #checkAll(): void {
     const { clock } = this.#options.world;
     const startMs = clock.monotonicMs();
+    for (const [uid, atMs] of this.#dueAtMs) if (atMs <= startMs) this.#dueAtMs.delete(uid);
     for (const each of this.#options.pods()) {
-      if (this.#isStopped) return;
-      if (hasStorageLimit(each.pod) && !isCritical(each.pod)) await this.#check(each);
+      const uid = each.pod.metadata.uid!;
+      if (this.#dueAtMs.has(uid) || !hasStorageLimit(each.pod) || isCritical(each.pod)) continue;
+      this.#dueAtMs.set(uid, Number.POSITIVE_INFINITY);
+      void this.#check(each).then(() => {
+        const workMs = (clock.monotonicMs() - startMs) * workPart;
+        this.#dueAtMs.set(uid, clock.monotonicMs() + Math.min(periodMaxMs - periodMinMs, workMs * pauseFactor));
+      });
     }
-    const workMs = (clock.monotonicMs() - startMs) * workPart;
-    this.#continueIn(Math.min(periodMaxMs, Math.max(periodMinMs, workMs * pauseFactor)));
+    this.#continueIn(periodMinMs);
   }
 
   async #check({ pod, evict }: EvictablePod): Promise<void> {
@@ -58,7 +66,7 @@ export class StorageWatch {
       void evict({ message, graceSeconds: graceSecondsAtOnce, isDisruption: false });
     try {
       const message = exceededLimit(pod, await measurePod(pod, { type: "disks", pauseMs }));
-      if (message !== undefined) evictFor(message);
+      if (message !== undefined && !this.#isStopped) evictFor(message);
     } catch (error) {
       // Otherwise, a pod could lift its limit by making the measurement fail.
       if (error instanceof RangeError)

@@ -18,12 +18,16 @@ export interface PodUsage {
   readonly volumes: ReadonlyMap<string, DiskSpace>;
   /** The other writable mounts, such as /etc/hosts. */
   readonly shared?: DiskSpace;
+  /** See `KubeletHost.writtenBytes`. */
+  readonly writtenBytes?: number;
 }
 
 /** The resource that is running low. */
 export interface Shortage {
   readonly signal: EvictionSignal;
   readonly hasDedicatedImageFs: boolean;
+  /** How much must be freed to end the shortage, in the unit of the signal. */
+  readonly deficit?: number;
 }
 
 /** Returns the name that upstream's messages use. */

@@ -1,8 +1,10 @@
-/** Finds the deleted files that a pod keeps open or mapped. They use disk space, but no directory walk finds them. */
+/** Finds the deleted files that a pod has open, mapped or mounted. They use disk space, but are in no directory. */
+import { randomInt } from "node:crypto";
 import { closeSync, fstatSync, openSync, readdirSync, readFileSync, readlinkSync, statfsSync, statSync } from "node:fs";
 import { type MountEntry, O, parseMountInfo } from "#lib/linux/index.ts";
 import { mountIdOf, trySystemCall } from "#lib/linux/io.ts";
 import type { DeletedFile } from "../host.ts";
+import { volumePathOf } from "../layout/volume-paths.ts";
 import { threadsOfPod } from "./storage/freezer.ts";
 
 const KCMP_VM = 1;
@@ -10,6 +12,8 @@ const KCMP_FILES = 2;
 const OVERLAYFS_SUPER_MAGIC = 0x794c7630;
 const deletedSuffix = " (deleted)";
 const sliceMs = 4;
+/** A search then returns what it has found. Many descriptors are no offense: a busy server has them too. */
+const searchMsMax = 5_000;
 
 /** Implements `KubeletHost.deletedFileUsage`. */
 export async function findDeletedFiles(
@@ -19,18 +23,31 @@ export async function findDeletedFiles(
 ): Promise<readonly DeletedFile[]> {
   const files = new Map<string, DeletedFile>();
   let pauseAtMs = performance.now() + sliceMs;
-  for (const [cgroup, threads] of threadsOfPod(podUid)) {
+  const endAtMs = performance.now() + searchMsMax;
+  for (const _ of search(kubeletDir, podUid, files)) {
+    if (performance.now() < pauseAtMs) continue;
+    if (performance.now() >= endAtMs) break;
+    await Bun.sleep(pauseMs);
+    pauseAtMs = performance.now() + sliceMs;
+  }
+  return [...files.values()];
+}
+
+/** Adds to `files`, keyed by device and inode. Yields after each step. */
+function* search(kubeletDir: string, podUid: string, files: Map<string, DeletedFile>): Generator<void> {
+  const emptyDirs = `/${podUid}/${volumePathOf({ name: "", emptyDir: {} })}`;
+  for (const [cgroup, all] of rotated([...threadsOfPod(podUid)])) {
     // Every runtime names a container's cgroup, and the directories of its image's volumes, after the container's ID.
     const containerId = /[0-9a-f]{64}/.exec(cgroup)?.[0];
+    const threads = rotated(all);
     for (const [index, thread] of threads.entries()) {
       let mounts: readonly MountEntry[] | undefined;
-      const measure = (link: string): void => {
-        if (!mayBeDeleted(link)) return;
+      const readMounts = () => (mounts ??= parseMountInfo(readFileSync(`/proc/${thread}/mountinfo`, "utf8")));
+      const measure = (path: string): void => {
         using stack = new DisposableStack();
-        const fd = stack.adopt(openSync(link, O.PATH), closeSync);
-        mounts ??= parseMountInfo(readFileSync(`/proc/${thread}/mountinfo`, "utf8"));
+        const fd = stack.adopt(openSync(path, O.PATH), closeSync);
         const mountId = mountIdOf(fd);
-        const mount = mounts.find(({ id }) => id === mountId);
+        const mount = readMounts().find(({ id }) => id === mountId);
         const isEphemeral = mount
           ? mount.point === "/" || mount.root.includes(`/${podUid}/volumes/`) || mount.root.includes(`/${containerId}/`)
           : isOnNodeDisk(fd, kubeletDir);
@@ -39,15 +56,24 @@ export async function findDeletedFiles(
         if (info.nlink > 0) return;
         files.set(`${info.dev}:${info.ino}`, { containerId, mountRoot: mount?.root, bytes: info.blocks * 512 });
       };
-      for (const link of linksOf(thread, threads[index - 1])) {
-        unlessGone(() => measure(link));
-        if (performance.now() < pauseAtMs) continue;
-        await Bun.sleep(pauseMs);
-        pauseAtMs = performance.now() + sliceMs;
+      // A subPath mount holds its file without a descriptor. The threads of a container share their mounts.
+      for (const { root, point } of thread === all[0] || index === 0 ? (unlessGone(readMounts) ?? []) : []) {
+        if (root.includes(emptyDirs) && root.endsWith("//deleted"))
+          unlessGone(() => measure(`/proc/${thread}/root${point}`));
       }
+      for (const link of rotated(linksOf(thread, threads[index - 1]))) {
+        if (mayBeDeleted(link)) unlessGone(() => measure(link));
+        yield;
+      }
+      yield;
     }
   }
-  return [...files.values()];
+}
+
+/** Starts at a random item, so that searches that run out of time do not all miss the same files. */
+function rotated<T>(items: readonly T[]): readonly T[] {
+  const start = randomInt(items.length || 1);
+  return [...items.slice(start), ...items.slice(0, start)];
 }
 
 /** Lists a thread's descriptors and deleted mappings, unless it shares them with the previous thread. */

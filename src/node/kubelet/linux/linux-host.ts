@@ -22,6 +22,7 @@ import { makeDirectorySync, replaceFile } from "#lib/base/io.ts";
 import type { KubeletHost, Machine } from "../host.ts";
 import { writeAtomicVolume } from "./atomic-volume.ts";
 import { findDeletedFiles } from "./deleted-files.ts";
+import { readWrittenBytes } from "./written-bytes.ts";
 import { checkGrpc, connectTcp, httpGet } from "./dial.ts";
 import { readMachineUsage } from "./machine-usage.ts";
 import { openBelow } from "./open-below.ts";
@@ -94,6 +95,7 @@ export function createLinuxHost(options: {
       await removeTree(path);
     },
     diskUsage: measureDiskUsage,
+    writtenBytes: readWrittenBytes,
     deletedFileUsage: (podUid, pace) => findDeletedFiles(options.directory, podUid, pace),
     async mountTmpfs(path, { sizeBytes, pageBytes }) {
       if ((await mountPointsBelow(path)).length > 0) return false;

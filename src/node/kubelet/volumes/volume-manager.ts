@@ -1,7 +1,7 @@
 /** Manages pod volumes: sets them up before containers start, keeps them current, and removes them with the pod. */
 import { basename, dirname } from "node:path/posix";
 import type { Client } from "#api/client/index.ts";
-import { hostMountsOf, hostPathOfVolume } from "#api/index.ts";
+import { hostMountsOf, hostPathOfVolume, isEmptyDirOnDisk } from "#api/index.ts";
 import type { Container, EmptyDirVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
 import { untilAborted, type World } from "#lib/base/index.ts";
 import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.ts";
@@ -123,6 +123,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 
   /** Sets the mode and group only on a new volume. After that, the containers control both. */
   async function setUpEmptyDir(pod: Pod, { medium, sizeLimit }: EmptyDirVolumeSource, path: string): Promise<void> {
+    const isOnDisk = isEmptyDirOnDisk({ medium });
+    if (isOnDisk && medium) throw new Error(`unknown storage medium ${JSON.stringify(medium)}`);
     const marker = `${path}.ready`;
     const names = await host.list(dirname(path));
     const isReady = [path, marker].every((each) => names.includes(basename(each)));
@@ -131,7 +133,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       ? { sizeBytes: units(sizeLimit), pageBytes: pageBytesOf(pod, medium) }
       : { sizeBytes: tmpfsBytes(pod, sizeLimit) };
     // After a reboot, the marker still exists but the mount does not.
-    const isNewMount = isInMemory(medium) && (await host.mountTmpfs(path, size));
+    const isNewMount = !isOnDisk && (await host.mountTmpfs(path, size));
     if (isReady && !isNewMount) return;
     const { fsGroup } = specOf(pod).securityContext ?? {};
     if (fsGroup !== undefined) await host.setGroup(path, fsGroup);
@@ -193,7 +195,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     },
     emptyDirsOnDisk: (pod) =>
       usedVolumesOf(pod)
-        .filter(({ emptyDir }) => emptyDir && !emptyDir.medium)
+        .filter(({ emptyDir }) => isEmptyDirOnDisk(emptyDir))
         .map((volume) => ({ name: volume.name!, path: directoryOf(pod, volume) })),
     directoryOf: (pod, name) =>
       directoryOf(
@@ -234,8 +236,6 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       }),
   };
 }
-
-const isInMemory = (medium = ""): boolean => medium === "Memory" || medium.startsWith("HugePages");
 
 /**
  * The files count toward the pod's memory, so the pod's memory limit caps the size too. 0 selects the kernel's default.
