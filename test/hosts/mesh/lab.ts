@@ -118,6 +118,10 @@ export class LabNode implements AsyncDisposable {
     });
   }
 
+  replaceKeys(): void {
+    this.#child!.send("replaceKeys");
+  }
+
   async kill(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;

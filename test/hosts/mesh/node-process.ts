@@ -40,8 +40,9 @@ const loop = new ApplyLoop({
   verifyMs: 60_000,
 });
 repeat(world.clock, 5_000, () => loop.request());
-process.on("message", (message: readonly Member[]) => {
-  members = message;
+process.on("message", (message: readonly Member[] | "replaceKeys") => {
+  if (message === "replaceKeys") mesh.replaceKeys("rotation");
+  else members = message;
   loop.request();
 });
 process.send!("ready");

@@ -123,6 +123,20 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${isInKernel ? "in the kernel" : "
     expect(statSync(path).mode & 0o777).toBe(0o600);
   });
 
+  step("all nodes replace their keys at once, while each connection succeeds", async () => {
+    const all = [server, home, shop];
+    const seeds = () =>
+      all.flatMap(({ directory }) => readFileSync(join(directory, "paths.json"), "utf8").match(/[\w+/]{43}=/g)!);
+    const stolen = new Set(seeds());
+    for (const each of all) each.replaceKeys();
+    while (seeds().some((seed) => stolen.has(seed))) {
+      shop.send(home);
+      await Bun.sleep(100);
+    }
+    shop.send(home);
+    home.send(server);
+  });
+
   step("sends nothing while its device and its rules are gone", async () => {
     await home.kill();
     using exporter = shop.machine.run(() => new UdpSocket(shop.machine.address, 0));
