@@ -85,10 +85,8 @@ export async function findNodeRecord({ storage }: ClusterCall, name: string): Pr
   return record;
 }
 
-/** Returns whether the key existed. */
-export async function deleteKey({ storage }: ClusterCall, key: string): Promise<boolean> {
-  const { responses } = await storage.txn({ compare: [], success: [{ type: "delete", key }], failure: [] });
-  return responses[0]?.type === "delete" && responses[0].deleted > 0;
+export async function deleteKey({ storage }: ClusterCall, key: string): Promise<void> {
+  await storage.txn({ compare: [], success: [{ type: "delete", key }], failure: [] });
 }
 
 export const conflict = (message: string): ApiError => failure(409, "Conflict", message);

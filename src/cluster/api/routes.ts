@@ -156,6 +156,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
       hasMembers: member !== undefined,
       votersMax: options.votersMax,
       sha256Hex,
+      isRevoked: (secretSha256) => options.users.isRevoked(secretSha256),
       isSignature: keyProof.isValid,
       nodeState: options.nodeState,
       answersAt: options.answersAt,

@@ -73,6 +73,7 @@ export async function createToken(call: ClusterCall): Promise<Response> {
     failure: [],
   });
   if (!succeeded) throw notFound(`the token ${JSON.stringify(replaces)} was deleted in the meantime`);
+  if (before) await revokeTokens(call, [before]);
   return Response.json({ token: formatToken(token), ...tokenInfo(record, nowMs) }, { status: 201 });
 }
 
@@ -99,21 +100,37 @@ function readSettings(given: Record<string, unknown>): TokenSettings {
   return { role, ttlMs, usesMax, description: typeof description === "string" ? description : "" };
 }
 
-async function readTokens({ storage }: ClusterCall): Promise<readonly TokenRecord[]> {
+/** Omits the deleted tokens that a restore has brought back. */
+async function readTokens({ storage, users }: ClusterCall): Promise<readonly TokenRecord[]> {
   const { kvs } = await storage.range({ key: tokenPrefix, rangeEnd: "/kubun/tokens0" });
-  return kvs.map((kv) => decodeRecord(tokenRecordSchema, kv));
+  return kvs
+    .map((kv) => decodeRecord(tokenRecordSchema, kv))
+    .filter(({ secretSha256 }) => !users.isRevoked(secretSha256));
+}
+
+/** Adds the tokens to the revocation list, which outlives a restore, and deletes their records. */
+async function revokeTokens(call: ClusterCall, tokens: readonly TokenRecord[]): Promise<void> {
+  await call.users.revoke(
+    tokens.map(({ secretSha256, expiresMs }) => ({
+      digest: secretSha256,
+      notAfterMs: expiresMs || Number.MAX_SAFE_INTEGER,
+    })),
+  );
+  for (const { id } of tokens) await deleteKey(call, tokenKey(id));
 }
 
 export async function deleteToken(call: ClusterCall, id: string): Promise<Response> {
-  if (!(await deleteKey(call, tokenKey(id)))) throw notFound(`there is no token ${JSON.stringify(id)}`);
+  const tokens = (await readTokens(call)).filter((each) => each.id === id);
+  if (tokens.length === 0) throw notFound(`there is no token ${JSON.stringify(id)}`);
+  await revokeTokens(call, tokens);
   return Response.json({ id });
 }
 
 /** Deletes the tokens that a user created, and returns their IDs. */
 export async function deleteTokensOf(call: ClusterCall, username: string): Promise<readonly string[]> {
-  const ids = (await readTokens(call)).filter(({ createdBy }) => createdBy === username).map(({ id }) => id);
-  for (const id of ids) await deleteKey(call, tokenKey(id));
-  return ids;
+  const tokens = (await readTokens(call)).filter(({ createdBy }) => createdBy === username);
+  await revokeTokens(call, tokens);
+  return tokens.map(({ id }) => id);
 }
 
 function tokenInfo(record: TokenRecord, nowMs: number): TokenInfo {

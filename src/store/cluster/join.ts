@@ -54,6 +54,8 @@ export interface JoinOptions {
   readonly hasMembers: boolean;
   readonly votersMax: number;
   readonly sha256Hex: (text: string) => string;
+  /** Reports whether the token with this hash was deleted, although a restore may have brought its record back. */
+  readonly isRevoked?: (secretSha256: string) => boolean;
   readonly isSignature: (publicKey: string, text: string, signature: string) => boolean;
   readonly nodeState: (name: string) => Promise<NodeState>;
   /** Reports whether a host at this `host:port` responds, by accepting or refusing a connection. Never rejects. */
@@ -161,12 +163,13 @@ export class JoinService {
 
   /** Returns the token's record and revision. Throws `JoinRejection` if the token is invalid. */
   async #checkToken({ token, node, keys }: JoinRequest): Promise<ValidToken> {
-    const { storage, world, sha256Hex } = this.#options;
+    const { storage, world, sha256Hex, isRevoked } = this.#options;
     const nowMs = world.clock.now();
     const { kvs } = await storage.range({ key: tokenKey(token.id) });
     const record = kvs[0] && decodeRecord(tokenRecordSchema, kvs[0]);
     const user = { node: node.name, key: keys.kubelet };
-    const refusal = tokenRefusal(record, { secretSha256: sha256Hex(token.secret), nowMs, user });
+    const secretSha256 = sha256Hex(token.secret);
+    const refusal = tokenRefusal(isRevoked?.(secretSha256) ? undefined : record, { secretSha256, nowMs, user });
     // Valid tokens are exempt from the rate limit.
     if (refusal === undefined) return { ...record!, user, modRevision: kvs[0]!.modRevision };
     const guessedMs = world.clock.monotonicMs();

@@ -4,8 +4,10 @@ import { createClient, resourceReferences } from "#api/client/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type UserInfo, workerGroup } from "#apiserver/index.ts";
 import { type ClusterApiOptions, createClusterApi } from "#cluster/api/index.ts";
+import { CredentialRegistry } from "#cluster/users/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { loadOrCreateClusterPki, openPkiDirectory } from "#lib/pki/index.ts";
+import { RevocationList } from "#lib/pki/io.ts";
 import { type NodeRecord, putNode } from "#store/cluster/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { until } from "../../support/eventually.ts";
@@ -67,8 +69,7 @@ export function useClusters() {
       nodeName: "m1",
       // Only the tunnel handlers use this.
       nodes: {} as ClusterApiOptions["nodes"],
-      // The user handlers have their own tests.
-      users: {} as ClusterApiOptions["users"],
+      users: new CredentialRegistry({ ...cluster, pki, revocations: new RevocationList(`${testFolder()}/revoked`) }),
       readEndpoints: () => ({ servers: [], extension: { id: "cluster-1" } }),
       version: "v1.37.0",
       votersMax: 3,

@@ -25,8 +25,9 @@ import {
   recordHeartbeat,
   renewalText,
   rotationText,
+  tokenKey,
 } from "#store/cluster/index.ts";
-import { putRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
+import { putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
 import { failureOf, nodeUser, pki, settings, useClusters } from "./harness.ts";
 
 const newCluster = useClusters();
@@ -67,6 +68,16 @@ async function setUp(role = "worker") {
   };
   return { ...cluster, token, join };
 }
+
+test.each(["deleted", "replaced"])("a %s token stays invalid when a restore brings its record back", async (how) => {
+  const { call, join, storage, token } = await setUp();
+  const { id } = parseToken(token)!;
+  const saved = await readRecord(storage, tokenKey(id));
+  await (how === "deleted" ? call("DELETE", `tokens/${id}`) : call("POST", "tokens", { replaces: id }));
+  await putRecord(storage, tokenKey(id), saved!);
+  expect(failureOf(await join())).toStartWith("401 the token is not known here");
+  expect((await call("GET", "tokens")).text).not.toContain(id);
+});
 
 test("no node joins while the credentials are being replaced", async () => {
   const { join, storage, world } = await setUp("server");
