@@ -111,3 +111,4 @@ export {
 export { familiesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
 export { isPlaceholder, placeholderVersion, placeholderWarnings } from "./kinds/apiextensions/v1/placeholder.ts";
 export { tokenKeyIdOf } from "./meta/token-key-id.ts";
+export { warningsIn } from "./meta/warnings.ts";

@@ -38,8 +38,10 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
     await worker.join("127.0.0.1", await token("worker"));
     const output = await agent("user add jane --role edit -n default --ttl 30d", { saveAs: "jane" });
     await n1.must(["--kubeconfig", fileOf("jane"), "create", "configmap", "hello"]);
+    await n1.must(["run", "old", "--image=example.com/x", "--privileged"]);
     await agent(/root on every node.*\n {2}agent (.*)/.exec(output)![1]!);
-    expect(await agent("user add jane --role edit -n default")).not.toContain("Warning");
+    const warnings = (await agent("user add jane --role edit -n default")).match(/Warning: .*\n.*/g);
+    expect(warnings).toEqual([expect.stringMatching(/by entering these pods.*\n {2}old: privileged/)]);
     const { id } = (await list()).find(({ name }) => name === "jane")!;
     await eventually("the audit event", async () =>
       readFileSync(join(n1.dataDirectory, "audit/audit.log"), "utf8").includes(id),

@@ -77,7 +77,8 @@ function invalidCredentials({ kubeconfig, credentials }: Endpoint): string | und
   return undefined;
 }
 
-const printAnother = 'print a new kubeconfig with "agent kubeconfig" on a server of the cluster';
+const printAnother =
+  'print a new kubeconfig with "agent kubeconfig" on a server of the cluster, or for a named user with "agent user add"';
 
 /** Returns the error for a response with status 401. */
 export function explainRefusal({ server, kubeconfig, credentials }: Endpoint): ConnectionError {

@@ -20,8 +20,3 @@ export function roughDuration(ms: number): readonly [count: number, unit: TimeUn
   if (seconds < 2 * 3600) return [Math.floor(seconds / 60), "minute"];
   return seconds < 2 * 86_400 ? [Math.floor(seconds / 3600), "hour"] : [Math.floor(seconds / 86_400), "day"];
 }
-
-/** Returns the messages in a Warning header, such as those from Pod Security: `299 - "text", 299 - "text"`. */
-export function warningsIn(header: string | null): readonly string[] {
-  return [...(header ?? "").matchAll(/299 \S+ "((?:[^"\\]|\\.)*)"/g)].map(([, text]) => text!.replace(/\\(.)/g, "$1"));
-}

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import { warningsIn } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type ProblemCode, problemDefinitions } from "#features/problems.ts";
@@ -9,7 +10,7 @@ import { drainPlan } from "./changes.ts";
 import { applicationOf, nameOfImage } from "./deploy-form.ts";
 import { fieldsOf } from "./fields.ts";
 import { matcherOf, sortedBy } from "./filter.ts";
-import { formatCores, warningsIn } from "./format.ts";
+import { formatCores } from "./format.ts";
 import { highlighted, linesMax, LogReader, withLines } from "./log-lines.ts";
 import { known } from "./resources.ts";
 import { formatRoute, parseRoute } from "./routes.ts";

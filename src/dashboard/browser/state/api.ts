@@ -1,10 +1,9 @@
 /** Requests to the API server. Each carries the user's token; no cookies are used. */
 import { signal } from "@preact/signals";
-import { ApiError, type KubeList, type KubeObject } from "#api/index.ts";
+import { ApiError, type KubeList, type KubeObject, warningsIn } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
 import type { Patch } from "../../model/changes.ts";
-import { warningsIn } from "../../model/format.ts";
 import { followServerTime } from "./clock.ts";
 import { host, type SocketOptions } from "./host.ts";
 import { tell } from "./messages.ts";

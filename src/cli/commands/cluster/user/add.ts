@@ -1,4 +1,5 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
+import { warningsIn } from "#api/index.ts";
 import { formatRole, type UserRole, userRoles } from "#api/kubun/index.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -62,11 +63,13 @@ async function warnAboutRoot(
   }
   const { namespaces } = resourceReferences;
   const found = await client.get(namespaces, { name: namespace }).catch(() => undefined);
-  if (["baseline", "restricted"].includes(found?.metadata.labels?.[enforceLabel] ?? "")) return;
+  if (["baseline", "restricted"].includes(found?.metadata.labels?.[enforceLabel] ?? ""))
+    return warnAboutPods(client, namespace, warn);
   warn(
     `${found ? "because" : "if"} namespace ${namespace} has no label that enforces Pod Security. To prevent that, run:\n` +
       `  agent label namespace ${namespace} ${enforceLabel}=baseline --overwrite`,
   );
+  await warnAboutPods(client, namespace, warn);
   if (!io.canAsk) return;
   const answer = await io.ask(
     "New pods there can then not be privileged, or use host paths or host ports. Run it now? [y/N] ",
@@ -79,4 +82,18 @@ async function warnAboutRoot(
     { type: "merge" },
   );
   io.error(`namespace/${namespace} labeled\n`);
+}
+
+/** Pod Security does not stop the pods that were created before it was enforced, and the user can enter them. */
+async function warnAboutPods(client: Client, namespace: string, warn: (why: string) => void): Promise<void> {
+  // Admission checks a namespace's existing pods whenever its version changes. A future version means the latest.
+  const labels = { [enforceLabel]: "baseline", [`${enforceLabel}-version`]: "v1.999" };
+  const dryRun = client.raw(`/api/v1/namespaces/${namespace}?dryRun=All`, {
+    method: "PATCH",
+    headers: { "content-type": "application/merge-patch+json" },
+    body: JSON.stringify({ metadata: { labels } }),
+  });
+  // A caller who may not label the namespace gets no answer.
+  const [, ...pods] = warningsIn((await dryRun.catch(() => undefined))?.headers.get("warning") ?? null);
+  if (pods.length > 0) warn(`by entering these pods, which Pod Security would reject:\n  ${pods.join("\n  ")}`);
 }

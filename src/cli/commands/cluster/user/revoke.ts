@@ -1,5 +1,6 @@
 import { formatRole, type RevocationResult, shortCredentialId, usersPath } from "#api/kubun/index.ts";
 import { requestJson } from "#cli/connection/session.ts";
+import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -19,6 +20,11 @@ export const userRevokeCommand = syntax.runs(revokeUser);
 
 async function revokeUser(io: Io, name: string, options: OptionsOf<typeof syntax>): Promise<void> {
   const { id, output } = options;
+  if (options.namespace !== undefined) {
+    throw new UsageError(
+      `a user is revoked in all namespaces; to remove one role, run "agent delete rolebinding kubun:user:${name}:ROLE -n ${options.namespace}"`,
+    );
+  }
   const query = new URLSearchParams({ name, ...(id !== undefined && { id }) });
   const result = await requestJson<RevocationResult>(io, options, "DELETE", `${usersPath}?${query.toString()}`);
   io.out(isDataFormat(output) ? formatData(result, output) : `${changesOf(result).join("\n")}\n`);
