@@ -6,7 +6,14 @@ import { connect, type ConnectionOptions } from "node:tls";
 import { AsnConvert } from "@peculiar/asn1-schema";
 import { Certificate } from "@peculiar/asn1-x509";
 import { createClient } from "#api/client/index.ts";
-import { type CredentialRequest, type RevocationResult, type UserCredential, usersPath } from "#api/kubun/index.ts";
+import {
+  certificateExtra,
+  revokedReason,
+  type CredentialRequest,
+  type RevocationResult,
+  type UserCredential,
+  usersPath,
+} from "#api/kubun/index.ts";
 import { defaultAccess } from "#apiserver/access-settings.ts";
 import { listen, type Listener, type UserInfo } from "#apiserver/index.ts";
 import { type ClusterApiOptions, createClusterApi } from "#cluster/api/index.ts";
@@ -306,6 +313,44 @@ describe("revocation", () => {
     expect((await api.call("POST", bindings, { ...saved, metadata: { name, labels } })).code).toBe(201);
     await until(async () => (await api.call("GET", path)).code === 404);
     expect(await codeFor(await add("kim", { role: "admin" }), "secrets")).toBe(200);
+  });
+
+  test("cannot make its binding too large to delete", async () => {
+    const path = `${bindings}/${(await add("big", { role: "admin" })).roles[0]!.binding}`;
+    const subject = (length: number) => ({ kind: "User", name: "x".repeat(length) });
+    const padded = { metadata: { finalizers: ["example.com/keep"] }, subjects: [subject(2_500_000), subject(1)] };
+    await api.call("PATCH", path, padded, mergePatch);
+    const headers = { "content-type": "application/json-patch+json" };
+    for (let length = 0, step = 2 ** 20; step >= 8; step /= 2) {
+      const patch = [{ op: "replace", path: "/subjects/1", value: subject(length + step) }];
+      if ((await api.call("PATCH", path, patch, { headers })).code === 200) length += step;
+    }
+    expect((await revoke("big")).removedBindings).toHaveLength(1);
+    expect((await api.call("GET", path)).code).toBe(404);
+  });
+
+  test("gets no role back from a restored binding whose label it had removed", async () => {
+    const name = (await add("mal", { role: "admin" })).roles[0]!.binding;
+    const { body: saved } = await api.call("GET", `${bindings}/${name}`);
+    await revoke("mal");
+    expect((await api.call("POST", bindings, { ...saved, metadata: { name } })).code).toBe(201);
+    expect(await codeFor(await add("mal", { role: "view" }), "secrets")).toBe(403);
+  });
+
+  test("cannot use a certificate whose record a restore has lost, here or on a kubelet", async () => {
+    const dormant = await sign(pki.ca, "lee");
+    const foreign = await sign(otherCa, "lee");
+    await add("lee");
+    await world.advance(1_000);
+    await revoke("lee");
+    expect([await codeFor(dormant), await codeFor(foreign), await codeFor(await add("lee"))]).toEqual([401, 200, 200]);
+    const spec = {
+      user: "lee",
+      extra: { [certificateExtra]: [dormant.certificate] },
+      nonResourceAttributes: { verb: "get", path: "/" },
+    };
+    const { body } = await api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", { spec });
+    expect(body.status.reason).toBe(revokedReason);
   });
 
   test("leaves no join token, and no credential or binding unreported", async () => {

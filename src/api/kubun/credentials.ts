@@ -4,11 +4,11 @@
 export const credentialIdExtra = "authentication.kubernetes.io/credential-id";
 
 /**
- * Keys in a SubjectAccessReview's `extra` for the public key (SPKI, PEM) and the digest of the client certificate that
+ * Keys in a SubjectAccessReview's `extra` for the public key (SPKI) and the client certificate, both in PEM, that
  * was presented to the kubelet. If it was revoked, the API server denies the review with `revokedReason`.
  */
 export const certificateKeyExtra = "kubun.dev/certificate-key";
-export const certificateDigestExtra = "kubun.dev/certificate-digest";
+export const certificateExtra = "kubun.dev/certificate";
 export const revokedReason = "the client certificate was revoked";
 
 /** Ends the error of a token that could not be checked, because a webhook or an OIDC issuer failed. */

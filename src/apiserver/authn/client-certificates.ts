@@ -8,10 +8,12 @@ import { nodeNameOf } from "../authz/node-authorizer.ts";
 import { readKubeletKeys } from "../registry/lifecycle/kubelet-keys.ts";
 import type { CertificateUser, PresentedCertificate } from "../types.ts";
 
-/** The cluster's record of user certificates. Both methods are called for every request. */
+/** The cluster's record of user certificates. The first two methods are called for every request. */
 export interface UserCertificates {
-  isRevoked(digest: string): boolean;
+  rejects(certificate: PresentedCertificate): boolean;
   noteUse(certificate: PresentedCertificate, nowMs: number): void;
+  /** Does both for a certificate, in PEM, that was presented to a kubelet. */
+  reviewUse(pem: string): "valid" | "revoked";
 }
 
 /** Checks the issuer, the revocation list and the expiry, without allocating or waiting. */
@@ -21,7 +23,7 @@ export function certificateState(
   nowMs: number,
 ): CredentialState {
   if (certificate === undefined) return "valid";
-  if (!certificate.isTrusted() || users?.isRevoked(certificate.digest)) return "revoked";
+  if (!certificate.isTrusted() || users?.rejects(certificate)) return "revoked";
   return nowMs > certificate.notAfterMs ? "expired" : "valid";
 }
 

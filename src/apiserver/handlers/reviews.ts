@@ -10,7 +10,7 @@ import {
   requirementFromExpression,
   type ResourceDefinition,
 } from "#api/index.ts";
-import { certificateDigestExtra, certificateKeyExtra, revokedReason } from "#api/kubun/index.ts";
+import { certificateExtra, certificateKeyExtra, revokedReason } from "#api/kubun/index.ts";
 import type { SelfSubjectReview, TokenReview } from "#api/types/authentication.v1.ts";
 import type {
   LocalSubjectAccessReview,
@@ -68,10 +68,11 @@ export async function reviewAccess(request: ResourceRequest): Promise<Response> 
 }
 
 async function isRevoked({ parts }: ResourceRequest, user: UserInfo): Promise<boolean> {
-  const digest = user.extra?.[certificateDigestExtra]?.[0];
-  if (digest !== undefined && parts.userCertificates?.isRevoked(digest)) return true;
   const publicKey = user.extra?.[certificateKeyExtra]?.[0];
-  return publicKey !== undefined && (await parts.isAccepted({ ...user, publicKey })) === false;
+  const nodeKeyCheck = publicKey === undefined ? undefined : parts.isAccepted({ ...user, publicKey });
+  if (nodeKeyCheck !== undefined) return !(await nodeKeyCheck);
+  const pem = user.extra?.[certificateExtra]?.[0];
+  return pem !== undefined && parts.userCertificates?.reviewUse(pem) === "revoked";
 }
 
 /** Handles LocalSubjectAccessReview, for users who may review only one namespace. */

@@ -27,13 +27,14 @@ import {
   type Validity,
 } from "#cluster/users/index.ts";
 import { errorMessage, within } from "#lib/base/index.ts";
-import { isPublicKey, signCertificate } from "#lib/pki/index.ts";
+import { isPublicKey, sha256Hex, signCertificate } from "#lib/pki/index.ts";
 import { readNodes } from "#store/cluster/index.ts";
 import { callerClient, type ClusterCall, conflict, notFound, readJson } from "./cluster-call.ts";
 import { deleteTokensOf } from "./token-handlers.ts";
 
 const dayMs = 86_400_000;
 const yearMs = 365 * dayMs;
+const ttlMsMax = 10 * yearMs;
 
 export async function listUsers({ users, client }: ClusterCall): Promise<Response> {
   const [records, bindings] = await Promise.all([users.list(), listBindings(client)]);
@@ -50,7 +51,8 @@ export async function addUser(call: ClusterCall): Promise<Response> {
   for (const group of groups) await checkImpersonation(caller, "groups", group);
   // An interrupted revocation or a restore may have left bindings, which must not apply to the new credential.
   await users.readRevocations();
-  for (const each of await listBindings(client)) if (isRevokedGrant(users, each)) await removeGrant(client, each);
+  const applying = (await listBindings(client)).filter((each) => isGrantTo(name, each));
+  for (const each of applying) if (isRevokedGrant(users, each)) await removeGrant(client, each);
   const grant = role && grantOf(await createGrant(caller, { name, role, namespace, uuid: world.random.uuid() }));
   const nowMs = world.clock.now();
   const certificate = await signCertificate(pki.ca, publicKey, {
@@ -92,7 +94,7 @@ function parseRequest(body: unknown): CredentialRequest {
     ttlMs: v.optional(
       v.pipe(
         v.number(),
-        v.check((ms) => ms >= 1_000 && ms <= 10 * yearMs, "the lifetime must be between a second and ten years"),
+        v.check((ms) => ms >= 1_000 && ms <= ttlMsMax, "the lifetime must be between a second and ten years"),
       ),
     ),
   });
@@ -112,6 +114,7 @@ async function checkImpersonation(caller: Client, resource: "users" | "groups", 
 export async function revokeUser(call: ClusterCall): Promise<Response> {
   const { users, client, request } = call;
   const name = request.url.searchParams.get("name") ?? "";
+  if (name === "" || name.length > 256) throw badRequest("name must have 1 to 256 characters");
   const id = request.url.searchParams.get("id");
   const grants = id === null ? (await listBindings(client)).filter((each) => isGrantTo(name, each)) : [];
   const revoked = id === null ? await revokeAll(call, name, grants) : await revokeOne(call, name, id);
@@ -158,6 +161,11 @@ async function revokeAll(
   name: string,
   grants: readonly Binding[],
 ): Promise<readonly CredentialRecord[]> {
+  const revokedMs = world.clock.now();
+  // Comes first, so that no unrecorded certificate gets a record after the records were read.
+  await users.revoke([
+    { digest: sha256Hex(`${name}@${revokedMs}`), notAfterMs: revokedMs + ttlMsMax, user: { name, revokedMs } },
+  ]);
   const read = async () => (await users.list()).filter((each) => each.name === name);
   const records = await read();
   if (records.length + grants.length === 0)

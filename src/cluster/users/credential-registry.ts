@@ -1,10 +1,18 @@
 /** A server's view of the issued and the revoked user credentials. */
-import { forbidden, unauthorized } from "#api/index.ts";
+import { badRequest, forbidden, unauthorized } from "#api/index.ts";
 import { revokedReason } from "#api/kubun/index.ts";
 import { type Cancel, errorMessage, KeyedLock, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { type ClusterPki, fingerprintOf, splitPem } from "#lib/pki/index.ts";
-import type { Revocation, RevocationList } from "#lib/pki/io.ts";
+import {
+  type ClusterPki,
+  describeCertificate,
+  fingerprintOf,
+  identifyCertificate,
+  issuedByMs,
+  splitPem,
+  subjectOf,
+} from "#lib/pki/index.ts";
+import { type Revocation, type RevocationList, revocationSchema } from "#lib/pki/io.ts";
 import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
 import type { Compare, KeyValue, Op, Storage, StorageEvent } from "#store/mvcc/index.ts";
 import { followPrefix, rangeOf } from "./follow-prefix.ts";
@@ -17,7 +25,6 @@ import {
   recordOf,
   recordsMax,
   revocationPrefix,
-  revocationRecordSchema,
   type Validity,
 } from "./records.ts";
 
@@ -27,6 +34,11 @@ export interface CredentialRegistryOptions {
   /** `ca` changes during a rotation. */
   readonly pki: Pick<ClusterPki, "ca">;
   readonly revocations: RevocationList;
+}
+
+interface Certificate {
+  readonly digest: string;
+  readonly pem: string;
 }
 
 /** A credential's last use is written at most this often. */
@@ -48,6 +60,7 @@ export class CredentialRegistry {
     ageMs: usePeriodMs,
     bytesOf: () => 8,
   });
+  readonly #unrecorded = new WeakMap<Certificate, { readonly name: string; readonly issuedMs: number }>();
   readonly #reconcilers = new Set<() => Promise<void> | void>();
   readonly #lock = new KeyedLock();
   readonly #stack = new DisposableStack();
@@ -95,8 +108,39 @@ export class CredentialRegistry {
     return this.revocations.has(digest);
   }
 
+  /**
+   * Called for every request. Besides the revoked certificates, it rejects those that have no record, for example after a
+   * restore, and that this cluster issued before their user was revoked.
+   */
+  rejects(certificate: Certificate): boolean {
+    const { digest, pem } = certificate;
+    const { revokedUsers } = this.revocations;
+    if (this.isRevoked(digest)) return true;
+    if (revokedUsers.size === 0 || this.#records.has(digest)) return false;
+    const { name, issuedMs } = this.#unrecorded.getOrInsertComputed(certificate, () => ({
+      name: subjectOf(pem).name,
+      // Workers share names such as system:kube-proxy, and are revoked through their node records.
+      issuedMs: this.#hasIssued(pem) && !subjectOf(pem).name.startsWith("system:") ? issuedByMs(pem) : Infinity,
+    }));
+    return issuedMs <= (revokedUsers.get(name) ?? -Infinity);
+  }
+
+  /** Checks a certificate that a kubelet has seen, and notes its use. Throws BadRequest unless it is PEM. */
+  reviewUse(pem: string): "valid" | "revoked" {
+    const certificate = parseCertificate(pem);
+    if (this.rejects(certificate)) return "revoked";
+    this.noteUse(certificate, this.#options.world.clock.now());
+    return "valid";
+  }
+
+  /** The CA bundle may also hold other CAs, whose users are not kubun's. */
+  #hasIssued(pem: string): boolean {
+    const { ca } = this.#options.pki;
+    return describeCertificate(pem, `${ca.certificate}\n${ca.published.certificate}`).issuer !== "";
+  }
+
   /** Called for every request. Costs one lookup unless a write is due, which then runs in the background. */
-  noteUse(certificate: { readonly digest: string; readonly pem: string }, nowMs: number): void {
+  noteUse(certificate: Certificate, nowMs: number): void {
     const { digest } = certificate;
     if (Math.abs(nowMs - (this.#records.get(digest)?.lastUsedMs ?? 0)) < usePeriodMs) return;
     if (Math.abs(nowMs - (this.#attempts.get(digest) ?? 0)) < retryMs) return;
@@ -104,12 +148,12 @@ export class CredentialRegistry {
     void this.#recordUse(certificate, nowMs);
   }
 
-  async #recordUse({ digest, pem }: { readonly digest: string; readonly pem: string }, nowMs: number): Promise<void> {
+  async #recordUse({ digest, pem }: Certificate, nowMs: number): Promise<void> {
     const { world, storage, pki } = this.#options;
     const key = credentialPrefix + digest;
     try {
       const discovered = recordOf(pem, pki.ca.trusted, { source: "discovered", issuedBy: "", createdMs: nowMs });
-      if (![pki.ca, pki.ca.published].some((own) => fingerprintOf(own.certificate) === discovered.issuer)) return;
+      if (!this.#hasIssued(pem)) return;
       const [kv] = (await storage.range({ key })).kvs;
       if (kv === undefined && this.#records.size >= recordsMax.total) return;
       const record = { ...(kv ? decodeRecord(credentialRecordSchema, kv) : discovered), lastUsedMs: nowMs };
@@ -209,7 +253,7 @@ export class CredentialRegistry {
   /** Returns how many of the revocations were new to the store. */
   async #publish(revocations: readonly Revocation[]): Promise<number> {
     const missing = new Map(
-      revocations.map(({ digest, notAfterMs }) => [revocationPrefix + digest, { digest, notAfterMs }]),
+      revocations.map(({ digest, notAfterMs, user }) => [revocationPrefix + digest, { digest, notAfterMs, user }]),
     );
     for (const { key } of await this.#read(revocationPrefix)) missing.delete(key);
     await this.#write(Array.from(missing, ([key, revocation]) => put(key, revocation)));
@@ -217,7 +261,7 @@ export class CredentialRegistry {
   }
 
   #learn(kvs: readonly KeyValue[]): void {
-    const revocations = kvs.map((kv) => decodeRecord(revocationRecordSchema, kv));
+    const revocations = kvs.map((kv) => decodeRecord(revocationSchema, kv));
     if (this.revocations.add(revocations, this.#options.world.clock.now())) this.reconcileSoon();
   }
 
@@ -229,6 +273,14 @@ export class CredentialRegistry {
     for (let at = 0; at < ops.length; at += opsMax) {
       await this.#options.storage.txn({ compare: [], success: ops.slice(at, at + opsMax), failure: [] });
     }
+  }
+}
+
+function parseCertificate(pem: string): Certificate {
+  try {
+    return { ...identifyCertificate(pem), pem };
+  } catch {
+    throw badRequest("the client certificate is not valid PEM");
   }
 }
 

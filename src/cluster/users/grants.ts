@@ -6,14 +6,13 @@ import {
   type Client,
   createInformer,
   ifAbsent,
-  ifFound,
   resourceReferences,
   type ResourceReference,
 } from "#api/client/index.ts";
-import { alreadyExists } from "#api/index.ts";
+import { alreadyExists, isReason, keyOf } from "#api/index.ts";
 import { type BoundRole, type UserRole, userRoles } from "#api/kubun/index.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import type { CredentialRegistry } from "./credential-registry.ts";
 
@@ -85,35 +84,47 @@ export async function removeGrant(client: Client, binding: Binding): Promise<voi
   const uid = binding.metadata.uid!;
   const resource = resourceOf(binding);
   const name = nameOf(binding);
-  await ifFound(client.delete(resource, name, { preconditions: { uid } }));
-  if (!binding.metadata.finalizers?.length) return;
-  // A binding stays in effect while a finalizer delays its deletion, and its own user may have added the finalizer.
-  await ifFound(client.patch(resource, name, { metadata: { uid, finalizers: null } }, { type: "merge" }));
+  try {
+    await client.delete(resource, name, { preconditions: { uid } });
+    // A binding stays in effect while a finalizer delays its deletion, and its own user may have added the finalizer.
+    if ((await client.get(resource, name)).metadata.uid !== uid) return;
+    await client.patch(resource, name, { metadata: { uid, finalizers: null } }, { type: "merge" });
+  } catch (error) {
+    // After a conflict, the name belongs to another binding.
+    if (isReason(error, "NotFound", "Conflict")) return;
+    throw new Error(`failed to delete the binding ${keyOf(binding)}: ${errorMessage(error)}`, { cause: error });
+  }
 }
 
+/** A binding whose label was removed counts as revoked if its user ever was. */
 export function isRevokedGrant(registry: CredentialRegistry, binding: Binding): boolean {
   const grant = grantOf(binding);
-  return grant !== undefined && registry.isRevoked(grant);
+  if (grant !== undefined) return registry.isRevoked(grant);
+  const user = /^kubun:user:(.+):[a-z-]+$/.exec(binding.metadata.name!)?.[1];
+  return user !== undefined && isGrantTo(user, binding) && registry.revocations.revokedUsers.has(user);
 }
 
-/** Removes revoked grants whenever they appear. Watches nothing until the first revocation. */
+/** Removes revoked grants whenever they appear. Watches nothing until a user is revoked. */
 export function removeRevokedGrants(world: World, client: Client, registry: CredentialRegistry): Cancel {
-  const informers = resources.map((resource) => createInformer({ client, world, resource, labelSelector: grantLabel }));
+  const informers = resources.map((resource) => createInformer({ client, world, resource }));
   for (const informer of informers) {
     informer.subscribe(({ type, object }) => {
       if (type !== "deleted" && isRevokedGrant(registry, object)) registry.reconcileSoon();
     });
   }
   const cancel = registry.onReconcile(async () => {
-    if (registry.revocations.entries.length === 0) return;
+    if (registry.revocations.revokedUsers.size === 0) return;
     for (const informer of informers) informer.start();
     const revoked = informers
       .flatMap((informer) => [...informer.list()])
       .filter((each) => isRevokedGrant(registry, each));
-    for (const binding of revoked) {
-      await removeGrant(client, binding);
-      world.log.info("removed a binding of a revoked user", nameOf(binding));
-    }
+    // Concurrently, so that one failure does not spare the others.
+    await Promise.all(
+      revoked.map(async (binding) => {
+        await removeGrant(client, binding);
+        world.log.info("removed a binding of a revoked user", nameOf(binding));
+      }),
+    );
   });
   return () => {
     cancel();

@@ -27,8 +27,6 @@ export const credentialRecordSchema = v.object({
 export type CredentialRecord = Infer<typeof credentialRecordSchema>;
 export type CredentialOrigin = Pick<CredentialRecord, "source" | "issuedBy" | "createdMs" | "grant">;
 
-export const revocationRecordSchema = v.pick(credentialRecordSchema, ["digest", "notAfterMs"]);
-
 /** The requester of a CertificateSigningRequest chooses the subject, so a record keeps only this much of it. */
 const subjectMax = { length: 256, groups: 16 };
 

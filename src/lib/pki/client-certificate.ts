@@ -1,4 +1,5 @@
 import { createHash, X509Certificate } from "node:crypto";
+import { backdateMs } from "./x509.ts";
 
 /** The values that identify a client certificate. */
 export interface CertificateIdentity {
@@ -19,6 +20,10 @@ export function identifyCertificate(certificate: string): CertificateIdentity {
     .update(serialNumber);
   return { id: `X509SHA256=${createHash("sha256").update(raw).digest("hex")}`, digest: signed.digest("hex") };
 }
+
+/** Returns a time by which one of kubun's CAs had issued the certificate. Certificates have only whole seconds. */
+export const issuedByMs = (certificate: string): number =>
+  Date.parse(new X509Certificate(certificate).validFrom) + backdateMs + 1_000;
 
 /** Returns the subject's last CN and its O values, which Kubernetes reads as a user and groups. */
 export function subjectOf(certificate: string): { readonly name: string; readonly groups: readonly string[] } {

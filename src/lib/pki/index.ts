@@ -32,4 +32,4 @@ export { type CertificateFacts, describeAll, describeCertificate, publicKeyIn } 
 export type { RotationStep } from "./rotate-authority.ts";
 export { seal, unseal } from "./seal.ts";
 export { openPkiDirectory, type PkiDirectory } from "./directory.ts";
-export { type CertificateIdentity, identifyCertificate, subjectOf } from "./client-certificate.ts";
+export { type CertificateIdentity, identifyCertificate, issuedByMs, subjectOf } from "./client-certificate.ts";

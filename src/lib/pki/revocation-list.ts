@@ -8,10 +8,12 @@ import { formats } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
 
-const revocationSchema = v.object({
+export const revocationSchema = v.object({
   digest: v.string(),
   /** When the revoked certificate expires. The entry is kept at least this long. */
   notAfterMs: v.number(),
+  /** Set if a whole user was revoked, and not one certificate. */
+  user: v.optional(v.object({ name: v.string(), revokedMs: v.number() })),
 });
 export type Revocation = Infer<typeof revocationSchema>;
 
@@ -23,13 +25,14 @@ const keptMax = 10_000;
 export class RevocationList {
   readonly #path: string;
   readonly #entries = new Map<string, Revocation>();
+  readonly #revokedUsers = new Map<string, number>();
   #isSaved = true;
 
   /** Throws if the file exists but is invalid. The first revocation creates the file. */
   constructor(path: string) {
     this.#path = path;
     if (!existsSync(path)) return;
-    for (const each of decode(readFileSync(path, "utf8"), path)) this.#entries.set(each.digest, each);
+    for (const each of decode(readFileSync(path, "utf8"), path)) this.#insert(each);
   }
 
   get entries(): readonly Revocation[] {
@@ -40,11 +43,22 @@ export class RevocationList {
     return this.#entries.has(digest);
   }
 
+  /** When each user was last revoked, by name. */
+  get revokedUsers(): ReadonlyMap<string, number> {
+    return this.#revokedUsers;
+  }
+
+  #insert(revocation: Revocation): void {
+    const { digest, user } = revocation;
+    this.#entries.set(digest, revocation);
+    if (user) this.#revokedUsers.set(user.name, Math.max(user.revokedMs, this.#revokedUsers.get(user.name) ?? 0));
+  }
+
   /** Takes effect immediately, but is durable only after `save`. Returns whether any entry was new. */
   add(revocations: readonly Revocation[], nowMs: number): boolean {
     const added = revocations.filter(({ digest }) => !this.has(digest));
     if (added.length === 0) return false;
-    for (const each of added) this.#entries.set(each.digest, each);
+    for (const each of added) this.#insert(each);
     const surplus = this.entries.toSorted((a, b) => b.notAfterMs - a.notAfterMs).slice(keptMax);
     for (const { digest, notAfterMs } of surplus) if (notAfterMs < nowMs) this.#entries.delete(digest);
     this.#isSaved = false;

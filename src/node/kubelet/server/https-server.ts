@@ -84,7 +84,7 @@ const materialOf = ({ certificate, key, apiServerCa, clientCa }: KubeletTls) => 
 function peerOf({ certificate }: RequestClient, apiServerCa: string): Peer {
   if (typeof certificate !== "object") return undefined;
   const { commonName, organizations: groups, publicKey, pem, notAfterMs, isTrusted } = certificate;
-  const presented = { ...identifyCertificate(pem), notAfterMs, isTrusted };
+  const presented = { ...identifyCertificate(pem), pem, notAfterMs, isTrusted };
   if (certificate.isSignedBy(apiServerCa)) return { type: "apiServer", certificate: presented };
   return commonName ? { type: "user", username: commonName, groups, publicKey, certificate: presented } : undefined;
 }

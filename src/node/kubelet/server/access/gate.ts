@@ -2,7 +2,7 @@
  * Authenticates and authorizes requests to the kubelet's ports. API servers are always allowed, without an access
  * review.
  */
-import { certificateDigestExtra, certificateKeyExtra, credentialIdExtra, keepsIdentity } from "#api/kubun/index.ts";
+import { certificateExtra, certificateKeyExtra, credentialIdExtra, keepsIdentity } from "#api/kubun/index.ts";
 import { type CredentialState, lookupTable, OpenStreams, type World } from "#lib/base/index.ts";
 import type { OpenExchange } from "#lib/http/index.ts";
 import type { CertificateIdentity } from "#lib/pki/index.ts";
@@ -24,6 +24,7 @@ export type Peer =
 
 /** Absent only for in-process peers. */
 interface PeerCertificate extends CertificateIdentity {
+  readonly pem: string;
   readonly notAfterMs: number;
   /** Returns whether its CA is still trusted. */
   readonly isTrusted: () => boolean;
@@ -104,7 +105,7 @@ export function createGate(reviews: Reviews, world: World): Gate {
       const { username, groups, publicKey, certificate } = peer;
       const ids = certificate && {
         [credentialIdExtra]: [certificate.id],
-        [certificateDigestExtra]: [certificate.digest],
+        [certificateExtra]: [certificate.pem],
       };
       return {
         username,
