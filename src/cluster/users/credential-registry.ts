@@ -9,10 +9,12 @@ import {
   fingerprintOf,
   identifyCertificate,
   issuedByMs,
+  type Revocation,
+  revocationSchema,
   splitPem,
   subjectOf,
 } from "#lib/pki/index.ts";
-import { type Revocation, type RevocationList, revocationSchema } from "#lib/pki/io.ts";
+import type { RevocationList } from "#lib/pki/io.ts";
 import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
 import type { Compare, KeyValue, Op, Storage, StorageEvent } from "#store/mvcc/index.ts";
 import { followPrefix, rangeOf } from "./follow-prefix.ts";

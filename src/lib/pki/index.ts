@@ -33,3 +33,4 @@ export type { RotationStep } from "./rotate-authority.ts";
 export { seal, unseal } from "./seal.ts";
 export { openPkiDirectory, type PkiDirectory } from "./directory.ts";
 export { type CertificateIdentity, identifyCertificate, issuedByMs, subjectOf } from "./client-certificate.ts";
+export { type Revocation, revocationSchema } from "./revocation.ts";

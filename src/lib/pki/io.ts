@@ -1,1 +1,1 @@
-export { type Revocation, RevocationList, revocationSchema } from "./revocation-list.ts";
+export { RevocationList } from "./revocation-list.ts";

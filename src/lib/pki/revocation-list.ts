@@ -6,16 +6,8 @@ import { existsSync, readFileSync } from "node:fs";
 import * as v from "valibot";
 import { formats } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
-import { decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
-
-export const revocationSchema = v.object({
-  digest: v.string(),
-  /** When the revoked certificate expires. The entry is kept at least this long. */
-  notAfterMs: v.number(),
-  /** Set if a whole user was revoked, and not one certificate. */
-  user: v.optional(v.object({ name: v.string(), revokedMs: v.number() })),
-});
-export type Revocation = Infer<typeof revocationSchema>;
+import { decodeVersionedJson } from "#lib/base/schema/index.ts";
+import { type Revocation, revocationSchema } from "./revocation.ts";
 
 const listSchema = v.object({ revocations: v.array(revocationSchema) });
 
