@@ -46,7 +46,7 @@ test.each([
   ["POST /apis/authentication.k8s.io/v1/tokenreviews", Object.keys(old)],
   ["PUT /apis/coordination.k8s.io/v1/namespaces/shop/leases/lock", ["pod", "worker"]],
   ["PUT /api/v1/namespaces/shop/endpoints/lock", ["pod", "worker"]],
-  ["PUT /api/v1/namespaces/kube-system/configmaps/config", ["worker"]],
+  ["PUT /api/v1/namespaces/shop/configmaps/script", ["worker"]],
   ["GET /api/v1/secrets", ["worker"]],
   ["GET /api/v1/namespaces/shop/pods/web/exec", ["worker"]],
   ["GET /api/v1/nodes/m1/proxy/pods", ["worker"]],
@@ -54,6 +54,8 @@ test.each([
   ["POST /api/v1/namespaces/shop/serviceaccounts/app/token", ["worker"]],
   ["POST /kubun/v1/users", ["worker"]],
   ["GET /kubun/v1/tunnel", ["worker"]],
+  ["GET /kubun/v1/%74unnel/nodes/m1", ["worker"]],
+  ["GET /v2/%2e%2e/kubun/v1/tunnel", ["worker"]],
   ["POST /apis/certificates.k8s.io/v1/certificatesigningrequests", []],
 ])("%s reaches the authorizer for the old credentials %j", (request, allowed) => {
   const quarantine = begin();

@@ -16,7 +16,7 @@ export interface Attempt {
   /** The user before impersonation. */
   readonly user: UserInfo;
   readonly isImpersonating: boolean;
-  readonly connectionUser?: CertificateUser | undefined;
+  readonly connectionUser: CertificateUser | undefined;
   readonly token: string | undefined;
 }
 
@@ -64,14 +64,14 @@ export class Quarantine implements QuarantineControl {
   }
 
   allows(attempt: Attempt): boolean {
-    return !this.covers(attempt) || isHarmless(attempt);
+    return !this.#isOld(attempt) || isHarmless(attempt);
   }
 
   /** Like `allows`, but throws Forbidden, and records the request for `tokenUsers`. */
   admit(attempt: Attempt): void {
     const pod = podOf(attempt.user);
     const isTracked = pod !== undefined && (this.#pods.has(pod) || this.#pods.size < trackedPodsMax);
-    if (isTracked) this.#pods.set(pod, this.covers(attempt));
+    if (isTracked) this.#pods.set(pod, this.#isOld(attempt));
     if (this.allows(attempt)) return;
     const message = 'this credential is restricted, because "agent rotate-credentials" is replacing it';
     throw new ApiError({
@@ -85,8 +85,7 @@ export class Quarantine implements QuarantineControl {
     });
   }
 
-  /** Reports whether the quarantine applies to a valid credential. */
-  covers({ connectionUser, token, user: { username } }: Pick<Attempt, "user" | "token" | "connectionUser">): boolean {
+  #isOld({ connectionUser, token, user: { username } }: Attempt): boolean {
     const keys = this.#keys;
     if (keys === undefined) return false;
     const certificate = connectionUser?.certificate;
@@ -112,22 +111,24 @@ const readVerbs: ReadonlySet<string> = new Set(["get", "head", "list", "watch"])
 const reviewGroups: ReadonlySet<string> = new Set(["authentication.k8s.io", "authorization.k8s.io"]);
 /** What leader election and event recording write. */
 const lockResources: ReadonlySet<string> = new Set(["leases", "events"]);
-/** Older locks, such as Patroni's. In kube-system, these objects configure the cluster. */
-const legacyLockResources: ReadonlySet<string> = new Set(["configmaps", "endpoints"]);
+/** Discovery, health, metrics, image pulls, and what `agent status` reads. An encoded spelling matches nothing. */
+const readablePath =
+  /^\/((api|apis|openapi|openid|\.well-known|version|healthz|livez|readyz|metrics|v2)(\/|$)|kubun\/v1\/(ca|members|users|upgrade|certificates\/nodes|snapshots\/schedule)$)/;
 
 function isHarmless({ info, user, isImpersonating, connectionUser }: Attempt): boolean {
   if (isImpersonating) return false;
   if (connectionUser && isWorker(connectionUser))
     return info.type === "path" || info.group !== "certificates.k8s.io" || readVerbs.has(info.verb);
-  if (info.type === "path") return readVerbs.has(info.verb) && !info.path.startsWith("/kubun/v1/tunnel");
+  if (info.type === "path") return readVerbs.has(info.verb) && readablePath.test(info.path);
   if (info.resource === "secrets" || !["", "status", "scale"].includes(info.subresource)) return false;
   return readVerbs.has(info.verb) || reviewGroups.has(info.group) || isOwnLock(info, user);
 }
 
+/** Patroni keeps its lock in an Endpoints object. ConfigMaps are not allowed as locks, because pods may run their contents. */
 const isOwnLock = ({ resource, namespace }: ResourceRequestInfo, user: UserInfo): boolean =>
   podOf(user) !== undefined &&
   (lockResources.has(resource) ||
-    (legacyLockResources.has(resource) && namespace === namespaceOf(user) && namespace !== "kube-system"));
+    (resource === "endpoints" && namespace === namespaceOf(user) && namespace !== "kube-system"));
 
 /**
  * A worker's certificate counts only with a key in that worker's record, so the CA key alone cannot forge it. But a

@@ -37,12 +37,9 @@ export async function reviewToken(request: ResourceRequest): Promise<Response> {
   const review = await decodeKind<TokenReview>(request.context, request.definition.type);
   const { token = "", audiences } = review.spec ?? {};
   if (token === "") throw badRequest("token is required for TokenReview in authentication");
-  const { tokens, access, quarantine } = request.parts;
+  const { tokens, access } = request.parts;
   try {
     const owner = await access.tokens.authenticate(token, audiences?.length ? audiences : [tokens.issuer]);
-    // A kubelet would let the token run commands in pods, and so read their new tokens.
-    if (request.context.user.groups.includes("system:nodes") && quarantine.covers({ user: owner.user, token }))
-      throw new TokenError("the token's signing key is being replaced", "own");
     return answer(request, review, { authenticated: true, user: userInfo(owner.user), audiences: owner.audiences });
   } catch (error) {
     if (!(error instanceof TokenError)) throw error;
